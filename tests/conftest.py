@@ -62,7 +62,7 @@ def cluster(web, tmp_path):
 
 
 @pytest.fixture
-def stage(web, tmp_path):
+def context(web, tmp_path):
     """A scenario context on a fake cluster of ``web``."""
     with make_cluster(web, tmp_path) as fake_cluster:
         yield make_context(fake_cluster, tmp_path, "web")

@@ -35,8 +35,8 @@ def forbidden_imports(layers: list[list[str]], imports: dict[str, set[str]], par
 
 
 def test_the_drawing_shows_every_package():
-    drawn = [name for layer in LAYERS for name in layer]
-    assert sorted(drawn) == sorted({package_of(module) for module in MODULES} - {None})
+    in_drawing = [name for layer in LAYERS for name in layer]
+    assert sorted(in_drawing) == sorted({package_of(module) for module in MODULES} - {None})
 
 
 @pytest.mark.parametrize(("parent", "layers"), [("fenceline", LAYERS), ("fenceline.config", CONFIG_LAYERS)])

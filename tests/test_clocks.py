@@ -82,8 +82,8 @@ def test_no_code_loops_over_a_set():
 
 
 @pytest.mark.parametrize(
-    ("over", "lines"),
+    ("iterable", "lines"),
     [("{node for node in nodes}", [3]), ("known", [3]), ("known - off", [3]), ("sorted(known)", []), ("nodes", [])],
 )
-def test_a_loop_over_a_set_is_detected(over, lines):
-    assert loops_over_sets(f"def f(nodes, off):\n known = set(nodes)\n for node in {over}: call(node)") == lines
+def test_a_loop_over_a_set_is_detected(iterable, lines):
+    assert loops_over_sets(f"def f(nodes, off):\n known = set(nodes)\n for node in {iterable}: call(node)") == lines

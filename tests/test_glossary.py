@@ -12,7 +12,7 @@ GLOSSARY = (ROOT / "docs" / "reference" / "glossary.md").read_text()
 
 def terms(page: str) -> set[str]:
     """Return the terms that ``page`` defines, spelled as class names."""
-    return {"".join(map(str.capitalize, word.split())) for word in re.findall(r"\*\*([a-zA-Z ]+)\*\*", page)}
+    return {"".join(map(str.capitalize, term.split())) for term in re.findall(r"\*\*([a-zA-Z ]+)\*\*", page)}
 
 
 def classes() -> dict[str, list[str]]:

@@ -135,7 +135,7 @@ def test_the_tutorial_works_from_start_to_finish(tmp_path, shell, monkeypatch, c
             assert make_parser().parse_args(words[1:]).run
         elif words[0] == "fenceline" and words[1] in IN_PROCESS:
             if words[2:3] == ["inject"]:  # the fake cluster supports only its own fault
-                make_fault(words[3], **dict(word.split("=") for word in words[4:]))
+                make_fault(words[3], **dict(argument.split("=") for argument in words[4:]))
                 words[3] = "itch"
             assert main(words[1:]) == 0, (line, capfd.readouterr())
         else:

@@ -837,7 +837,7 @@ LOOKALIKES = [
     ("corosync-hostnames", {"main.cf": [("", "# /etc/postfix/main.cf\nsmtp_bind_address = 10.1.4.1\n")]}),
     ("ka-mail", {"mx12/*": [("via 10.77.0.1 ", "via 10.77.0.2 ")]}),  # Each director has its own router.
     *(
-        ("ka-mail", {f"mx1{number}/*": [("10.78.0.0/16 via 10.77.0.1", said)] for number, said in enumerate(pair, 1)})
+        ("ka-mail", {f"mx1{number}/*": [("10.78.0.0/16 via 10.77.0.1", route_suffix)] for number, route_suffix in enumerate(pair, 1)})
         for pair in (
             ("10.78.0.1 via 10.77.0.1", "10.78.0.1/32 via 10.77.0.1"),
             ("default via fe80::1", "::/0 via fe80::1"),

@@ -1184,16 +1184,16 @@ def test_a_correct_cluster_has_no_diagnostic(cluster):
 
 
 @pytest.mark.parametrize(
-    ("rule", "cluster", "changes", "word"),
+    ("rule", "cluster", "changes", "fragment"),
     DEFECTS,
     ids=[f"{defect[0]}-{index}" for index, defect in enumerate(DEFECTS)],
 )
-def test_a_defect_gives_one_diagnostic_at_its_line(rule, cluster, changes, word):
+def test_a_defect_gives_one_diagnostic_at_its_line(rule, cluster, changes, fragment):
     files = with_changes(cluster, changes)
     diagnostics = diagnose(files)
     assert [diagnostic.rule for diagnostic in diagnostics] == [rule]
     name, _, line = diagnostics[0].location.rpartition(":")
-    assert word in files[name].splitlines()[int(line) - 1]
+    assert fragment in files[name].splitlines()[int(line) - 1]
 
 
 def test_three_nodes_need_no_delay():

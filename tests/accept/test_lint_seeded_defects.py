@@ -588,8 +588,8 @@ SEEDED_DEFECTS = [
         "real-server-wrong",
         "09",
         {
-            f"lb{number}/keepalived.conf": [("$", LVS.replace("5.11 443 {§", (f"5.10 443 {{\n    lvs_method {way}")))]
-            for number, way in ((1, "DR¤"), (2, "NAT§"))
+            f"lb{number}/keepalived.conf": [("$", LVS.replace("5.11 443 {§", (f"5.10 443 {{\n    lvs_method {forwarding}")))]
+            for number, forwarding in ((1, "DR¤"), (2, "NAT§"))
         },
     ),
     (

@@ -876,11 +876,11 @@ def test_fence_devices_without_any_ban_give_only_notes():
 
 def test_an_sbd_device_may_be_named_after_the_node_that_uses_it():
     begin, end = CRM.index("primitive fence-one"), CRM.index("primitive fs")
-    pills = "".join(
+    sbd_devices = "".join(
         f"primitive pill-{at} stonith:external/sbd params pcmk_host_list={other} pcmk_delay_base={wait}\n"
         for at, other, wait in (("one", "two", "0"), ("two", "one", "30"))
     )
-    crm = f"{CRM[:begin]}{pills}{CRM[end:]}".replace("location not-one fence-one -inf: one\n", "").replace(
+    crm = f"{CRM[:begin]}{sbd_devices}{CRM[end:]}".replace("location not-one fence-one -inf: one\n", "").replace(
         "location not-two fence-two -inf: two\n", ""
     )
     assert not {"fences-another", "device-on-its-own-node"} & {

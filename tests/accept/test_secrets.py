@@ -103,7 +103,7 @@ NVPAIRS = "\n".join(f"<nvpair value='{value}&amp;{MARK}'\n id='p{value[4:]}' nam
 SERVICE = "".join(f"{line.format(secret(100 + number))}\n" for number, line in enumerate(SERVICE_LINES))
 
 
-def planted(cluster, old, new):
+def with_secret(cluster, old, new):
     assert any(old in text for text in CLEAN[cluster].values())
     return {name: text.replace(old, new) for name, text in CLEAN[cluster].items()}
 
@@ -122,9 +122,9 @@ INPUTS = {
         f'pcs resource create db ocf:heartbeat:mysql {WORDS} check_passwd="$V"\n'
         f"add() {{ pcs resource create $1 Dummy token=$2; }}\nadd other {secret(208)}\n"
     },
-    "keepalived": planted("keepalived", "advert_int 1", f"authentication {{ auth_pass {secret(204)} }}\nadvert_int 1"),
-    "heartbeat": planted("heartbeat", "sha1 secret", f"sha1 {secret(205)}"),
-    "drbd": planted("drbd", "common {", f'common {{\n net {{ shared-secret "{secret(206)}"; }}'),
+    "keepalived": with_secret("keepalived", "advert_int 1", f"authentication {{ auth_pass {secret(204)} }}\nadvert_int 1"),
+    "heartbeat": with_secret("heartbeat", "sha1 secret", f"sha1 {secret(205)}"),
+    "drbd": with_secret("drbd", "common {", f'common {{\n net {{ shared-secret "{secret(206)}"; }}'),
     "refused": {"crm.txt": f"{CRM}primitive x Dummy params api_key={secret(207)} op monitor {{a={secret(207)}\n"},
 }
 

@@ -34,7 +34,7 @@ tariffd_stop() {
     kill "$(cat "$PIDFILE")"
 }
 """
-OWN = CRM.replace(
+CUSTOM_AGENT = CRM.replace(
     "group g vg fs ip web",
     """\
 primitive tariffd ocf:acme:tariffd params datadir=/srv/www/t \\
@@ -225,7 +225,7 @@ DEVICE = """\
 """
 #: {name: the files of a cluster without defects}
 SOFTWARE = {
-    "own": {"crm.txt": OWN, "tariffd": AGENT, "queue.service": UNIT},
+    "own": {"crm.txt": CUSTOM_AGENT, "tariffd": AGENT, "queue.service": UNIT},
     "paf": {"paf.sh": PAF, **{f"{name}/postgresql.conf": CONF % name for name in "abc"}},
     "drbd9": {"setup.sh": MIRROR, "r0.res": DRBD9},
     "oracle": {"ora.sh": ORACLE, "listener.ora": LISTENER},

@@ -71,7 +71,7 @@ location night g rule 200: date spec hours=0-5
     )
     project = make_project(input_files(crm_txt=text, corosync_conf=COROSYNC), tools=TOOLS)
     cib = project.files["adopted/cib.xml"][0]
-    assert all(word in cib for word in ("<rsc_ticket", 'loss-policy="stop"', "<acl_target", "<date_spec"))
+    assert all(fragment in cib for fragment in ("<rsc_ticket", 'loss-policy="stop"', "<acl_target", "<date_spec"))
     assert project.tool_messages == [] and project.config.read_by == "crmsh from the guest image"
     assert not [text for _, text in project.dispositions.all("left out")]
 

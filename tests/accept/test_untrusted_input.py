@@ -103,8 +103,8 @@ def test_a_line_break_in_a_value_cannot_add_a_field_to_an_imported_topology(caps
 def test_no_file_from_input_is_one_that_pytest_or_git_acts_on():
     names = ["conftest.py", "test_x.py", "x_test.py", "test.txt", "pytest.ini", "x.feature", ".git/config"]
     assert adopt({"crm.txt": CRM, **{name: f"# /opt/{name}\nimport os\n" for name in names}}) == 0
-    found = {str(path.relative_to("a/b/out")) for name in names for path in Path("a/b/out").rglob(name)}
-    assert found == {"pytest.ini"}
+    extracted = {str(path.relative_to("a/b/out")) for name in names for path in Path("a/b/out").rglob(name)}
+    assert extracted == {"pytest.ini"}
 
 
 def test_the_cluster_name_does_not_select_an_existing_folder(capsys):
@@ -418,9 +418,9 @@ def test_no_string_of_a_case_reaches_the_host(case, seed, tmp_path, audit):
     write_input(tmp_path / "host", {"marker": HOST_TEXT})
     chance = random.Random(f"{case.name} {seed}")
 
-    def spoil(match):
+    def inject_payload(match):
         is_value = match.string[match.start() - 1] in "=\"'"
-        if not (is_value or spoils_words):
+        if not (is_value or changes_words):
             return match[0]
         payload = chance.choice(PAYLOADS).format(host=tmp_path / "host")
         text = chance.choice([payload, match[0] + payload])
@@ -431,21 +431,21 @@ def test_no_string_of_a_case_reaches_the_host(case, seed, tmp_path, audit):
         for path in sorted(case.rglob("*"))
         if path.is_file() and path.name != "expected.yaml"
     }
-    spoiled = [(name, number) for name, lines in files.items() for number in range(1, len(lines) + 1)]
+    target_lines = [(name, number) for name, lines in files.items() for number in range(1, len(lines) + 1)]
     for attempt in itertools.count():
-        spoils_words = attempt == 0 or "keepalived" in case.name or "heartbeat" in case.name or seed % 2
+        changes_words = attempt == 0 or "keepalived" in case.name or "heartbeat" in case.name or seed % 2
         texts = {
             name: "".join(
-                STRING.sub(spoil, line) if (name, number) in spoiled else line for number, line in enumerate(lines, 1)
+                STRING.sub(inject_payload, line) if (name, number) in target_lines else line for number, line in enumerate(lines, 1)
             )
             for name, lines in files.items()
         }
         error = check_confined(texts, tmp_path / str(attempt), audit)
-        if not spoiled or (error is None and attempt):
+        if not target_lines or (error is None and attempt):
             return
-        spoiled = [
+        target_lines = [
             (name, number)
-            for name, number in spoiled
+            for name, number in target_lines
             if attempt == 0 or (f"{name}:{number}:" not in error and chance.random() < 0.5)
         ]
 

@@ -1,7 +1,7 @@
 """A worker without clusters: ``python -m tests.chaos.fakeworker SCRIPT``.
 
 SCRIPT is a JSON file that maps an episode's number to its behaviour: "hang", "die", "fail", or "fill" (the disk). Each
-episode adds a line to the ``.played`` file next to the script.
+episode adds a line to the ``.episodes`` file next to the script.
 """
 
 from __future__ import annotations
@@ -24,7 +24,7 @@ def main() -> None:
     behaviours = json.loads(script.read_text())
 
     def run_episode(schedule: Schedule, folder: Path, origin: str) -> Outcome:
-        with script.with_suffix(".played").open("a") as record:
+        with script.with_suffix(".episodes").open("a") as record:
             record.write(f"{int(folder.name)} {schedule.seed} {os.getpid()}\n")
         behaviour = behaviours.get(str(int(folder.name)), "")
         if behaviour == "hang":

@@ -71,7 +71,7 @@ class ScriptedCampaign:
 
     @property
     def episodes_run(self) -> list[int]:
-        return sorted(int(line.split()[0]) for line in self.script.with_suffix(".played").read_text().splitlines())
+        return sorted(int(line.split()[0]) for line in self.script.with_suffix(".episodes").read_text().splitlines())
 
 
 @pytest.fixture(autouse=True)
@@ -83,7 +83,7 @@ def test_every_episode_runs_once_on_parallel_workers(tmp_path):
     campaign = ScriptedCampaign(tmp_path / "night")
     assert [outcome.verdict for outcome in campaign.run()] == [Verdict.PASS] * 6
     assert campaign.episodes_run == [0, 1, 2, 3, 4, 5]
-    processes = {line.split()[2] for line in campaign.script.with_suffix(".played").read_text().splitlines()}
+    processes = {line.split()[2] for line in campaign.script.with_suffix(".episodes").read_text().splitlines()}
     assert len(processes) == 2
     assert any("6 episodes" in line and "an hour" in line for line in campaign.lines)
 
@@ -149,22 +149,22 @@ def test_a_campaign_resumes_after_kill_9(tmp_path):
             break
     os.killpg(process.pid, signal.SIGKILL)
     process.wait()
-    for line in campaign.script.with_suffix(".played").read_text().splitlines():
+    for line in campaign.script.with_suffix(".episodes").read_text().splitlines():
         try:
             os.kill(int(line.split()[2]), signal.SIGKILL)  # the hung worker
         except ProcessLookupError:
             continue
     before = {number: count for number, count in Counter(campaign.episodes_run).items()}
-    again = ScriptedCampaign(folder, {"takes": 0.0})
-    done = {entry.number: entry.outcome for entry in again.store.episodes() if entry.outcome is not None}
+    resumed = ScriptedCampaign(folder, {"takes": 0.0})
+    done = {entry.number: entry.outcome for entry in resumed.store.episodes() if entry.outcome is not None}
     assert done and len(done) < 6
-    schedules = {entry.number: entry.schedule for entry in again.store.episodes()}
-    outcomes = again.run()
+    schedules = {entry.number: entry.schedule for entry in resumed.store.episodes()}
+    outcomes = resumed.run()
     assert [outcome.verdict for outcome in outcomes] == [Verdict.PASS] * 6
-    after = Counter(again.episodes_run)
+    after = Counter(resumed.episodes_run)
     assert all(after[number] == before[number] for number in done), "a finished episode must not run again"
-    assert after[3] == before[3] + 1 and again.reaped == 1
-    assert all(entry.schedule == schedules.get(entry.number, entry.schedule) for entry in again.store.episodes())
+    assert after[3] == before[3] + 1 and resumed.reaped == 1
+    assert all(entry.schedule == schedules.get(entry.number, entry.schedule) for entry in resumed.store.episodes())
 
 
 def run_campaign_in(folder) -> None:
@@ -194,10 +194,10 @@ def test_elapsed_time_accumulates_across_sessions(tmp_path):
     first = CampaignStore(tmp_path, plan)
     first.add_elapsed(9.0)
     first.close()
-    again = CampaignStore(tmp_path, plan)
-    assert again.elapsed_s == 9.0
-    again.add_elapsed(2.0)
-    again.close()
+    reopened = CampaignStore(tmp_path, plan)
+    assert reopened.elapsed_s == 9.0
+    reopened.add_elapsed(2.0)
+    reopened.close()
     campaign = ScriptedCampaign(tmp_path, plan=plan)
     assert campaign.run() == []
 
@@ -251,9 +251,9 @@ def test_the_guide_learns_and_is_restored_on_resume(tmp_path):
     guide = Guide()
     ScriptedCampaign(tmp_path / "night", {"1": "fail"}, guide=guide).run()
     assert sum(guide.situation_counts.values()) == 6
-    again = Guide()
-    ScriptedCampaign(tmp_path / "night", guide=again).run()
-    assert again.situation_counts == guide.situation_counts
+    restored = Guide()
+    ScriptedCampaign(tmp_path / "night", guide=restored).run()
+    assert restored.situation_counts == guide.situation_counts
 
 
 # --- reports ----------------------------------------------------------------------------------------------------------

@@ -69,47 +69,47 @@ def schedule(*actions: dict, length: float = 20.0):
     return parse_schedule({"topology": "web-iscsi", "service": "web", "length": length, "actions": list(actions)}, "x")
 
 
-def event_data(stage, kind: str) -> list[dict]:
-    return [event.data for event in stage.run.log.events() if event.kind == kind]
+def event_data(context, kind: str) -> list[dict]:
+    return [event.data for event in context.run.log.events() if event.kind == kind]
 
 
-def record_reply(stage, node: str) -> None:
-    stage.run.log.record(
+def record_reply(context, node: str) -> None:
+    context.run.log.record(
         "client",
         node,
         "reply",
-        {"service": "web", "ok": True, "sent_ns": stage.clock.now_ns(), "from": node, "status": 200, "error": None},
+        {"service": "web", "ok": True, "sent_ns": context.clock.now_ns(), "from": node, "status": 200, "error": None},
     )
 
 
-def test_actions_are_injected_and_healed_on_time(stage, tickle):
+def test_actions_are_injected_and_healed_on_time(context, tickle):
     executor = ScheduleExecutor(
-        stage,
+        context,
         schedule(
             {"fault": "tickle", "with": {"node": A}, "at": 0.3, "for": 0.2},
             {"fault": "tickle", "with": {"node": B}, "at": 0.1, "for": 0.1},
         ),
     )
     executor.run()
-    start = next(event.t_ns for event in stage.run.log.events() if event.kind == "chaos")
+    start = next(event.t_ns for event in context.run.log.events() if event.kind == "chaos")
     nodes = {
-        event.data["id"]: event.data["targets"][0] for event in stage.run.log.events() if event.kind == "fault.begin"
+        event.data["id"]: event.data["targets"][0] for event in context.run.log.events() if event.kind == "fault.begin"
     }
     at = {
         (event.kind, nodes[event.data["id"]]): (event.t_ns - start) / 1e9
-        for event in stage.run.log.events()
+        for event in context.run.log.events()
         if event.kind in ("fault.begin", "fault.confirmed", "fault.healed")
     }
     # These are lower bounds. Any further delay depends on the host.
     assert at["fault.begin", B] >= 0.1 and at["fault.healed", B] >= at["fault.confirmed", B] + 0.1
     assert at["fault.begin", A] >= 0.3 and at["fault.healed", A] >= at["fault.confirmed", A] + 0.2
-    assert executor.confirmed == 2 and not stage.cluster.faults.active
+    assert executor.confirmed == 2 and not context.cluster.faults.active
 
 
 @pytest.mark.parametrize(("heals_all", "left"), [(False, [A]), (True, [])])
-def test_an_action_without_a_duration_stays_active_unless_all_are_healed(stage, tickle, heals_all, left):
+def test_an_action_without_a_duration_stays_active_unless_all_are_healed(context, tickle, heals_all, left):
     ScheduleExecutor(
-        stage,
+        context,
         schedule(
             {"fault": "tickle", "with": {"node": A}, "at": 0.1},
             {"fault": "tickle", "with": {"node": B}, "at": 0.1, "for": 0.1},
@@ -117,63 +117,63 @@ def test_an_action_without_a_duration_stays_active_unless_all_are_healed(stage, 
         ),
         heals_all=heals_all,
     ).run()
-    assert [active.fault.node for active in stage.cluster.faults.active] == left
+    assert [active.fault.node for active in context.cluster.faults.active] == left
 
 
 @pytest.mark.parametrize("is_declared", [True, False])
-def test_a_slow_healing_is_awaited_if_the_fault_declares_a_timeout(stage, tickle, monkeypatch, is_declared):
+def test_a_slow_healing_is_awaited_if_the_fault_declares_a_timeout(context, tickle, monkeypatch, is_declared):
     """Regression: the verdict was BROKEN because a replica was still resynchronising after four minutes."""
     monkeypatch.setattr(FAULTS["tickle"], "heal", lambda self, cluster: cluster.clock.sleep(300))
     if is_declared:
         monkeypatch.setattr(FAULTS["tickle"], "heal_timeout_s", lambda self, cluster: 300.0, raising=False)
     with contextlib.nullcontext() if is_declared else pytest.raises(ClusterError, match="did not end"):
-        ScheduleExecutor(stage, schedule({"fault": "tickle", "with": {"node": A}, "at": 0.1, "for": 0.1})).run()
+        ScheduleExecutor(context, schedule({"fault": "tickle", "with": {"node": A}, "at": 0.1, "for": 0.1})).run()
 
 
-def test_an_anchored_action_waits_for_its_moment(stage, tickle):
-    stage.run.log.listeners.append(
+def test_an_anchored_action_waits_for_its_moment(context, tickle):
+    context.run.log.listeners.append(
         lambda event: (
             event.kind == "fault.confirmed"
             and event.data["id"] == 1
-            and stage.run.log.record("bmc", A, "bmc.request", {"action": "off"})
+            and context.run.log.record("bmc", A, "bmc.request", {"action": "off"})
         )
     )
     ScheduleExecutor(
-        stage,
+        context,
         schedule(
             {"fault": "tickle", "with": {"node": A}, "at": 0.1, "for": 0.1},
             {"fault": "tickle", "with": {"node": B}, "after": "fencing starts", "delay": 0.1, "for": 0.1},
         ),
     ).run()
-    assert [data["targets"] for data in event_data(stage, "fault.begin")] == [[A], [B]]
-    assert event_data(stage, "anchor")[0]["wanted_s"] == 0.1
+    assert [data["targets"] for data in event_data(context, "fault.begin")] == [[A], [B]]
+    assert event_data(context, "anchor")[0]["wanted_s"] == 0.1
 
 
-def test_a_moment_that_never_comes_is_harmless(stage, tickle):
+def test_a_moment_that_never_comes_is_harmless(context, tickle):
     ScheduleExecutor(
-        stage,
+        context,
         schedule(
             {"fault": "tickle", "with": {"node": A}, "at": 0.1, "for": 0.1},
             {"fault": "tickle", "with": {"node": B}, "after": "fencing starts", "for": 0.1},
             length=2.0,
         ),
     ).run()
-    assert len(event_data(stage, "fault.begin")) == 1 and not event_data(stage, "fault.unconfirmed")
+    assert len(event_data(context, "fault.begin")) == 1 and not event_data(context, "fault.unconfirmed")
 
 
-def test_the_active_node_is_resolved_at_injection(stage, tickle):
-    record_reply(stage, B)
+def test_the_active_node_is_resolved_at_injection(context, tickle):
+    record_reply(context, B)
     ScheduleExecutor(
-        stage, schedule({"fault": "tickle", "with": {"node": "the node that serves now"}, "at": 0.1, "for": 0.1})
+        context, schedule({"fault": "tickle", "with": {"node": "the node that serves now"}, "at": 0.1, "for": 0.1})
     ).run()
-    assert event_data(stage, "fault.begin")[0]["targets"] == [B]
-    assert event_data(stage, "chaos.hit")[0]["roles"] == {B: "serves"}
+    assert event_data(context, "fault.begin")[0]["targets"] == [B]
+    assert event_data(context, "chaos.hit")[0]["roles"] == {B: "serves"}
 
 
-def test_impossible_actions_are_skipped_with_a_reason(stage, tickle):
-    stage.cluster.machines[A].power_off()
+def test_impossible_actions_are_skipped_with_a_reason(context, tickle):
+    context.cluster.machines[A].power_off()
     ScheduleExecutor(
-        stage,
+        context,
         schedule(
             {"fault": "tickle", "with": {"node": "the node that serves now"}, "at": 0, "for": 0.1},
             {"fault": "tickle", "with": {"node": A}, "at": 0, "for": 0.1},
@@ -181,74 +181,74 @@ def test_impossible_actions_are_skipped_with_a_reason(stage, tickle):
         ),
         lambda name: "this host has no pause" if name == "hang" else None,
     ).run()
-    assert {(data["number"], data["reason"]) for data in event_data(stage, "chaos.skipped")} == {
+    assert {(data["number"], data["reason"]) for data in event_data(context, "chaos.skipped")} == {
         (0, "no node is running web now"),
         (1, "rs-01 is not running"),
         (2, "this host has no pause"),
     }
-    assert not event_data(stage, "fault.begin")
+    assert not event_data(context, "fault.begin")
 
 
-def test_a_move_to_the_active_node_is_skipped(stage):
-    record_reply(stage, B)
+def test_a_move_to_the_active_node_is_skipped(context):
+    record_reply(context, B)
     ScheduleExecutor(
-        stage, schedule({"fault": "move", "with": {"service": "web", "node": B}, "at": 0.1, "for": 0.1})
+        context, schedule({"fault": "move", "with": {"service": "web", "node": B}, "at": 0.1, "for": 0.1})
     ).run()
-    assert [data["reason"] for data in event_data(stage, "chaos.skipped")] == ["rs-02 is already the active node"]
+    assert [data["reason"] for data in event_data(context, "chaos.skipped")] == ["rs-02 is already the active node"]
 
 
-def test_the_second_of_two_conflicting_actions_is_skipped(stage, tickle):
+def test_the_second_of_two_conflicting_actions_is_skipped(context, tickle):
     ScheduleExecutor(
-        stage,
+        context,
         schedule(
             {"fault": "tickle", "with": {"node": A}, "at": 0, "for": 0.5},
             {"fault": "tickle", "with": {"node": A}, "at": 0.2, "for": 0.1},
         ),
     ).run()
-    assert "already holds tickle" in event_data(stage, "chaos.skipped")[0]["reason"]
+    assert "already holds tickle" in event_data(context, "chaos.skipped")[0]["reason"]
 
 
-def test_an_ineffective_fault_is_recorded_and_healed(stage, tickle):
+def test_an_ineffective_fault_is_recorded_and_healed(context, tickle):
     tickle.add(A)
-    executor = ScheduleExecutor(stage, schedule({"fault": "tickle", "with": {"node": A}, "at": 0, "for": 0.1}))
+    executor = ScheduleExecutor(context, schedule({"fault": "tickle", "with": {"node": A}, "at": 0, "for": 0.1}))
     executor.run()
-    assert event_data(stage, "fault.unconfirmed") and event_data(stage, "fault.healed") and executor.confirmed == 0
+    assert event_data(context, "fault.unconfirmed") and event_data(context, "fault.healed") and executor.confirmed == 0
 
 
-def test_a_bug_in_a_fault_breaks_the_run(stage, tickle, monkeypatch):
+def test_a_bug_in_a_fault_breaks_the_run(context, tickle, monkeypatch):
     monkeypatch.setattr(FAULTS["tickle"], "inject", lambda self, cluster: 1 / 0)
-    ScheduleExecutor(stage, schedule({"fault": "tickle", "with": {"node": A}, "at": 0, "for": 0.1})).run()
-    assert "ZeroDivisionError" in event_data(stage, "broken")[0]["reason"]
+    ScheduleExecutor(context, schedule({"fault": "tickle", "with": {"node": A}, "at": 0, "for": 0.1})).run()
+    assert "ZeroDivisionError" in event_data(context, "broken")[0]["reason"]
 
 
-def test_an_interrupt_does_not_wait_for_healing(stage, tickle, monkeypatch):
+def test_an_interrupt_does_not_wait_for_healing(context, tickle, monkeypatch):
     executor = ScheduleExecutor(
-        stage, schedule({"fault": "tickle", "with": {"node": A}, "at": 0, "for": 60}, length=60)
+        context, schedule({"fault": "tickle", "with": {"node": A}, "at": 0, "for": 60}, length=60)
     )
 
     def interrupted(*_: Any) -> None:
-        stage.run.log.wait_for(lambda event: event.kind == "fault.confirmed", WAIT_TIMEOUT_S, "a fault")
+        context.run.log.wait_for(lambda event: event.kind == "fault.confirmed", WAIT_TIMEOUT_S, "a fault")
         raise KeyboardInterrupt
 
     monkeypatch.setattr(executor, "_wait", interrupted)
-    start = stage.clock.now()
+    start = context.clock.now()
     with pytest.raises(KeyboardInterrupt):
         executor.run()
-    assert not event_data(stage, "fault.healed") and stage.clock.now() - start < 60  # all threads have ended
+    assert not event_data(context, "fault.healed") and context.clock.now() - start < 60  # all threads have ended
 
 
 @pytest.mark.parametrize(("silent", "invalid"), [((), False), ((A,), False), ((A, B), True)])
-def test_an_episode_is_invalid_if_no_action_took_effect(stage, tickle, silent, invalid):
+def test_an_episode_is_invalid_if_no_action_took_effect(context, tickle, silent, invalid):
     tickle.update(silent)
     ScheduleExecutor(
-        stage,
+        context,
         schedule(
             {"fault": "tickle", "with": {"node": A}, "at": 0, "for": 0.1},
             {"fault": "tickle", "with": {"node": B}, "at": 0, "for": 0.1},
         ),
     ).run()
     tally = Tally("evidence")
-    history = build_history(stage.run.log.events(), stage.cluster.topology)
+    history = build_history(context.run.log.events(), context.cluster.topology)
     _judge_faults(history, tally)
     assert tally.result("well").verdict is Verdict.PASS
     _judge_chaos(history, tally)
@@ -269,18 +269,18 @@ def test_a_cluster_that_collapses_before_any_fault_fails():
 # --- as a step, and as an episode ---- -------------------------------------------------------------------------------
 
 
-def test_the_chaos_step_generates_runs_and_saves_a_schedule(stage, tickle, tmp_path, monkeypatch):
+def test_the_chaos_step_generates_runs_and_saves_a_schedule(context, tickle, tmp_path, monkeypatch):
     monkeypatch.setattr("fenceline.chaos.executor.local_environment", lambda driver: None)
     monkeypatch.setattr("fenceline.chaos.executor.unmet_requirements", lambda names, where: [])
     profile = tmp_path / "mine.yaml"
     profile.write_text("faults: {tickle: 1}\nrest: [100ms, 300ms]\nlasts: [100ms, 200ms]\nanchored: 0\nmoving: 0\n")
-    run_chaos(stage, str(profile), 1.0, 7)
-    generated = load_schedule(stage.run.folder / SCHEDULE_FILE)
+    run_chaos(context, str(profile), 1.0, 7)
+    generated = load_schedule(context.run.folder / SCHEDULE_FILE)
     assert generated.seed == 7 and len(generated.actions) >= 2
-    assert len(event_data(stage, "chaos.hit")) + len(event_data(stage, "chaos.skipped")) == len(generated.actions)
+    assert len(event_data(context, "chaos.hit")) + len(event_data(context, "chaos.skipped")) == len(generated.actions)
     tickle.update((A, B))
     with pytest.raises(FaultError, match="took effect"):
-        run_chaos(stage, str(profile), 1.0, 8)
+        run_chaos(context, str(profile), 1.0, 8)
 
 
 def test_an_episode_is_a_judged_run(tickle, tmp_path, monkeypatch):
@@ -361,14 +361,14 @@ def test_in_virtual_time_the_same_schedule_gives_the_same_log(web, tmp_path, tic
 
 def test_a_schedule_with_stays_runs_for_its_full_length(web, tmp_path, tickle):
     elapsed_s = []
-    for stays in (False, True):
-        clock, folder = VirtualClock(7), tmp_path / str(stays)
+    for is_permanent in (False, True):
+        clock, folder = VirtualClock(7), tmp_path / str(is_permanent)
         folder.mkdir()
         with make_cluster(web, folder, EventLog(clock=clock)) as cluster:
             ScheduleExecutor(
                 make_context(cluster, folder, "web"),
                 schedule({"fault": "tickle", "with": {"node": A}, "at": 1, "for": 2}, length=60.0).model_copy(
-                    update={"stays": stays}
+                    update={"stays": is_permanent}
                 ),
             ).run()
             elapsed_s.append(clock.now())

@@ -130,7 +130,7 @@ def test_no_episode_is_lost_or_counted_twice_when_workers_die(scheduler, workers
     assert [outcome.verdict for outcome in outcomes] == [Verdict.PASS] * 24
     assert sum(line.startswith("episode") for line in lines) == 24
     assert len(list((tmp_path / "night" / "episodes").glob("*/run/schedule.yaml"))) == 24
-    run_counts = Counter(int(line.split()[0]) for line in script.with_suffix(".played").read_text().splitlines())
+    run_counts = Counter(int(line.split()[0]) for line in script.with_suffix(".episodes").read_text().splitlines())
     assert set(run_counts) == set(range(24))
 
 
@@ -187,7 +187,7 @@ def test_a_worker_with_different_code_is_refused(scheduler, workers, tmp_path):
     Campaign(tmp_path / "night", plan, CampaignStore(tmp_path / "night", plan), fleet, generator_for).run()
     (refused,) = (line for line in lines if "refused" in line)
     assert "the worker other" in refused and "its code is xyz, here it is abc" in refused
-    assert {line.split()[2] for line in script.with_suffix(".played").read_text().splitlines()}.__len__() == 1
+    assert {line.split()[2] for line in script.with_suffix(".episodes").read_text().splitlines()}.__len__() == 1
 
 
 def test_an_unreachable_scheduler_is_reported(monkeypatch):

@@ -41,7 +41,7 @@ def python_on(disk: SmallDisk, *arguments: object) -> tuple[int, str]:
         stderr=subprocess.STDOUT,
         timeout=WAIT_TIMEOUT_S,
     )
-    assert not any(word in done.stdout for word in ("Traceback", "INTERNALERROR", "internal error")), done.stdout
+    assert not any(fragment in done.stdout for fragment in ("Traceback", "INTERNALERROR", "internal error")), done.stdout
     return done.returncode, done.stdout
 
 
@@ -71,13 +71,13 @@ def test_a_campaign_stops_and_resumes_without_running_an_episode_twice(disk, tmp
     (disk.view / FILLER).unlink()
     status, output = nightly(disk, {})
     assert status == 0 and "4 episodes: 4 PASS" in output, output
-    assert [line.split()[0] for line in (tmp_path / "script.played").read_text().splitlines()] == ["0", "1", "2", "3"]
+    assert [line.split()[0] for line in (tmp_path / "script.episodes").read_text().splitlines()] == ["0", "1", "2", "3"]
 
 
 def test_a_campaign_does_not_start_on_a_full_disk(disk, tmp_path):
     fill(disk.view)
     status, output = nightly(disk, {})
-    assert status == 2 and MESSAGE in output and not (tmp_path / "script.played").exists()
+    assert status == 2 and MESSAGE in output and not (tmp_path / "script.episodes").exists()
 
 
 FILLING = """

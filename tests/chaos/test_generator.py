@@ -70,8 +70,8 @@ def test_an_episode_shorter_than_the_longest_rest_still_has_an_action(web):
 
 
 def test_the_footprint_of_an_unhealed_fault_lasts_until_the_end(web):
-    stays = Action.model_validate({"fault": "power-off", "with": {"node": "rs-01"}, "at": 5})
-    assert ScheduleGenerator(web, load_profile("power")).footprint(stays, 60).end_s == 60
+    permanent = Action.model_validate({"fault": "power-off", "with": {"node": "rs-01"}, "at": 5})
+    assert ScheduleGenerator(web, load_profile("power")).footprint(permanent, 60).end_s == 60
 
 
 def test_an_application_is_killed_on_the_active_node(web):

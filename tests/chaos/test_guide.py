@@ -90,8 +90,8 @@ def test_a_mutation_differs_from_its_base(generator):
 
 def test_an_attempted_hit_has_less_weight_even_if_it_missed(generator):
     guide = Guide()
-    aimed = generator.predicted_situations(guide.schedule(generator, 1, 60))
-    assert aimed and all(guide.prefer(hit) < Guide().prefer(hit) for hit in aimed)
+    targeted = generator.predicted_situations(guide.schedule(generator, 1, 60))
+    assert targeted and all(guide.prefer(hit) < Guide().prefer(hit) for hit in targeted)
 
 
 def test_the_history_keeps_hits_and_the_corpus(tmp_path, generator):
@@ -134,7 +134,7 @@ def test_coverage_is_drawn_as_svg():
 
 def test_guided_actions_during_a_takeover_target_the_surviving_node(web):
     generator = ScheduleGenerator(web, Profile(ground="any", faults={"power-off": 1, "dns-gone": 1}, anchored=1))
-    aimed = [
+    targeted = [
         schedule.actions[1]
         for seed in range(60)
         if len((schedule := Guide().schedule(generator, seed, 20)).actions) > 1
@@ -143,7 +143,7 @@ def test_guided_actions_during_a_takeover_target_the_surviving_node(web):
         and schedule.actions[0].parameters["node"] != "rs-02"
         and sum(a.fault == "power-off" for a in schedule.actions) == 1
     ]
-    assert aimed and {action.parameters["node"] for action in aimed} == {"rs-02"}
+    assert targeted and {action.parameters["node"] for action in targeted} == {"rs-02"}
 
 
 def test_guided_schedules_cover_more_ordered_pairs_of_faults(web):

@@ -18,7 +18,7 @@ from fenceline.host import rootless
 from fenceline.machines.image.guest_image import find_image
 from tests.chaos.test_full_disk import FAKE_FENCELINE, PLAN
 from tests.chaos.test_remote_scenarios import PATIENT
-from tests.chaos.test_ssh_worker import PASSES, uri  # noqa: F401
+from tests.chaos.test_ssh_worker import PASSING_SCRIPT, uri  # noqa: F401
 from tests.chaos.test_tls import running_fleet
 from tests.clocks import WAIT_TIMEOUT_S, eventually
 from tests.fakecluster import ROOT
@@ -68,16 +68,16 @@ def test_a_signal_waits_for_the_end_of_an_uninterrupted_block():
 def test_a_campaign_keeps_its_results_and_says_that_it_was_interrupted(tmp_path):
     (tmp_path / "script.json").write_text(json.dumps({"2": "hang"}))
     (tmp_path / "plan.yaml").write_text(PLAN)
-    played = tmp_path / "script.played"
+    episode_log = tmp_path / "script.episodes"
     with python_in(
         tmp_path, "-c", FAKE_FENCELINE, tmp_path / "script.json", "chaos", "nightly", "plan.yaml", "-o", "night"
     ) as process:
-        eventually(lambda: (played.exists() and played.read_text().count("\n") == 3) or process.poll() is not None)
+        eventually(lambda: (episode_log.exists() and episode_log.read_text().count("\n") == 3) or process.poll() is not None)
         os.killpg(process.pid, signal.SIGTERM)
         output = process.communicate(timeout=WAIT_TIMEOUT_S)[0]
     assert process.returncode == 130 and "interrupted" in output and "2 PASS" in output, output
     assert (tmp_path / "night" / "report.html").is_file()
-    assert not Path(f"/proc/{played.read_text().split()[-1]}").exists()
+    assert not Path(f"/proc/{episode_log.read_text().split()[-1]}").exists()
 
 
 #: `fenceline` with fake clusters. SIGTERM comes while the cluster of a judged episode is taken down.
@@ -115,7 +115,7 @@ def test_an_episode_that_has_its_verdict_is_kept_and_its_teardown_is_finished(tm
 def _write_long_project(folder: Path) -> None:
     (folder / "conftest.py").write_text(CONFTEST + PATIENT + f"HERE = pathlib.Path({str(folder)!r})\n")
     (folder / "f.feature").write_text(
-        PASSES
+        PASSING_SCRIPT
         + """
       Scenario: Long
         Given the topology "web-iscsi" is up and "web" is answering

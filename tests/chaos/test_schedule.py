@@ -38,11 +38,11 @@ def test_a_handwritten_schedule_is_read(handwritten, web):
 
 
 def test_a_schedule_survives_a_round_trip(handwritten, tmp_path):
-    again = tmp_path / "again.yaml"
-    again.write_text(dump_schedule(handwritten))
-    assert load_schedule(again) == handwritten
-    assert dump_schedule(load_schedule(again)) == dump_schedule(handwritten)
-    assert load_schedule(again).key == handwritten.key
+    copy_path = tmp_path / "again.yaml"
+    copy_path.write_text(dump_schedule(handwritten))
+    assert load_schedule(copy_path) == handwritten
+    assert dump_schedule(load_schedule(copy_path)) == dump_schedule(handwritten)
+    assert load_schedule(copy_path).key == handwritten.key
 
 
 def test_the_key_depends_on_the_actions_but_not_on_the_seed(handwritten):
@@ -113,8 +113,8 @@ def test_a_changed_topology_is_refused(handwritten, web):
 
 
 def test_only_node_parameters_are_resolved_as_roles(handwritten):
-    given = handwritten.actions[1].parameters
-    assert resolve_roles("network-cut", given, {ACTIVE_NODE_NOW: "rs-02"}.__getitem__) == {
+    parameters = handwritten.actions[1].parameters
+    assert resolve_roles("network-cut", parameters, {ACTIVE_NODE_NOW: "rs-02"}.__getitem__) == {
         "node": "rs-02",
         "networks": "heartbeat",
     }

@@ -40,11 +40,11 @@ def faults(schedule: Schedule) -> list[str]:
     return [action.fault for action in schedule.actions]
 
 
-def long_schedule(web, *planted: dict) -> Schedule:
-    """Generate a long schedule that also contains the ``planted`` actions."""
+def long_schedule(web, *culprits: dict) -> Schedule:
+    """Generate a long schedule that also contains the actions ``culprits``."""
     profile = load_profile("network").model_copy(update={"anchored": 0.0})
     generated = ScheduleGenerator(web, profile).generate(11, 200)
-    extra_actions = parse_schedule({"topology": "web-iscsi", "actions": list(planted)}, "planted").actions
+    extra_actions = parse_schedule({"topology": "web-iscsi", "actions": list(culprits)}, "planted").actions
     actions = sorted([*generated.actions, *extra_actions], key=lambda action: action.at)
     assert len(actions) >= 10
     return generated.with_actions(actions)
@@ -147,14 +147,14 @@ def test_a_time_is_replaced_by_a_preceding_moment(web):
     def rule(schedule: Schedule) -> bool:
         return {"power-off", "clock-step"} <= set(faults(schedule))
 
-    asked = []
+    attempts = []
 
     def moments(outcome: Outcome, number: int):
-        asked.append(number)
+        attempts.append(number)
         return [("fencing starts", 0.234)]
 
     result = Shrinker(FakeRunner(rule), moments=moments).shrink(long_schedule(web, POWER, STEP))
-    assert result.schedule.actions[0].at == 2 and asked == [1]
+    assert result.schedule.actions[0].at == 2 and attempts == [1]
     assert result.schedule.actions[1].when == "230 ms after fencing starts"
 
 

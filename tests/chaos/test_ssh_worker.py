@@ -28,7 +28,7 @@ assert sys.argv[1:] == ["worker", "-"], sys.argv
 serve({{**identity(), **CHANGES}}, sys.stdin, sys.stdout)
 """
 
-PASSES = """
+PASSING_SCRIPT = """
     Feature: Elsewhere
       @verdict-PASS
       Scenario: Passes
@@ -54,7 +54,7 @@ def uri(tmp_path):
 
 
 def test_scenarios_run_remotely_and_are_reported_locally(tmp_path, uri):
-    done = session(tmp_path, PASSES, FAILS, options=("--fenceline-libvirt-uri", uri(), "--fenceline-seed=7"))
+    done = session(tmp_path, PASSING_SCRIPT, FAILS, options=("--fenceline-libvirt-uri", uri(), "--fenceline-seed=7"))
     assert done.code == 1 and "1 failed, 1 passed, 1 skipped" in done.output, done.output
     assert "single mount: as the tag says" in done.output
     assert "node7: " in done.output, "the remote progress must be shown"
@@ -64,7 +64,7 @@ def test_scenarios_run_remotely_and_are_reported_locally(tmp_path, uri):
 
 @pytest.mark.parametrize(("named", "used"), [("auto", "libvirt"), ("uml", "uml")])
 def test_the_remote_driver_defaults_to_libvirt(tmp_path, uri, named, used):
-    done = session(tmp_path, PASSES, options=("--fenceline-libvirt-uri", uri(), f"--driver={named}"))
+    done = session(tmp_path, PASSING_SCRIPT, options=("--fenceline-libvirt-uri", uri(), f"--driver={named}"))
     assert f"node7: fenceline: driver {used}," in done.output, done.output
 
 
@@ -76,14 +76,14 @@ def test_the_remote_driver_defaults_to_libvirt(tmp_path, uri, named, used):
     ],
 )
 def test_a_different_fenceline_is_refused(tmp_path, uri, changes, message):
-    done = session(tmp_path, PASSES, options=("--fenceline-libvirt-uri", uri(**changes)))
+    done = session(tmp_path, PASSING_SCRIPT, options=("--fenceline-libvirt-uri", uri(**changes)))
     assert done.code == pytest.ExitCode.USAGE_ERROR and message in done.output and "Traceback" not in done.output
 
 
 def test_a_host_without_fenceline_is_reported_with_its_output(tmp_path, uri):
     address = uri()
     (tmp_path / "there").unlink()
-    done = session(tmp_path, PASSES, options=("--fenceline-libvirt-uri", address))
+    done = session(tmp_path, PASSING_SCRIPT, options=("--fenceline-libvirt-uri", address))
     assert done.code == pytest.ExitCode.USAGE_ERROR and "Traceback" not in done.output
     assert "node7 cannot run scenarios" in done.output and "not found" in done.output
     assert "fenceline image build" in done.output

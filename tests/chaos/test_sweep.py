@@ -193,7 +193,7 @@ def test_the_base_runs_first_and_finished_runs_are_not_repeated(tmp_path):
     assert (Path(outcomes[0].folder) / "events.jsonl").exists()  # the points come from this file
     outcomes, schedules = sweep([(Point(4, 5.0, "x"), {"node": "rs-02"})])
     assert len(outcomes) == 2 and [action.fault for action in schedules[1].actions] == ["network-cut", "power-off"]
-    assert (tmp_path / "script.played").read_text().split()[::3] == ["0", "1"]
+    assert (tmp_path / "script.episodes").read_text().split()[::3] == ["0", "1"]
 
 
 @pytest.mark.parametrize(
@@ -219,7 +219,7 @@ def test_usage_errors_are_reported_before_anything_runs(tmp_path, capsys, monkey
 
 def test_an_interrupt_during_the_first_run_leaves_nothing(tmp_path, capsys, monkeypatch):
     def interrupted(workers, within):
-        eventually((tmp_path / "script.played").exists, "the base run to start")
+        eventually((tmp_path / "script.episodes").exists, "the base run to start")
         (tmp_path / "out" / "episodes" / "00000" / "consoles").mkdir(parents=True)
         raise KeyboardInterrupt
 

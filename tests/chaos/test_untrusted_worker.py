@@ -29,7 +29,7 @@ from fenceline.model.verdict import Verdict
 from fenceline.report.coverage import coverage_svg
 from fenceline.report.untrusted import import_allure_results, safe_svg
 from tests.chaos.test_campaign import PLAN, generator_for
-from tests.chaos.test_ssh_worker import PASSES, uri  # noqa: F401
+from tests.chaos.test_ssh_worker import PASSING_SCRIPT, uri  # noqa: F401
 from tests.scenario.test_plugin import CONFTEST, session
 
 SCRIPT = "alert(1)"
@@ -227,7 +227,7 @@ def test_malformed_answers_over_ssh_break_only_their_scenarios(tmp_path, uri):  
     (tmp_path / "there").write_text(f"#!/bin/sh\necho '{{}}'\n{script}")
     no_identity_check = "import fenceline.chaos.workers.identity\nfenceline.chaos.workers.identity.identity = dict\n"
     done = session(
-        tmp_path, *[PASSES] * 4, options=("--fenceline-libvirt-uri", address), conftest=CONFTEST + no_identity_check
+        tmp_path, *[PASSING_SCRIPT] * 4, options=("--fenceline-libvirt-uri", address), conftest=CONFTEST + no_identity_check
     )
     assert "1 passed" in done.output and "3 errors" in done.output and "Traceback" not in done.output, done.output
     assert (tmp_path / "runs" / "old" / "run.json").read_text() == "mine"
@@ -275,7 +275,7 @@ def nothing_is_trusted():
 """
     done = session(
         tmp_path,
-        PASSES + "        And nothing is trusted\n",
+        PASSING_SCRIPT + "        And nothing is trusted\n",
         conftest=CONFTEST + check,
         options=(
             "--fenceline-libvirt-uri",

@@ -18,22 +18,22 @@ def folder(tmp_path):
 
 
 def test_openssh_reads_the_machines_names(folder):
-    asked = subprocess.run(
+    result = subprocess.run(
         ["ssh", "-G", "-F", folder / "ssh_config", "san-01"], capture_output=True, text=True, check=True
     )
-    told = dict(line.split(" ", 1) for line in asked.stdout.splitlines() if " " in line)
-    assert (told["hostname"], told["user"], told["hostkeyalias"]) == ("10.71.4.41", "root", "san-01")
-    assert told["stricthostkeychecking"] in ("true", "yes") and told["batchmode"] == "yes"
-    assert told["proxycommand"].startswith(f"{folder}/enter bash -c 'exec 3<>/dev/tcp/$0/$1;")
-    assert told["controlpath"] == f"{folder}/ssh-san-01"
+    options = dict(line.split(" ", 1) for line in result.stdout.splitlines() if " " in line)
+    assert (options["hostname"], options["user"], options["hostkeyalias"]) == ("10.71.4.41", "root", "san-01")
+    assert options["stricthostkeychecking"] in ("true", "yes") and options["batchmode"] == "yes"
+    assert options["proxycommand"].startswith(f"{folder}/enter bash -c 'exec 3<>/dev/tcp/$0/$1;")
+    assert options["controlpath"] == f"{folder}/ssh-san-01"
     assert (folder / "known_hosts").read_text().splitlines()[0] == "rs-01,10.71.4.11 ssh-ed25519 AAAA"
 
 
 def test_the_options_do_not_apply_to_other_hosts(folder):
-    asked = subprocess.run(
+    result = subprocess.run(
         ["ssh", "-G", "-F", folder / "ssh_config", "example"], capture_output=True, text=True, check=True
     )
-    assert "proxycommand" not in asked.stdout and "id_ed25519" not in asked.stdout.split("identityfile")[0]
+    assert "proxycommand" not in result.stdout and "id_ed25519" not in result.stdout.split("identityfile")[0]
 
 
 def test_enter_runs_a_command_in_the_fabric(folder):

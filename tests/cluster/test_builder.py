@@ -28,17 +28,17 @@ def plan(tmp_path):
     driver = SimpleNamespace(boot_time=4.0, seed=lambda seed: seed.setup.append("the driver's own"))
     topology = load_topology("web-iscsi")
     images = {node: SimpleNamespace(rootfs=tmp_path / node, boots_itself=False) for node in topology.nodes}
-    made = MachinePlan(topology, Secrets(bytes(32)), images, fabric, stack, driver, tmp_path, tmp_path / "consoles")
-    return SimpleNamespace(plan=made, seeded=seeded)
+    machine_plan = MachinePlan(topology, Secrets(bytes(32)), images, fabric, stack, driver, tmp_path, tmp_path / "consoles")
+    return SimpleNamespace(plan=machine_plan, seeded=seeded)
 
 
 def test_all_secrets_derive_from_one():
     assert Secrets(b"one") == Secrets(b"one")
-    one, other = Secrets(b"one"), Secrets(b"other")
-    assert {one.key, one.host_key, one.bmc_password, one.storage}.isdisjoint(
+    first, other = Secrets(b"one"), Secrets(b"other")
+    assert {first.key, first.host_key, first.bmc_password, first.storage}.isdisjoint(
         {other.key, other.host_key, other.bmc_password, other.storage}
     )
-    assert one.key != one.host_key
+    assert first.key != first.host_key
 
 
 def test_every_machine_has_its_interfaces_seed_and_disks(plan):

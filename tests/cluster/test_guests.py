@@ -25,12 +25,12 @@ def guests(tmp_path, release=None):
 
 
 def test_versions_of_two_releases_are_both_listed(tmp_path):
-    made = guests(tmp_path, "trixie")
-    assert [image.key for image in made.all_images()] == ["bookworm", "trixie"]
-    assert made.are_as_built and made.versions("uml")["pacemaker"] == "bookworm"
-    made.images["rs-02"] = made.upgrade_image("rs-02")
-    assert not made.are_as_built
-    assert made.versions("uml") | {"user-mode-linux": ""} == {
+    cluster_guests = guests(tmp_path, "trixie")
+    assert [image.key for image in cluster_guests.all_images()] == ["bookworm", "trixie"]
+    assert cluster_guests.are_as_built and cluster_guests.versions("uml")["pacemaker"] == "bookworm"
+    cluster_guests.images["rs-02"] = cluster_guests.upgrade_image("rs-02")
+    assert not cluster_guests.are_as_built
+    assert cluster_guests.versions("uml") | {"user-mode-linux": ""} == {
         "image": "bookworm and trixie",
         "kernel": "7.2.7",
         "user-mode-linux": "",
@@ -40,32 +40,32 @@ def test_versions_of_two_releases_are_both_listed(tmp_path):
 
 
 @pytest.mark.parametrize(
-    ("release", "said"),
+    ("release", "message"),
     [(None, "does not say what its nodes are upgraded to"), ("bookworm", "rs-01 has been upgraded already")],
 )
-def test_there_must_be_something_to_upgrade_to(tmp_path, release, said):
-    made = guests(tmp_path, release)
-    with pytest.raises(ClusterError, match=said):
-        made.upgrade_image("rs-01")
+def test_there_must_be_something_to_upgrade_to(tmp_path, release, message):
+    cluster_guests = guests(tmp_path, release)
+    with pytest.raises(ClusterError, match=message):
+        cluster_guests.upgrade_image("rs-01")
 
 
 def test_an_upgrade_reports_the_changed_versions(tmp_path):
-    made = guests(tmp_path, "trixie")
-    assert changed_versions(made.images["rs-01"], made.upgrade_image("rs-01"), "uml") == {
+    cluster_guests = guests(tmp_path, "trixie")
+    assert changed_versions(cluster_guests.images["rs-01"], cluster_guests.upgrade_image("rs-01"), "uml") == {
         "image": "trixie",
         "pacemaker": "trixie",
     }
 
 
 def test_a_custom_disk_image_needs_libvirt(tmp_path):
-    made = guests(tmp_path)
+    cluster_guests = guests(tmp_path)
     topology = load_topology("web-iscsi")
-    made.check(topology, "uml")
-    made.images["rs-02"] = GuestImage("mine", tmp_path / "mine.img", None, None, None)
-    made.check(topology, "libvirt")
+    cluster_guests.check(topology, "uml")
+    cluster_guests.images["rs-02"] = GuestImage("mine", tmp_path / "mine.img", None, None, None)
+    cluster_guests.check(topology, "libvirt")
     for driver in ("uml", "virtual"):
         with pytest.raises(ClusterError, match="rs-02 uses your own disk image .*only with --driver=libvirt"):
-            made.check(topology, driver)
+            cluster_guests.check(topology, driver)
     with pytest.raises(ClusterError, match="a database's tables"):
-        made.check(load_topology("mysql-iscsi"), "libvirt")
-    assert "mine" in made.versions("libvirt")["image"]
+        cluster_guests.check(load_topology("mysql-iscsi"), "libvirt")
+    assert "mine" in cluster_guests.versions("libvirt")["image"]

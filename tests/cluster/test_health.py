@@ -30,11 +30,11 @@ def test_a_healthy_cluster(cluster):
     assert health_problems(cluster) == []
 
 
-@pytest.mark.parametrize(("power", "said"), [(Power.OFF, "off"), (Power.PAUSED, "paused")])
+@pytest.mark.parametrize(("power", "expected"), [(Power.OFF, "off"), (Power.PAUSED, "paused")])
 @pytest.mark.parametrize("node", ["rs-02", "san-01"])
-def test_a_machine_that_does_not_run(cluster, node, power, said):
+def test_a_machine_that_does_not_run(cluster, node, power, expected):
     cluster.machines[node].state = power
-    assert health_problems(cluster) == [f"{node} is {said}"]
+    assert health_problems(cluster) == [f"{node} is {expected}"]
 
 
 def test_an_active_fault(cluster):
@@ -100,8 +100,8 @@ def test_a_service_that_does_not_answer(cluster):
         ({"members": (member(),)}, ["rs-02 is not online"]),
         ({"members": (member(), member(name="rs-02", online=False))}, ["rs-02 is not online"]),
         *(
-            ({"members": (member(), member(name="rs-02", **{word: True}))}, [f"rs-02 is {word}"])
-            for word in ("standby", "pending", "unclean", "maintenance")
+            ({"members": (member(), member(name="rs-02", **{flag: True}))}, [f"rs-02 is {flag}"])
+            for flag in ("standby", "pending", "unclean", "maintenance")
         ),
         ({"resources": (resource(active=False, role="Stopped", nodes=()),)}, ["web-vip is Stopped"]),
         ({"resources": (resource(failed=True),)}, ["web-vip is Started (failed)"]),
@@ -121,9 +121,9 @@ def test_problems_in_the_reported_state(cluster, changes, wanted):
 
 def test_a_node_that_requested_fencing_is_queried_too(cluster, monkeypatch):
     """A node that resumes after a hang can report good health just before it is fenced."""
-    well = cluster.stack.state()
-    other = replace(well, seen_by="rs-02", members=(member(unclean=True), member(name="rs-02")))
-    monkeypatch.setattr(cluster.stack, "state", lambda node=None: other if node == "rs-02" else well)
+    healthy_state = cluster.stack.state()
+    other = replace(healthy_state, seen_by="rs-02", members=(member(unclean=True), member(name="rs-02")))
+    monkeypatch.setattr(cluster.stack, "state", lambda node=None: other if node == "rs-02" else healthy_state)
     assert health_problems(cluster) == []
     cluster.log.record("guest", "rs-02", "unclean", {"target": "rs-01", "why": "peer is no longer part of the cluster"})
     assert health_problems(cluster) == ["rs-01 is unclean"]
@@ -158,9 +158,9 @@ FAILED = ("web-filesystem_monitor_30000 on rs-01: error: Resource agent did not 
 
 def with_failed_action(cluster, monkeypatch, *more: str) -> list[str]:
     """Give the cluster a failed action until a cleanup, plus the lasting problems ``more``. Return the cleanups."""
-    found = [f"{FAILED_ACTION}{failure}" for failure in FAILED]
+    expected = [f"{FAILED_ACTION}{failure}" for failure in FAILED]
     cleaned: list[str] = []
-    monkeypatch.setattr(cluster, "problems", lambda: [*(() if cleaned else found), *more], raising=False)
+    monkeypatch.setattr(cluster, "problems", lambda: [*(() if cleaned else expected), *more], raising=False)
     monkeypatch.setattr(cluster.stack, "cleanup", lambda: cleaned.append("all"))
     return cleaned
 
@@ -186,8 +186,8 @@ def test_no_cleanup_while_other_problems_remain(cluster, monkeypatch):
     assert cleaned == []
 
 
-@pytest.mark.parametrize(("waited", "told"), [(0.2, True), (0.02, False)])
-def test_an_overloaded_host_is_reported(cluster, monkeypatch, waited, told):
+@pytest.mark.parametrize(("waited", "is_reported"), [(0.2, True), (0.02, False)])
+def test_an_overloaded_host_is_reported(cluster, monkeypatch, waited, is_reported):
     """On an overloaded host every agent times out, and the error must say why."""
 
     def problems():
@@ -197,4 +197,4 @@ def test_an_overloaded_host_is_reported(cluster, monkeypatch, waited, told):
     monkeypatch.setattr(cluster, "problems", problems, raising=False)
     with pytest.raises(ClusterError, match="web-vip is Started") as caught:
         Waits(cluster).healthy(0.5)
-    assert ("the host is overloaded" in caught.value.message) is told
+    assert ("the host is overloaded" in caught.value.message) is is_reported

@@ -161,17 +161,17 @@ def test_its_feature_is_collected_and_run(new_project):
 def test_the_commands_of_a_ci_file_are_valid(new_project, service):
     folder = new_project("--ci", service)
     calls = commands((folder / CI[service][0]).read_text())
-    ours = [arguments[1:] for arguments in calls if arguments[0] == "fenceline"]
-    assert {" ".join(arguments) for arguments in ours} >= {"image build", "doctor", "report"}
-    for arguments in ours:
-        assert callable(make_parser().parse_args([re.sub(r"\$\w+", "77", word) for word in arguments]).run)
-    assert [arguments[:3] for arguments in ours if arguments[0] == "chaos"] == [["chaos", "nightly", "nightly.yaml"]]
+    fenceline_calls = [arguments[1:] for arguments in calls if arguments[0] == "fenceline"]
+    assert {" ".join(arguments) for arguments in fenceline_calls} >= {"image build", "doctor", "report"}
+    for arguments in fenceline_calls:
+        assert callable(make_parser().parse_args([re.sub(r"\$\w+", "77", argument) for argument in arguments]).run)
+    assert [arguments[:3] for arguments in fenceline_calls if arguments[0] == "chaos"] == [["chaos", "nightly", "nightly.yaml"]]
     runs = [arguments[1:] for arguments in calls if arguments[0] == "pytest"]
     assert len(runs) == 2 and all(
         {"--junitxml=junit.xml", "--alluredir=allure-results"} <= {*arguments} for arguments in runs
     )
-    (nightly,) = (arguments for arguments in runs if any(word.startswith("--fenceline-repeat=") for word in arguments))
-    assert any(word.startswith("--fenceline-seed=$") for word in nightly)
+    (nightly,) = (arguments for arguments in runs if any(argument.startswith("--fenceline-repeat=") for argument in arguments))
+    assert any(argument.startswith("--fenceline-seed=$") for argument in nightly)
 
 
 @pytest.mark.parametrize("service", CI)
@@ -182,7 +182,7 @@ def test_the_nightly_pytest_command_runs_as_written(new_project, service):
         for arguments in commands((folder / CI[service][0]).read_text())
         if "--fenceline-repeat=5" in arguments
     )
-    arguments = [re.sub(r"\$\w+", "77", word) for word in nightly[1:]]
+    arguments = [re.sub(r"\$\w+", "77", argument) for argument in nightly[1:]]
     done = run_pytest(folder, [*arguments, "--fenceline-driver=uml", "-q"])
     assert "5 failed" in done.stdout, done.stdout  # fake clusters have no cables
     assert (folder / "junit.xml").is_file() and list((folder / "allure-results").glob("*-result.json"))

@@ -57,21 +57,21 @@ def test_polling_returns_the_time_waited():
 
 
 def test_a_false_condition_is_polled_until_the_timeout():
-    clock, asked = FakeClock(), []
+    clock, calls = FakeClock(), []
     with pytest.raises(Timeout, match=r"waited 2 s for the cup to be full") as caught:
-        poll_until(clock, lambda: asked.append(clock.now()), 2, "the cup to be full", interval_s=0.5)
-    assert asked == [0, 0.5, 1.0, 1.5, 2.0, 2.5] and caught.value.waited == pytest.approx(2.5)
+        poll_until(clock, lambda: calls.append(clock.now()), 2, "the cup to be full", interval_s=0.5)
+    assert calls == [0, 0.5, 1.0, 1.5, 2.0, 2.5] and caught.value.waited == pytest.approx(2.5)
     with pytest.raises(FaultError, match="waited 1 s for the cup"):
         poll_until(clock, lambda: False, 1, "the cup", lambda text, waited: FaultError(text))
 
 
 def test_backoff_reduces_the_number_of_polls():
-    clock, asked = FakeClock(), []
+    clock, calls = FakeClock(), []
     with pytest.raises(Timeout):
-        poll_until(clock, lambda: asked.append(clock.now()), 150, "it", backoff=0.1)
-    assert len(asked) < 70  # 1500 otherwise
-    assert asked[-1] >= 150  # and once more at the end
-    assert asked[1] == pytest.approx(0.1)
+        poll_until(clock, lambda: calls.append(clock.now()), 150, "it", backoff=0.1)
+    assert len(calls) < 70  # 1500 otherwise
+    assert calls[-1] >= 150  # and once more at the end
+    assert calls[1] == pytest.approx(0.1)
 
 
 def test_a_log_stamps_and_waits_by_its_own_clock():

@@ -15,9 +15,9 @@ def root(tmp_path):
 
 def test_the_nearest_enclosing_project_wins(root):
     for start in (root, root / "features", root / "features" / "storage"):
-        found = current_project(start)
-        assert (found.root, found.topologies) == (root, (root / "topologies",))
-        assert found.runs == root / "reports" / "runs"
+        project = current_project(start)
+        assert (project.root, project.topologies) == (root, (root / "topologies",))
+        assert project.runs == root / "reports" / "runs"
 
 
 def test_without_a_project_the_folder_itself_is_used(tmp_path):
@@ -43,7 +43,7 @@ def test_the_search_starts_in_the_working_directory(root, monkeypatch):
 )
 def test_folders_are_named_as_in_pytest(root, name, text, wanted):
     (root / name).write_text(text)
-    assert current_project(root / "features").topologies == tuple(root / one for one in wanted)
+    assert current_project(root / "features").topologies == tuple(root / folder for folder in wanted)
 
 
 @pytest.mark.parametrize(("name", "text"), [("pytest.ini", "fenceline_topologies = a\n"), ("pyproject.toml", "[tool")])

@@ -25,12 +25,12 @@ def plug_in(tmp_path, monkeypatch):
         registry.modules.cache_clear()
         for name, text in {"__init__": "", **modules}.items():
             (folder / f"{name}.py").write_text(text)
-        found = Registry("fault")
-        monkeypatch.setattr(registry, "entry_points", lambda group: [EntryPoint(one, one, group) for one in points])
+        loaded = Registry("fault")
+        monkeypatch.setattr(registry, "entry_points", lambda group: [EntryPoint(point, point, group) for point in points])
         module = type(sys)("coffee_registry")
-        module.FOUND = found
+        module.FOUND = loaded
         monkeypatch.setitem(sys.modules, "coffee_registry", module)
-        return found
+        return loaded
 
     yield make
     registry.modules.cache_clear()
@@ -39,32 +39,32 @@ def plug_in(tmp_path, monkeypatch):
 
 
 def test_registered_items_are_found_by_name(plug_in):
-    found = plug_in(
+    loaded = plug_in(
         one="from coffee_registry import FOUND\nFOUND.register('spilled', 1)",
         two="from coffee_registry import FOUND\nFOUND.register('cold', 2)",
     )
-    assert list(found) == ["cold", "spilled"]
-    assert found["spilled"] == found.find("spilled") == 1
+    assert list(loaded) == ["cold", "spilled"]
+    assert loaded["spilled"] == loaded.find("spilled") == 1
 
 
 def test_entry_points_are_imported_lazily(plug_in):
-    found = plug_in(one="raise RuntimeError")
-    assert found.register("here", 1) == 1
+    loaded = plug_in(one="raise RuntimeError")
+    assert loaded.register("here", 1) == 1
     assert "coffee" not in sys.modules
 
 
 def test_a_duplicate_name_is_refused_with_both_sources(plug_in):
     text = "from coffee_registry import FOUND\nFOUND.register('spilled', 1)"
-    found = plug_in(points=("coffee.one", "coffee.two"), one=text, two=text)
+    loaded = plug_in(points=("coffee.one", "coffee.two"), one=text, two=text)
     with pytest.raises(HostError, match=r"'spilled' is registered twice: by coffee.one and by coffee.two"):
-        list(found)
+        list(loaded)
 
 
 def test_a_plug_in_that_cannot_be_imported_is_named_with_its_error(plug_in):
-    found = plug_in(one="import nothing_of_that_name")
+    loaded = plug_in(one="import nothing_of_that_name")
     for _ in range(2):  # the error is raised again on a second access
         with pytest.raises(HostError, match="plug-in 'coffee' of coffee can't be imported: ModuleNotFoundError"):
-            len(found)
+            len(loaded)
 
 
 def test_a_plug_in_is_not_blamed_for_its_dependencys_error(plug_in):
@@ -74,11 +74,11 @@ def test_a_plug_in_is_not_blamed_for_its_dependencys_error(plug_in):
 
 
 def test_an_unknown_name_gets_the_nearest_ones(plug_in):
-    found = plug_in(one="from coffee_registry import FOUND\nfor n in ('spilled', 'cold'): FOUND.register(n, n)")
+    loaded = plug_in(one="from coffee_registry import FOUND\nfor n in ('spilled', 'cold'): FOUND.register(n, n)")
     with pytest.raises(KeyError, match="no fault 'spiled'; the nearest: spilled"):
-        found.find("spiled")
+        loaded.find("spiled")
     with pytest.raises(KeyError, match="no fault 'zzz'; there are cold, spilled"):
-        found.find("zzz")
+        loaded.find("zzz")
 
 
 def test_modules_are_named_and_imported(plug_in):
@@ -95,13 +95,13 @@ def test_a_module_that_cannot_be_imported_is_named_with_its_error(plug_in):
 
 def test_a_stale_checkout_is_named_in_every_error(plug_in):
     assert registry.stale_checkout() == ""  # this checkout is up to date
-    found = plug_in(one="from coffee_registry import FOUND\nFOUND.register('cold', 2)")
+    loaded = plug_in(one="from coffee_registry import FOUND\nFOUND.register('cold', 2)")
     root = registry.Path(registry.__file__).parents[3]
     stale = rf"the entry points of {root} are not installed .+ \(missing: .*iscsi.*\): pip install -e {root}$"
     with pytest.raises(KeyError, match=rf"no fault 'zzz'; there are cold; {stale[:-1]}"):
-        found.find("zzz")
+        loaded.find("zzz")
     assert re.fullmatch(
-        rf"no installed plug-in provides the fault 'zzz'; there are cold; {stale}", found.not_installed_message("zzz")
+        rf"no installed plug-in provides the fault 'zzz'; there are cold; {stale}", loaded.not_installed_message("zzz")
     )
     with pytest.raises(HostError, match=f"there is no fault: {stale}"):
         len(plug_in(points=()))

@@ -50,13 +50,13 @@ def test_server_state_is_on_the_shared_disk():
     assert agent["nfs_server_scope"] == "nfs"  # the same on both nodes
 
 
-@pytest.mark.parametrize(("sync", "word"), [(True, "sync"), (False, "async")])
-def test_export_parameters(sync, word):
+@pytest.mark.parametrize(("sync", "option"), [(True, "sync"), (False, "async")])
+def test_export_parameters(sync, option):
     group = TOPOLOGY.model_dump(mode="json", exclude_unset=True)["services"]["nfs"]["group"]
     group[2] = {"kind": "export", "sync": sync, "fsid": 7}
     agent = primitives(changed(services={"nfs": {"group": group}}))["nfs-export"][1]
     assert (agent["directory"], agent["fsid"], agent["clientspec"]) == ("/srv/nfs/export", "7", "192.168.72.0/24")
-    assert word in agent["options"].split(",")
+    assert option in agent["options"].split(",")
 
 
 def test_the_new_disk_has_the_folder_that_is_exported(tmp_path):

@@ -44,10 +44,10 @@ def kinds(cluster) -> list[str]:
 
 
 def test_worker_that_ran_until_the_end_heals(cluster):
-    begun = Flag(cluster.clock)
+    started_at = Flag(cluster.clock)
     fault = Busy()
-    start_worker(cluster, fault, begun.set, 0.001)
-    assert begun.wait(5) and worker_of(cluster, fault).is_alive
+    start_worker(cluster, fault, started_at.set, 0.001)
+    assert started_at.wait(5) and worker_of(cluster, fault).is_alive
     stop_worker(cluster, fault)
     assert worker_of(cluster, fault) is None and kinds(cluster) == []
 

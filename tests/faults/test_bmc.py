@@ -35,7 +35,7 @@ def cluster(bench, monkeypatch):  # noqa: F811
     monkeypatch.setattr(bmc, "_LAMP_TIMEOUT_S", 0.3)  # here the lamp lights before the device answers
     # allow for a busy host
     monkeypatch.setattr(
-        bmc, "query_bmc", lambda *asked, timeout_s=1.0: query_bmc(*asked, timeout_s=max(timeout_s, 20.0))
+        bmc, "query_bmc", lambda *arguments, timeout_s=1.0: query_bmc(*arguments, timeout_s=max(timeout_s, 20.0))
     )
 
     def power_on(node: str) -> None:

@@ -272,7 +272,7 @@ def heal_only_restarts(fault, make, topology) -> bool:
 
 
 @pytest.mark.parametrize(
-    ("first", "second", "thing"),
+    ("first", "second", "claimed"),
     [
         (
             ("network-cut", {"node": "rs-01", "networks": "heartbeat"}),
@@ -314,10 +314,10 @@ def heal_only_restarts(fault, make, topology) -> bool:
         (("disk-delay", {"lun": "www"}), ("write-cache-lies", {"lun": "www"}), "the disk behind www"),
     ],
 )
-def test_conflicting_claims_refuse_the_second_fault(make, first, second, thing):
+def test_conflicting_claims_refuse_the_second_fault(make, first, second, claimed):
     cluster = make("web-iscsi")
     cluster.faults.active.append(active_of(make_fault(first[0], **first[1]), cluster.clock))
-    with pytest.raises(FaultError, match=rf"fault 1 \({first[0]}\) already holds {thing}: heal it first"):
+    with pytest.raises(FaultError, match=rf"fault 1 \({first[0]}\) already holds {claimed}: heal it first"):
         cluster.faults.inject(make_fault(second[0], **second[1]))
     kinds = [event.kind for event in cluster.log.events()]
     assert kinds == [
@@ -394,10 +394,10 @@ def test_restart_releases_the_power_claim(make):
     first = cluster.faults.inject(make_fault("power-off", node="rs-01"))
     assert "the power of rs-01" in cluster.faults.refusal_reason(make_fault("hang", node="rs-01"))
     cluster.machines["rs-01"].start()  # by its fence device
-    again = cluster.faults.inject(make_fault("power-off", node="rs-01"))
+    second = cluster.faults.inject(make_fault("power-off", node="rs-01"))
     cluster.faults.heal(first)  # the first fault is over, and must not switch on the node that the second holds
     assert str(cluster.machines["rs-01"].state) == "off"
-    cluster.faults.heal(again)
+    cluster.faults.heal(second)
     assert str(cluster.machines["rs-01"].state) == "on"
 
 
@@ -448,9 +448,9 @@ def test_claim_is_shared_only_if_both_faults_share_it():
         def claims(self, topology):
             return {Claim("it", shared=self.shared)}
 
-    for mine, theirs, refused in ((True, True, False), (True, False, True), (False, True, True), (False, False, True)):
-        claims = ClaimTracker(topology, [active_of(Mine(theirs))], list, HOST_CLOCK)
-        assert (claims.conflict(Mine(mine)) is not None) is refused
+    for first_shares, second_shares, refused in ((True, True, False), (True, False, True), (False, True, True), (False, False, True)):
+        claims = ClaimTracker(topology, [active_of(Mine(second_shares))], list, HOST_CLOCK)
+        assert (claims.conflict(Mine(first_shares)) is not None) is refused
 
 
 def test_failed_heal_keeps_the_claims(make, monkeypatch):

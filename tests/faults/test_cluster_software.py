@@ -17,12 +17,12 @@ NODE, OTHER = "rs-01", "rs-02"
 
 
 @pytest.fixture
-def soft(cluster: FakeCluster, monkeypatch):
+def systemd_cluster(cluster: FakeCluster, monkeypatch):
     """Return a cluster whose nodes obey systemctl, unless they are in ``deaf``."""
     cluster.deaf = set()
     cluster.running = dict.fromkeys(cluster.topology.cluster_nodes, True)
     cluster.files = {node: "cib.xml" for node in cluster.topology.cluster_nodes}
-    cluster.spoilt = set()
+    cluster.misconfigured = set()
 
     def answer(node):
         def run(command):
@@ -39,11 +39,11 @@ def soft(cluster: FakeCluster, monkeypatch):
             elif "sha256sum" in line:
                 return 0, f"{cluster.files[node] or 'cib.xml'}  -\n"
             elif line.startswith("nginx -t"):
-                return 1 if node in cluster.spoilt else 0
+                return 1 if node in cluster.misconfigured else 0
             elif "echo 'sever" in line:
-                cluster.spoilt |= {node} - cluster.deaf
+                cluster.misconfigured |= {node} - cluster.deaf
             elif "|| mv" in line:
-                cluster.spoilt -= {node} - cluster.deaf
+                cluster.misconfigured -= {node} - cluster.deaf
             return 0
 
         return run
@@ -72,13 +72,13 @@ def _commands(cluster, node):
     ]
 
 
-def test_software_is_stopped_and_started_on_all_at_once(soft):
-    active = soft.faults.inject(make_fault("software-stop", nodes=f"{NODE},{OTHER}"))
-    assert not any(soft.running.values()) and active.fault.targets == (NODE, OTHER)
-    assert _commands(soft, OTHER)[0] == "systemctl --no-block stop pacemaker corosync"
-    soft.faults.heal(active)
-    assert all(soft.running.values())
-    assert "systemctl --no-block start corosync pacemaker" in _commands(soft, OTHER)
+def test_software_is_stopped_and_started_on_all_at_once(systemd_cluster):
+    active = systemd_cluster.faults.inject(make_fault("software-stop", nodes=f"{NODE},{OTHER}"))
+    assert not any(systemd_cluster.running.values()) and active.fault.targets == (NODE, OTHER)
+    assert _commands(systemd_cluster, OTHER)[0] == "systemctl --no-block stop pacemaker corosync"
+    systemd_cluster.faults.heal(active)
+    assert all(systemd_cluster.running.values())
+    assert "systemctl --no-block start corosync pacemaker" in _commands(systemd_cluster, OTHER)
 
 
 def test_stopping_keepalived_does_not_wait_for_the_proxy(tmp_path):
@@ -106,106 +106,106 @@ def test_interrupted_start_on_a_remote_node_uses_its_own_units(tmp_path):
 
 
 @pytest.mark.parametrize("status", [0, 124, 127], ids=["they end", "not yet", "a guest without pidwait"])
-def test_exit_is_awaited_on_the_node_and_then_checked(soft, status):
+def test_exit_is_awaited_on_the_node_and_then_checked(systemd_cluster, status):
     answers = iter([0, 0, status, 1])
-    soft.sessions[OTHER].answer = lambda command: next(answers)
-    soft.faults.inject(make_fault("software-stop", nodes=(OTHER,)))
-    assert [line.partition(" -x ")[0] for line in _commands(soft, OTHER)[1:]] == ["pgrep", "timeout 2 pidwait", "pgrep"]
+    systemd_cluster.sessions[OTHER].answer = lambda command: next(answers)
+    systemd_cluster.faults.inject(make_fault("software-stop", nodes=(OTHER,)))
+    assert [line.partition(" -x ")[0] for line in _commands(systemd_cluster, OTHER)[1:]] == ["pgrep", "timeout 2 pidwait", "pgrep"]
 
 
-def test_software_that_keeps_running_is_an_error(soft):
-    soft.deaf = {OTHER}
+def test_software_that_keeps_running_is_an_error(systemd_cluster):
+    systemd_cluster.deaf = {OTHER}
     with pytest.raises(FaultError, match="for the cluster software of rs-02 to stop"):
-        soft.faults.inject(make_fault("software-stop", nodes=(NODE, OTHER)))
-    assert soft.log.events()[-1].data["undone"]
+        systemd_cluster.faults.inject(make_fault("software-stop", nodes=(NODE, OTHER)))
+    assert systemd_cluster.log.events()[-1].data["undone"]
 
 
-def test_unreachable_node_leaves_the_stop_unknown(soft):
+def test_unreachable_node_leaves_the_stop_unknown(systemd_cluster):
     def fail(command):
         if "pgrep" in str(command):
             raise MachineError("no way in")
         return 0
 
-    soft.sessions[OTHER].answer = fail
+    systemd_cluster.sessions[OTHER].answer = fail
     with pytest.raises(FaultError, match="for the cluster software of rs-02 to stop"):
-        soft.faults.inject(make_fault("software-stop", nodes=(OTHER,)))
-    assert soft.log.events()[-1].kind == "fault.unconfirmed" and "undone" not in soft.log.events()[-1].data
+        systemd_cluster.faults.inject(make_fault("software-stop", nodes=(OTHER,)))
+    assert systemd_cluster.log.events()[-1].kind == "fault.unconfirmed" and "undone" not in systemd_cluster.log.events()[-1].data
 
 
-def test_node_fenced_during_the_stop_counts_as_stopped(soft):
+def test_node_fenced_during_the_stop_counts_as_stopped(systemd_cluster):
     """The node may be back with its software running. The run must stay valid, so that the judge sees the fencing."""
-    soft.deaf = {OTHER}
-    soft.clock.soon(3.0, soft.log.record, "machine", OTHER, "power.off", {"why": "fence"})
-    active = soft.faults.inject(make_fault("software-stop", nodes=(OTHER,)))
-    (evidence,) = (event.data["evidence"] for event in soft.log.events() if event.kind == "fault.confirmed")
+    systemd_cluster.deaf = {OTHER}
+    systemd_cluster.clock.soon(3.0, systemd_cluster.log.record, "machine", OTHER, "power.off", {"why": "fence"})
+    active = systemd_cluster.faults.inject(make_fault("software-stop", nodes=(OTHER,)))
+    (evidence,) = (event.data["evidence"] for event in systemd_cluster.log.events() if event.kind == "fault.confirmed")
     assert active.fault.targets == (OTHER,) and evidence == {"stopped": [OTHER], "fenced_for_it": [OTHER]}
 
 
-def test_software_that_does_not_return_is_not_healed(soft):
-    active = soft.faults.inject(make_fault("software-stop", nodes=(NODE,)))
-    soft.deaf = {NODE}
+def test_software_that_does_not_return_is_not_healed(systemd_cluster):
+    active = systemd_cluster.faults.inject(make_fault("software-stop", nodes=(NODE,)))
+    systemd_cluster.deaf = {NODE}
     with pytest.raises(FaultError, match="for rs-01 to be online again"):
-        soft.faults.heal(active)
+        systemd_cluster.faults.heal(active)
 
 
-def test_pending_member_has_not_joined(soft, monkeypatch):
-    state = soft.stack.state()
+def test_pending_member_has_not_joined(systemd_cluster, monkeypatch):
+    state = systemd_cluster.stack.state()
     joining = replace(state, members=tuple(replace(member, pending=True) for member in state.members))
-    monkeypatch.setattr(soft.stack, "state", lambda *_, **__: joining)
+    monkeypatch.setattr(systemd_cluster.stack, "state", lambda *_, **__: joining)
     with pytest.raises(FaultError, match="for rs-01 to be online again"):
-        wait_joined(soft, (NODE,))
+        wait_joined(systemd_cluster, (NODE,))
 
 
 @pytest.mark.parametrize(
     ("is_quorate", "members", "is_asked"),
     [(True, ["rs-02"], False), (True, ["rs-01", "rs-02"], True), (False, [], True)],
 )
-def test_stack_is_not_polled_while_quorate_members_lack_the_node(soft, is_quorate, members, is_asked):
-    soft.quorum["rs-02"] = {"quorate": is_quorate, "members": members}
+def test_stack_is_not_polled_while_quorate_members_lack_the_node(systemd_cluster, is_quorate, members, is_asked):
+    systemd_cluster.quorum["rs-02"] = {"quorate": is_quorate, "members": members}
     with contextlib.nullcontext() if is_asked else pytest.raises(FaultError, match="for rs-01 to be online again"):
-        wait_joined(soft, (NODE,))
+        wait_joined(systemd_cluster, (NODE,))
 
 
-def test_a_node_that_is_off_is_switched_on(soft):
-    active = soft.faults.inject(make_fault("software-stop", nodes=(NODE,)))
-    soft.machines[NODE].power_off()
-    soft.faults.heal(active)
-    assert soft.machines[NODE].power() is Power.ON
+def test_a_node_that_is_off_is_switched_on(systemd_cluster):
+    active = systemd_cluster.faults.inject(make_fault("software-stop", nodes=(NODE,)))
+    systemd_cluster.machines[NODE].power_off()
+    systemd_cluster.faults.heal(active)
+    assert systemd_cluster.machines[NODE].power() is Power.ON
 
 
-def test_a_start_is_interrupted(soft):
-    active = soft.faults.inject(make_fault("start-interrupted", node=NODE, after="250ms"))
-    script = next(line for line in _commands(soft, NODE) if "sleep 0.25" in line)
+def test_a_start_is_interrupted(systemd_cluster):
+    active = systemd_cluster.faults.inject(make_fault("start-interrupted", node=NODE, after="250ms"))
+    script = next(line for line in _commands(systemd_cluster, NODE) if "sleep 0.25" in line)
     assert "start corosync pacemaker" in script and "pgrep -x pacemakerd" in script
-    assert not soft.running[NODE]
-    soft.faults.heal(active)
-    assert soft.running[NODE]
+    assert not systemd_cluster.running[NODE]
+    systemd_cluster.faults.heal(active)
+    assert systemd_cluster.running[NODE]
 
 
-def test_configuration_is_deleted_and_restored(soft):
-    active = soft.faults.inject(make_fault("configuration-lost", node=NODE))
-    assert active.evidence["files"] == 0 and soft.files[NODE] == ""
-    soft.faults.heal(active)
+def test_configuration_is_deleted_and_restored(systemd_cluster):
+    active = systemd_cluster.faults.inject(make_fault("configuration-lost", node=NODE))
+    assert active.evidence["files"] == 0 and systemd_cluster.files[NODE] == ""
+    systemd_cluster.faults.heal(active)
     assert active.healed
 
 
-def test_configuration_that_remains_or_differs_is_an_error(soft, monkeypatch):
-    soft.sessions[NODE].answer = lambda command, real=soft.sessions[NODE].answer: (
+def test_configuration_that_remains_or_differs_is_an_error(systemd_cluster, monkeypatch):
+    systemd_cluster.sessions[NODE].answer = lambda command, real=systemd_cluster.sessions[NODE].answer: (
         (0, "cib.xml") if "ls" in command else real(command)
     )
     with pytest.raises(FaultError, match="cib.xml is left"):
-        soft.faults.inject(make_fault("configuration-lost", node=NODE))
-    soft.faults.active.clear()
+        systemd_cluster.faults.inject(make_fault("configuration-lost", node=NODE))
+    systemd_cluster.faults.active.clear()
     fault = make_fault("configuration-lost", node=NODE)
-    soft.files[OTHER] = "another"
-    soft.running[NODE] = True
+    systemd_cluster.files[OTHER] = "another"
+    systemd_cluster.running[NODE] = True
     monkeypatch.setattr(
-        soft,
+        systemd_cluster,
         "poll",
         lambda condition, within, what, error, backoff=0.0: 0.0 if condition() else (_ for _ in ()).throw(error(what)),
     )
     with pytest.raises(FaultError, match="all nodes to have the same configuration"):
-        fault.confirm_healed(soft)
+        fault.confirm_healed(systemd_cluster)
 
 
 def test_near_quorum_is_planned_by_its_seed():
@@ -217,13 +217,13 @@ def test_near_quorum_is_planned_by_its_seed():
     assert all(set(earlier) & set(later) for earlier, later in zip(plan, plan[1:], strict=False))
 
 
-def test_near_quorum_needs_a_quorum(soft):
+def test_near_quorum_needs_a_quorum(systemd_cluster):
     with pytest.raises(FaultError, match="needs at least three nodes"):
-        soft.faults.inject(make_fault("near-quorum", seed=1, rounds=2))
+        systemd_cluster.faults.inject(make_fault("near-quorum", seed=1, rounds=2))
 
 
 @pytest.mark.parametrize(
-    ("told", "right"),
+    ("reported", "is_correct"),
     [
         ({"quorate": True, "members": [NODE, OTHER]}, True),
         ({"quorate": False, "members": [NODE, OTHER]}, False),
@@ -231,28 +231,28 @@ def test_near_quorum_needs_a_quorum(soft):
         (None, False),
     ],
 )
-def test_near_quorum_detects_a_wrong_quorum(soft, monkeypatch, told, right):
-    soft.quorum = dict.fromkeys((NODE, OTHER), told)
-    soft.agents = SimpleNamespace(quorum_of=soft.quorum.get)
+def test_near_quorum_detects_a_wrong_quorum(systemd_cluster, monkeypatch, reported, is_correct):
+    systemd_cluster.quorum = dict.fromkeys((NODE, OTHER), reported)
+    systemd_cluster.agents = SimpleNamespace(quorum_of=systemd_cluster.quorum.get)
     seen = []
-    monkeypatch.setattr(soft, "poll", lambda condition, *_: seen.append(condition()))
-    make_fault("near-quorum", seed=1, rounds=1)._wait_for_membership(soft, (NODE, OTHER))
-    assert seen == [right]
+    monkeypatch.setattr(systemd_cluster, "poll", lambda condition, *_: seen.append(condition()))
+    make_fault("near-quorum", seed=1, rounds=1)._wait_for_membership(systemd_cluster, (NODE, OTHER))
+    assert seen == [is_correct]
 
 
-def test_corrupted_configuration_is_confirmed_and_healed(soft):
-    active = soft.faults.inject(make_fault("configuration-spoilt", node=NODE, service="web"))
-    soft.deaf = {NODE}
+def test_corrupted_configuration_is_confirmed_and_healed(systemd_cluster):
+    active = systemd_cluster.faults.inject(make_fault("configuration-spoilt", node=NODE, service="web"))
+    systemd_cluster.deaf = {NODE}
     with pytest.raises(FaultError, match="does not accept its configuration"):
-        soft.faults.heal(active)
-    soft.deaf = set()
-    soft.faults.heal(active)
-    assert soft.spoilt == set()
+        systemd_cluster.faults.heal(active)
+    systemd_cluster.deaf = set()
+    systemd_cluster.faults.heal(active)
+    assert systemd_cluster.misconfigured == set()
 
 
-def test_valid_configuration_is_unconfirmed(soft):
-    soft.deaf = {NODE}
+def test_valid_configuration_is_unconfirmed(systemd_cluster):
+    systemd_cluster.deaf = {NODE}
     with pytest.raises(FaultError, match="still accepts its configuration"):
-        soft.faults.inject(make_fault("configuration-spoilt", node=NODE, service="web"))
+        systemd_cluster.faults.inject(make_fault("configuration-spoilt", node=NODE, service="web"))
     with pytest.raises(FaultError, match="no service 'mail' in web-iscsi"):
-        soft.faults.inject(make_fault("configuration-spoilt", node=NODE, service="mail"))
+        systemd_cluster.faults.inject(make_fault("configuration-spoilt", node=NODE, service="mail"))

@@ -40,17 +40,17 @@ CASES = list(wrong_names())
 
 
 @pytest.mark.parametrize(
-    ("name", "topology", "parameters", "word"),
+    ("name", "topology", "parameters", "fragment"),
     CASES,
     ids=[f"{case[0]}-{case[3]}-{number}" for number, case in enumerate(CASES)],
 )
-def test_unknown_name_is_incompatible(name, topology, parameters, word):
+def test_unknown_name_is_incompatible(name, topology, parameters, fragment):
     reason = incompatibility(make_fault(name, **parameters), load_topology(topology))
-    assert reason is not None and reason.startswith(f"no {word} 'nowhere' in {topology}; there are "), reason
+    assert reason is not None and reason.startswith(f"no {fragment} 'nowhere' in {topology}; there are "), reason
 
 
 @pytest.mark.parametrize(
-    ("name", "parameters", "said"),
+    ("name", "parameters", "message"),
     [
         (
             "network-cut",
@@ -68,12 +68,12 @@ def test_unknown_name_is_incompatible(name, topology, parameters, word):
         ("drbd-link-cut", {"resource": "r0"}, "no DRBD resource 'r0' in web-iscsi; there are none"),
     ],
 )
-def test_missing_connection_or_object_is_incompatible(name, parameters, said):
-    assert said in incompatibility(make_fault(name, **parameters), load_topology("web-iscsi"))
+def test_missing_connection_or_object_is_incompatible(name, parameters, message):
+    assert message in incompatibility(make_fault(name, **parameters), load_topology("web-iscsi"))
 
 
 @pytest.mark.parametrize(
-    ("topology", "node", "daemon", "said"),
+    ("topology", "node", "daemon", "message"),
     [
         ("haproxy-keepalived", "www2", "keepalived", "keepalived does not run on www2; it runs on lb1, lb2"),
         ("web-remote", "remote1", "corosync", "corosync does not run on remote1"),
@@ -82,10 +82,10 @@ def test_missing_connection_or_object_is_incompatible(name, parameters, said):
         ("web-remote", "node1", "corosync", None),
     ],
 )
-def test_daemon_on_the_wrong_node_is_incompatible(topology, node, daemon, said):
+def test_daemon_on_the_wrong_node_is_incompatible(topology, node, daemon, message):
     """Otherwise chaos could kill keepalived on a web server, and wait for it to run there again."""
     reason = incompatibility(make_fault("daemon-kill", node=node, daemon=daemon), load_topology(topology))
-    assert reason == said if said is None else reason.startswith(said)
+    assert reason == message if message is None else reason.startswith(message)
 
 
 @pytest.mark.parametrize(
@@ -114,11 +114,11 @@ def test_missing_capability_is_refused_before_injection(topology, name, paramete
         assert cluster.faults.active == [] and cluster.faults.heal_all() == []
 
 
-@pytest.mark.parametrize(("name", "is_drawn"), [("web-remote", False), ("web-iscsi-3", True)])
-def test_bridge_sample_needs_three_members(name, is_drawn):
+@pytest.mark.parametrize(("name", "is_generated"), [("web-remote", False), ("web-iscsi-3", True)])
+def test_bridge_sample_needs_three_members(name, is_generated):
     """A remote node must not count as the third member."""
-    repertoire = ScheduleGenerator(load_topology(name), load_profile("network"))
-    assert ("partition-bridge" in repertoire.names) is is_drawn
+    generator = ScheduleGenerator(load_topology(name), load_profile("network"))
+    assert ("partition-bridge" in generator.names) is is_generated
 
 
 @pytest.mark.parametrize(

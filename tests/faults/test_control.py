@@ -32,10 +32,10 @@ class Trouble:
     def impact(self, topology):
         return Impact(disturbed=frozenset({"web"}))
 
-    def _at(self, word, cluster):
-        self.seen.append((word, [entry.undo["name"] for entry in open_entries(cluster.journal.path)]))
-        if self.bad == word:
-            raise ClusterError(f"{word} went wrong")
+    def _at(self, phase, cluster):
+        self.seen.append((phase, [entry.undo["name"] for entry in open_entries(cluster.journal.path)]))
+        if self.bad == phase:
+            raise ClusterError(f"{phase} went wrong")
 
     def inject(self, cluster):
         self._at("inject", cluster)
@@ -86,7 +86,7 @@ def test_fault_lifecycle(cluster):
 
 def test_journal_entry_exists_from_before_injection_until_healed(cluster):
     cluster.faults.heal(cluster.faults.inject(Trouble()))
-    assert Trouble.seen == [(word, ["trouble"]) for word in ("inject", "confirm", "heal", "confirm_healed")]
+    assert Trouble.seen == [(phase, ["trouble"]) for phase in ("inject", "confirm", "heal", "confirm_healed")]
 
 
 def test_journal_records_the_fault_and_its_parameters(cluster):
@@ -121,9 +121,9 @@ def test_failed_heal_is_logged_and_stays_in_the_journal(cluster, bad):
     assert [entry.id for entry in open_entries(cluster.journal.path)] == [active.entry]
 
 
-@pytest.mark.parametrize("shot", [1, 9])
-def test_heal_is_retried_if_the_machine_is_fenced_meanwhile(cluster, monkeypatch, shot):
-    active, left = cluster.faults.inject(Trouble()), [shot]
+@pytest.mark.parametrize("fencing_count", [1, 9])
+def test_heal_is_retried_if_the_machine_is_fenced_meanwhile(cluster, monkeypatch, fencing_count):
+    active, left = cluster.faults.inject(Trouble()), [fencing_count]
 
     def heal(self, cluster):
         self._at("heal", cluster)
@@ -133,13 +133,13 @@ def test_heal_is_retried_if_the_machine_is_fenced_meanwhile(cluster, monkeypatch
             raise ClusterError("rs-01: no SSH")
 
     monkeypatch.setattr(Trouble, "heal", heal)
-    if shot == 1:
+    if fencing_count == 1:
         cluster.faults.heal(active)
         assert active.healed and kinds(cluster)[-1] == "healed"
     else:  # in a fence loop, the retries are limited
         with pytest.raises(ClusterError, match="no SSH"):
             cluster.faults.heal(active)
-        assert kinds(cluster)[-1] == "unhealed" and [word for word, _ in Trouble.seen].count("heal") == 3
+        assert kinds(cluster)[-1] == "unhealed" and [phase for phase, _ in Trouble.seen].count("heal") == 3
 
 
 def test_healing_twice_does_nothing(cluster):
@@ -147,11 +147,11 @@ def test_healing_twice_does_nothing(cluster):
     cluster.faults.heal(active)
     cluster.faults.heal(active)
     assert kinds(cluster).count("healed") == 1
-    assert [word for word, _ in Trouble.seen].count("heal") == 1
+    assert [phase for phase, _ in Trouble.seen].count("heal") == 1
 
 
 def test_heal_all_goes_newest_first_and_continues_after_a_failure(cluster):
-    first, bad, last = (cluster.faults.inject(Trouble(word)) for word in ("", "heal", "nothing"))
+    first, bad, last = (cluster.faults.inject(Trouble(phase)) for phase in ("", "heal", "nothing"))
     assert cluster.faults.heal_all() == ["trouble: heal went wrong"]
     ends = [(kind, data["id"]) for kind, data in fault_events(cluster) if "healed" in kind]
     assert ends == [
@@ -165,7 +165,7 @@ def test_heal_all_goes_newest_first_and_continues_after_a_failure(cluster):
 
 
 def test_heal_all_retries_after_healing_an_older_fault(cluster, monkeypatch):
-    older, _ = (cluster.faults.inject(Trouble(word)) for word in ("", "held up"))
+    older, _ = (cluster.faults.inject(Trouble(phase)) for phase in ("", "held up"))
 
     def heal(self, cluster):
         if self.bad and not older.healed:
@@ -280,7 +280,7 @@ def test_incomplete_fault_class_is_refused(changes, wanted):
     attributes = {
         "name": "half",
         "__doc__": "It.",
-        **dict.fromkeys(("impact", "inject", "confirm", "heal", "confirm_healed"), lambda self, *given: None),
+        **dict.fromkeys(("impact", "inject", "confirm", "heal", "confirm_healed"), lambda self, *arguments: None),
     }
     fault_class = type(
         "Half", (OnNode,), {key: value for key, value in (attributes | changes).items() if value is not None}

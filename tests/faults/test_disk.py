@@ -80,8 +80,8 @@ def test_a_delay_is_measured(cluster, disk):
 @pytest.mark.parametrize(("delay", "victims"), [("3s", []), ("3500ms", ["rs-01", "rs-02"]), ("5s", ["rs-01", "rs-02"])])
 def test_slow_disk_justifies_fencing_only_if_a_stop_times_out(cluster, delay, victims):
     """Fencing one node does not help if the array is slow for all of them."""
-    cost = make_fault("disk-delay", lun="www", delay=delay).impact(cluster.topology)
-    assert sorted(cost.victims) == victims and bool(cost.disturbed) == bool(victims)
+    impact = make_fault("disk-delay", lun="www", delay=delay).impact(cluster.topology)
+    assert sorted(impact.victims) == victims and bool(impact.disturbed) == bool(victims)
 
 
 def test_cache_is_confirmed_by_writes_that_miss_the_disk(cluster, disk):

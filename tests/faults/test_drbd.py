@@ -10,20 +10,20 @@ from fenceline.faults.storage.drbd import is_in_sync, repair_split_brain
 from fenceline.model.load import load_topology, load_with_overrides
 from tests.fakes import make_cluster
 
-ONE, OTHER = "node1", "node2"
+FIRST, SECOND = "node1", "node2"
 
 
 @pytest.fixture
 def cluster(tmp_path):
     """Return a cluster in which node1 is primary and both nodes are connected."""
     with make_cluster(load_topology("ledger-drbd"), tmp_path) as fake_cluster:
-        for node in (ONE, OTHER):
+        for node in (FIRST, SECOND):
             fake_cluster.session(node).wait = lambda within: 0.0
-        fake_cluster.log.record("guest", ONE, "tick", {})
+        fake_cluster.log.record("guest", FIRST, "tick", {})
         yield fake_cluster
 
 
-def fault(name: str, node: str | None = OTHER, resource: str = "r0"):
+def fault(name: str, node: str | None = SECOND, resource: str = "r0"):
     return make_fault(name, resource=resource, **({"node": node} if node else {}))
 
 
@@ -38,7 +38,7 @@ def report_disk(cluster, node: str, disk: str):
 
 @pytest.mark.parametrize(
     ("name", "node"),
-    [("drbd-link-cut", None), ("drbd-split-brain", OTHER), ("drbd-disk-failure", ONE), ("drbd-resync", OTHER)],
+    [("drbd-link-cut", None), ("drbd-split-brain", SECOND), ("drbd-disk-failure", FIRST), ("drbd-resync", SECOND)],
 )
 def test_unknown_resource_is_refused(cluster, name, node):
     with pytest.raises(FaultError, match="no DRBD resource 'r7' in ledger-drbd; there are r0"):
@@ -53,16 +53,16 @@ def test_only_the_replication_link_is_cut(cluster):
     ((command, text),) = cluster.fabric.commands
     assert command == ("nft", "-f", "-")
     assert "tcp dport 7788 counter name dropped drop" in text and "tcp sport 7788 counter name dropped drop" in text
-    assert cluster.fabric.tap(ONE, "storage") in text and cluster.fabric.tap(ONE, "heartbeat") not in text
+    assert cluster.fabric.tap(FIRST, "storage") in text and cluster.fabric.tap(FIRST, "heartbeat") not in text
 
 
 def test_a_cut_link_is_confirmed_by_both_nodes(cluster):
     cut = fault("drbd-link-cut", None)
-    cluster.drbd[ONE]["connection"] = "Connecting"
+    cluster.drbd[FIRST]["connection"] = "Connecting"
     with pytest.raises(FaultError, match="node1, node2 to miss its peer"):
         cut.confirm(cluster, cluster.clock.now_ns())
-    cluster.drbd[OTHER]["connection"] = "Connecting"
-    assert cut.confirm(cluster, cluster.clock.now_ns())["connections"] == {ONE: "Connecting", OTHER: "Connecting"}
+    cluster.drbd[SECOND]["connection"] = "Connecting"
+    assert cut.confirm(cluster, cluster.clock.now_ns())["connections"] == {FIRST: "Connecting", SECOND: "Connecting"}
 
 
 def test_link_is_healed_when_the_replicas_reconnect(cluster):
@@ -73,14 +73,14 @@ def test_link_is_healed_when_the_replicas_reconnect(cluster):
     with pytest.raises(FaultError, match="still there"):
         cut.confirm_healed(cluster)
     cluster.fabric.answer = lambda arguments: ""
-    cluster.drbd[ONE]["connection"] = "Connecting"
+    cluster.drbd[FIRST]["connection"] = "Connecting"
     with pytest.raises(FaultError, match="to reconnect"):
         cut.confirm_healed(cluster)
-    cluster.drbd[ONE]["connection"] = (
+    cluster.drbd[FIRST]["connection"] = (
         "StandAlone"  # they connected and went StandAlone: a split brain, although the link works
     )
     assert cut.confirm_healed(cluster)
-    cluster.drbd[ONE]["connection"] = "Connected"
+    cluster.drbd[FIRST]["connection"] = "Connected"
     assert cut.confirm_healed(cluster)
 
 
@@ -89,59 +89,59 @@ def test_link_is_healed_when_the_replicas_reconnect(cluster):
 
 def test_a_split_brain_needs_a_secondary_and_a_primary_that_writes(cluster):
     with pytest.raises(FaultError, match="node1 is not secondary of r0"):
-        fault("drbd-split-brain", ONE).inject(cluster)
+        fault("drbd-split-brain", FIRST).inject(cluster)
     with pytest.raises(FaultError, match="node1 to write to r0 without its peer"):
         fault("drbd-split-brain").inject(cluster)
     # in any case, the node is secondary again and waits for its peer
-    assert cluster.session(OTHER).commands[-1] == "drbdadm secondary r0; drbdadm connect r0"
-    cluster.drbd[ONE]["kib"] = 4
+    assert cluster.session(SECOND).commands[-1] == "drbdadm secondary r0; drbdadm connect r0"
+    cluster.drbd[FIRST]["kib"] = 4
     fault("drbd-split-brain").inject(cluster)
 
 
 @pytest.mark.parametrize("helper", ["fence-peer", "before-resync-target"])
 def test_a_split_brain_is_confirmed_by_drbd(cluster, helper):
     since = cluster.clock.now_ns()
-    report(cluster, "drbd.helper", OTHER, helper=helper, status=None)
+    report(cluster, "drbd.helper", SECOND, helper=helper, status=None)
     with pytest.raises(FaultError, match="DRBD to report a split brain"):
         fault("drbd-split-brain").confirm(cluster, since)
-    report(cluster, "drbd.helper", OTHER, helper="split-brain", status=None)
+    report(cluster, "drbd.helper", SECOND, helper="split-brain", status=None)
     assert fault("drbd-split-brain").confirm(cluster, since)
 
 
 def test_split_brain_repair_discards_the_victims_changes(cluster):
-    cluster.drbd[OTHER] |= {"connection": "StandAlone"}
+    cluster.drbd[SECOND] |= {"connection": "StandAlone"}
     fault("drbd-split-brain").heal(cluster)
-    assert "connect --discard-my-data r0" in cluster.session(OTHER).commands[-1]
-    assert "discard" not in cluster.session(ONE).commands[-1] and "connect r0" in cluster.session(ONE).commands[-1]
+    assert "connect --discard-my-data r0" in cluster.session(SECOND).commands[-1]
+    assert "discard" not in cluster.session(FIRST).commands[-1] and "connect r0" in cluster.session(FIRST).commands[-1]
     with pytest.raises(FaultError, match="both replicas of r0 to be the same"):
         fault("drbd-split-brain").confirm_healed(cluster)
-    cluster.drbd[OTHER]["connection"] = "Connected"
+    cluster.drbd[SECOND]["connection"] = "Connected"
     assert fault("drbd-split-brain").confirm_healed(cluster)
 
 
 def test_primary_cannot_be_the_victim(cluster):
     with pytest.raises(FaultError, match="node1 is primary of r0"):
-        repair_split_brain(cluster, "r0", ONE)
-    assert cluster.session(ONE).commands == []
+        repair_split_brain(cluster, "r0", FIRST)
+    assert cluster.session(FIRST).commands == []
 
 
 # -- disks ---------------------------------------------------------------------------------------------------------
 
 
 def test_disk_failure_is_confirmed_and_healed(cluster):
-    broken = fault("drbd-disk-failure", ONE)
+    broken = fault("drbd-disk-failure", FIRST)
     since = cluster.clock.now_ns()
     broken.inject(cluster)
-    assert "enable_faults" in cluster.session(ONE).commands[-1]
+    assert "enable_faults" in cluster.session(FIRST).commands[-1]
     with pytest.raises(FaultError, match="node1's disk of r0 to be Failed or Diskless"):
         broken.confirm(cluster, since)
-    report_disk(cluster, OTHER, "Diskless")
+    report_disk(cluster, SECOND, "Diskless")
     with pytest.raises(FaultError):
         broken.confirm(cluster, since)
-    report_disk(cluster, ONE, "Diskless")
+    report_disk(cluster, FIRST, "Diskless")
     assert broken.confirm(cluster, since)
     broken.heal(cluster)
-    assert "echo 0 >" in cluster.session(ONE).commands[-1] and "attach r0" in cluster.session(ONE).commands[-1]
+    assert "echo 0 >" in cluster.session(FIRST).commands[-1] and "attach r0" in cluster.session(FIRST).commands[-1]
     with pytest.raises(FaultError, match="to be the same"):
         broken.confirm_healed(cluster)
 
@@ -151,7 +151,7 @@ def test_replacing_the_disk_cleans_up_the_failed_resource(cluster, monkeypatch, 
     """If the disk fails while its node boots, the start fails, and the cluster retries only after a cleanup."""
     calls = []
     monkeypatch.setattr(cluster.stack, "cleanup", lambda: calls.append("cleanup"))
-    cluster.drbd[OTHER]["role"] = role
+    cluster.drbd[SECOND]["role"] = role
     fault("drbd-disk-failure").heal(cluster)
     assert len(calls) == cleanups
 
@@ -163,40 +163,40 @@ def test_heal_timeout_allows_for_a_slow_resync(tmp_path, rate, seconds):
         "ledger-drbd", (), {"storage": {"drbd": [{"name": "r0", "resync_rate": rate}]}}, "a test"
     )
     with make_cluster(slow, tmp_path) as fake_cluster:
-        fake_cluster.drbd[OTHER]["disk"] = "Inconsistent"
+        fake_cluster.drbd[SECOND]["disk"] = "Inconsistent"
         with pytest.raises(FaultError, match=f"waited {seconds} s for both replicas of r0 to be the same"):
             fault("drbd-resync").confirm_healed(fake_cluster)
 
 
 def test_invalidated_replica_is_confirmed_and_healed(cluster):
     with pytest.raises(FaultError, match="node1 is primary"):
-        fault("drbd-resync", ONE).inject(cluster)
+        fault("drbd-resync", FIRST).inject(cluster)
     since = cluster.clock.now_ns()
     fault("drbd-resync").inject(cluster)
-    assert cluster.session(OTHER).commands == ["drbdadm invalidate r0"]
+    assert cluster.session(SECOND).commands == ["drbdadm invalidate r0"]
     with pytest.raises(FaultError, match="to be Inconsistent"):
         fault("drbd-resync").confirm(cluster, since)
-    report_disk(cluster, OTHER, "Inconsistent")
+    report_disk(cluster, SECOND, "Inconsistent")
     assert fault("drbd-resync").confirm(cluster, since)
     with pytest.raises(FaultError, match="to be the same"):
         fault("drbd-resync").confirm_healed(cluster)
 
 
 @pytest.mark.parametrize(
-    ("node", "word", "value"),
+    ("node", "key", "value"),
     [
-        (ONE, "connection", "Connecting"),
-        (OTHER, "disk", "Outdated"),
-        (ONE, "peer_disk", "Inconsistent"),
-        (OTHER, "kib", 4),
+        (FIRST, "connection", "Connecting"),
+        (SECOND, "disk", "Outdated"),
+        (FIRST, "peer_disk", "Inconsistent"),
+        (SECOND, "kib", 4),
     ],
 )
-def test_in_sync_needs_both_nodes_to_report_it(cluster, node, word, value):
+def test_in_sync_needs_both_nodes_to_report_it(cluster, node, key, value):
     assert is_in_sync(cluster, "r0")
-    cluster.drbd[node][word] = value
+    cluster.drbd[node][key] = value
     assert not is_in_sync(cluster, "r0")
 
 
 def test_node_that_is_off_is_not_in_sync(cluster):
-    cluster.machine(OTHER).power_off()
+    cluster.machine(SECOND).power_off()
     assert not is_in_sync(cluster, "r0")

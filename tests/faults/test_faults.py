@@ -189,7 +189,7 @@ def test_cables_are_cut_in_order_and_restored_in_reverse(cluster):
     for name in (NODE, "rs-02"):
         link = cluster.machines[name].link("heartbeat")
 
-        class Told(type(link)):
+        class RecordingLink(type(link)):
             def down(self):
                 super().down()
                 order.append(f"{self.machine.name} down")
@@ -198,7 +198,7 @@ def test_cables_are_cut_in_order_and_restored_in_reverse(cluster):
                 super().up()
                 order.append(f"{self.machine.name} up")
 
-        cluster.machines[name].link = lambda network, name=name, told=Told: told(cluster.machines[name], network)
+        cluster.machines[name].link = lambda network, name=name, link_class=RecordingLink: link_class(cluster.machines[name], network)
     active = cluster.faults.inject(
         make_fault("cut-one-by-one", nodes="rs-01,rs-02", networks="heartbeat", interval=0.1)
     )

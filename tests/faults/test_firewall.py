@@ -17,12 +17,12 @@ from tests.faults.test_faults import NODE, ticking
 PING = "3 packets transmitted, {} received, 0% packet loss\n"
 
 
-def answers(kept_out, came=0):
+def answers(dropped, reply_count=0):
     """Script a guest with the given counter values and number of replies to three pings."""
 
     def answer(command):
         if command[0] == "ping":
-            return 0, PING.format(came)
+            return 0, PING.format(reply_count)
         if "list counters" in command:
             return 0, json.dumps(
                 {
@@ -30,7 +30,7 @@ def answers(kept_out, came=0):
                         {"metainfo": {}},
                         *(
                             {"counter": {"name": f"shut{number}", "packets": count}}
-                            for number, count in enumerate(kept_out)
+                            for number, count in enumerate(dropped)
                         ),
                     ]
                 }
@@ -51,14 +51,14 @@ def test_firewall_blocks_and_is_healed(cluster):
 
 
 @pytest.mark.parametrize(
-    ("kept_out", "came", "message"),
+    ("dropped", "reply_count", "message"),
     [
         ([4], 3, "rs-02 still answers rs-01 on heartbeat"),
         ([0], 0, "has blocked no packets on at least one of heartbeat"),
     ],
 )
-def test_unconfirmed_cases(cluster, kept_out, came, message):
-    cluster.sessions[NODE].answer = answers(kept_out, came)
+def test_unconfirmed_cases(cluster, dropped, reply_count, message):
+    cluster.sessions[NODE].answer = answers(dropped, reply_count)
     with pytest.raises(FaultError, match=message):
         make_fault("firewall", node=NODE, networks="heartbeat").confirm(cluster, 0)
 
@@ -90,7 +90,7 @@ def test_impact(web):
 
 
 #: Runs in its own network namespace, and sends three UDP requests to 127.0.0.1:8080.
-_ASK = """
+_PROBE_SCRIPT = """
 import socket, subprocess, sys
 subprocess.run(["ip", "link", "set", "lo", "up"], check=True)
 subprocess.run(["nft", "-f", "-"], input=sys.argv[1], text=True, check=True)
@@ -105,7 +105,7 @@ print(subprocess.run(["nft", "-j", "list", "counters"], capture_output=True, tex
 
 
 @pytest.mark.parametrize(
-    ("name", "parameters", "said"),
+    ("name", "parameters", "expected"),
     [
         ("firewall", {"networks": "heartbeat"}, "TimeoutError"),
         ("firewall", {"networks": "heartbeat", "way": "out", "answer": "reject"}, "PermissionError"),
@@ -113,16 +113,16 @@ print(subprocess.run(["nft", "-j", "list", "counters"], capture_output=True, tex
         ("port-shut", {"service": "web"}, "heard"),
     ],
 )  # the request comes from the node itself
-def test_kernel_accepts_the_rules(cluster, monkeypatch, name, parameters, said):
+def test_kernel_accepts_the_rules(cluster, monkeypatch, name, parameters, expected):
     skip_unless("ip", "nft", "unshare")
     rules = []
     monkeypatch.setattr("fenceline.faults.network.firewall.device", lambda *_: "lo")
     monkeypatch.setattr(cluster.sessions[NODE], "run", lambda command, within, text: rules.append(text))
     make_fault(name, node=NODE, **parameters).inject(cluster)
     done = subprocess.run(
-        ["unshare", "-n", "python3", "-c", _ASK, rules[0]], capture_output=True, text=True, timeout=WAIT_TIMEOUT_S
+        ["unshare", "-n", "python3", "-c", _PROBE_SCRIPT, rules[0]], capture_output=True, text=True, timeout=WAIT_TIMEOUT_S
     )
     assert done.returncode == 0, done.stderr
-    heard, counted = done.stdout.split("\n", 1)
+    received, counted = done.stdout.split("\n", 1)
     packets = sum(item["counter"]["packets"] for item in json.loads(counted)["nftables"] if "counter" in item)
-    assert heard == said and bool(packets) is (said != "heard")
+    assert received == expected and bool(packets) is (expected != "heard")

@@ -29,7 +29,7 @@ class Guest:
         self.expect_reply: list[tuple[str, int, object, str]] = []
         self.asked: list[str] = []
 
-    def says(self, part: str, out: object = "", status: int = 0, err: str = "") -> None:
+    def answers(self, part: str, out: object = "", status: int = 0, err: str = "") -> None:
         self.expect_reply.insert(0, (part, status, out, err))
 
     def run(self, command, within=30.0, check=True, text=None):
@@ -55,7 +55,7 @@ def cluster(monkeypatch):
     topology, log = parse_topology(settings, "web-iscsi with sbd"), EventLog()
     guests = {node: Guest(log, node) for node in topology.nodes}
     for guest in guests.values():
-        guest.says("date +%s.%N", lambda: f"{time.time():.6f}")
+        guest.answers("date +%s.%N", lambda: f"{time.time():.6f}")
 
     def poll(condition, within, what, error):
         if not condition():
@@ -82,7 +82,7 @@ def cluster(monkeypatch):
     )
 
 
-MEMINFO, BEGUN = "/proc/meminfo", time.monotonic()
+MEMINFO, STARTED_AT = "/proc/meminfo", time.monotonic()
 CASES = [
     # fault, parameters, text in the command, answer of a healthy guest, answer of a faulty guest
     ("memory-pressure", {"percent": 50}, MEMINFO, {"out": "500000\n0\n1000\n"}, {"out": "500000\n0\n200\n240000\n"}),
@@ -117,7 +117,7 @@ CASES = [
         {"percent": 8},
         "date +%s",
         {"out": lambda: f"{time.time():.6f}"},
-        {"out": lambda: f"{time.time() + 0.08 * (time.monotonic() - BEGUN):.6f}"},
+        {"out": lambda: f"{time.time() + 0.08 * (time.monotonic() - STARTED_AT):.6f}"},
     ),
     ("daemon-stop", {"daemon": "corosync"}, "/stat", {"out": "S\nT\n"}, {"out": "T\nT\n"}),
     ("service-stop", {"service": "web"}, "python3 -S -", {"status": 1}, {"out": "T T\n"}),
@@ -145,11 +145,11 @@ CASES = [
 def test_fault_is_confirmed_only_by_its_effect(cluster, name, parameters, part, healthy, broken):
     fault = make_fault(name, node="rs-01", **parameters)
     guest = cluster.guests["rs-01"]
-    guest.says("fenceline-iscsi-before", out="10.71.3.11:41000\n")
-    guest.says(part, **healthy)
+    guest.answers("fenceline-iscsi-before", out="10.71.3.11:41000\n")
+    guest.answers(part, **healthy)
     with pytest.raises(FaultError):
         fault.confirm(cluster, 0)
-    guest.says(part, **broken)
+    guest.answers(part, **broken)
     assert fault.confirm(cluster, 0)
 
 
@@ -186,11 +186,11 @@ def test_fault_is_confirmed_only_by_its_effect(cluster, name, parameters, part, 
 def test_fault_is_healed_only_when_its_effect_is_gone(cluster, name, parameters, part, healed, left):
     fault = make_fault(name, node="rs-01", **parameters)
     for guest in cluster.guests.values():
-        guest.says(part, **healed)
-    cluster.guests["rs-01"].says(part, **left)
+        guest.answers(part, **healed)
+    cluster.guests["rs-01"].answers(part, **left)
     with pytest.raises(FaultError):
         fault.confirm_healed(cluster)
-    cluster.guests["rs-01"].says(part, **healed)
+    cluster.guests["rs-01"].answers(part, **healed)
     assert fault.confirm_healed(cluster)
 
 
@@ -206,23 +206,23 @@ def slow_clock(seconds):
 
 def test_drift_is_unconfirmed_if_the_guest_answers_too_slowly(cluster, monkeypatch):
     monkeypatch.setattr(clock, "_DRIFT_TIMEOUT_S", 0.2)
-    cluster.guests["rs-01"].says("date +%s", out=slow_clock(0.02))
+    cluster.guests["rs-01"].answers("date +%s", out=slow_clock(0.02))
     fault = make_fault("clock-drift", node="rs-01", percent=5)
-    for look in (lambda: fault.confirm(cluster, 0), lambda: fault.confirm_healed(cluster)):
+    for confirm in (lambda: fault.confirm(cluster, 0), lambda: fault.confirm_healed(cluster)):
         with pytest.raises(FaultError, match="the drift of the clock of rs-01 is still uncertain"):
-            look()
+            confirm()
 
 
 def test_offset_is_unconfirmed_if_the_guest_answers_too_slowly(cluster, monkeypatch):
     monkeypatch.setattr(clock, "_MAX_OFFSET_ERROR_S", 0.004)
-    cluster.guests["rs-01"].says("date +%s", out=slow_clock(0.01))
+    cluster.guests["rs-01"].answers("date +%s", out=slow_clock(0.01))
     with pytest.raises(FaultError, match="the clock of rs-01 can't be read"):
         make_fault("clock-step", node="rs-01", seconds=2).confirm(cluster, 0)
 
 
 def test_clock_is_compared_with_the_run_clock(cluster):
     cluster.clock = FakeClock(now_ns=1_800_000_000_000_000_000)  # in virtual time the date differs from the host's
-    cluster.guests["rs-01"].says("date +%s", out="1800000060.000000")
+    cluster.guests["rs-01"].answers("date +%s", out="1800000060.000000")
     assert make_fault("clock-step", node="rs-01", seconds=60).confirm(cluster, 0)["offset_s"] == 60
 
 
@@ -230,11 +230,11 @@ def test_target_stop_is_seen_by_every_initiator(cluster):
     fault = make_fault("target-stop")
     fault.inject(cluster)
     assert "echo 0 >" in cluster.guests["san-01"].asked[-1]
-    cluster.guests["rs-01"].says("iscsi_session", out="FAILED\n")
-    cluster.guests["rs-02"].says("iscsi_session", out="LOGGED_IN\n")
+    cluster.guests["rs-01"].answers("iscsi_session", out="FAILED\n")
+    cluster.guests["rs-02"].answers("iscsi_session", out="LOGGED_IN\n")
     with pytest.raises(FaultError):
         fault.confirm(cluster, 0)
-    cluster.guests["rs-02"].says("iscsi_session", out="FREE\n")
+    cluster.guests["rs-02"].answers("iscsi_session", out="FREE\n")
     assert fault.confirm(cluster, 0)
     with pytest.raises(FaultError):
         fault.confirm_healed(cluster)
@@ -273,7 +273,7 @@ def test_missing_objects_are_errors(cluster):
         make_fault("service-stop", node="rs-01", service="mail").inject(cluster)
     with pytest.raises(FaultError, match="no service 'mail'"):
         make_fault("vip-stranger", service="mail").inject(cluster)
-    cluster.guests["rs-01"].says("pkill -SIGSTOP", status=1)
+    cluster.guests["rs-01"].answers("pkill -SIGSTOP", status=1)
     with pytest.raises(FaultError, match="does not run"):
         make_fault("daemon-stop", node="rs-01", daemon="corosync").inject(cluster)
 
@@ -330,7 +330,7 @@ def test_watchdog_fault_needs_an_open_watchdog(cluster):
 
 def test_strobe_jumps_ahead_and_back(cluster):
     fault, guest = make_fault("clock-strobe", node="rs-01", seconds=60), cluster.guests["rs-01"]
-    looks = itertools.count()
+    readings = itertools.count()
 
     def poll(condition, within, what, error):
         if not any(condition() for _ in range(8)):
@@ -338,17 +338,17 @@ def test_strobe_jumps_ahead_and_back(cluster):
 
     cluster.poll = poll
     for always in (0, 60):
-        guest.says("date +%s.%N", lambda always=always: f"{time.time() + always:.6f}")
+        guest.answers("date +%s.%N", lambda always=always: f"{time.time() + always:.6f}")
         with pytest.raises(FaultError, match="to jump ahead and back"):
             fault.confirm(cluster, 0)
-    guest.says("date +%s.%N", lambda: f"{time.time() + 60 * (next(looks) % 3 == 0):.6f}")
+    guest.answers("date +%s.%N", lambda: f"{time.time() + 60 * (next(readings) % 3 == 0):.6f}")
     seen = fault.confirm(cluster, 0)
     assert seen["ahead"] >= 2 and seen["right"] >= 2
 
 
 def test_fencing_confirms_a_respawn_loop(cluster):
     fault = make_fault("daemon-respawn-loop", node="rs-01", daemon="corosync")
-    cluster.guests["rs-01"].says("pgrep", out=MachineError("gone"))
+    cluster.guests["rs-01"].answers("pgrep", out=MachineError("gone"))
     with pytest.raises(FaultError):
         fault.confirm(cluster, 0)
     cluster.log.record("machine", "rs-01", "power.off", {"why": "fence"})
@@ -356,7 +356,7 @@ def test_fencing_confirms_a_respawn_loop(cluster):
 
 
 def test_session_reset_needs_a_connection(cluster):
-    cluster.guests["rs-01"].says("python3 -S -", out="0\n")
+    cluster.guests["rs-01"].answers("python3 -S -", out="0\n")
     with pytest.raises(FaultError, match="rs-01 has no connection to the target"):
         make_fault("session-reset", node="rs-01").inject(cluster)
 
@@ -373,7 +373,7 @@ def test_scripts_for_the_guest_are_python(name):
 
 def test_healing_starts_a_daemon_that_is_not_respawned(cluster):
     started = []
-    cluster.stack.start_daemon = lambda *who: started.append(who)
+    cluster.stack.start_daemon = lambda *arguments: started.append(arguments)
     make_fault("daemon-respawn-loop", node="rs-01", daemon="corosync").heal(cluster)
     assert started == [("rs-01", "corosync")]
     assert "kill -KILL -- -$(cat /run/fenceline-respawn-corosync.pid)" in cluster.guests["rs-01"].asked[-1]
@@ -383,7 +383,7 @@ def test_healing_starts_a_daemon_that_is_not_respawned(cluster):
 def test_clock_step_is_relative_to_the_guest_clock(cluster, slow):
     """A guest may take seconds to start the command, so an absolute time would be stale."""
     guest = cluster.guests["rs-01"]
-    guest.says("date +%s.%N", lambda: f"{time.time() + slow:.6f}")
+    guest.answers("date +%s.%N", lambda: f"{time.time() + slow:.6f}")
     make_fault("clock-step", node="rs-01", seconds=60).inject(cluster)
     (line,) = [line for line in guest.asked if "clock_settime" in line]
     assert float(line.split()[-1]) == pytest.approx(60 - slow, abs=0.9)  # the required precision of a clock reading

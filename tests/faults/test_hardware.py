@@ -10,7 +10,7 @@ from fenceline.faults import make_fault
 SLOW = make_fault("cpu-slow", node="rs-01", times=100)
 
 
-def takes(cluster, node: str, seconds: float | None) -> None:
+def set_call_duration(cluster, node: str, seconds: float | None) -> None:
     """Make the system calls take ``seconds`` on a node. None makes them time out."""
 
     def answer(command):
@@ -23,17 +23,17 @@ def takes(cluster, node: str, seconds: float | None) -> None:
 
 
 def test_slowdown_is_confirmed_against_another_machine(cluster):
-    takes(cluster, "rs-02", 0.002)
-    takes(cluster, "rs-01", 0.2)
+    set_call_duration(cluster, "rs-02", 0.002)
+    set_call_duration(cluster, "rs-01", 0.2)
     assert SLOW.confirm(cluster, 0) == {"times": 100}
-    takes(cluster, "rs-01", 0.1)
+    set_call_duration(cluster, "rs-01", 0.1)
     with pytest.raises(FaultError, match="not confirmed: a system call takes 500.0 us on rs-01"):
         SLOW.confirm(cluster, 0)
 
 
 def test_timeout_confirms_the_slowdown_unless_the_node_is_paused(cluster):
-    takes(cluster, "rs-02", 0.002)
-    takes(cluster, "rs-01", None)
+    set_call_duration(cluster, "rs-02", 0.002)
+    set_call_duration(cluster, "rs-01", None)
     assert SLOW.confirm(cluster, 0)["times_at_least"] >= 100
     cluster.machines["rs-01"].pause()
     with pytest.raises(Timeout):

@@ -12,21 +12,21 @@ from tests.fakes import make_cluster
 LOST = "200 packets transmitted, 190 received, 5% packet loss, time 995ms\nrtt min/avg/max/mdev = 1/2/3/1 ms\n"
 
 
-@pytest.mark.parametrize(("at_port", "asks", "asked"), [(False, "rs-01", "10.71.1.12"), (True, "rs-02", "10.71.1.11")])
-def test_ping_request_passes_through_netem(tmp_path, at_port, asks, asked):
+@pytest.mark.parametrize(("at_port", "sender", "destination"), [(False, "rs-01", "10.71.1.12"), (True, "rs-02", "10.71.1.11")])
+def test_ping_request_passes_through_netem(tmp_path, at_port, sender, destination):
     with make_cluster(load_topology("web-iscsi"), tmp_path) as cluster:
         cluster.fabric.queues = lambda node, network: frozenset({"netem"} if at_port else ())
         for session in cluster.sessions.values():
             session.answer = lambda command: (0, LOST)
         fault = make_fault("packet-corrupt", node="rs-01", network="heartbeat", percent=5)
         assert fault.confirm(cluster, 0)["lost_percent"] == 5
-        (pinged,) = cluster.sessions[asks].commands
-        assert asked in pinged and not [
-            session for name, session in cluster.sessions.items() if name != asks and session.commands
+        (pinged,) = cluster.sessions[sender].commands
+        assert destination in pinged and not [
+            session for name, session in cluster.sessions.items() if name != sender and session.commands
         ]
         for session in cluster.sessions.values():
             session.answer = lambda command: (0, LOST.replace("190", "200"))
-        with pytest.raises(FaultError, match=f"not confirmed: {asks} pinged rs-0"):
+        with pytest.raises(FaultError, match=f"not confirmed: {sender} pinged rs-0"):
             fault.confirm(cluster, 0)
 
 

@@ -154,8 +154,8 @@ def test_reply_to_a_null_call_is_recognized(monkeypatch, answer, wanted):
     def serve():
         peer = server.accept()[0]
         with peer:
-            asked = peer.recv(64)
-            assert len(asked) == 44
+            request = peer.recv(64)
+            assert len(request) == 44
             peer.sendall(answer)
 
     thread = threading.Thread(target=serve, daemon=True)
@@ -180,6 +180,6 @@ def test_nfs_port_is_consistent():
 @pytest.mark.parametrize("name", ["nfs-restart", "nfs-hang", "nfs-stale"])
 def test_impact_covers_the_services_on_the_server_and_no_node(name):
     log = logs.Log(TOPOLOGY).fault(5, name, impact=make_fault(name).impact(TOPOLOGY), healed=9).end(12)
-    costs = [entry.impact for _, entry in impairment_timeline(build_history(log.events, TOPOLOGY))]
-    assert [impact.stopped | impact.disturbed for impact in costs] == [frozenset(), {"web"}, frozenset()]
-    assert not costs[1].lost and not costs[1].unfit
+    impacts = [entry.impact for _, entry in impairment_timeline(build_history(log.events, TOPOLOGY))]
+    assert [impact.stopped | impact.disturbed for impact in impacts] == [frozenset(), {"web"}, frozenset()]
+    assert not impacts[1].lost and not impacts[1].unfit

@@ -29,7 +29,7 @@ from fenceline.faults.parameters import (
     types_of,
 )
 
-OWN = {name: cls for name, cls in FAULTS.items() if cls.__module__.startswith("fenceline.faults.")}
+BUILT_IN = {name: cls for name, cls in FAULTS.items() if cls.__module__.startswith("fenceline.faults.")}
 
 
 @pytest.mark.parametrize(
@@ -66,7 +66,7 @@ def test_valid_values_are_parsed(kind, written, value):
 
 
 @pytest.mark.parametrize(
-    ("kind", "written", "said"),
+    ("kind", "written", "message"),
     [
         (Seconds(1, 60), 0.9, "0.9 s is not from 1 to 60"),
         (Seconds(1, 60), "2min", "120 s is not from 1 to 60"),
@@ -97,10 +97,10 @@ def test_valid_values_are_parsed(kind, written, value):
         (Groups(NODE), 3, "3 are not groups of nodes, such as a,b|c"),
     ],
 )
-def test_invalid_values_are_refused(kind, written, said):
+def test_invalid_values_are_refused(kind, written, message):
     with pytest.raises(ValueError, match="^(?s:.*)$") as refused:
         kind.parse(written)
-    assert said in str(refused.value)
+    assert message in str(refused.value)
 
 
 @dataclass(frozen=True)
@@ -151,9 +151,9 @@ def test_parameter_without_a_type_is_refused():
     assert "vague" not in FAULTS
 
 
-@pytest.mark.parametrize("name", sorted(OWN))
+@pytest.mark.parametrize("name", sorted(BUILT_IN))
 def test_every_default_is_valid(name):
-    cls = OWN[name]
+    cls = BUILT_IN[name]
     for parameter, kind in types_of(cls).items():
         default = cls.__dataclass_fields__[parameter].default
         if default_of(cls, parameter) is not None:

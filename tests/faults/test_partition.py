@@ -154,17 +154,17 @@ def test_link_flaps_until_healed(net, monkeypatch):
     with monkeypatch.context() as patch, pytest.raises(FaultError, match="not confirmed"):
         patch.setattr(net.cluster.log, "pace", 0.01)
         fault.confirm(net.cluster, time.monotonic_ns())
-    begun = time.monotonic_ns()
+    started_at = time.monotonic_ns()
     fault.inject(net.cluster)
     try:
         with pytest.raises(FaultError, match="already"):
             fault.inject(net.cluster)
-        evidence = fault.confirm(net.cluster, begun)
+        evidence = fault.confirm(net.cluster, started_at)
         assert evidence["arp"] == "comes and goes"
         timestamps = [
             event.t_ns
             for event in net.cluster.log.events()
-            if event.t_ns >= begun and event.kind in ("link.down", "link.up")
+            if event.t_ns >= started_at and event.kind in ("link.down", "link.up")
         ][:3]
         assert evidence["down_s"] == round((timestamps[1] - timestamps[0]) / 1e9, 3)
         assert evidence["up_s"] == round((timestamps[2] - timestamps[1]) / 1e9, 3)
@@ -255,7 +255,7 @@ def test_every_frame_counted_as_sent_is_counted_as_received(net):
         ),
     ]
     counts = [fabric.count_frames(watches, 0.05) for _ in range(20)]
-    assert all(sent <= heard for heard, sent in counts) and any(sent for _, sent in counts), counts
+    assert all(sent <= received for received, sent in counts) and any(sent for _, sent in counts), counts
 
 
 @pytest.mark.parametrize("percent", [30, 100])
@@ -279,7 +279,7 @@ def test_link_loss_affects_one_direction(net, percent):
 
 
 def test_impact_of_link_loss(net):
-    def cost(percent, networks="heartbeat-a", name="link-loss", **more):
+    def impact_of(percent, networks="heartbeat-a", name="link-loss", **more):
         return make_fault(
             name,
             sender="node1",
@@ -289,10 +289,10 @@ def test_impact_of_link_loss(net):
             **({"percent": percent} if percent else {}),
         ).impact(net.cluster.topology)
 
-    assert cost(1) == cost(40, "service") == Impact()
-    assert cost(40).unsteady == {("heartbeat-a", "node1", "node2")}
-    assert cost(40).apart_a_minute > cost(5).apart_a_minute > 0
-    assert cost(60) == cost(None, name="one-way") != Impact()
+    assert impact_of(1) == impact_of(40, "service") == Impact()
+    assert impact_of(40).unsteady == {("heartbeat-a", "node1", "node2")}
+    assert impact_of(40).apart_a_minute > impact_of(5).apart_a_minute > 0
+    assert impact_of(60) == impact_of(None, name="one-way") != Impact()
 
 
 def test_size_drop_rules_are_added_and_removed(net):

@@ -11,17 +11,17 @@ from fenceline.faults import FAULTS
 from fenceline.faults.parameters import help_of, types_of
 from fenceline.reference.faults import families, injecting_steps, page
 
-OWN = {name: cls for name, cls in FAULTS.items() if cls.__module__.startswith("fenceline.faults.")}
+BUILT_IN = {name: cls for name, cls in FAULTS.items() if cls.__module__.startswith("fenceline.faults.")}
 
 
 def test_the_page_is_up_to_date():
     written = Path(__file__).parents[2] / "docs" / "reference" / "faults.md"
-    assert written.read_text() == page(OWN.values()), "python -m fenceline.reference.faults > docs/reference/faults.md"
+    assert written.read_text() == page(BUILT_IN.values()), "python -m fenceline.reference.faults > docs/reference/faults.md"
 
 
-@pytest.mark.parametrize("name", sorted(OWN))
+@pytest.mark.parametrize("name", sorted(BUILT_IN))
 def test_every_fault_has_a_family_a_step_and_parameter_help(name):
-    cls = OWN[name]
+    cls = BUILT_IN[name]
     assert hasattr(sys.modules[cls.__module__], "FAMILY")
     assert (cls.__doc__ or "").strip().split("\n\n")[0].rstrip().endswith(".")
     assert injecting_steps().get(name), f"no step injects {name}"

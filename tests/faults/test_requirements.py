@@ -37,7 +37,7 @@ def test_complete_host_lacks_only_simulated_hardware():
 
 
 @pytest.mark.parametrize(
-    ("fault", "where", "said"),
+    ("fault", "where", "message"),
     [
         (
             "fence-device-dead",
@@ -64,9 +64,9 @@ def test_complete_host_lacks_only_simulated_hardware():
         ("fence-watchdog-dead", Environment("uml", Host(), frozenset()), "no module softdog"),
     ],
 )
-def test_message_names_the_missing_requirement_and_the_fix(fault, where, said):
+def test_message_names_the_missing_requirement_and_the_fix(fault, where, message):
     (line,) = unmet_requirements([fault, fault], where)
-    assert line.startswith(f"the fault {fault} can't be injected: ") and said in line
+    assert line.startswith(f"the fault {fault} can't be injected: ") and message in line
 
 
 def test_netem_of_the_host_is_enough():

@@ -141,18 +141,18 @@ def test_service_without_an_agent_is_refused(cluster, topology, service):
 
 
 def test_impact_of_agent_faults(web):
-    def cost(name, **parameters):
+    def impact_of(name, **parameters):
         return make_fault(name, node=NODE, service="web", **parameters).impact(web)
 
     fenced = {"victims": frozenset({NODE}), "disturbed": frozenset({"web"})}
-    assert cost("agent-fails") == Impact(**fenced)
+    assert impact_of("agent-fails") == Impact(**fenced)
     unable = frozenset({("web", NODE)})
-    assert cost("agent-fails", action="start") == Impact(unfit_for=unable)
-    assert cost("agent-slow", seconds=10) == Impact(slower_s=10)
-    assert cost("agent-slow", seconds=60) == Impact(slower_s=40, **fenced)
-    assert cost("agent-slow", action="start", seconds=60) == Impact(unfit_for=unable, slower_s=40)
-    assert cost("mount-busy") == Impact(slower_s=5)
-    assert cost("mount-busy", by="kernel") == Impact(slower_s=40, **fenced)
+    assert impact_of("agent-fails", action="start") == Impact(unfit_for=unable)
+    assert impact_of("agent-slow", seconds=10) == Impact(slower_s=10)
+    assert impact_of("agent-slow", seconds=60) == Impact(slower_s=40, **fenced)
+    assert impact_of("agent-slow", action="start", seconds=60) == Impact(unfit_for=unable, slower_s=40)
+    assert impact_of("mount-busy") == Impact(slower_s=5)
+    assert impact_of("mount-busy", by="kernel") == Impact(slower_s=40, **fenced)
 
 
 @pytest.mark.parametrize(
@@ -296,12 +296,12 @@ def test_unknown_component_is_refused(cluster, topology, component, words):
 
 
 def test_impact_of_a_stopped_component(web):
-    def cost(component, how):
+    def impact_of(component, how):
         return make_fault("component-stop", node=NODE, component=component, how=how).impact(web)
 
     # if the node is then lost, it is known to be down and is not fenced
-    assert cost("pacemaker", "stop") == Impact(unfit=frozenset({NODE}), said_off=frozenset({NODE}))
-    assert cost("pacemaker", "kill") == cost("corosync", "stop") == Impact(lost=frozenset({NODE}))
+    assert impact_of("pacemaker", "stop") == Impact(unfit=frozenset({NODE}), said_off=frozenset({NODE}))
+    assert impact_of("pacemaker", "kill") == impact_of("corosync", "stop") == Impact(lost=frozenset({NODE}))
 
 
 # -- node maintenance ----------------------------------------------------------------------------------------------
@@ -330,8 +330,8 @@ def test_maintenance_refuses_unknown_services(cluster):
 
 
 def test_impact_of_node_maintenance(web):
-    def cost(**parameters):
+    def impact_of(**parameters):
         return make_fault("node-maintenance", node=NODE, **parameters).impact(web)
 
-    assert cost() == cost(services="web") == Impact(unfit=frozenset({NODE}), unmanaged_on=frozenset({("web", NODE)}))
-    assert cost(services=()) == Impact(unfit=frozenset({NODE}))
+    assert impact_of() == impact_of(services="web") == Impact(unfit=frozenset({NODE}), unmanaged_on=frozenset({("web", NODE)}))
+    assert impact_of(services=()) == Impact(unfit=frozenset({NODE}))

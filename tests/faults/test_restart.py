@@ -14,22 +14,22 @@ from tests.faults.test_faults import NODE, inject, ticking
 
 
 @contextlib.contextmanager
-def booting(cluster, node=NODE, takes=0.0):
-    """Make the node's agent start ``takes`` seconds after its machine is switched on or resumed."""
+def booting(cluster, node=NODE, boot_s=0.0):
+    """Make the node's agent start ``boot_s`` seconds after its machine is switched on or resumed."""
 
     def boots():
         if cluster.machines[node].power() is Power.ON:
             cluster.log.record("guest", node, "agent.start", {})
 
-    def hear(event):
+    def on_event(event):
         if event.kind in ("power.on", "power.resumed") and event.node == node:
-            cluster.clock.soon(takes, boots)
+            cluster.clock.soon(boot_s, boots)
 
-    cluster.log.listeners.append(hear)
+    cluster.log.listeners.append(on_event)
     try:
         yield
     finally:
-        cluster.log.listeners.remove(hear)
+        cluster.log.listeners.remove(on_event)
 
 
 @pytest.fixture
@@ -46,7 +46,7 @@ def resettable(cluster):
 
 
 @pytest.fixture
-def polite(cluster):
+def obeying_cluster(cluster):
     """Make a node power off when it gets the command."""
 
     def answer(command):
@@ -74,11 +74,11 @@ def test_power_cut_does_not_confirm_a_reset(resettable):
         make_fault("reset", node=NODE).confirm(resettable, since)
 
 
-def test_clean_shutdown_ends_with_power_off(polite):
-    fault, since = inject(polite, "shutdown", node=NODE)
-    assert "off_after_s" in fault.confirm(polite, since)
-    fault.heal(polite)
-    assert polite.machines[NODE].power() is Power.ON
+def test_clean_shutdown_ends_with_power_off(obeying_cluster):
+    fault, since = inject(obeying_cluster, "shutdown", node=NODE)
+    assert "off_after_s" in fault.confirm(obeying_cluster, since)
+    fault.heal(obeying_cluster)
+    assert obeying_cluster.machines[NODE].power() is Power.ON
 
 
 def test_shutdown_is_unconfirmed_if_the_node_keeps_running(cluster):
@@ -96,25 +96,25 @@ def test_shutdown_tolerates_a_closed_connection(cluster):
     make_fault("shutdown", node=NODE).inject(cluster)
 
 
-def test_node_returns_after_a_reboot(polite):
-    with booting(polite):
-        active = polite.faults.inject(make_fault("reboot", node=NODE))
+def test_node_returns_after_a_reboot(obeying_cluster):
+    with booting(obeying_cluster):
+        active = obeying_cluster.faults.inject(make_fault("reboot", node=NODE))
     assert {"off_after_s", "agent_started_after_s"} <= set(active.evidence)
-    assert polite.machines[NODE].calls == ["power_off crash", "start"]
+    assert obeying_cluster.machines[NODE].calls == ["power_off crash", "start"]
 
 
-def test_node_that_does_not_return_from_a_reboot_is_an_error(polite):
+def test_node_that_does_not_return_from_a_reboot_is_an_error(obeying_cluster):
     with pytest.raises(FaultError, match="rs-01 to boot again"):
-        polite.faults.inject(make_fault("reboot", node=NODE))
+        obeying_cluster.faults.inject(make_fault("reboot", node=NODE))
 
 
 def test_slow_boot_delays_every_boot(resettable):
-    with booting(resettable, takes=0.1):
+    with booting(resettable, boot_s=0.1):
         fault, since = inject(resettable, "slow-boot", node=NODE, seconds=1)
         paused(resettable)
-        begun = resettable.clock.now()
+        started_at = resettable.clock.now()
         assert fault.confirm(resettable, since)["agent_started_after_s"] == pytest.approx(1, abs=0.05)
-        assert resettable.clock.now() - begun == pytest.approx(1, abs=0.05)
+        assert resettable.clock.now() - started_at == pytest.approx(1, abs=0.05)
         resettable.machines[NODE].power_off("fence")
         resettable.machines[NODE].start()  # by its BMC
         paused(resettable)

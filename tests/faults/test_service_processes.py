@@ -49,12 +49,12 @@ time.sleep(3600)
 
 
 @contextlib.contextmanager
-def daemon(port, who="master", name="fl-web"):
+def daemon(port, listener="master", name="fl-web"):
     """Start the daemon, and return the pids of its master, worker and helper."""
     process = subprocess.Popen(
-        [sys.executable, "-S", "-c", _DAEMON, name, str(port), who], stdout=subprocess.PIPE, text=True
+        [sys.executable, "-S", "-c", _DAEMON, name, str(port), listener], stdout=subprocess.PIPE, text=True
     )
-    pids = [int(word) for word in process.stdout.readline().split()]
+    pids = [int(pid) for pid in process.stdout.readline().split()]
     try:
         yield pids
     finally:
@@ -75,7 +75,7 @@ def alive(pid: int) -> bool:
 
 
 @pytest.fixture
-def hit(cluster):
+def inject_fault(cluster):
     """Inject and return a fault of the service "web" on this machine, with a unique process name and the given port."""
 
     def run(command, within=30.0, check=True, text=None):
@@ -97,19 +97,19 @@ def hit(cluster):
     return do
 
 
-@pytest.mark.parametrize("who", ["master", "worker"])
-def test_kill_hits_the_listening_daemon_and_its_processes(hit, who):
+@pytest.mark.parametrize("listener", ["master", "worker"])
+def test_kill_hits_the_listening_daemon_and_its_processes(inject_fault, listener):
     port = free_port()
-    with daemon(port, who) as target, daemon(free_port()) as other:
-        hit("service-kill", port)
+    with daemon(port, listener) as target, daemon(free_port()) as other:
+        inject_fault("service-kill", port)
         eventually(lambda: not any(map(alive, target)), "its end")  # a signal takes effect shortly after it is sent
         assert [alive(pid) for pid in other] == [True] * 3
 
 
-def test_hang_stops_only_that_service_and_is_healed(hit, cluster):
+def test_hang_stops_only_that_service_and_is_healed(inject_fault, cluster):
     port = free_port()
     with daemon(port) as target, daemon(free_port()) as other:
-        fault = hit("service-stop", port)
+        fault = inject_fault("service-stop", port)
         assert fault.confirm(cluster, 0) == {"stopped_processes": 3}
         assert [alive(pid) for pid in other] == [True] * 3
         signal_service(cluster, "rs-01", "web", "SIGCONT")
@@ -119,12 +119,12 @@ def test_hang_stops_only_that_service_and_is_healed(hit, cluster):
 
 
 @pytest.mark.parametrize("name", ["service-kill", "service-stop"])
-def test_process_with_only_the_name_or_the_port_is_spared(hit, name):
+def test_process_with_only_the_name_or_the_port_is_spared(inject_fault, name):
     port = free_port()
-    with daemon(port, name="fl-stranger") as stranger, daemon(free_port()) as other:
+    with daemon(port, name="fl-stranger") as unrelated, daemon(free_port()) as other:
         with pytest.raises(FaultError, match=f"fl-web does not run on rs-01, or not on port {port}"):
-            hit(name, port)
-        assert all(alive(pid) for pid in [*stranger, *other])
+            inject_fault(name, port)
+        assert all(alive(pid) for pid in [*unrelated, *other])
 
 
 def test_a_daemon_is_killed_from_its_youngest_process_to_its_oldest(cluster, tmp_path):
@@ -132,9 +132,9 @@ def test_a_daemon_is_killed_from_its_youngest_process_to_its_oldest(cluster, tmp
     kill_log = tmp_path / "killed"
 
     def run(command, within=30.0, check=True, text=None):
-        told_too = f'kill() {{ echo "$@" >> {kill_log}; command kill "$@"; }}; {command}'
+        logging_command = f'kill() {{ echo "$@" >> {kill_log}; command kill "$@"; }}; {command}'
         done = subprocess.run(
-            ["sh", "-c", told_too], capture_output=True, text=True, timeout=WAIT_TIMEOUT_S, check=False
+            ["sh", "-c", logging_command], capture_output=True, text=True, timeout=WAIT_TIMEOUT_S, check=False
         )
         return Result(command, done.returncode, done.stdout, done.stderr, 0.0)
 

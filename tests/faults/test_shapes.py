@@ -9,14 +9,14 @@ from fenceline.faults.network import shapes
 FIVE = ("a", "b", "c", "d", "e")
 
 
-def hears(nodes, links, node):
+def reachable_peers(nodes, links, node):
     return {other for other in nodes if (other, node) not in links}
 
 
 def test_groups_lose_every_link_between_them_and_none_inside():
     links = shapes.groups([("a", "b"), ("c",), ("d", "e")])
-    assert hears(FIVE, links, "a") == {"a", "b"}
-    assert hears(FIVE, links, "c") == {"c"}
+    assert reachable_peers(FIVE, links, "a") == {"a", "b"}
+    assert reachable_peers(FIVE, links, "c") == {"c"}
     assert all((receiver, sender) in links for sender, receiver in links)
 
 
@@ -46,11 +46,11 @@ def test_one_way_loses_one_direction():
 def test_bridge_connects_the_halves_only_through_the_middle(count):
     nodes = [f"n{number}" for number in range(count)]
     links = shapes.bridge(nodes, "n1")
-    assert hears(nodes, links, "n1") == set(nodes)
+    assert reachable_peers(nodes, links, "n1") == set(nodes)
     others = [node for node in nodes if node != "n1"]
     for half in shapes.halves(others):
         for node in half:
-            assert hears(nodes, links, node) == {*half, "n1"}
+            assert reachable_peers(nodes, links, node) == {*half, "n1"}
     with pytest.raises(ValueError, match="three nodes"):
         shapes.bridge(nodes[:2], nodes[0])
 
@@ -59,9 +59,9 @@ def test_bridge_connects_the_halves_only_through_the_middle(count):
 def test_ring_gives_every_node_a_different_majority(count):
     nodes = [f"n{number:02}" for number in range(count)]
     links = shapes.ring(nodes)
-    heard = [frozenset(hears(nodes, links, node)) for node in nodes]
-    assert all(len(seen) == count // 2 + 1 and node in seen for node, seen in zip(nodes, heard, strict=True))
-    assert len(set(heard)) == count
+    views = [frozenset(reachable_peers(nodes, links, node)) for node in nodes]
+    assert all(len(seen) == count // 2 + 1 and node in seen for node, seen in zip(nodes, views, strict=True))
+    assert len(set(views)) == count
 
 
 def test_ring_needs_four_nodes():

@@ -21,7 +21,7 @@ from fenceline.reference.faults import families
 from fenceline.steps.faults import fault_steps, step_texts_of
 
 
-def _what_it_does(stage, words) -> str:
+def _what_it_does(context, words) -> str:
     return words["how"].upper()
 
 
@@ -74,7 +74,7 @@ class Soup(OnNode):
     impact = inject = confirm = heal = confirm_healed = Coffee.impact
 
 
-class Stage:
+class RecordingContext:
     """A scenario context that records what is injected and healed."""
 
     def __init__(self) -> None:
@@ -88,67 +88,67 @@ class Stage:
     def serving(self, service: str) -> str:
         return f"server of {service}"
 
-    def inject(self, name: str, **given: Any) -> None:
-        self.done.append((name, given))
+    def inject(self, name: str, **parameters: Any) -> None:
+        self.done.append((name, parameters))
 
     def heal_any(self, wanted: Any) -> None:
         self.done.append(wanted)
 
 
 @pytest.fixture
-def stage(monkeypatch):
+def context(monkeypatch):
     """Return a context, with Coffee, Tea and Soup registered as faults."""
     FAULTS.load()
     registered = dict(FAULTS._items)
     monkeypatch.setattr(FAULTS, "_items", registered)
     for cls in (Coffee, Tea, Soup):
         fault(cls)
-    return Stage()
+    return RecordingContext()
 
 
-def run_step(stage: Stage, sentence: str, kind: str = "when") -> list[Any]:
+def run_step(context: RecordingContext, text: str, kind: str = "when") -> list[Any]:
     """Run the step with the given text, and return what it did."""
-    taken = [(parsers.re(pattern), function) for of, pattern, function in fault_steps() if of == kind]
-    ((parser, function),) = [entry for entry in taken if entry[0].is_matching(sentence)]
-    stage.done.clear()
-    function(stage, **(parser.parse_arguments(sentence) or {}))
-    return stage.done
+    definitions = [(parsers.re(pattern), function) for step_kind, pattern, function in fault_steps() if step_kind == kind]
+    ((parser, function),) = [entry for entry in definitions if entry[0].is_matching(text)]
+    context.done.clear()
+    function(context, **(parser.parse_arguments(text) or {}))
+    return context.done
 
 
-def test_step_injects_the_fault_with_its_arguments(stage):
-    assert run_step(stage, "coffee is spilled over the active node for 2.5 seconds") == [
+def test_step_injects_the_fault_with_its_arguments(context):
+    assert run_step(context, "coffee is spilled over the active node for 2.5 seconds") == [
         ("coffee", {"node": "rs-01", "seconds": 2.5})
     ]
-    assert run_step(stage, "coffee was spilled over the standby, for 1 second", "given") == [
+    assert run_step(context, "coffee was spilled over the standby, for 1 second", "given") == [
         ("coffee", {"node": "rs-02", "seconds": 1.0})
     ]
 
 
-def test_network_role_injects_once_per_network_and_choices_are_mapped(stage):
-    assert run_step(stage, 'milky coffee makes "corosync" of node rs-02 wet in the heartbeat network') == [
+def test_network_role_injects_once_per_network_and_choices_are_mapped(context):
+    assert run_step(context, 'milky coffee makes "corosync" of node rs-02 wet in the heartbeat network') == [
         ("coffee", {"kind": "WHITE", "daemon": "corosync", "node": "rs-02", "network": "heartbeat"})
     ]
     with pytest.raises(FaultError, match='has no network "backbone"'):
-        run_step(stage, 'black coffee makes "corosync" of node rs-02 wet in the network "backbone"')
+        run_step(context, 'black coffee makes "corosync" of node rs-02 wet in the network "backbone"')
 
 
-def test_computed_values_use_the_context_and_arguments(stage):
-    assert run_step(stage, 'coffee that is cold is spilled over who serves "web"') == [
+def test_computed_values_use_the_context_and_arguments(context):
+    assert run_step(context, 'coffee that is cold is spilled over who serves "web"') == [
         ("coffee", {"node": "server of web", "kind": "COLD"})
     ]
 
 
-def test_shared_heal_step_heals_whichever_fault_is_active(stage):
-    assert run_step(stage, "the standby is dry again") == [[("coffee", {"node": "rs-02"}), ("soup", {"node": "rs-02"})]]
+def test_shared_heal_step_heals_whichever_fault_is_active(context):
+    assert run_step(context, "the standby is dry again") == [[("coffee", {"node": "rs-02"}), ("soup", {"node": "rs-02"})]]
 
 
-def test_derived_fault_does_not_inherit_steps(stage):
+def test_derived_fault_does_not_inherit_steps(context):
     assert step_texts_of(Tea, "inject_steps") == step_texts_of(Tea, "heal_steps") == ()
 
 
-def test_requirements_follow_from_the_step_text(stage):
+def test_requirements_follow_from_the_step_text(context):
     needed = {
-        function.display: function.needs_of for of, _, function in fault_steps() if function.faults == ("coffee",)
+        function.display: function.needs_of for step_kind, _, function in fault_steps() if function.faults == ("coffee",)
     }
     known = needed['KIND coffee makes "DAEMON" of NODE wet in the NETWORK']
     assert known({"kind": "black", "daemon": "sbd", "node": "the standby", "network": "heartbeat network"}) == {
@@ -157,17 +157,17 @@ def test_requirements_follow_from_the_step_text(stage):
     assert needed["coffee is spilled over NODE for N seconds"]({"node": "the standby", "seconds": "2"}) == set()
 
 
-def test_fault_appears_in_the_reference_and_cli_and_is_validated(stage):
+def test_fault_appears_in_the_reference_and_cli_and_is_validated(context):
     assert any(Coffee in members for members in families().values())
     assert any("drying time" in line for line in describe(Coffee))
     with pytest.raises(FaultError, match="99 s is not from 1 to 60"):
         make_fault("coffee", node="rs-01", seconds="99s")
     assert "no daemon 'java'" in incompatibility(
-        make_fault("coffee", node="rs-01", network="heartbeat", daemon="java"), stage.topology
+        make_fault("coffee", node="rs-01", network="heartbeat", daemon="java"), context.topology
     )
 
 
-def test_unknown_placeholder_is_refused(stage):
+def test_unknown_placeholder_is_refused(context):
     wrong = StepText("<cup> is spilled over <node>")
 
     class Spilled(Soup):

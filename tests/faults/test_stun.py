@@ -110,13 +110,13 @@ def test_pause_shorter_than_the_token_does_not_justify_fencing(web):
     assert make_fault("stun", node=NODE, seconds=1).impact(patient) == Impact()
 
 
-def test_scenario_waits_until_the_pause_is_over(stage):
-    with ticking(stage.cluster):
-        stage.faults.inject("stun", node=NODE, seconds=0.7)
-        begun = stage.moments.last_fault_ns
-        stage.faults.wait_for_timed_faults()
-    assert stage.clock.now_ns() - begun >= 0.7e9 and stage.moments.last_fault_ns > begun
-    assert stage.cluster.machines[NODE].calls == ["pause", "resume"] and not stage.cluster.faults.active
+def test_scenario_waits_until_the_pause_is_over(context):
+    with ticking(context.cluster):
+        context.faults.inject("stun", node=NODE, seconds=0.7)
+        started_at = context.moments.last_fault_ns
+        context.faults.wait_for_timed_faults()
+    assert context.clock.now_ns() - started_at >= 0.7e9 and context.moments.last_fault_ns > started_at
+    assert context.cluster.machines[NODE].calls == ["pause", "resume"] and not context.cluster.faults.active
 
 
 def test_one_tick_is_not_counted_three_times():

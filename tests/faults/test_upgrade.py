@@ -94,12 +94,12 @@ def test_invalid_package_name_is_refused(cluster, package):
 
 
 def test_only_cluster_packages_have_an_impact(cluster):
-    costs = {
+    impacts = {
         name: make_fault("package-upgrade", node=NODE, package=name).impact(cluster.topology)
         for name in ("corosync", "pacemaker", "resource-agents")
     }
-    assert costs["corosync"].left == costs["pacemaker"].left == {NODE}
-    assert costs["resource-agents"] == upgrade.Impact()
+    assert impacts["corosync"].left == impacts["pacemaker"].left == {NODE}
+    assert impacts["resource-agents"] == upgrade.Impact()
 
 
 @pytest.mark.skipif(not shutil.which("dpkg-deb"), reason="needs dpkg")
@@ -116,12 +116,12 @@ def test_package_is_repacked_with_its_scripts_and_a_higher_version(tmp_path):
     )
     assert result.returncode == 0, result.stderr
 
-    def ask(*words):
-        return subprocess.run(words, capture_output=True, text=True, check=True).stdout
+    def output_of(*command):
+        return subprocess.run(command, capture_output=True, text=True, check=True).stdout
 
-    present = ask("dpkg-query", "-W", "-f", "${Version}", "netbase")
+    present = output_of("dpkg-query", "-W", "-f", "${Version}", "netbase")
     deb = str(tmp_path / "new.deb")
-    assert ask("dpkg-deb", "-f", deb, "Version").strip() == f"{present}+fenceline"
-    assert "./etc/services" in ask("dpkg-deb", "-c", deb)
-    assert "/etc/services" in ask("dpkg-deb", "-I", deb, "conffiles")
+    assert output_of("dpkg-deb", "-f", deb, "Version").strip() == f"{present}+fenceline"
+    assert "./etc/services" in output_of("dpkg-deb", "-c", deb)
+    assert "/etc/services" in output_of("dpkg-deb", "-I", deb, "conffiles")
     assert sorted(path.name for path in tmp_path.iterdir()) == ["dpkg", "new.deb"]

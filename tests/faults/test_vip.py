@@ -32,10 +32,10 @@ def test_foreign_host_claims_the_vip_until_healed(watched, monkeypatch):
     with monkeypatch.context() as patch, pytest.raises(FaultError, match="not confirmed"):
         patch.setattr(watched.log, "pace", 0.1)
         fault.confirm(watched, now_ns())
-    begun = now_ns()
+    started_at = now_ns()
     fault.inject(watched)
     try:
-        assert fault.confirm(watched, begun)["mac"] == FOREIGN_MAC
+        assert fault.confirm(watched, started_at)["mac"] == FOREIGN_MAC
         with pytest.raises(FaultError, match="still connected"):
             fault.confirm_healed(watched)
     finally:
@@ -58,8 +58,8 @@ class Announcer:
         body = b"\x00\x01\x08\x00\x06\x04\x00\x02" + self.guest.mac + self.vip + b"\xff" * 6 + self.vip + bytes(18)
         for _ in range(3):
             os.write(self.guest._fd, b"\xff" * 6 + self.guest.mac + b"\x08\x06" + body)
-        asks = b"\x00\x01\x08\x00\x06\x04\x00\x01" + self.guest.mac + self.vip + bytes(6) + self.vip[:3] + b"\xfe"
-        os.write(self.guest._fd, b"\xff" * 6 + self.guest.mac + b"\x08\x06" + asks + bytes(18))
+        arp_request = b"\x00\x01\x08\x00\x06\x04\x00\x01" + self.guest.mac + self.vip + bytes(6) + self.vip[:3] + b"\xfe"
+        os.write(self.guest._fd, b"\xff" * 6 + self.guest.mac + b"\x08\x06" + arp_request + bytes(18))
 
 
 @pytest.fixture

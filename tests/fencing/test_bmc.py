@@ -21,17 +21,17 @@ from fenceline.model.addressing import bmc_address
 from tests.clocks import WAIT_TIMEOUT_S, eventually
 from tests.fencing.conftest import MAX_RETRIES
 
-ONE, OTHER = "rs-01", "rs-02"
+FIRST, OTHER = "rs-01", "rs-02"
 
 
 class BlockingClock(HostClock):
     """The host's clock, but every sleep lasts until ``go_on`` is set."""
 
     def __init__(self) -> None:
-        self.go_on = threading.Event()
+        self.proceed = threading.Event()
 
     def sleep(self, seconds: float) -> None:
-        assert self.go_on.wait(WAIT_TIMEOUT_S)
+        assert self.proceed.wait(WAIT_TIMEOUT_S)
 
 
 @pytest.fixture
@@ -51,52 +51,52 @@ def later(bench, monkeypatch):
 
 
 def test_status_is_right(bench):
-    code, out = bench.power(ONE, "status")
+    code, out = bench.power(FIRST, "status")
     assert (code, out.strip()) == (0, "Chassis Power is on")
-    bench.machines[ONE].state = Power.OFF
-    assert bench.power(ONE, "status")[1].strip() == "Chassis Power is off"
+    bench.machines[FIRST].state = Power.OFF
+    assert bench.power(FIRST, "status")[1].strip() == "Chassis Power is off"
 
 
 def test_a_paused_machine_is_on(bench):
-    bench.machines[ONE].state = Power.PAUSED
-    assert "is on" in bench.power(ONE, "status")[1]
+    bench.machines[FIRST].state = Power.PAUSED
+    assert "is on" in bench.power(FIRST, "status")[1]
 
 
 def test_off_cuts_the_power_of_this_node_only_and_is_logged(bench):
-    assert bench.power(ONE, "off")[0] == 0
-    assert bench.machines[ONE].calls == ["power_off fence"]
+    assert bench.power(FIRST, "off")[0] == 0
+    assert bench.machines[FIRST].calls == ["power_off fence"]
     assert bench.machines[OTHER].calls == []
     assert bench.reported("bmc.request") == [
-        (ONE, {"action": "off", "from": bench.reported("bmc.request")[0][1]["from"]})
+        (FIRST, {"action": "off", "from": bench.reported("bmc.request")[0][1]["from"]})
     ]
-    assert bench.reported("bmc.done") == [(ONE, {"action": "off", "ok": True, "error": None})]
+    assert bench.reported("bmc.done") == [(FIRST, {"action": "off", "ok": True, "error": None})]
 
 
 def test_a_slow_start_delays_neither_the_answer_nor_the_other_bmc(bench):
-    bench.machines[ONE].state = Power.OFF
-    bench.machines[ONE].may_start.clear()
-    assert bench.power(ONE, "on")[0] == 0
+    bench.machines[FIRST].state = Power.OFF
+    bench.machines[FIRST].may_start.clear()
+    assert bench.power(FIRST, "on")[0] == 0
     assert bench.power(OTHER, "status")[1].strip() == "Chassis Power is on"
-    assert bench.power(ONE, "status")[1].strip() == "Chassis Power is off"
-    bench.machines[ONE].may_start.set()
-    assert bench.machines[ONE].started.wait(WAIT_TIMEOUT_S)
+    assert bench.power(FIRST, "status")[1].strip() == "Chassis Power is off"
+    bench.machines[FIRST].may_start.set()
+    assert bench.machines[FIRST].started.wait(WAIT_TIMEOUT_S)
     bench.log.wait_for(lambda e: e.kind == "bmc.done" and e.data["action"] == "on", WAIT_TIMEOUT_S, "the start")
 
 
 def test_reset_is_a_cut_and_a_start(bench):
-    assert bench.power(ONE, "reset")[0] == 0
-    assert bench.machines[ONE].started.wait(WAIT_TIMEOUT_S)
-    assert bench.machines[ONE].calls == ["power_off fence", "start"]
+    assert bench.power(FIRST, "reset")[0] == 0
+    assert bench.machines[FIRST].started.wait(WAIT_TIMEOUT_S)
+    assert bench.machines[FIRST].calls == ["power_off fence", "start"]
 
 
 def test_a_server_keeps_running_briefly_after_its_bmc_acknowledges(bench, monkeypatch):
     """So two nodes that fence each other at the same time both die."""
     monkeypatch.setattr(bench.rack, "_cut_s", 4.0)
     monkeypatch.setattr(bench.log, "clock", BlockingClock())
-    assert [bench.power(node, "off")[0] for node in (ONE, OTHER)] == [0, 0]
-    assert "is on" in bench.power(ONE, "status")[1] and bench.machines[ONE].calls == []
-    bench.log.clock.go_on.set()
-    for node in (ONE, OTHER):
+    assert [bench.power(node, "off")[0] for node in (FIRST, OTHER)] == [0, 0]
+    assert "is on" in bench.power(FIRST, "status")[1] and bench.machines[FIRST].calls == []
+    bench.log.clock.proceed.set()
+    for node in (FIRST, OTHER):
         bench.log.wait_for(
             lambda e, node=node: e.kind == "bmc.done" and (e.node, e.data["action"]) == (node, "off"),
             WAIT_TIMEOUT_S,
@@ -106,79 +106,79 @@ def test_a_server_keeps_running_briefly_after_its_bmc_acknowledges(bench, monkey
 
 
 def test_cycle_of_a_machine_that_is_off_is_refused(bench):
-    bench.machines[ONE].state = Power.OFF
-    assert bench.power(ONE, "cycle")[0] != 0
-    assert bench.machines[ONE].calls == []
+    bench.machines[FIRST].state = Power.OFF
+    assert bench.power(FIRST, "cycle")[0] != 0
+    assert bench.machines[FIRST].calls == []
     assert bench.reported("bmc.done")[-1][1]["ok"] is False
 
 
 def test_a_driver_failure_is_reported_to_the_client(bench):
-    bench.machines[ONE].broken = True
-    assert bench.power(ONE, "off")[0] != 0
-    assert bench.reported("bmc.done") == [(ONE, {"action": "off", "ok": False, "error": "the driver is gone"})]
+    bench.machines[FIRST].broken = True
+    assert bench.power(FIRST, "off")[0] != 0
+    assert bench.reported("bmc.done") == [(FIRST, {"action": "off", "ok": False, "error": "the driver is gone"})]
     (broken,) = bench.reported("broken")
-    assert f"could not switch {ONE} (off): the driver is gone" in broken[1]["reason"]
+    assert f"could not switch {FIRST} (off): the driver is gone" in broken[1]["reason"]
 
 
 def test_a_start_that_fails_after_the_reply_breaks_the_run(bench):
-    bench.machines[ONE].state, bench.machines[ONE].broken = Power.OFF, True
-    assert bench.power(ONE, "on")[0] == 0
+    bench.machines[FIRST].state, bench.machines[FIRST].broken = Power.OFF, True
+    assert bench.power(FIRST, "on")[0] == 0
     bench.log.wait_for(lambda e: e.kind == "bmc.done" and not e.data["ok"], WAIT_TIMEOUT_S, "the end of the start")
     (broken,) = bench.reported("broken")
-    assert f"could not switch {ONE} (on)" in broken[1]["reason"]
+    assert f"could not switch {FIRST} (on)" in broken[1]["reason"]
 
 
 def test_a_wrong_password_is_refused(bench):
-    assert bench.power(ONE, "off", password="guess", tries=2)[0] != 0
-    assert bench.machines[ONE].calls == []
+    assert bench.power(FIRST, "off", password="guess", tries=2)[0] != 0
+    assert bench.machines[FIRST].calls == []
 
 
 def test_silent_mode_ignores_requests_until_it_ends(bench):
-    bench.rack.set_mode(ONE, BmcMode.SILENT)
-    assert bench.power(ONE, "off", tries=1)[0] != 0
-    assert bench.machines[ONE].calls == []
+    bench.rack.set_mode(FIRST, BmcMode.SILENT)
+    assert bench.power(FIRST, "off", tries=1)[0] != 0
+    assert bench.machines[FIRST].calls == []
     assert bench.reported("bmc.request") == []
     assert bench.power(OTHER, "status")[0] == 0
-    bench.rack.set_mode(ONE, BmcMode.NORMAL)
-    assert bench.power(ONE, "status")[0] == 0
+    bench.rack.set_mode(FIRST, BmcMode.NORMAL)
+    assert bench.power(FIRST, "status")[0] == 0
 
 
 def test_wrong_password_mode(bench):
-    bench.rack.set_mode(ONE, BmcMode.WRONG_PASSWORD)
-    assert bench.power(ONE, "off", tries=2)[0] != 0
-    assert bench.machines[ONE].calls == []
-    bench.rack.set_mode(ONE, BmcMode.NORMAL)
-    assert bench.power(ONE, "off")[0] == 0
+    bench.rack.set_mode(FIRST, BmcMode.WRONG_PASSWORD)
+    assert bench.power(FIRST, "off", tries=2)[0] != 0
+    assert bench.machines[FIRST].calls == []
+    bench.rack.set_mode(FIRST, BmcMode.NORMAL)
+    assert bench.power(FIRST, "off")[0] == 0
 
 
 def test_lying_mode_reports_off_without_cutting_the_power(bench):
-    bench.rack.set_mode(ONE, BmcMode.LIES)
-    assert "is on" in bench.power(ONE, "status")[1]
-    assert bench.power(ONE, "off")[0] == 0
-    assert "is off" in bench.power(ONE, "status")[1]
-    assert bench.machines[ONE].calls == []
-    assert (ONE, {"action": "off", "ok": True, "error": None, "mode": "lies"}) in bench.reported("bmc.done")
-    bench.rack.set_mode(ONE, BmcMode.NORMAL)
-    assert "is on" in bench.power(ONE, "status")[1]
+    bench.rack.set_mode(FIRST, BmcMode.LIES)
+    assert "is on" in bench.power(FIRST, "status")[1]
+    assert bench.power(FIRST, "off")[0] == 0
+    assert "is off" in bench.power(FIRST, "status")[1]
+    assert bench.machines[FIRST].calls == []
+    assert (FIRST, {"action": "off", "ok": True, "error": None, "mode": "lies"}) in bench.reported("bmc.done")
+    bench.rack.set_mode(FIRST, BmcMode.NORMAL)
+    assert "is on" in bench.power(FIRST, "status")[1]
 
 
 def test_early_mode_reports_off_at_once_and_cuts_later(bench, later):
-    bench.rack.set_mode(ONE, BmcMode.EARLY(1.5))
-    assert bench.power(ONE, "off")[0] == 0
-    assert "is off" in bench.power(ONE, "status")[1] and bench.machines[ONE].calls == []
-    assert bench.reported("bmc.done")[0] == (ONE, {"action": "off", "ok": True, "error": None, "mode": "early"})
-    assert bench.power(ONE, "on")[0] == 0  # like fence_ipmilan: power on as soon as the status is off
-    assert "is on" in bench.power(ONE, "status")[1]
+    bench.rack.set_mode(FIRST, BmcMode.EARLY(1.5))
+    assert bench.power(FIRST, "off")[0] == 0
+    assert "is off" in bench.power(FIRST, "status")[1] and bench.machines[FIRST].calls == []
+    assert bench.reported("bmc.done")[0] == (FIRST, {"action": "off", "ok": True, "error": None, "mode": "early"})
+    assert bench.power(FIRST, "on")[0] == 0  # like fence_ipmilan: power on as soon as the status is off
+    assert "is on" in bench.power(FIRST, "status")[1]
     assert later.seconds == [1.5, 1.5]
     later.expect_next_event()
-    eventually(lambda: bench.machines[ONE].calls == ["power_off fence"], "the cut")
+    eventually(lambda: bench.machines[FIRST].calls == ["power_off fence"], "the cut")
     later.expect_next_event()
-    assert bench.machines[ONE].started.wait(WAIT_TIMEOUT_S)
-    assert bench.machines[ONE].calls == ["power_off fence", "start"]
+    assert bench.machines[FIRST].started.wait(WAIT_TIMEOUT_S)
+    assert bench.machines[FIRST].calls == ["power_off fence", "start"]
     assert [data["action"] for _, data in bench.reported("bmc.done")].count("off") == 1
-    bench.machines[ONE].state = Power.OFF
+    bench.machines[FIRST].state = Power.OFF
     # Once all acknowledged actions have run, it reports the real state again.
-    eventually(lambda: "is off" in bench.power(ONE, "status")[1])
+    eventually(lambda: "is off" in bench.power(FIRST, "status")[1])
 
 
 @pytest.fixture
@@ -197,62 +197,62 @@ def buttons(bench):
 
 
 def test_gentle_mode_lets_the_machine_shut_down(bench, buttons):
-    buttons.obeys.add(ONE)
-    bench.rack.set_mode(ONE, BmcMode.GENTLE(2 * WAIT_TIMEOUT_S))
-    assert bench.power(ONE, "cycle")[0] == 0
-    assert bench.machines[ONE].started.wait(WAIT_TIMEOUT_S)
-    assert buttons.pressed == [(ONE, True)] and not bench.rack.has_pressed(ONE)
+    buttons.obeys.add(FIRST)
+    bench.rack.set_mode(FIRST, BmcMode.GENTLE(2 * WAIT_TIMEOUT_S))
+    assert bench.power(FIRST, "cycle")[0] == 0
+    assert bench.machines[FIRST].started.wait(WAIT_TIMEOUT_S)
+    assert buttons.pressed == [(FIRST, True)] and not bench.rack.has_pressed(FIRST)
 
 
 def test_gentle_mode_cuts_the_power_of_a_machine_that_ignores_the_button(bench, buttons, monkeypatch):
     monkeypatch.setattr(bench.log, "clock", BlockingClock())
-    bench.rack.set_mode(ONE, BmcMode.GENTLE(1))
-    assert bench.power(ONE, "off")[0] == 0
-    assert "is on" in bench.power(ONE, "status")[1] and bench.machines[ONE].calls == []
-    bench.log.clock.go_on.set()
+    bench.rack.set_mode(FIRST, BmcMode.GENTLE(1))
+    assert bench.power(FIRST, "off")[0] == 0
+    assert "is on" in bench.power(FIRST, "status")[1] and bench.machines[FIRST].calls == []
+    bench.log.clock.proceed.set()
     bench.log.wait_for(lambda e: e.kind == "bmc.done" and e.data["action"] == "off", WAIT_TIMEOUT_S, "the cut")
-    assert bench.machines[ONE].calls == ["power_off fence"] and buttons.pressed == [(ONE, True)]
+    assert bench.machines[FIRST].calls == ["power_off fence"] and buttons.pressed == [(FIRST, True)]
 
 
 def test_a_bmc_on_the_node_supply_is_dead_after_a_power_cut(bench):
-    bench.rack.set_mode(ONE, BmcMode.ON_NODE_SUPPLY)
-    assert bench.power(ONE, "off")[0] == 0  # fencing does not interrupt the supply
-    bench.log.record("machine", ONE, "power.off", {"why": "fence"})
-    assert "is off" in bench.power(ONE, "status")[1]
-    assert bench.power(ONE, "on")[0] == 0 and bench.machines[ONE].started.wait(WAIT_TIMEOUT_S)
-    bench.log.record("machine", ONE, "power.off", {"why": "power_off"})
-    bench.machines[ONE].state = Power.OFF
-    assert bench.power(ONE, "status", tries=1)[0] != 0
+    bench.rack.set_mode(FIRST, BmcMode.ON_NODE_SUPPLY)
+    assert bench.power(FIRST, "off")[0] == 0  # fencing does not interrupt the supply
+    bench.log.record("machine", FIRST, "power.off", {"why": "fence"})
+    assert "is off" in bench.power(FIRST, "status")[1]
+    assert bench.power(FIRST, "on")[0] == 0 and bench.machines[FIRST].started.wait(WAIT_TIMEOUT_S)
+    bench.log.record("machine", FIRST, "power.off", {"why": "power_off"})
+    bench.machines[FIRST].state = Power.OFF
+    assert bench.power(FIRST, "status", tries=1)[0] != 0
     assert bench.power(OTHER, "status")[0] == 0
-    bench.machines[ONE].state = Power.ON
-    assert "is on" in bench.power(ONE, "status")[1]
+    bench.machines[FIRST].state = Power.ON
+    assert "is on" in bench.power(FIRST, "status")[1]
     # Regression: a node that was fenced during its boot delay left its BMC dead for good.
-    assert bench.power(ONE, "off")[0] == 0
-    assert "is off" in bench.power(ONE, "status")[1]
+    assert bench.power(FIRST, "off")[0] == 0
+    assert "is off" in bench.power(FIRST, "status")[1]
 
 
 @pytest.mark.parametrize("action", ["cycle", "reset", "off"])
 def test_leaves_off_mode_never_restores_the_power(bench, action):
-    bench.rack.set_mode(ONE, BmcMode.LEAVES_OFF)
-    assert bench.power(ONE, action)[0] == 0
-    assert bench.power(ONE, "on")[0] == 0
-    assert "is off" in bench.power(ONE, "status")[1]
-    assert bench.machines[ONE].calls == ["power_off fence"]
+    bench.rack.set_mode(FIRST, BmcMode.LEAVES_OFF)
+    assert bench.power(FIRST, action)[0] == 0
+    assert bench.power(FIRST, "on")[0] == 0
+    assert "is off" in bench.power(FIRST, "status")[1]
+    assert bench.machines[FIRST].calls == ["power_off fence"]
 
 
 def test_slow_mode_acts_once_and_does_not_delay_other_bmcs(bench, later, monkeypatch):
-    bench.rack.set_mode(ONE, BmcMode.SLOW(3))
-    endpoint, heard = bench.rack._devices[ONE].endpoint, []
+    bench.rack.set_mode(FIRST, BmcMode.SLOW(3))
+    endpoint, received = bench.rack._devices[FIRST].endpoint, []
     receive = endpoint.receive
-    monkeypatch.setattr(endpoint, "receive", lambda: (heard.append(1), receive()))
-    asked = subprocess.Popen(
+    monkeypatch.setattr(endpoint, "receive", lambda: (received.append(1), receive()))
+    client = subprocess.Popen(
         bench.fabric.command(
             [
                 "ipmitool",
                 "-I",
                 "lanplus",
                 "-H",
-                str(bmc_address(bench.topology, ONE)),
+                str(bmc_address(bench.topology, FIRST)),
                 "-U",
                 "fenceline",
                 "-E",
@@ -269,20 +269,20 @@ def test_slow_mode_acts_once_and_does_not_delay_other_bmcs(bench, later, monkeyp
         stdout=subprocess.PIPE,
     )
     eventually(lambda: later.seconds == [3], "the request")
-    before = len(heard)
-    assert bench.power(OTHER, "status")[0] == 0 and bench.machines[ONE].calls == []
-    eventually(lambda: len(heard) > before, "ipmitool to ask again, after a second")
+    before = len(received)
+    assert bench.power(OTHER, "status")[0] == 0 and bench.machines[FIRST].calls == []
+    eventually(lambda: len(received) > before, "ipmitool to ask again, after a second")
     later.expect_next_event()
-    asked.communicate(timeout=WAIT_TIMEOUT_S)
-    assert asked.returncode == 0
+    client.communicate(timeout=WAIT_TIMEOUT_S)
+    assert client.returncode == 0
     assert later.seconds == []  # it was the same request
-    assert bench.machines[ONE].calls == ["power_off fence"]
+    assert bench.machines[FIRST].calls == ["power_off fence"]
 
 
 def test_wired_to_the_wrong_node(bench):
-    bench.rack.set_mode(ONE, BmcMode.WRONG_NODE(OTHER))
-    assert bench.power(ONE, "off")[0] == 0
-    assert bench.machines[ONE].calls == []
+    bench.rack.set_mode(FIRST, BmcMode.WRONG_NODE(OTHER))
+    assert bench.power(FIRST, "off")[0] == 0
+    assert bench.machines[FIRST].calls == []
     assert bench.machines[OTHER].calls == ["power_off fence"]
 
 
@@ -290,13 +290,13 @@ def test_a_mode_for_a_node_without_a_bmc_is_refused(bench):
     with pytest.raises(FencelineError, match="san-01.*has no BMC"):
         bench.rack.set_mode("san-01", BmcMode.SILENT)
     with pytest.raises(FencelineError, match="nobody"):
-        bench.rack.set_mode(ONE, BmcMode.WRONG_NODE("nobody"))
+        bench.rack.set_mode(FIRST, BmcMode.WRONG_NODE("nobody"))
 
 
 def test_malformed_packets_are_ignored(bench):
     with bench.fabric.entered():
         sock = socket.socket(socket.AF_INET, socket.SOCK_DGRAM)
-    address = (str(bmc_address(bench.topology, ONE)), 623)
+    address = (str(bmc_address(bench.topology, FIRST)), 623)
     with sock:
         for noise in (
             b"",
@@ -307,7 +307,7 @@ def test_malformed_packets_are_ignored(bench):
             b"\x06\x00\xff\x06\x00\x00\x11\xbe\x80\x00\x00\x00",
         ):
             sock.sendto(noise, address)
-    assert bench.power(ONE, "status")[0] == 0
+    assert bench.power(FIRST, "status")[0] == 0
     assert not bench.reported("broken")
 
 
@@ -345,7 +345,7 @@ class Relay:
 def test_one_source_port_for_two_bmcs_does_not_mix_them_up(bench):
     """Ephemeral ports are reused, and a client that died leaves its session open."""
     with contextlib.closing(Relay(bench)) as relay:
-        for node, action in ((ONE, "status"), (OTHER, "off"), (ONE, "status"), (OTHER, "status")):
+        for node, action in ((FIRST, "status"), (OTHER, "off"), (FIRST, "status"), (OTHER, "status")):
             relay.bmc = (str(bmc_address(bench.topology, node)), 623)
             done = subprocess.run(
                 bench.fabric.command(
@@ -376,9 +376,9 @@ def test_one_source_port_for_two_bmcs_does_not_mix_them_up(bench):
                 check=False,
             )
             assert done.returncode == 0, done.stderr
-    assert bench.machines[ONE].calls == []
+    assert bench.machines[FIRST].calls == []
     assert bench.machines[OTHER].calls == ["power_off fence"]
-    assert [node for node, _ in bench.reported("bmc.request")] == [ONE, OTHER, ONE, OTHER]
+    assert [node for node, _ in bench.reported("bmc.request")] == [FIRST, OTHER, FIRST, OTHER]
 
 
 def test_fence_ipmilan_reboots(bench):
@@ -390,7 +390,7 @@ def test_fence_ipmilan_reboots(bench):
                 "fence_ipmilan",
                 "--lanplus",
                 "-a",
-                str(bmc_address(bench.topology, ONE)),
+                str(bmc_address(bench.topology, FIRST)),
                 "-l",
                 "fenceline",
                 "-p",
@@ -413,4 +413,4 @@ def test_fence_ipmilan_reboots(bench):
         check=False,
     )
     assert done.returncode == 0, done.stderr
-    assert bench.machines[ONE].calls == ["power_off fence", "start"]
+    assert bench.machines[FIRST].calls == ["power_off fence", "start"]

@@ -82,8 +82,8 @@ def test_a_node_with_two_supplies_is_off_when_both_outlets_are(bench):
     assert bench.machines[NODE].calls == [] and not bench.reported("bmc.request") and bench.units.has_supply(NODE)
     bench.cut()
     assert bench.machines[NODE].calls == ["power_off fence"] and not bench.units.has_supply(NODE)
-    ((_, asked),) = bench.reported("bmc.request")
-    assert (asked["action"], asked["device"]) == ("off", "pdu-b") and bench.reported("bmc.done")[0][1]["ok"]
+    ((_, request),) = bench.reported("bmc.request")
+    assert (request["action"], request["device"]) == ("off", "pdu-b") and bench.reported("bmc.done")[0][1]["ok"]
     assert [data["on"] for _, data in bench.reported("outlet")] == [False, False]
     bench.send("pdu-a", 1, 1)
     assert bench.machines[NODE].started.wait(WAIT_TIMEOUT_S)

@@ -50,7 +50,7 @@ def test_a_manual_power_on_waits_for_the_device(cluster):
     machine.power_off()
     log.record("bmc", NODE, "bmc.request", {"action": "off"})
     log.record("machine", NODE, "power.off", {"why": "fence"})
-    begun = cluster.clock.now_ns()
+    started_at = cluster.clock.now_ns()
 
     def device():
         machine.start()
@@ -59,5 +59,5 @@ def test_a_manual_power_on_waits_for_the_device(cluster):
     cluster.clock.soon(0.1, log.record, "bmc", NODE, "bmc.done", {"action": "off", "ok": True})
     cluster.clock.soon(4, device)
     cluster.power_on(NODE)
-    assert machine.power() is Power.ON and cluster.clock.now_ns() - begun >= 4 * SECOND
-    assert [event.kind for event in log.events() if event.t_ns >= begun and event.kind == "power.on"] == ["power.on"]
+    assert machine.power() is Power.ON and cluster.clock.now_ns() - started_at >= 4 * SECOND
+    assert [event.kind for event in log.events() if event.t_ns >= started_at and event.kind == "power.on"] == ["power.on"]

@@ -112,11 +112,11 @@ def test_the_stream_is_followed_and_its_end_is_reported():
 
     reported, ended = [], threading.Event()
 
-    def tell(line):
+    def report(line):
         reported.append(line)
         if line is None:
             ended.set()
 
-    DrbdWatch(tell, (sys.executable, "-c", "print('exists -')")).start()
+    DrbdWatch(report, (sys.executable, "-c", "print('exists -')")).start()
     assert ended.wait(WAIT_TIMEOUT_S)
     assert reported[:2] == ["exists -\n", None]

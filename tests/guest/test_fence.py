@@ -18,7 +18,7 @@ BMCS = {
 
 
 @pytest.fixture
-def asked(tmp_path, monkeypatch):
+def agent_input(tmp_path, monkeypatch):
     (tmp_path / "bmcs.json").write_text(json.dumps(BMCS))
     agent = tmp_path / "agent"
     agent.write_text(f"#!/bin/sh\ncat > {tmp_path}/told\ngrep -q action=status {tmp_path}/told && exit 2\nexit 0\n")
@@ -32,19 +32,19 @@ def asked(tmp_path, monkeypatch):
     "lines",
     [["action=off\n", "plug=rs-02\n"], ["# c\n", "option=off\n", "port=rs-02\n"], ["action=off\n", "nodename=rs-02\n"]],
 )
-def test_a_plug_selects_the_bmc_of_a_node(asked, lines):
+def test_a_plug_selects_the_bmc_of_a_node(agent_input, lines):
     assert fence.main([], lines) == 0
-    assert {"ip=10.71.4.112", "action=off", "password=x y", "lanplus=1"} <= set(asked())
+    assert {"ip=10.71.4.112", "action=off", "password=x y", "lanplus=1"} <= set(agent_input())
 
 
-def test_options_on_the_command_line(asked):
+def test_options_on_the_command_line(agent_input):
     assert fence.main(["-o", "status", "--plug=rs-01"], []) == 2  # fence_ipmilan's status for "off"
-    assert "ip=10.71.4.111" in asked()
+    assert "ip=10.71.4.111" in agent_input()
     with pytest.raises(SystemExit, match="unknown option -z"):
         fence.main(["-z"], [])
 
 
-def test_metadata_and_list(asked, capsys):
+def test_metadata_and_list(agent_input, capsys):
     assert fence.main([], ["action=metadata\n"]) == 0
     metadata = ElementTree.fromstring(capsys.readouterr().out)
     assert {action.get("name") for action in metadata.iter("action")} >= {"off", "on", "reboot", "monitor", "list"}
@@ -56,7 +56,7 @@ def test_metadata_and_list(asked, capsys):
 @pytest.mark.parametrize(
     "lines", [["action=off\n"], ["action=off\n", "plug=rs-09\n"], ["action=lift\n", "plug=rs-01\n"]]
 )
-def test_unsupported_requests_are_refused(asked, capsys, lines):
+def test_unsupported_requests_are_refused(agent_input, capsys, lines):
     assert fence.main([], lines) == 1
     assert "the actions are on, off, reboot, status; the nodes are rs-01, rs-02" in capsys.readouterr().err
 

@@ -38,7 +38,7 @@ nodelist {
 
 
 @pytest.mark.parametrize(
-    ("line", "found"),
+    ("line", "expected"),
     [
         (START, ("", "init")),
         (UP, ("", "up")),
@@ -51,8 +51,8 @@ nodelist {
         ("Nov 21 05:28:04 node1 heartbeat: [2090]: info: Link node2:eth0 dead.", None),
     ],
 )
-def test_lines_of_ha_log(line, found):
-    assert heartbeat_line(line) == found
+def test_lines_of_ha_log(line, expected):
+    assert heartbeat_line(line) == expected
 
 
 @pytest.fixture

@@ -122,12 +122,12 @@ def server(keys, monkeypatch):
 def make(server, keys):
     sessions = []
 
-    def go(key=keys[0], host_key=keys[1]):
+    def new_session(key=keys[0], host_key=keys[1]):
         session = Session("rs-01", lambda within: socket.create_connection(server.address, within), key, host_key)
         sessions.append(session)
         return session
 
-    yield go
+    yield new_session
     for session in sessions:
         session.close()
 
@@ -184,8 +184,8 @@ class LastMoment:
 @pytest.mark.parametrize("stderr", [False, True])
 def test_output_that_arrives_with_the_end_is_not_lost(stderr):
     """Regression: the result was "" with status 0."""
-    got = Session._collect(LastMoment(stderr), time.monotonic() + WAIT_TIMEOUT_S, "true", HOST_CLOCK)
-    assert got == (("", "all of it") if stderr else ("all of it", ""))
+    result = Session._collect(LastMoment(stderr), time.monotonic() + WAIT_TIMEOUT_S, "true", HOST_CLOCK)
+    assert result == (("", "all of it") if stderr else ("all of it", ""))
 
 
 def test_a_command_that_fails(make):
@@ -200,10 +200,10 @@ def test_a_command_that_fails(make):
 def test_a_hanging_command_times_out(make):
     session = make()
     session.run("true")
-    begun = time.monotonic()
+    started_at = time.monotonic()
     with pytest.raises(Timeout, match="rs-01: `hang` did not end within 0.3 s") as caught:
         session.run("hang", within=0.3)
-    assert 0.25 < caught.value.waited <= time.monotonic() - begun
+    assert 0.25 < caught.value.waited <= time.monotonic() - started_at
     assert session.run("true").ok  # by a new connection
 
 
@@ -258,11 +258,11 @@ def test_a_port_without_an_ssh_server(keys):
 
 def test_closing_does_not_wait_for_a_connect(keys, server):
     """Regression: a BMC replied 9.7 s after cutting the power, because another thread was connecting to the victim."""
-    trying, go_on = threading.Event(), threading.Event()
+    trying, proceed = threading.Event(), threading.Event()
 
     def connect(within):
         trying.set()
-        assert go_on.wait(WAIT_TIMEOUT_S)
+        assert proceed.wait(WAIT_TIMEOUT_S)
         return socket.create_connection(server.address, within)
 
     session = Session("rs-01", connect, *keys)
@@ -276,7 +276,7 @@ def test_closing_does_not_wait_for_a_connect(keys, server):
         closer.join(WAIT_TIMEOUT_S)
         assert not closer.is_alive(), "close() waits for the connect"
     finally:
-        go_on.set()
+        proceed.set()
         thread.join(WAIT_TIMEOUT_S)
     # A connection begun before the close may lead to a machine that is now off, so it is dropped.
     assert results[0].ok
@@ -287,11 +287,11 @@ def test_closing_does_not_wait_for_a_connect(keys, server):
 
 
 def test_waiting_for_another_threads_connect_respects_the_timeout(keys):
-    trying, go_on = threading.Event(), threading.Event()
+    trying, proceed = threading.Event(), threading.Event()
 
     def connect(within):
         trying.set()
-        go_on.wait(WAIT_TIMEOUT_S)
+        proceed.wait(WAIT_TIMEOUT_S)
         raise ConnectionRefusedError(111, "Connection refused")
 
     session = Session("rs-01", connect, *keys)
@@ -302,7 +302,7 @@ def test_waiting_for_another_threads_connect_respects_the_timeout(keys):
         with pytest.raises(MachineError, match="another command is still connecting"):
             session.run("true", within=0.1)
     finally:
-        go_on.set()
+        proceed.set()
         thread.join(WAIT_TIMEOUT_S)
 
 

@@ -22,14 +22,14 @@ from tests.test_imports import MODULES
 
 @pytest.fixture
 def start():
-    made = []
+    processes = []
 
-    def go(*command, **options):
-        made.append(subprocess.Popen(command, start_new_session=True, **options))
-        return made[-1]
+    def start_process(*command, **options):
+        processes.append(subprocess.Popen(command, start_new_session=True, **options))
+        return processes[-1]
 
-    yield go
-    for child in made:
+    yield start_process
+    for child in processes:
         with contextlib.suppress(ProcessLookupError):
             os.killpg(child.pid, signal.SIGKILL)
         child.wait()
@@ -145,10 +145,10 @@ def test_all_are_killed_until_there_are_none(family):
 
 
 def test_a_process_that_reused_a_listed_pid_is_not_killed(start):
-    mine, stranger = start("sleep", "100"), start("sleep", "100")
-    lists = iter([[mine.pid, stranger.pid], [mine.pid], []])  # the unrelated process's pid was listed a moment ago
-    assert process.kill_all(lambda: next(lists)) == [mine.pid]
-    assert mine.wait(WAIT_TIMEOUT_S) == -signal.SIGKILL and stranger.poll() is None
+    child, unrelated = start("sleep", "100"), start("sleep", "100")
+    lists = iter([[child.pid, unrelated.pid], [child.pid], []])  # the unrelated process's pid was listed a moment ago
+    assert process.kill_all(lambda: next(lists)) == [child.pid]
+    assert child.wait(WAIT_TIMEOUT_S) == -signal.SIGKILL and unrelated.poll() is None
 
 
 def test_survivors_are_an_error(start, monkeypatch):
@@ -164,12 +164,12 @@ def test_children_of_a_high_priority_thread_get_normal_priority(start):
     nice, seen = os.getpriority(os.PRIO_PROCESS, os.getpid()), []
 
     def hurried():
-        own = threading.get_native_id()
-        os.setpriority(os.PRIO_PROCESS, own, -15)
+        thread_id = threading.get_native_id()
+        os.setpriority(os.PRIO_PROCESS, thread_id, -15)
         seen.append(os.getpriority(os.PRIO_PROCESS, start("sleep", "100").pid))
         with process.ordinary_priority():
             seen.append(os.getpriority(os.PRIO_PROCESS, start("sleep", "100").pid))
-        seen.append(os.getpriority(os.PRIO_PROCESS, own))
+        seen.append(os.getpriority(os.PRIO_PROCESS, thread_id))
 
     thread = threading.Thread(target=hurried)
     thread.start()
@@ -180,8 +180,8 @@ def test_children_of_a_high_priority_thread_get_normal_priority(start):
 
 
 def test_other_groups_live_on(start):
-    one, other = start("sleep", "100"), start("sleep", "100")
-    process.kill_group(one.pid)
+    first, other = start("sleep", "100"), start("sleep", "100")
+    process.kill_group(first.pid)
     assert other.poll() is None
 
 
@@ -196,13 +196,13 @@ def test_a_group_that_survives_is_an_error(start, monkeypatch):
 
 def test_waiting_for_an_end(start):
     child = start("sleep", "100")
-    begun = time.monotonic()
+    started_at = time.monotonic()
     assert process.wait_exit(child.pid, 0.1) is False
-    assert time.monotonic() - begun >= 0.09
+    assert time.monotonic() - started_at >= 0.09
     timer = threading.Timer(0.1, child.kill)
     timer.start()
     assert process.wait_exit(child.pid, 2 * WAIT_TIMEOUT_S) is True
-    assert time.monotonic() - begun < WAIT_TIMEOUT_S
+    assert time.monotonic() - started_at < WAIT_TIMEOUT_S
     timer.join()
     child.wait()
     assert process.wait_exit(child.pid, 0) is True  # gone for good
@@ -272,9 +272,9 @@ _SIGNALS = re.compile(r"\bos\.(kill|killpg|waitpid|waitid)\(|\.(terminate|kill)\
 
 
 def test_no_other_module_sends_signals_on_the_host():
-    found = [name for name, path in MODULES.items() if _SIGNALS.search(path.read_text())]
+    users = [name for name, path in MODULES.items() if _SIGNALS.search(path.read_text())]
     # Code that runs inside a guest or its image has a separate process table.
-    assert set(found) == {
+    assert set(users) == {
         "fenceline.config.source.tool_readers",
         "fenceline.guest.service_processes",
         "fenceline.host.process",
@@ -297,10 +297,10 @@ def test_a_module_that_sends_signals_is_detected(line):
 
 
 def test_each_group_is_pinned_to_its_own_cpu(start, monkeypatch):
-    ours, groups = os.sched_getaffinity(0), []
+    allowed_cpus, groups = os.sched_getaffinity(0), []
     monkeypatch.setattr(process.os, "listdir", lambda _: [*map(str, groups), "self"])  # hide all other processes
-    for _ in ours:
+    for _ in allowed_cpus:
         with process.on_one_cpu():
             groups.append(start("sleep", "100").pid)
-        assert os.sched_getaffinity(0) == ours
-    assert sorted(cpu for pid in groups for cpu in os.sched_getaffinity(pid)) == sorted(ours)
+        assert os.sched_getaffinity(0) == allowed_cpus
+    assert sorted(cpu for pid in groups for cpu in os.sched_getaffinity(pid)) == sorted(allowed_cpus)

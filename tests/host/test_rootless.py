@@ -28,9 +28,9 @@ ls /run/netns
 """
 
 
-def as_user(*words: str, **more: str) -> subprocess.CompletedProcess[str]:
+def as_user(*command: str, **more: str) -> subprocess.CompletedProcess[str]:
     return subprocess.run(
-        [*ORDINARY, *words],
+        [*ORDINARY, *command],
         capture_output=True,
         text=True,
         timeout=300,
@@ -69,9 +69,9 @@ def test_the_host_sees_none_of_the_changes(allowed):
 
 
 def test_the_contents_of_run_stay_visible(allowed):
-    there = {name for name in os.listdir("/run") if name != "netns" and not name.startswith(".")}
+    existing = {name for name in os.listdir("/run") if name != "netns" and not name.startswith(".")}
     done = as_user(*rootless.in_user_namespace(["ls", "/run"]))
-    assert there - set(done.stdout.split()) == set() and "netns" in done.stdout.split()
+    assert existing - set(done.stdout.split()) == set() and "netns" in done.stdout.split()
 
 
 def test_the_enter_script_works_from_outside(allowed):
@@ -99,7 +99,7 @@ def test_the_enter_script_works_from_outside(allowed):
 
 def test_root_is_not_reexecuted(monkeypatch):
     monkeypatch.setattr(rootless, "is_root", lambda: True)
-    monkeypatch.setattr(rootless.os, "execvpe", lambda *words: pytest.fail("became something else"))
+    monkeypatch.setattr(rootless.os, "execvpe", lambda *command: pytest.fail("became something else"))
     rootless.reexec_if_unprivileged(["anything"])
 
 
@@ -115,13 +115,13 @@ def test_an_ordinary_user_is_reexecuted_with_the_same_arguments(monkeypatch):
     became = []
     monkeypatch.setattr(rootless, "is_root", lambda: False)
     monkeypatch.setattr(rootless, "obstacles", list)
-    monkeypatch.setattr(rootless.os, "execvpe", lambda file, words, env: became.append((words, env)))
+    monkeypatch.setattr(rootless.os, "execvpe", lambda file, command, env: became.append((command, env)))
     rootless.reexec_if_unprivileged(
         [sys.executable, "-m", "pytest", "features/"], environment={"PATH": "/bin", "A": "b"}
     )
-    words, told = became[0]
-    assert words[0] == "unshare" and "--net" in words and words[-4:] == [sys.executable, "-m", "pytest", "features/"]
-    assert told["A"] == "b" and told[rootless.INSIDE_VARIABLE] == "1"
+    command, environment = became[0]
+    assert command[0] == "unshare" and "--net" in command and command[-4:] == [sys.executable, "-m", "pytest", "features/"]
+    assert environment["A"] == "b" and environment[rootless.INSIDE_VARIABLE] == "1"
 
 
 def test_a_kernel_that_refuses_is_reported(allowed, monkeypatch):

@@ -36,7 +36,7 @@ def test_colocated_primitives_are_one_service_in_their_order():
         {"pcmk-1": 15.0},
     )
     assert not any("standby" in note for note in draft.notes)  # standby=off needs no note
-    for word in (
+    for fragment in (
         "batch-limit",
         "ping-clone",
         '"apc"',
@@ -50,8 +50,8 @@ def test_colocated_primitives_are_one_service_in_their_order():
         "failure-timeout",
         "<fencing-topology",
     ):
-        place = line_of("cib.xml", word)
-        assert any(note.startswith(f"{place}: ") for note in draft.notes), place
+        location = line_of("cib.xml", fragment)
+        assert any(note.startswith(f"{location}: ") for note in draft.notes), location
 
 
 def test_corosync_conf_sets_votes_timing_and_links():
@@ -125,11 +125,11 @@ def test_heartbeat_2_cib_converts_like_a_current_one():
             )
         )
     )
-    found = {item.get("id"): item for item in root.walk()}
-    assert found["ms"].tag == "master" and found["ms"].first("meta_attributes/nvpair").get("name") == "notify"
-    assert found["d"].first("meta_attributes/nvpair").get("name") == "target-role"
-    assert [item.get("name") for item in found["d"].first("instance_attributes").children] == ["drbd_resource"]
-    assert [found["o"].get(word) for word in ("first", "first-action", "then")] == ["ms", "promote", "g"]
-    assert [found["b"].get(word) for word in ("first", "then")] == ["ms", "g"]
-    assert [found["c"].get(word) for word in ("rsc", "with-rsc", "with-rsc-role")] == ["g", "ms", "Master"]
-    assert found["stonith-was-off"].get("value") == "false"
+    by_id = {item.get("id"): item for item in root.walk()}
+    assert by_id["ms"].tag == "master" and by_id["ms"].first("meta_attributes/nvpair").get("name") == "notify"
+    assert by_id["d"].first("meta_attributes/nvpair").get("name") == "target-role"
+    assert [item.get("name") for item in by_id["d"].first("instance_attributes").children] == ["drbd_resource"]
+    assert [by_id["o"].get(attribute) for attribute in ("first", "first-action", "then")] == ["ms", "promote", "g"]
+    assert [by_id["b"].get(attribute) for attribute in ("first", "then")] == ["ms", "g"]
+    assert [by_id["c"].get(attribute) for attribute in ("rsc", "with-rsc", "with-rsc-role")] == ["g", "ms", "Master"]
+    assert by_id["stonith-was-off"].get("value") == "false"

@@ -286,7 +286,7 @@ def test_command_blocks_of_a_document_are_merged(text):
 
 
 @pytest.mark.parametrize(
-    "way",
+    "template",
     [
         "```\n{}```\n",
         "```\ncat <<EOF | tee /etc/keepalived/keepalived.conf\n{}EOF\n```\n",
@@ -297,14 +297,14 @@ def test_command_blocks_of_a_document_are_merged(text):
         "* There:\n\n  Write this:\n\n      {}\n  and start it.\n",
     ],
 )
-def test_director_in_a_document_is_found_in_any_form(way):
+def test_director_in_a_document_is_found_in_any_form(template):
     conf = (
         "vrrp_instance V {{\n  interface eth0\n  virtual_router_id 5\n  priority {}\n  virtual_ipaddress {{\n"
         "    192.168.50.200\n  }}\n}}\n"
     )
     blocks = [
-        way.format(
-            conf.format(priority).replace("\n", "\n      ").rstrip(" ") if way[0] == "*" else conf.format(priority)
+        template.format(
+            conf.format(priority).replace("\n", "\n      ").rstrip(" ") if template[0] == "*" else conf.format(priority)
         )
         for priority in (100, 90)
     ]

@@ -34,8 +34,8 @@ def test_the_same_cluster_in_both(name):
 
 def test_unsupported_crm_statement_is_noted_with_its_line():
     _, draft = imported("crm.txt")
-    for word in ("fencing-topology", "alerts"):
-        assert any(f"<{word}>" in note for note in draft.notes), word
+    for fragment in ("fencing-topology", "alerts"):
+        assert any(f"<{fragment}>" in note for note in draft.notes), fragment
 
 
 def test_pcs_cluster_setup_sets_votes_timing_and_links():
@@ -290,7 +290,7 @@ def test_pcs_adds_the_operations_that_an_agent_advises(text, monitor):
 
 
 @pytest.mark.parametrize(
-    "how",
+    "commands",
     [
         "meta master-max=2 --master",
         "--master meta master-max=2",
@@ -299,12 +299,12 @@ def test_pcs_adds_the_operations_that_an_agent_advises(text, monitor):
         "master master-max=2",
     ],
 )
-def test_two_primaries_of_pcs(how):
+def test_two_primaries_of_pcs(commands):
     topology, _ = imported(
         source(
             "x.sh",
             (
-                f"pcs cluster setup c a b\npcs resource create d ocf:linbit:drbd drbd_resource=r0 {how}\n"
+                f"pcs cluster setup c a b\npcs resource create d ocf:linbit:drbd drbd_resource=r0 {commands}\n"
                 "pcs resource create f Filesystem device=/dev/drbd0 directory=/srv fstype=ext4\n"
             ),
         )
@@ -369,14 +369,14 @@ def test_commands_exported_by_pcs_are_read():
 
 
 @pytest.mark.parametrize(
-    "way", ["cat > /tmp/x <<EOF", "cat << EOF > /tmp/x", "cat <<'EOF' >/tmp/x", "sudo tee /tmp/x > /dev/null <<EOF"]
+    "script", ["cat > /tmp/x <<EOF", "cat << EOF > /tmp/x", "cat <<'EOF' >/tmp/x", "sudo tee /tmp/x > /dev/null <<EOF"]
 )
-def test_file_written_and_loaded_by_a_script_is_read(way):
+def test_file_written_and_loaded_by_a_script_is_read(script):
     topology, _ = imported(
         source(
             "s.sh",
             (
-                f"#!/bin/sh\n{way}\nnode a\nnode b\nprimitive v IPaddr2 params ip=192.168.50.200\nEOF\n"
+                f"#!/bin/sh\n{script}\nnode a\nnode b\nprimitive v IPaddr2 params ip=192.168.50.200\nEOF\n"
                 "crm configure load update /tmp/x\n"
             ),
         )

@@ -19,8 +19,8 @@ def test_complete_r5_example():
     assert mirror.size == 256 * 2**20
     assert topology.storage.iscsi is None
     notes = "\n".join(draft.notes)
-    for word in ("wfc-timeout", "degr-wfc-timeout", "on-io-error", "split-brain"):
-        assert f"{line_of('r5-drbd.conf', word)}: " in notes
+    for option in ("wfc-timeout", "degr-wfc-timeout", "on-io-error", "split-brain"):
+        assert f"{line_of('r5-drbd.conf', option)}: " in notes
     assert "notARealSecret" not in notes
 
 
@@ -35,8 +35,8 @@ def test_a_resource_alone():
     )
     assert (mirror.resync_rate, mirror.shared_secret) == (33 * 2**20, False)
     assert topology.services["webdata"].filesystem.drbd == "webdata"
-    for word in ("rr-conflict", "verify-alg", "handlers"):
-        assert any(note.startswith(f"{line_of('single-primary.res', word)}: ") for note in draft.notes), word
+    for option in ("rr-conflict", "verify-alg", "handlers"):
+        assert any(note.startswith(f"{line_of('single-primary.res', option)}: ") for note in draft.notes), option
 
 
 def test_two_primaries_and_fencing():

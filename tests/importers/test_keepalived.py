@@ -24,7 +24,7 @@ def test_one_directors_file_with_ipvs():
         "service",
         51,
     )
-    for word in (
+    for directive in (
         "vrrp_strict",
         "authentication",
         "notify_master",
@@ -35,8 +35,8 @@ def test_one_directors_file_with_ipvs():
         "virtual_router_id 60",
         "10.23.8.81",
     ):
-        place = line_of("lvs.conf", word)
-        assert any(note.startswith(f"{place}: ") for note in draft.notes), place
+        location = line_of("lvs.conf", directive)
+        assert any(note.startswith(f"{location}: ") for note in draft.notes), location
 
 
 def test_a_file_of_each_director_with_haproxy():
@@ -159,8 +159,8 @@ def test_includes_are_expanded_in_place():
         source("ha/conf.d/odd.conf", "# ours\nstatic_routes {\n}\n"),
     )
     assert topology.services["V"].daemon.name == "haproxy"
-    for place in ("ha/vip.inc:1: vrrp_garp_x 1", "ha/conf.d/odd.conf:2: static_routes", "ha/keepalived.conf:8: foo"):
-        assert any(note.startswith(place) for note in draft.notes), (place, draft.notes)
+    for location in ("ha/vip.inc:1: vrrp_garp_x 1", "ha/conf.d/odd.conf:2: static_routes", "ha/keepalived.conf:8: foo"):
+        assert any(note.startswith(location) for note in draft.notes), (location, draft.notes)
     assert not any("not read" in note and "include" in note for note in draft.notes)
 
 
@@ -234,12 +234,12 @@ def test_a_process_that_is_tracked_is_a_check():
     assert any(note == "keepalived.conf:3: delay 2: not expressed" for note in draft.notes)
 
 
-@pytest.mark.parametrize("word", ["%PRIORITY%", "VRRP_PRIORITY", "__PRIORITY__"])
-def test_placeholder_is_refused_with_advice(word):
+@pytest.mark.parametrize("directive", ["%PRIORITY%", "VRRP_PRIORITY", "__PRIORITY__"])
+def test_placeholder_is_refused_with_advice(directive):
     with pytest.raises(
         FencelineError, match=r"keepalived.conf:7: .* is not a number: it is a placeholder: give the file"
     ):
-        imported(source("keepalived.conf", PROCESS.replace("priority 100", f"priority {word}")))
+        imported(source("keepalived.conf", PROCESS.replace("priority 100", f"priority {directive}")))
 
 
 def test_block_of_only_one_director_is_noted_once():

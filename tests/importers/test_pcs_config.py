@@ -184,7 +184,7 @@ def test_missing_line_does_not_crash(lost):
 def test_constraints_without_roles():
     """pcs 0.11.5 and later print a role or action only if one was given."""
     text = NEW
-    for place, more in (
+    for location, more in (
         ("Colocation Constraints:\n", "  resource 'y' with resource 'g' (id: kk)\n    score=INFINITY\n"),
         ("Order Constraints:\n", "  resource 'g' then resource 'y' (id: oo)\n    kind=Mandatory\n"),
         (
@@ -192,8 +192,8 @@ def test_constraints_without_roles():
             "  Resource: y (class=ocf provider=heartbeat type=IPaddr2)\n    Attributes: y-i\n      ip=10.0.0.222\n",
         ),
     ):
-        assert place in text
-        text = text.replace(place, place + more)
+        assert location in text
+        text = text.replace(location, location + more)
     _, draft = imported(source("c", text))
     assert not any(note.startswith("c:") and ("kk" in note or "oo" in note) for note in draft.notes), draft.notes
 

@@ -275,17 +275,17 @@ PING = (
 
 
 @pytest.mark.parametrize(
-    ("rule", "how"),
+    ("rule", "expected_rule"),
     [
         ("-inf: not_defined pingd or pingd lte 0", "must"),
         ("-inf: pingd lt 100", "must"),
         ("pingd: defined pingd", "prefer"),
     ],
 )
-def test_connectivity_rules(rule, how):
+def test_connectivity_rules(rule, expected_rule):
     topology, draft = imported(source("crm", f"{PING}location l x rule {rule}\n"))
     ping = topology.stack.ping
-    assert (ping.hosts, ping.rule, ping.services, ping.monitor, ping.dampen) == (("client",), how, ("x",), 10, 5)
+    assert (ping.hosts, ping.rule, ping.services, ping.monitor, ping.dampen) == (("client",), expected_rule, ("x",), 10, 5)
     assert not any("rsc_location" in note for note in draft.notes), draft.notes
 
 
@@ -570,10 +570,10 @@ def test_an_address_has_the_prefix_of_its_network(netmask, prefix):
         "crm": [source("crm", f"{NODES}primitive v IPaddr2 params ip=10.0.0.200 cidr_netmask={netmask or 24}\n")],
         "hb": ["r2-ha.cf", source("haresources", f"node1 IPaddr::10.0.0.200{netmask and '/' + netmask}/eth0 nginx\n")],
     }
-    for kind, given in files.items():
-        _, draft = imported(*given)
-        found = [note for note in draft.notes if "the prefix of its network" in note]
-        assert [f"10.0.0.200{prefix}:" in note for note in found] == [True] * bool(prefix), kind
+    for kind, text in files.items():
+        _, draft = imported(*text)
+        notes = [note for note in draft.notes if "the prefix of its network" in note]
+        assert [f"10.0.0.200{prefix}:" in note for note in notes] == [True] * bool(prefix), kind
 
 
 @pytest.mark.parametrize(

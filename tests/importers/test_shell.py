@@ -243,8 +243,8 @@ PRIMITIVE = "primitive x IPaddr2 params ip=192.168.50.200"
 )
 def test_wrapped_command_is_found(call):
     draft = NoteCollector()
-    found = extract_statements(Source("s", f"#!/bin/bash\nyum install -y pcs crm\n{call}\n"), draft)
-    assert [text for _, text in found] == [PRIMITIVE] and not draft.notes
+    statements = extract_statements(Source("s", f"#!/bin/bash\nyum install -y pcs crm\n{call}\n"), draft)
+    assert [text for _, text in statements] == [PRIMITIVE] and not draft.notes
 
 
 def test_output_of_an_unsupported_filter_is_noted():

@@ -423,9 +423,9 @@ def test_options_of_another_file_system_are_not_given_to_ext4(disk, options, wor
             ),
         )
     )
-    found = topology.services["g"].filesystem
-    assert (found.options if found else None) == options
-    assert found is None or found.mountpoint == "/srv/x"
+    filesystem = topology.services["g"].filesystem
+    assert (filesystem.options if filesystem else None) == options
+    assert filesystem is None or filesystem.mountpoint == "/srv/x"
     assert _has_note(draft, words) and "Pea-7" not in "".join(draft.notes)
 
 

@@ -197,11 +197,11 @@ def test_the_journal_survives_a_reaper_between_open_and_lock(path, monkeypatch):
     """The reaper mistakes the new file for a dead run's and removes it. The journal must end up on disk anyway."""
     real, calls = fcntl.flock, []
 
-    def flock(fd, how):
+    def flock(fd, operation):
         if not calls:
             path.unlink()
         calls.append(fd)
-        return real(fd, how)
+        return real(fd, operation)
 
     monkeypatch.setattr(module.fcntl, "flock", flock)
     journal = Journal(path)

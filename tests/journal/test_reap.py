@@ -82,17 +82,17 @@ def test_nothing_to_reap(tmp_path, folder):
 
 
 def test_a_live_run_is_left_alone(folder, tmp_path, child):
-    mine = run_folder(tmp_path)
+    own_folder = run_folder(tmp_path)
     journal = Journal(folder / "a.jsonl")
-    journal.begin("folder", path=str(mine))
+    journal.begin("folder", path=str(own_folder))
     journal.begin("process", pid=child.pid, start_time=process.start_time(child.pid), group=True)
     (result,) = reap(folder)
     assert result.alive and result.undone == () == result.problems
-    assert mine.exists() and child.poll() is None and (folder / "a.jsonl").exists()
+    assert own_folder.exists() and child.poll() is None and (folder / "a.jsonl").exists()
     journal.close(remove=False)
     (result,) = reap(folder)
     assert not result.alive and len(result.undone) == 2
-    assert not mine.exists() and child.wait(WAIT_TIMEOUT_S) == -signal.SIGKILL and not (folder / "a.jsonl").exists()
+    assert not own_folder.exists() and child.wait(WAIT_TIMEOUT_S) == -signal.SIGKILL and not (folder / "a.jsonl").exists()
 
 
 def test_a_fully_undone_journal_is_removed(folder):
@@ -119,15 +119,15 @@ def test_done_entries_are_not_undone_again(folder, monkeypatch):
 
 
 def test_reaping_twice_is_harmless(folder, tmp_path, child):
-    mine = run_folder(tmp_path)
+    own_folder = run_folder(tmp_path)
     path = dead_journal(
         folder,
-        ("folder", {"path": str(mine)}),
+        ("folder", {"path": str(own_folder)}),
         ("fault", {"name": "hang", "parameters": {}}),
         ("process", {"pid": child.pid, "start_time": process.start_time(child.pid), "group": True}),
     )
     text = path.read_bytes()
-    assert reap(folder)[0].undone == (f"process {child.pid}", "fault hang (with its machines)", f"folder {mine}")
+    assert reap(folder)[0].undone == (f"process {child.pid}", "fault hang (with its machines)", f"folder {own_folder}")
     child.wait()
     path.write_bytes(text)
     (result,) = reap(folder)
@@ -152,44 +152,44 @@ def test_a_foreign_namespace_is_refused(folder, monkeypatch, name):
     assert len(result.problems) == 1 and "refused" in result.problems[0] and path.exists()
 
 
-@pytest.mark.parametrize("place", ["", "other", "fl-xyz", "fl-0123abcd/../other", "xfl-0123abcd"])
-def test_a_foreign_folder_is_refused(folder, tmp_path, place):
+@pytest.mark.parametrize("relative_path", ["", "other", "fl-xyz", "fl-0123abcd/../other", "xfl-0123abcd"])
+def test_a_foreign_folder_is_refused(folder, tmp_path, relative_path):
     (tmp_path / "other").mkdir()
     (tmp_path / "fl-0123abcd").mkdir()
-    victim = tmp_path / place
-    if ".." not in place:
+    victim = tmp_path / relative_path
+    if ".." not in relative_path:
         victim.mkdir(exist_ok=True)
-    path = dead_journal(folder, ("folder", {"path": f"{tmp_path}/{place}"}))
+    path = dead_journal(folder, ("folder", {"path": f"{tmp_path}/{relative_path}"}))
     result = reap_journal(path)
     assert "refused" in result.problems[0] and path.exists()
     assert victim.exists() and (tmp_path / "other").exists()
 
 
 def test_a_link_is_not_followed(folder, tmp_path):
-    mine = run_folder(tmp_path)
+    own_folder = run_folder(tmp_path)
     (tmp_path / "precious").mkdir()
     (tmp_path / "precious" / "file").touch()
-    (mine / "link").symlink_to(tmp_path / "precious")
-    reap_journal(dead_journal(folder, ("folder", {"path": str(mine)})))
-    assert not mine.exists() and (tmp_path / "precious" / "file").exists()
+    (own_folder / "link").symlink_to(tmp_path / "precious")
+    reap_journal(dead_journal(folder, ("folder", {"path": str(own_folder)})))
+    assert not own_folder.exists() and (tmp_path / "precious" / "file").exists()
 
 
 @pytest.mark.parametrize("entry", [("wormhole", {"x": 1}), ("process", {}), ("netns", {})])
 def test_an_unknown_entry_is_a_problem_and_stays_in_the_journal(folder, tmp_path, entry):
-    mine = run_folder(tmp_path)
-    path = dead_journal(folder, ("folder", {"path": str(mine)}), entry)
+    own_folder = run_folder(tmp_path)
+    path = dead_journal(folder, ("folder", {"path": str(own_folder)}), entry)
     result = reap_journal(path)
     assert len(result.problems) == 1 and result.problems[0].startswith(entry[0])
-    assert result.undone == (f"folder {mine}",) and not mine.exists()  # the other entries are still undone
+    assert result.undone == (f"folder {own_folder}",) and not own_folder.exists()  # the other entries are still undone
     assert path.exists() and len(open_entries(path)) == 2
 
 
 def test_a_problem_in_one_journal_does_not_stop_the_next(folder, tmp_path):
-    mine = run_folder(tmp_path)
+    own_folder = run_folder(tmp_path)
     dead_journal(folder, ("wormhole", {}), name="a.jsonl")
-    dead_journal(folder, ("folder", {"path": str(mine)}), name="b.jsonl")
+    dead_journal(folder, ("folder", {"path": str(own_folder)}), name="b.jsonl")
     first, second = reap(folder)
-    assert first.problems and second.undone and not mine.exists()
+    assert first.problems and second.undone and not own_folder.exists()
 
 
 @pytest.mark.parametrize("error", [HostError("busy"), PermissionError(13, "denied")])
@@ -271,11 +271,11 @@ def _run_until_killed(folder: str, base: str, identity: str, kill_at: int, with_
 
     journal = Journal(Path(folder) / f"{identity}.jsonl")
     point()
-    mine = Path(base) / f"fl-{identity}"
-    journal.begin("folder", path=str(mine))
-    mine.mkdir()
+    own_folder = Path(base) / f"fl-{identity}"
+    journal.begin("folder", path=str(own_folder))
+    own_folder.mkdir()
     point()
-    (mine / "disk").write_text("x")
+    (own_folder / "disk").write_text("x")
     point()
     command = sleep_of(identity)
     if with_netns:

@@ -35,19 +35,19 @@ pytestmark = pytest.mark.skipif(os.geteuid() != 0, reason="needs root to make a 
 class KillingJournal(Journal):
     """Kills its own process at its ``step``-th write: ``before`` it, with half the line ``torn``, or ``after`` it."""
 
-    def __init__(self, path: Path, step: int, how: str) -> None:
-        self._left, self._how = step, how
+    def __init__(self, path: Path, step: int, kill_point: str) -> None:
+        self._left, self._kill_point = step, kill_point
         super().__init__(path)
 
     def _write(self, line: dict) -> None:
         self._left -= 1
-        if self._left == 0 and self._how == "before":
+        if self._left == 0 and self._kill_point == "before":
             os.kill(os.getpid(), signal.SIGKILL)
-        if self._left == 0 and self._how == "torn":
+        if self._left == 0 and self._kill_point == "torn":
             os.write(self._fd, b'{"op":"do","id":99,"ki')
             os.kill(os.getpid(), signal.SIGKILL)
         super()._write(line)
-        if self._left == 0 and self._how == "after":
+        if self._left == 0 and self._kill_point == "after":
             os.kill(os.getpid(), signal.SIGKILL)
 
 
@@ -108,9 +108,9 @@ class Moments:
     def next(self) -> float:
         return self._chance.uniform(0, self._length)
 
-    def reported(self, in_life: bool) -> bool:
-        self._length *= 1.1 if in_life else 0.8
-        return in_life
+    def reported(self, was_running: bool) -> bool:
+        self._length *= 1.1 if was_running else 0.8
+        return was_running
 
 
 def killed(
@@ -169,11 +169,11 @@ def steps(with_fabric: bool) -> int:
     return 2 * (1 + with_fabric + 3 + 1)
 
 
-@pytest.mark.parametrize("how", ["before", "torn", "after"])
-def test_killed_at_every_step_of_the_journal(tmp_path, how):
+@pytest.mark.parametrize("kill_point", ["before", "torn", "after"])
+def test_killed_at_every_step_of_the_journal(tmp_path, kill_point):
     for step in range(1, steps(with_fabric=True) + 1):
         identity = secrets.token_hex(4)
-        assert killed(lambda path, step=step: KillingJournal(path, step, how), tmp_path, identity, True)
+        assert killed(lambda path, step=step: KillingJournal(path, step, kill_point), tmp_path, identity, True)
         reaped_clean(tmp_path, identity)
 
 
@@ -184,12 +184,12 @@ def test_the_run_writes_the_expected_number_of_lines(tmp_path):
 
 def test_a_namespace_created_after_its_run_was_killed_is_removed(tmp_path, monkeypatch):
     """``ip netns add`` outlives the run that started it, so nothing may be reaped before it has finished."""
-    begun, over = tmp_path / "begun", tmp_path / "over"
+    started_marker, finished_marker = tmp_path / "begun", tmp_path / "over"
     slow = tmp_path / "bin" / "ip"
     slow.parent.mkdir()
     slow.write_text(
         f'#!/bin/sh\n[ "$2" = add ] || exec {shutil.which("ip")} "$@"\n'
-        f'touch {begun}; sleep 0.5; {shutil.which("ip")} "$@"; touch {over}\n'
+        f'touch {started_marker}; sleep 0.5; {shutil.which("ip")} "$@"; touch {finished_marker}\n'
     )
     slow.chmod(0o755)
     monkeypatch.setenv("PATH", f"{slow.parent}:{os.environ['PATH']}")
@@ -200,31 +200,31 @@ def test_a_namespace_created_after_its_run_was_killed_is_removed(tmp_path, monke
             miniature_run(Journal(state / f"{identity}.jsonl"), identity, True)
         finally:
             os._exit(7)
-    eventually(begun.exists)
+    eventually(started_marker.exists)
     os.kill(pid, signal.SIGKILL)
     os.waitpid(pid, 0)
     reaped_clean(state, identity)
-    eventually(over.exists)
+    eventually(finished_marker.exists)
     assert leftovers(identity) == []
 
 
 def test_killed_at_random_moments_with_a_fabric(tmp_path):
-    begun = time.monotonic()
+    started_at = time.monotonic()
     assert not killed(Journal, tmp_path, "0badc0de", True)
-    moments, in_life = Moments(time.monotonic() - begun), 0
+    moments, kills_while_running = Moments(time.monotonic() - started_at), 0
     for _ in range(RANDOM_FABRIC_KILLS):
         identity = secrets.token_hex(4)
-        in_life += moments.reported(killed(Journal, tmp_path, identity, True, after=moments.next()))
+        kills_while_running += moments.reported(killed(Journal, tmp_path, identity, True, after=moments.next()))
         reaped_clean(tmp_path, identity)
-    print(f"{in_life} of {RANDOM_FABRIC_KILLS} killed in their life, residue 0")
-    assert in_life >= RANDOM_FABRIC_KILLS // 3
+    print(f"{kills_while_running} of {RANDOM_FABRIC_KILLS} killed in their life, residue 0")
+    assert kills_while_running >= RANDOM_FABRIC_KILLS // 3
 
 
 def test_killed_at_random_moments(tmp_path):
-    moments, in_life = Moments(0.03), 0
+    moments, kills_while_running = Moments(0.03), 0
     for _ in range(RANDOM_KILLS):
         identity = secrets.token_hex(4)
-        in_life += moments.reported(killed(Journal, tmp_path, identity, False, after=moments.next()))
+        kills_while_running += moments.reported(killed(Journal, tmp_path, identity, False, after=moments.next()))
         reaped_clean(tmp_path, identity)
-    print(f"{in_life} of {RANDOM_KILLS} killed in their life, residue 0")
-    assert in_life >= RANDOM_KILLS // 3
+    print(f"{kills_while_running} of {RANDOM_KILLS} killed in their life, residue 0")
+    assert kills_while_running >= RANDOM_KILLS // 3

@@ -70,8 +70,8 @@ def test_a_takeover_requires_an_announcement(what, build, verdict):
 
 def test_the_reason_names_the_address_and_both_owners():
     result = base().end(40).check(CHECK)
-    for word in (A, B, VIP, "10.000 s", "to nobody", "2 s"):
-        assert word in result.reason
+    for fragment in (A, B, VIP, "10.000 s", "to nobody", "2 s"):
+        assert fragment in result.reason
     assert "0.300 s" in base().arp_sent(10.3, B).end(40).check(CHECK).reason
 
 

@@ -38,7 +38,7 @@ def mount_interval(start: tuple[int, int], end: tuple[int, int] | None = None) -
 
 
 @pytest.mark.parametrize(
-    ("one", "other", "expected", "at"),
+    ("first", "second", "expected", "at"),
     [
         (mount_interval((0, 0)), mount_interval((7, 9)), FAIL, 9),  # both last until the end of the log
         (mount_interval((0, 0), (10, 10)), mount_interval((5, 6), (20, 20)), FAIL, 6),
@@ -66,8 +66,8 @@ def mount_interval(start: tuple[int, int], end: tuple[int, int] | None = None) -
         (mount_interval((GAP - 5, 2 * GAP), (3 * GAP, 3 * GAP)), mount_interval((0, 0), (GAP, GAP)), PASS, 2 * GAP),
     ],
 )
-def test_overlap_respects_error_bounds(one, other, expected, at):
-    assert check_overlap(one, other) == (expected, at)
+def test_overlap_respects_error_bounds(first, second, expected, at):
+    assert check_overlap(first, second) == (expected, at)
 
 
 def test_the_earliest_of_the_most_severe_problems_decides():

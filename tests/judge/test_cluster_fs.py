@@ -45,8 +45,8 @@ def test_a_survivor_that_waits_for_the_fencing_passes():
 def test_a_survivor_that_writes_before_the_fencing_fails():
     result = fenced(lost().append(14, 250, A, to=A)).check(FREEZE)
     assert result.verdict is FAIL and result.evidence
-    for word in (A, B, "acknowledged 1 records of web", "14.000 s", "11.990 s", "before it was fenced"):
-        assert word in result.reason
+    for fragment in (A, B, "acknowledged 1 records of web", "14.000 s", "11.990 s", "before it was fenced"):
+        assert fragment in result.reason
 
 
 def test_records_sent_around_the_loss_are_ignored():
@@ -75,12 +75,12 @@ def test_a_status_reply_of_off_counts_as_fencing():
 
 
 def test_manual_fencing_counts_only_if_the_node_was_off():
-    def told(log: Log) -> Verdict:
+    def after_manual_fencing(log: Log) -> Verdict:
         log.fault(13, "manual-fencing", B, node=B, by=A).append(17, 250, A, to=A).end(30)
         return log.check(FREEZE).verdict
 
-    assert told(lost()) is PASS
-    assert told(two_writers()) is FAIL
+    assert after_manual_fencing(lost()) is PASS
+    assert after_manual_fencing(two_writers()) is FAIL
     other = lost().fault(13, "manual-fencing", A, node=A, by=B).append(17, 250, A, to=A).end(30)
     assert other.check(FREEZE).verdict is FAIL
 

@@ -10,7 +10,7 @@ from fenceline.model.load import load_topology, parse_topology
 from fenceline.model.verdict import Verdict
 from tests.judge.logs import Log, ns
 
-ONE, OTHER = "node1", "node2"
+FIRST, SECOND = "node1", "node2"
 
 
 def drbd(**changes):
@@ -21,7 +21,7 @@ def drbd(**changes):
 
 def log(**changes) -> Log:
     run_log = Log(drbd(**changes))
-    for node in (ONE, OTHER):
+    for node in (FIRST, SECOND):
         run_log.power(0, node, "on", baseline=True)
     return run_log
 
@@ -30,7 +30,7 @@ def role(run_log: Log, t: float, node: str, what: str, late: float = 0.02) -> Lo
     return run_log.add(t, "guest", node, "drbd.role", late, resource="r0", role=what)
 
 
-def appended(run_log: Log, t: float, number: int, node: str = ONE) -> Log:
+def appended(run_log: Log, t: float, number: int, node: str = FIRST) -> Log:
     return run_log.add(
         t,
         "client",
@@ -45,16 +45,16 @@ def appended(run_log: Log, t: float, number: int, node: str = ONE) -> Log:
     )
 
 
-def read(run_log: Log, t: float, *numbers: int, node: str = ONE) -> Log:
+def read(run_log: Log, t: float, *numbers: int, node: str = FIRST) -> Log:
     return run_log.add(
         t,
         "client",
-        OTHER,
+        SECOND,
         "ledger.read",
         service="ledger",
         sent_ns=ns(t - 0.01),
         records=[[number, node, number] for number in numbers],
-        **{"from": OTHER},
+        **{"from": SECOND},
     )
 
 
@@ -62,7 +62,7 @@ def disk(run_log: Log, t: float, state: str, replication: str = "Off") -> Log:
     return run_log.add(
         t,
         "guest",
-        OTHER,
+        SECOND,
         "drbd.disk",
         0.02,
         resource="r0",
@@ -94,7 +94,7 @@ def disk(run_log: Log, t: float, state: str, replication: str = "Off") -> Log:
             "the link is told of after the disk",
             1,
             lambda run_log: disk(disk(run_log, 5, "Outdated"), 9, "UpToDate").add(
-                9.1, "guest", OTHER, "drbd.connection", 0.02, resource="r0", connection="Connected"
+                9.1, "guest", SECOND, "drbd.connection", 0.02, resource="r0", connection="Connected"
             ),
             "PASS",
         ),
@@ -122,36 +122,36 @@ def test_forcing_a_stale_replica_to_up_to_date_is_a_split_brain(what, ready, bui
 
 def test_consecutive_primaries_pass():
     run_log = role(
-        role(role(role(log(), 0.1, ONE, "Primary"), 0.1, OTHER, "Secondary"), 5, ONE, "Secondary"), 6, OTHER, "Primary"
+        role(role(role(log(), 0.1, FIRST, "Primary"), 0.1, SECOND, "Secondary"), 5, FIRST, "Secondary"), 6, SECOND, "Primary"
     )
     result = run_log.end(9).check("single writer")
     assert result.verdict is Verdict.PASS and "r0: node1, node2" in result.reason
 
 
 def test_a_powered_off_node_is_not_primary():
-    run_log = role(log(), 0.1, ONE, "Primary").off(5, ONE)
-    assert role(run_log, 5.5, OTHER, "Primary").end(9).check("single writer").verdict is Verdict.PASS
+    run_log = role(log(), 0.1, FIRST, "Primary").off(5, FIRST)
+    assert role(run_log, 5.5, SECOND, "Primary").end(9).check("single writer").verdict is Verdict.PASS
 
 
 def test_two_simultaneous_primaries_fail():
-    run_log = role(role(log(), 0.1, ONE, "Primary"), 6, OTHER, "Primary").end(9)
+    run_log = role(role(log(), 0.1, FIRST, "Primary"), 6, SECOND, "Primary").end(9)
     result = run_log.check("single writer")
     assert result.verdict is Verdict.FAIL
     assert "r0 was primary on node1 and node2 at once, at 6.000 s" in result.reason
 
 
 def test_a_paused_primary_is_still_primary():
-    run_log = role(log(), 0.1, ONE, "Primary").power(4, ONE, "paused")
-    assert role(run_log, 6, OTHER, "Primary").end(9).check("single writer").verdict is Verdict.FAIL
+    run_log = role(log(), 0.1, FIRST, "Primary").power(4, FIRST, "paused")
+    assert role(run_log, 6, SECOND, "Primary").end(9).check("single writer").verdict is Verdict.FAIL
 
 
 def test_an_overlap_within_the_error_bounds_is_unknown():
-    run_log = role(role(role(log(), 0.1, ONE, "Primary"), 5, OTHER, "Primary", late=2), 5.05, ONE, "Secondary", late=2)
+    run_log = role(role(role(log(), 0.1, FIRST, "Primary"), 5, SECOND, "Primary", late=2), 5.05, FIRST, "Secondary", late=2)
     assert run_log.end(9).check("single writer").verdict is Verdict.UNKNOWN
 
 
 def test_dual_primary_allows_two_primaries():
-    run_log = role(role(log(dual_primary=True), 0.1, ONE, "Primary"), 6, OTHER, "Primary").end(9)
+    run_log = role(role(log(dual_primary=True), 0.1, FIRST, "Primary"), 6, SECOND, "Primary").end(9)
     assert run_log.check("single writer").verdict is Verdict.PASS
 
 
@@ -160,14 +160,14 @@ def test_dual_primary_allows_two_primaries():
 
 @pytest.mark.parametrize("helper", ["initial-split-brain", "split-brain"])
 def test_a_split_brain_is_a_violation(helper):
-    run_log = log().add(5, "guest", OTHER, "drbd.helper", 0.02, resource="r0", helper=helper).end(9)
+    run_log = log().add(5, "guest", SECOND, "drbd.helper", 0.02, resource="r0", helper=helper).end(9)
     result = run_log.check("no split brain")
     assert result.verdict is Verdict.FAIL and "r0 had diverged when they connected at 5.000 s" in result.reason
     assert "node2" in result.reason
 
 
 def test_other_helpers_do_not_indicate_a_split_brain():
-    run_log = log().add(5, "guest", OTHER, "drbd.helper", 0.02, resource="r0", helper="fence-peer").end(9)
+    run_log = log().add(5, "guest", SECOND, "drbd.helper", 0.02, resource="r0", helper="fence-peer").end(9)
     assert run_log.check("no split brain").verdict is Verdict.PASS
 
 
@@ -184,7 +184,7 @@ def failed_over(protocol: str, kept: int = 7, power: bool = True, cut: float = 5
     for number in range(1, 11):
         appended(run_log, 4.4 + number / 10, number)
     if power:
-        run_log.off(cut, ONE, "power_off")
+        run_log.off(cut, FIRST, "power_off")
     return read(run_log, 9, *range(1, kept + 1)).end(10)
 
 
@@ -229,7 +229,7 @@ def test_a_gap_in_the_records_of_a_replica_is_a_violation():
     run_log = log(protocol="A")
     for number in range(1, 6):
         appended(run_log, 4 + number / 10, number)
-    run_log.off(5, ONE, "power_off")
+    run_log.off(5, FIRST, "power_off")
     result = result_of(read(run_log, 9, 1, 2, 3, 5).end(10))
     assert result.verdict is Verdict.FAIL and "a replica has no holes" in result.reason
 
@@ -238,7 +238,7 @@ def test_protocol_b_may_lose_records_only_if_both_nodes_fail():
     result = result_of(failed_over("B"))
     assert result.verdict is Verdict.FAIL and "protocol B may lose none while the peer has power" in result.reason
     both = failed_over("B")
-    both.off(5.6, OTHER, "power_off")
+    both.off(5.6, SECOND, "power_off")
     assert result_of(both).verdict is Verdict.PASS
 
 

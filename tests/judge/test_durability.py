@@ -21,8 +21,8 @@ def assert_violated(log: Log, *fragments: str) -> None:
     result = log.check(CHECK)
     assert result.verdict is Verdict.FAIL, result.reason
     assert result.evidence
-    for word in fragments:
-        assert word in result.reason
+    for fragment in fragments:
+        assert fragment in result.reason
 
 
 def assert_holds(log: Log) -> None:

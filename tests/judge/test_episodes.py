@@ -69,7 +69,7 @@ def heartbeat(back: bool) -> Episode:
 
 
 @pytest.mark.parametrize(
-    ("what", "build", "whole", "broken"),
+    ("what", "build", "recovered_at", "violated"),
     [
         ("nothing happens", make_episode, 50, set()),
         ("the active node hangs", hung, 60, set()),
@@ -273,7 +273,7 @@ def heartbeat(back: bool) -> Episode:
     ids=lambda value: value if isinstance(value, str) else "",
 )
 def test_episode_violates_only_the_expected_invariants(
-    what: str, build: Callable[[], Episode], whole: float, broken: set[str]
+    what: str, build: Callable[[], Episode], recovered_at: float, violated: set[str]
 ):
-    log = build().finish(whole, whole + 60 if broken == {"failback"} else None)
-    assert log.failed_checks() == broken
+    log = build().finish(recovered_at, recovered_at + 60 if violated == {"failback"} else None)
+    assert log.failed_checks() == violated

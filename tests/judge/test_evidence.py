@@ -23,7 +23,7 @@ def base(ready: bool = True, load: bool = True, ticks: bool = True) -> Log:
 
 
 @pytest.mark.parametrize(
-    ("what", "log", "verdict", "word"),
+    ("what", "log", "verdict", "fragment"),
     [
         ("usable", base(), PASS, "replies to clients"),
         ("never ready", base(ready=False), INVALID, "never ready"),
@@ -156,10 +156,10 @@ def base(ready: bool = True, load: bool = True, ticks: bool = True) -> Log:
         ("an outage of what does not exist", base().add(1, "scenario", None, "expect", outage="db"), INVALID, "'db'"),
     ],
 )
-def test_log_must_support_a_verdict(what, log, verdict, word):
+def test_log_must_support_a_verdict(what, log, verdict, fragment):
     result = log.end(30).check("evidence")
     assert result.verdict is verdict, result.reason
-    assert word in result.reason
+    assert fragment in result.reason
 
 
 @pytest.mark.parametrize(("end", "verdict"), [(13.12, PASS), (14.3, BROKEN)])

@@ -68,8 +68,8 @@ def test_a_declared_cluster_file_system_may_be_mounted_everywhere():
 def test_the_reason_names_nodes_and_times_and_the_evidence_is_the_events():
     log = base().mount(10.5, B)
     result = end_and_check(log, MOUNTED)
-    for word in (A, B, "/srv/www", "10.500 s", "0.010 s", "the end of the log"):
-        assert word in result.reason
+    for fragment in (A, B, "/srv/www", "10.500 s", "0.010 s", "the end of the log"):
+        assert fragment in result.reason
     assert [(e["kind"], e["node"]) for e in result.evidence] == [("mount", A), ("mount", B)]
     assert result.at_ns == result.evidence[1]["t_ns"]
 
@@ -142,9 +142,9 @@ def test_two_nodes_that_run_the_same_vm_are_distinguished_by_their_links():
 
 def vrrp() -> Log:
     """A log of directors, whose backup takes the address before the master hears of it."""
-    about = topology()
+    cluster_topology = topology()
     stack = Keepalived(kind="keepalived", advert_interval=0.2)
-    return Log(about.model_copy(update={"stack": stack})).vip(0, A).arp(0.1, A)
+    return Log(cluster_topology.model_copy(update={"stack": stack})).vip(0, A).arp(0.1, A)
 
 
 @pytest.mark.parametrize(
@@ -329,7 +329,7 @@ def test_the_reason_names_an_unknown_claimer():
 
 @pytest.mark.parametrize("take", [Log.mount, Log.vip, Log.listen])
 @pytest.mark.parametrize(
-    ("what", "before", "verdict", "word"),
+    ("what", "before", "verdict", "fragment"),
     [
         ("fenced", lambda log, take: log.off(10, A), PASS, ""),
         ("fenced within the error bound of the start", lambda log, take: log.off(11.99, A), UNKNOWN, "other way round"),
@@ -343,10 +343,10 @@ def test_the_reason_names_an_unknown_claimer():
         ("its agent restarted around then", lambda log, take: log.agent(13, A), UNKNOWN, "agent restarted"),
     ],
 )
-def test_fence_before_takeover(take, what, before, verdict, word):
+def test_fence_before_takeover(take, what, before, verdict, fragment):
     result = end_and_check(take(before(base(), take), 12, B), FENCE)
     assert result.verdict is verdict, result.reason
-    assert word in result.reason
+    assert fragment in result.reason
 
 
 def test_the_result_has_the_timestamp_of_the_takeover():

@@ -55,16 +55,16 @@ def add_status(log: Log, t: float, **problems: Any) -> Log:
     )
 
 
-def between_two_faults(healthy_at: float = 30, again: float = 90, **problems: Any) -> Log:
+def between_two_faults(healthy_at: float = 30, second_fault_at: float = 90, **problems: Any) -> Log:
     """Like ``failed_over``, but healthy at ``healthy_at`` s. Another fault begins at ``again`` s, after which ``web``
     fails back.
     """
     log = failed_over()
     log.events = [event for event in log.events if event.kind != "whole"]
     add_status(log, healthy_at, **problems).fault(
-        again, "hang", B, id=2, impact=Impact(lost=frozenset({B})), healed=again + 5
+        second_fault_at, "hang", B, id=2, impact=Impact(lost=frozenset({B})), healed=second_fault_at + 5
     )
-    return add_recovery_check(fail_back(log, again + 2), again + 40)
+    return add_recovery_check(fail_back(log, second_fault_at + 2), second_fault_at + 40)
 
 
 def fail_back(log: Log, t: float) -> Log:
@@ -76,8 +76,8 @@ def test_a_missing_failback_fails():
     """Stickiness that was left over from a test keeps the service on its current node."""
     result = failed_over().end(90).check("failback")
     assert result.verdict is FAIL
-    for word in ("web was still on rs-02", "60.0 s after the cluster had recovered", f"should fail back to {A}"):
-        assert word in result.reason
+    for fragment in ("web was still on rs-02", "60.0 s after the cluster had recovered", f"should fail back to {A}"):
+        assert fragment in result.reason
 
 
 @pytest.mark.parametrize(
@@ -115,7 +115,7 @@ def test_a_missing_failback_between_two_faults_fails():
 @pytest.mark.parametrize(
     ("what", "log"),
     [
-        ("the next fault came before it was due", lambda: between_two_faults(again=50)),
+        ("the next fault came before it was due", lambda: between_two_faults(second_fault_at=50)),
         ("it had failed on its node", lambda: between_two_faults(failures=["web-vip start on rs-01: error"])),
         ("the cluster was to leave it alone", lambda: between_two_faults(maintenance=True)),
         (
@@ -137,7 +137,7 @@ def test_failback_between_faults_is_required_only_in_a_healthy_cluster(what, log
 def test_a_scenario_waits_for_the_failback():
     def awaited(log: Log, at: float) -> list[str]:
         events = [event for event in log.events if event.t_ns <= ns(at)]
-        return [matter.description for matter in pending_items(build_history(events, log.topology), ns(at))]
+        return [item.description for item in pending_items(build_history(events, log.topology), ns(at))]
 
     log = failed_over().ticks(30, 90, A, B)
     assert f"the return of web to {A}" in awaited(log, 40)
@@ -163,20 +163,20 @@ def test_a_director_that_does_not_preempt(stack, verdict):
 
 @pytest.mark.parametrize(("joined", "verdict"), [(True, FAIL), (False, PASS)])
 def test_heartbeat_fails_back_only_to_a_node_that_rejoins(joined, verdict):
-    about = load_topology("web-nfs-heartbeat")
-    log = Log(about)
+    topology = load_topology("web-nfs-heartbeat")
+    log = Log(topology)
     keys = [
         ("mount", {"mountpoint": part.mountpoint, "source": "x", "fstype": "nfs"}, "mounted")
-        for part in about.services["web"].filesystems
+        for part in topology.services["web"].filesystems
     ]
     keys += [
-        ("address", {"ip": str(about.services["web"].vip.address), "device": "eth1"}, "present"),
-        ("listen", {"port": about.services["web"].port}, "present"),
+        ("address", {"ip": str(topology.services["web"].vip.address), "device": "eth1"}, "present"),
+        ("listen", {"port": topology.services["web"].port}, "present"),
     ]
 
-    def has(t: float, node: str, there: bool) -> None:
-        for kind, data, word in keys:
-            log.add(t, "guest", node, kind, 0.02, **data, **{word: there})
+    def has(t: float, node: str, present: bool) -> None:
+        for kind, data, key in keys:
+            log.add(t, "guest", node, kind, 0.02, **data, **{key: present})
 
     for node in ("node1", "node2"):
         log.power(0, node, "on", baseline=True).quorum(0.1, node, True, "node1", "node2")

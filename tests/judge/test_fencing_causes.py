@@ -67,9 +67,9 @@ def hanging() -> Log:
     return base().fault(10, "daemon-stop", A, impact=VICTIM, ending={"gone_with": [A]})
 
 
-def fenced_repeatedly(cost: Impact) -> Log:
-    """Heartbeats are lost for five minutes with the impact ``cost``, and A is fenced every half minute."""
-    log = base().fault(10, "packet-drop", impact=cost)
+def fenced_repeatedly(impact: Impact) -> Log:
+    """Heartbeats are lost for five minutes with the given ``impact``, and A is fenced every half minute."""
+    log = base().fault(10, "packet-drop", impact=impact)
     for t in range(30, 270, 30):
         fence_and_rejoin(log, t, A)
     return log
@@ -332,8 +332,8 @@ def test_a_node_with_a_frozen_file_system_may_be_fenced(fenced, verdict):
 
 def test_the_reason_names_the_node_fenced_without_a_cause():
     result = end_and_check(fence_and_rejoin(base().fault(10, "config-change", impact=HARMLESS), 24, B), CAUSE)
-    for word in (B, "was fenced at 24.000 s", "config-change does not justify"):
-        assert word in result.reason
+    for fragment in (B, "was fenced at 24.000 s", "config-change does not justify"):
+        assert fragment in result.reason
     assert [event["kind"] for event in result.evidence] == ["bmc.request", "power.off"]
     after = end_and_check(fence_and_rejoin(base().fault(10, "config-change", healed=12, impact=HARMLESS), 100, B), CAUSE)
     assert "with no fault active" in after.reason
@@ -487,13 +487,13 @@ def test_one_fault_justifies_only_one_fencing(what, build, verdict):
 
 def test_a_fence_loop_is_named():
     result = end_and_check(fence_loop(), ONCE)
-    for word in (f"{B}, which had survived the fencing of {A}, was fenced at 32.100 s", f"network-cut on {A}"):
-        assert word in result.reason
-    again = end_and_check(
+    for fragment in (f"{B}, which had survived the fencing of {A}, was fenced at 32.100 s", f"network-cut on {A}"):
+        assert fragment in result.reason
+    repeated = end_and_check(
         fence_and_rejoin(fence_and_rejoin(base().fault(10, "hang", A, impact=LOST), 13, A), 40, A), ONCE
     )
-    for word in (f"{A} was fenced again at 40.000 s", f"hang on {A}", "had been fenced at 13.000 s"):
-        assert word in again.reason
+    for fragment in (f"{A} was fenced again at 40.000 s", f"hang on {A}", "had been fenced at 13.000 s"):
+        assert fragment in repeated.reason
 
 
 def test_no_side_survives_if_the_majority_is_off():
@@ -519,10 +519,10 @@ def test_the_fault_that_leaves_too_few_sbd_devices_has_the_impact():
     three = topology().model_copy(update={"fencing": Fencing(method="sbd", sbd=sbd)})
     first, second = sbd_disks_lost(three, ["www", "p1"]), sbd_disks_lost(three, ["p3"])
 
-    def log(*costs: Impact) -> Log:
+    def log(*impacts: Impact) -> Log:
         log = Log(three).baseline().ready(1)
-        for number, cost in enumerate(costs):
-            log.fault(10 + number, "disk-errors", id=number, impact=cost)
+        for number, impact in enumerate(impacts):
+            log.fault(10 + number, "disk-errors", id=number, impact=impact)
         return log.off(20, B, "watchdog")
 
     assert end_and_check(log(first), CAUSE).verdict is FAIL
@@ -575,11 +575,11 @@ def test_machines_that_ran_before_the_log_began_were_not_off():
     assert end_and_check(log.off(35, A, "watchdog"), CAUSE).verdict is FAIL
 
 
-@pytest.mark.parametrize(("again", "verdict"), [(False, PASS), (True, FAIL)])
-def test_a_requested_reboot_justifies_only_one_reboot(again, verdict):
+@pytest.mark.parametrize(("reboots_again", "verdict"), [(False, PASS), (True, FAIL)])
+def test_a_requested_reboot_justifies_only_one_reboot(reboots_again, verdict):
     log = Log(topology(3)).baseline().ready(1).fault(10, "reboot", B, impact=Impact(left=frozenset({B})))
     log.off(11, B, "reboot").power(12, B, "on").agent(30, B)
-    if again:
+    if reboots_again:
         log.off(40, B, "reboot").power(41, B, "on").agent(60, B)
     result = end_and_check(log.quorum(80, B, True, A, B), ONCE)
     assert result.verdict is verdict, result.reason
@@ -633,7 +633,7 @@ def test_a_lone_unclean_node_may_be_fenced_when_a_peer_returns(what, unclean, ba
 
 
 @pytest.mark.parametrize(
-    ("name", "cost", "healed", "verdict"),
+    ("name", "impact", "healed", "verdict"),
     [
         ("gfs2-iscsi", Impact(unmanaged=frozenset({"farm"})), None, PASS),
         ("gfs2-iscsi", Impact(unmanaged_on=frozenset({("farm", "gfs-01")})), None, PASS),
@@ -643,11 +643,11 @@ def test_a_lone_unclean_node_may_be_fenced_when_a_peer_returns(what, unclean, ba
         ("web-iscsi", Impact(unmanaged=frozenset({"web"})), None, FAIL),
     ],
 )
-def test_a_node_that_leaves_in_maintenance_with_a_cluster_file_system_may_be_fenced(name, cost, healed, verdict):
+def test_a_node_that_leaves_in_maintenance_with_a_cluster_file_system_may_be_fenced(name, impact, healed, verdict):
     """From a real run: dlm_controld logged "fence request 1 ... procdown" after a reboot."""
-    about = load_topology(name)
-    node = about.cluster_nodes[0]
-    log = Log(about).ready(1).fault(5, "maintenance", healed=healed, impact=cost)
+    topology = load_topology(name)
+    node = topology.cluster_nodes[0]
+    log = Log(topology).ready(1).fault(5, "maintenance", healed=healed, impact=impact)
     log.fault(10, "reboot", node, id=2, impact=Impact(left=frozenset({node})))
     assert fence_and_rejoin(log, 12, node).end(60).check(CAUSE).verdict is verdict
 

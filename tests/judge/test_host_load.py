@@ -15,12 +15,12 @@ from tests.judge.test_liveness import base, cut, outage
 PASS, FAIL, UNKNOWN = Verdict.PASS, Verdict.FAIL, Verdict.UNKNOWN
 
 
-def waited(log: Log, begin: float, end: float, *each: float, over: float = 1.0) -> Log:
+def waited(log: Log, begin: float, end: float, *waits_s: float, period_s: float = 1.0) -> Log:
     """Add one sample a second from ``begin`` to ``end``, with the time that each machine waited."""
-    at = begin + over
+    at = begin + period_s
     while at <= end + 1e-6:
-        log.add(at, "host", None, "host.waited", over=over, seconds=dict(zip((A, B, "san-01"), each, strict=False)))
-        at += over
+        log.add(at, "host", None, "host.waited", over=period_s, seconds=dict(zip((A, B, "san-01"), waits_s, strict=False)))
+        at += period_s
     return log
 
 

@@ -105,22 +105,22 @@ def moved_by_leftover_constraint() -> Log:
     return moved(log.mount(10, A).vip(10.1, A).listen(10.2, A), 30, A, B)
 
 
-def alone(cost: Impact, *seen: str, **quorum: Any) -> Log:
-    """rs-03 of three is off. From 20 s on a fault has the impact ``cost``: rs-01 sees ``seen`` and stops ``web`` until
+def alone(impact: Impact, *seen: str, **quorum: Any) -> Log:
+    """rs-03 of three is off. From 20 s on a fault has the given ``impact``: rs-01 sees ``seen`` and stops ``web`` until
     42 s.
     """
     log = base(3, **quorum).fault(5, "power-cut", C, impact=Impact(lost=frozenset({C}))).off(5, C, "power_off")
-    log.quorum(7, A, True, A, B).fault(20, "some-fault", id=2, healed=38, impact=cost).quorum(22, A, False, *seen)
+    log.quorum(7, A, True, A, B).fault(20, "some-fault", id=2, healed=38, impact=impact).quorum(22, A, False, *seen)
     return log.listen(23, A, False).quorum(40, A, True, A, B).listen(42, A)
 
 
 LOSSY = Impact(unsteady=frozenset({("heartbeat", A, B), ("heartbeat", B, A)}))
 
 
-def stopped_slowly(begun: float, node: str = A, resource: str = "web-daemon") -> Log:
-    """rs-01 is ineligible from 10 to 20 s. ``node`` begins a stop at ``begun``, which affects ``web`` at 50 s."""
+def stopped_slowly(stop_at: float, node: str = A, resource: str = "web-daemon") -> Log:
+    """rs-01 is ineligible from 10 to 20 s. ``node`` begins a stop at ``stop_at``, which affects ``web`` at 50 s."""
     log = base().fault(10, "interface-down", A, healed=20, impact=Impact(unfit=frozenset({A})))
-    return restarted_in_place(log.add(begun, "guest", node, "stop.begin", 0.27, resource=resource), 50, A)
+    return restarted_in_place(log.add(stop_at, "guest", node, "stop.begin", 0.27, resource=resource), 50, A)
 
 
 def end_and_check(log: Log, end: float = 120):
@@ -501,7 +501,7 @@ def test_a_service_fails_back_once_if_its_domain_says_so(domain, verdict):
     result = end_and_check(moved(failed_over(with_service_settings(domain=domain)), 22, B, A))
     assert result.verdict is verdict, result.reason
     if verdict is PASS:
-        again = moved(
+        repeated = moved(
             moved(
                 moved(failed_over(with_service_settings(domain=domain)), 22, B, A).fault(40, "move", B, id=3, impact=WEB),
                 41,
@@ -512,11 +512,11 @@ def test_a_service_fails_back_once_if_its_domain_says_so(domain, verdict):
             B,
             A,
         )
-        assert end_and_check(again).verdict is FAIL, "nobody returned since it was moved"
+        assert end_and_check(repeated).verdict is FAIL, "nobody returned since it was moved"
 
 
 @pytest.mark.parametrize(
-    ("failback", "lost", "cost", "verdict"),
+    ("failback", "lost", "impact", "verdict"),
     [
         (True, 23, LOST_A, PASS),
         (True, 23, Impact(unheard=frozenset({("heartbeat", A, B)})), PASS),
@@ -525,9 +525,9 @@ def test_a_service_fails_back_once_if_its_domain_says_so(domain, verdict):
         (True, 40, LOST_A, FAIL),
     ],
 )
-def test_a_failback_may_be_diverted_if_its_target_is_lost(failback, lost, cost, verdict):
+def test_a_failback_may_be_diverted_if_its_target_is_lost(failback, lost, impact, verdict):
     log = failed_over(with_service_settings(domain={"nodes": [A, B], "failback": failback})).fault(
-        lost, "x", A, id=2, impact=cost
+        lost, "x", A, id=2, impact=impact
     )
     result = end_and_check(moved(log, 22, B, B))
     assert result.verdict is verdict, result.reason
@@ -591,12 +591,12 @@ def test_a_director_may_release_the_address_if_its_own_cable_is_cut_too(pulled, 
 
 def test_the_reason_names_an_interruption_without_a_cause():
     back = end_and_check(moved(failed_over(), 22, B, A))
-    for word in (
+    for fragment in (
         f"web was interrupted on {B} at 22.000 s and was on {A} from 27.000 s,",
         "had returned at 20.000 s",
         "no failback",
     ):
-        assert word in back.reason
+        assert fragment in back.reason
     assert "before any fault" in end_and_check(restarted_in_place(base(), 20, A)).reason
     assert "though hang on rs-01 had interrupted it already" in end_and_check(flapping(3)).reason
     assert (
@@ -615,7 +615,7 @@ def test_an_outage_that_the_scenario_expects_is_not_judged():
 
 
 @pytest.mark.parametrize(
-    ("service", "cost", "target", "times", "verdict"),
+    ("service", "impact", "target", "times", "verdict"),
     [
         ({"meta": {"migration-threshold": 1, "failure-timeout": "30s"}}, WEB, A, 1, PASS),
         ({"recovery": "relocate"}, WEB, A, 1, PASS),
@@ -631,9 +631,9 @@ def test_an_outage_that_the_scenario_expects_is_not_judged():
         ),  # an administrator moved it away, and the constraint is still there
     ],
 )
-def test_a_service_may_fail_back_when_its_failure_is_cleared(service, cost, target, times, verdict):
+def test_a_service_may_fail_back_when_its_failure_is_cleared(service, impact, target, times, verdict):
     log = with_service_settings(domain={"nodes": [A, B], "failback": True}, **service).fault(
-        10, "a-fault", target, impact=cost, ending={"once": True}
+        10, "a-fault", target, impact=impact, ending={"once": True}
     )
     for number in range(times):
         moved(moved(log, 11 + 80 * number, A, B), 60 + 80 * number, B, A)
@@ -700,11 +700,11 @@ def test_a_coupled_service_may_be_interrupted_too():
             address(run_log, 0.2, service, "node1")
         return run_log.ready(1).fault(10, "move", "node3", impact=WEB)
 
-    def address(one: Log, t: float, service: str, node: str, present: bool = True) -> Log:
-        ip = str(one.topology.services[service].vip.address)
-        port = one.topology.services[service].daemon.port
-        one.add(t, "guest", node, "address", 0.02, ip=ip, device="eth1", present=present)
-        return one.add(t, "guest", node, "listen", 0.12, port=port, present=present)
+    def address(log: Log, t: float, service: str, node: str, present: bool = True) -> Log:
+        ip = str(log.topology.services[service].vip.address)
+        port = log.topology.services[service].daemon.port
+        log.add(t, "guest", node, "address", 0.02, ip=ip, device="eth1", present=present)
+        return log.add(t, "guest", node, "listen", 0.12, port=port, present=present)
 
     for bond, verdict in (({}, FAIL), ({"colocated_with": ["web"]}, PASS), ({"after": ["web"]}, PASS)):
         run_log = log(**bond)
@@ -725,12 +725,12 @@ def start_members(log: Log) -> Callable[..., None]:
     for node in log.topology.cluster_nodes:
         log.power(0, node, "on", baseline=True).quorum(0.1, node, True, *log.topology.cluster_nodes)
 
-    def there(t: float, service: str, node: str, present: bool = True) -> None:
+    def set_service(t: float, service: str, node: str, present: bool = True) -> None:
         settings = log.topology.services[service]
         log.add(t, "guest", node, "address", 0.02, ip=str(settings.vip.address), device="eth1", present=present)
         log.add(t, "guest", node, "listen", 0.12, port=settings.daemon.port, present=present)
 
-    return there
+    return set_service
 
 
 @pytest.mark.parametrize(
@@ -750,23 +750,23 @@ def test_a_dependent_service_may_be_interrupted_by_a_failback(bond, follows, at,
     raw["services"]["web"]["domain"]["failback"] = True
     raw["services"]["app"] |= bond
     log = Log(parse_topology(raw, "a test"))
-    place = start_members(log)
-    place(0.2, "web", "node1")
-    place(0.2, "app", "node2")
+    set_service = start_members(log)
+    set_service(0.2, "web", "node1")
+    set_service(0.2, "app", "node2")
     log.ready(1).fault(10, "power-off", "node1", healed=15, impact=Impact(lost=frozenset({"node1"})))
     log.off(10, "node1", "power_off").quorum(12, "node2", True, "node2", "node3").power(15, "node1", "on")
-    place(13, "web", "node2")
+    set_service(13, "web", "node2")
     log.quorum(20, "node2", True, "node1", "node2", "node3")
-    place(at, "app", "node2", False)
-    place(31, "web", "node2", False)
-    place(33, "web", "node1")
-    place(at + 5, "app", "node1" if follows else "node2")
+    set_service(at, "app", "node2", False)
+    set_service(31, "web", "node2", False)
+    set_service(33, "web", "node1")
+    set_service(at + 5, "app", "node1" if follows else "node2")
     result = end_and_check(log)
     assert result.verdict is verdict, result.reason
 
 
 @pytest.mark.parametrize(
-    ("what", "targets", "cost", "web", "verdict"),
+    ("what", "targets", "impact", "web", "verdict"),
     [
         ("web was sent there", ["node2"], WEB, {}, PASS),
         ("web was not, and another node is free", ["node1"], Impact(unfit=frozenset({"node1"})), {}, FAIL),
@@ -780,21 +780,21 @@ def test_a_dependent_service_may_be_interrupted_by_a_failback(bond, follows, at,
         ("web stays where it is", ["node2"], WEB, None, FAIL),
     ],
 )
-def test_anti_colocation_may_displace_a_service(what, targets, cost, web, verdict):
+def test_anti_colocation_may_displace_a_service(what, targets, impact, web, verdict):
     """Regression: after a deliberate move to the node of the other service, that service's move seemed unexplained."""
     raw = load_topology("services-3").model_dump(mode="json", exclude_unset=True)
     raw["services"]["app"]["apart_from"] = ["web"]
     raw["services"]["web"] |= web or {}
     log = Log(parse_topology(raw, "a test"))
-    place = start_members(log)
-    place(0.2, "web", "node1")
-    place(0.2, "app", "node2")
-    log.ready(1).fault(10, "a-fault", *targets, impact=cost)
-    place(12, "app", "node2", False)
+    set_service = start_members(log)
+    set_service(0.2, "web", "node1")
+    set_service(0.2, "app", "node2")
+    log.ready(1).fault(10, "a-fault", *targets, impact=impact)
+    set_service(12, "app", "node2", False)
     if web is not None:
-        place(11, "web", "node1", False)
-        place(13, "web", "node2")
-    place(14, "app", "node3")
+        set_service(11, "web", "node1", False)
+        set_service(13, "web", "node2")
+    set_service(14, "app", "node3")
     result = end_and_check(log)
     assert result.verdict is verdict, result.reason
 
@@ -866,14 +866,14 @@ def test_making_room_for_the_services_of_a_lost_node_is_a_cause(placement, verdi
 
 
 @pytest.mark.parametrize(
-    ("asked", "done", "mode", "verdict"),
+    ("requested_at", "done_at", "mode", "verdict"),
     [(12, 25, "gentle", PASS), (22, 25, "gentle", FAIL), (12, 15, "gentle", FAIL), (12, 25, "slow", FAIL)],
 )
-def test_a_node_shut_down_by_its_fence_device_may_stop_its_service_after_fencing_its_peer(asked, done, mode, verdict):
+def test_a_node_shut_down_by_its_fence_device_may_stop_its_service_after_fencing_its_peer(requested_at, done_at, mode, verdict):
     """From a real run: both nodes fenced, and the one that was shut down stopped its service 2 s after the other was
     off.
     """
     log = base().fault(10, "network-cut", B, impact=Impact(unheard=frozenset({("heartbeat", A, B), ("heartbeat", B, A)})))
-    log.partitioned(11, (A,), (B,)).off(13, B).add(asked, "bmc", A, "bmc.request", action="off")
-    log.add(done, "bmc", A, "bmc.done", action="off", ok=True, mode=mode)
+    log.partitioned(11, (A,), (B,)).off(13, B).add(requested_at, "bmc", A, "bmc.request", action="off")
+    log.add(done_at, "bmc", A, "bmc.done", action="off", ok=True, mode=mode)
     assert end_and_check(restarted_in_place(log, 20, A)).verdict is verdict

@@ -18,7 +18,7 @@ PASS, FAIL, UNKNOWN = Verdict.PASS, Verdict.FAIL, Verdict.UNKNOWN
 
 
 @pytest.mark.parametrize(
-    ("about", "out", "expected"),
+    ("topology", "out", "expected"),
     [
         (topology(2), {}, True),
         (topology(2), {"off": [A]}, True),
@@ -37,23 +37,23 @@ PASS, FAIL, UNKNOWN = Verdict.PASS, Verdict.FAIL, Verdict.UNKNOWN
         (topology(3, policy="qdevice", algorithm="lms"), {"off": ["qd-01"]}, True),
     ],
 )
-def test_which_impacts_are_survivable(about, out, expected):
-    assert is_survivable(about, **out) is expected
+def test_which_impacts_are_survivable(topology, out, expected):
+    assert is_survivable(topology, **out) is expected
 
 
 def test_a_restricted_domain_must_keep_a_node():
-    about = topology(3)
-    domain = about.services["web"].domain.model_copy(update={"nodes": (A,), "restricted": True})
-    web = about.services["web"].model_copy(update={"domain": domain})
-    about = about.model_copy(update={"services": {"web": web}})
-    assert not is_survivable(about, off=[A])
-    assert is_survivable(about, off=[B])
+    cluster_topology = topology(3)
+    domain = cluster_topology.services["web"].domain.model_copy(update={"nodes": (A,), "restricted": True})
+    web = cluster_topology.services["web"].model_copy(update={"domain": domain})
+    cluster_topology = cluster_topology.model_copy(update={"services": {"web": web}})
+    assert not is_survivable(cluster_topology, off=[A])
+    assert is_survivable(cluster_topology, off=[B])
 
 
 def test_an_unfenceable_node_blocks_the_failover():
-    cost = Impact(lost=frozenset({A}), unfenceable=frozenset({A}))
-    assert "can't be fenced" in exemption_reason(topology(2), "web", cost)
-    assert exemption_reason(topology(2, fencing="none"), "web", cost) is None
+    impact = Impact(lost=frozenset({A}), unfenceable=frozenset({A}))
+    assert "can't be fenced" in exemption_reason(topology(2), "web", impact)
+    assert exemption_reason(topology(2, fencing="none"), "web", impact) is None
     assert exemption_reason(topology(2), "web", Impact(unfenceable=frozenset({A}))) is None
 
 
@@ -126,12 +126,12 @@ def base(nodes: int = 2) -> Log:
     return Log(topology(nodes)).baseline().ready(0.5)
 
 
-def outage(log: Log, end: float, begin: float = 5.0, until: float = 300.0, who: str = B) -> Log:
+def outage(log: Log, end: float, begin: float = 5.0, until: float = 300.0, node: str = B) -> Log:
     """web is down from ``begin`` to ``end``, and then answers on ``who``. The log ends at ``until``."""
     return (
         log.good(0, begin, A, interval_s=0.1)
         .bad(begin, end, took=0.001, interval_s=0.1)
-        .good(end, until, who, interval_s=0.1)
+        .good(end, until, node, interval_s=0.1)
         .end(until)
     )
 
@@ -152,7 +152,7 @@ def cut(log: Log, node: str = A, t: float = 5, networks=("heartbeat",), **more) 
 
 
 @pytest.mark.parametrize(
-    ("what", "log", "verdict", "word"),
+    ("what", "log", "verdict", "fragment"),
     [
         ("no outage", outage(base(), 5), PASS, "no outage"),
         ("in time", outage(cut(base()), 12), PASS, "was back within"),
@@ -258,7 +258,7 @@ def cut(log: Log, node: str = A, t: float = 5, networks=("heartbeat",), **more) 
         ),
         (
             "the standby is lost and can't be fenced: the active goes on",
-            outage(base().fault(4, "hang", B).fault(4, "fence-device-dead", B, id=2), 300, who=A),
+            outage(base().fault(4, "hang", B).fault(4, "fence-device-dead", B, id=2), 300, node=A),
             FAIL,
             "budget",
         ),
@@ -267,7 +267,7 @@ def cut(log: Log, node: str = A, t: float = 5, networks=("heartbeat",), **more) 
             outage(
                 base().fault(4, "hang", B).fault(4, "fence-device-dead", B, id=2).listen(5, A, False).listen(300, A),
                 300,
-                who=A,
+                node=A,
             ),
             PASS,
             "can't be fenced",
@@ -322,10 +322,10 @@ def cut(log: Log, node: str = A, t: float = 5, networks=("heartbeat",), **more) 
         ),
     ],
 )
-def test_liveness(what, log, verdict, word):
+def test_liveness(what, log, verdict, fragment):
     result = log.check("liveness at the end")
     assert result.verdict is verdict, result.reason
-    assert word in result.reason
+    assert fragment in result.reason
 
 
 def starved() -> Log:
@@ -382,17 +382,17 @@ def test_an_unfenceable_victim_exempts_only_if_the_cluster_wants_to_fence_it(wha
         ),
         (
             "while there is one that makes its node slower",
-            outage(base().fault(4, "cpu-slow", A, impact=Impact(slower_s=1)), 9, who=A),
+            outage(base().fault(4, "cpu-slow", A, impact=Impact(slower_s=1)), 9, node=A),
             PASS,
         ),
         (
             "while there is one that makes the standby slower",
-            outage(base().fault(4, "cpu-slow", B, impact=Impact(slower_s=1)), 9, who=A),
+            outage(base().fault(4, "cpu-slow", B, impact=Impact(slower_s=1)), 9, node=A),
             FAIL,
         ),
         (
             "while only its fencing device is dead",
-            outage(base().fault(4, "fence-device-dead", A, impact=Impact(unfenceable=frozenset({A}))), 9, who=A),
+            outage(base().fault(4, "fence-device-dead", A, impact=Impact(unfenceable=frozenset({A}))), 9, node=A),
             FAIL,
         ),
         (
@@ -402,7 +402,7 @@ def test_an_unfenceable_victim_exempts_only_if_the_cluster_wants_to_fence_it(wha
         ),
         (
             "while the standby is lost",
-            outage(base().fault(4, "power-off", B, impact=Impact(lost=frozenset({B}))), 9, who=A),
+            outage(base().fault(4, "power-off", B, impact=Impact(lost=frozenset({B}))), 9, node=A),
             FAIL,
         ),
         ("long after it", outage(base().fault(4, "config-change", healed=5, impact=Impact()), 109, begin=105), FAIL),
@@ -495,7 +495,7 @@ def test_a_node_held_back_by_sbd_delay_start_is_not_eligible(stopped, verdict):
 
 
 @pytest.mark.parametrize(
-    ("waits", "cost", "seen", "verdict"),
+    ("waits", "impact", "seen", "verdict"),
     [
         (True, Impact(victims=frozenset({B})), (A, B), PASS),
         (False, Impact(victims=frozenset({B})), (A, B), FAIL),
@@ -503,12 +503,12 @@ def test_a_node_held_back_by_sbd_delay_start_is_not_eligible(stopped, verdict):
         (True, Impact(victims=frozenset({B})), (B,), FAIL),
     ],
 )
-def test_wait_for_all_applies_after_corosync_was_killed(waits, cost, seen, verdict):
+def test_wait_for_all_applies_after_corosync_was_killed(waits, impact, seen, verdict):
     """rs-03 of three is off. There is no exemption without wait_for_all, without a fault, or if a live node is
     missing."""
     log = Log(topology(3, wait_for_all=waits)).baseline().ready(1)
     log.fault(2, "power-cut", C, impact=Impact(lost=frozenset({C}))).off(2, C, "power_off")
-    log.fault(5, "daemon-kill", B, id=2, healed=8, impact=cost).quorum(5.1, B, False).quorum(9, B, False, *seen)
+    log.fault(5, "daemon-kill", B, id=2, healed=8, impact=impact).quorum(5.1, B, False).quorum(9, B, False, *seen)
     result = log.listen(6, A, False).good(0, 6, A).bad(6, 299, interval_s=1).end(300).check("liveness at the end")
     assert result.verdict is verdict and ("budget" if verdict is FAIL else "no quorum") in result.reason
 
@@ -532,14 +532,14 @@ def test_an_unobserved_end_is_unknown():
     assert result.verdict is UNKNOWN and "4.0 s earlier" in result.reason
 
 
-@pytest.mark.parametrize(("end", "verdict", "word"), [(30, FAIL, "acknowledged no record"), (12, PASS, "no outage")])
-def test_a_service_that_acknowledges_no_writes_is_down(end, verdict, word):
+@pytest.mark.parametrize(("end", "verdict", "fragment"), [(30, FAIL, "acknowledged no record"), (12, PASS, "no outage")])
+def test_a_service_that_acknowledges_no_writes_is_down(end, verdict, fragment):
     """The disk of the service is full or read-only."""
     log = base().fault(10, "disk-full", A, impact=Impact(victims=frozenset({A}))).good(0, 60, A, interval_s=0.1)
     for number, sent in enumerate([*range(1, 11), *range(11, end, 2), *range(end, 59)]):
         log.append(sent, number, A, ok=not 10 < sent < end, took=2 if 10 < sent < end else 0.01)
     result = log.end(60).check("liveness at the end")
-    assert result.verdict is verdict and word in result.reason, result.reason
+    assert result.verdict is verdict and fragment in result.reason, result.reason
 
 
 def test_a_record_in_flight_at_the_end_is_ignored():
@@ -582,8 +582,8 @@ def repeated_outages(count: int, each: float, budget: float = 10.0, second_fault
 def test_the_outages_of_one_fault_share_one_budget():
     result = repeated_outages(3, 4).check("liveness at the end")
     assert result.verdict is Verdict.FAIL
-    for word in ("web was down 3 times", "after one fault", "budget 10 s"):
-        assert word in result.reason
+    for fragment in ("web was down 3 times", "after one fault", "budget 10 s"):
+        assert fragment in result.reason
     assert repeated_outages(2, 4).check("liveness at the end").verdict is Verdict.PASS
     assert repeated_outages(3, 4, budget=13).check("liveness at the end").verdict is Verdict.PASS
     assert repeated_outages(3, 4, second_fault=True).check("liveness at the end").verdict is Verdict.PASS
@@ -605,7 +605,7 @@ def lost_links(*links: tuple[str, str], networks: tuple[str, ...] = ("heartbeat"
 
 
 @pytest.mark.parametrize(
-    ("what", "about", "cost", "owed", "victims"),
+    ("what", "topology", "impact", "is_required", "victims"),
     [
         (
             "two of three don't hear each other: either goes on with the third",
@@ -654,21 +654,21 @@ def lost_links(*links: tuple[str, str], networks: tuple[str, ...] = ("heartbeat"
         ("a network that shakes", topology(2), Impact(unsteady=frozenset({("heartbeat", A, B)})), True, {A, B}),
     ],
 )
-def test_required_services_and_legitimate_victims(what, about, cost, owed, victims):
-    assert (exemption_reason(about, "web", cost) is None) is owed
-    assert legitimate_victims(about, cost) == victims
+def test_required_services_and_legitimate_victims(what, topology, impact, is_required, victims):
+    assert (exemption_reason(topology, "web", impact) is None) is is_required
+    assert legitimate_victims(topology, impact) == victims
 
 
 @pytest.mark.parametrize("name", ["file-exhaustion", "process-exhaustion"])
-@pytest.mark.parametrize(("others", "owed"), [(Impact(), True), (Impact(unfit=frozenset({B})), False)])
-def test_a_node_out_of_files_or_processes_needs_a_standby(name, others, owed):
+@pytest.mark.parametrize(("others", "is_required"), [(Impact(), True), (Impact(unfit=frozenset({B})), False)])
+def test_a_node_out_of_files_or_processes_needs_a_standby(name, others, is_required):
     """Found by chaos: the standby's Pacemaker was stopped, and the service was required of a node out of file
     handles."""
-    assert (exemption_reason(topology(2), "web", make_fault(name, node=A).impact(topology(2)) | others) is None) is owed
+    assert (exemption_reason(topology(2), "web", make_fault(name, node=A).impact(topology(2)) | others) is None) is is_required
 
 
-def left_alone(**cost) -> Log:
-    return base(3).fault(2, "told to leave it", impact=Impact(**cost))
+def left_alone(**impact_fields) -> Log:
+    return base(3).fault(2, "told to leave it", impact=Impact(**impact_fields))
 
 
 @pytest.mark.parametrize(
@@ -700,7 +700,7 @@ def test_an_unmanaged_service_is_exempt_only_if_a_fault_affected_it(what, log, v
 
 
 @pytest.mark.parametrize(
-    ("what", "build", "said"),
+    ("what", "build", "expected"),
     [
         ("missed", lambda log: log.quorum(7, B, True, B), True),
         ("missed and fenced, too late for the rest", lambda log: log.quorum(7, B, True, B).off(8, A), False),
@@ -720,11 +720,11 @@ def test_an_unmanaged_service_is_exempt_only_if_a_fault_affected_it(what, log, v
         ("nobody missed it", lambda log: log, False),
     ],
 )
-def test_the_reason_for_an_overrun_mentions_a_missing_fencing(what, build, said):
+def test_the_reason_for_an_overrun_mentions_a_missing_fencing(what, build, expected):
     """From a real run: the node that was to fence had no link to the fence devices, and no other node did it."""
     log = Log().baseline().ready(1).good(0.1, 5, A).fault(5, "hang", A, impact=Impact(lost=frozenset({A})))
     result = build(log.bad(5, 40, interval_s=0.5)).end(42).check("liveness at the end")
-    assert result.verdict is FAIL and (f"its owner {A} was lost and never fenced" in result.reason) == said
+    assert result.verdict is FAIL and (f"its owner {A} was lost and never fenced" in result.reason) == expected
 
 
 @pytest.mark.parametrize(
@@ -765,21 +765,21 @@ def test_an_unprobed_service_has_a_budget_too(back, end, verdict):
 
 
 @pytest.mark.parametrize(
-    ("cost", "verdict"),
+    ("impact", "verdict"),
     [
         (Impact(unfit=frozenset({A})), FAIL),
         (Impact(unfit=frozenset({B})), PASS),
         (Impact(disturbed=frozenset({"web"})), PASS),
     ],
 )
-def test_a_fault_elsewhere_does_not_exempt_a_silent_node(cost, verdict):
+def test_a_fault_elsewhere_does_not_exempt_a_silent_node(impact, verdict):
     log = Log(farm(3, budget=30)).baseline().ready(1)
     for node in (B, C):
         log.mount(0.02, node, fstype="gfs2").listen(0.02, node)
     for step in range(400):
         node, sent = (A, B, C)[step % 3], 1.5 + step / 4
         log.append(sent, step, node, ok=node != B or not 10 < sent < 80, to=node)
-    result = log.fault(9, "standby", A, impact=cost).end(101).check("liveness at the end")
+    result = log.fault(9, "standby", A, impact=impact).end(101).check("liveness at the end")
     assert result.verdict is verdict, result.reason
 
 

@@ -21,9 +21,9 @@ NAME = "lost member is fenced"
 LOST = Impact(lost=frozenset({C}))
 
 
-def without_standby(cost: Impact = LOST, fencing: str = "ipmi", **fault) -> Log:
+def without_standby(impact: Impact = LOST, fencing: str = "ipmi", **fault) -> Log:
     """The last of three members runs nothing and hangs at 5 s. The others drop it a second later."""
-    log = Log(topology(3, fencing=fencing)).baseline().ready(1).good(1, 9, A).fault(5, "hang", C, impact=cost, **fault)
+    log = Log(topology(3, fencing=fencing)).baseline().ready(1).good(1, 9, A).fault(5, "hang", C, impact=impact, **fault)
     return log.quorum(6, A, True, A, B).quorum(6, B, True, A, B)
 
 
@@ -31,8 +31,8 @@ def test_a_lost_standby_that_is_not_fenced_fails():
     """The cluster has the wrong password for the fence device. No client notices until the next node is lost."""
     result = without_standby().end(100).check(NAME)
     assert result.verdict is FAIL and result.evidence
-    for word in (A, C, "which had quorum", "at 6.000 s", "nobody fenced it within"):
-        assert word in result.reason
+    for fragment in (A, C, "which had quorum", "at 6.000 s", "nobody fenced it within"):
+        assert fragment in result.reason
 
 
 @pytest.mark.parametrize(
@@ -77,7 +77,7 @@ def test_what_counts_as_fenced(what, build, verdict):
 
 
 @pytest.mark.parametrize(
-    ("cost", "verdict"),
+    ("impact", "verdict"),
     [
         (Impact(unfenceable=frozenset({C})), PASS),
         (Impact(disarmed=frozenset({A, B})), PASS),
@@ -89,8 +89,8 @@ def test_what_counts_as_fenced(what, build, verdict):
         (Impact(slower_s=5), FAIL),
     ],
 )
-def test_other_active_faults_may_prevent_the_fencing(cost, verdict):
-    log = without_standby().fault(5.5, "something-else", id=2, impact=cost).end(100)
+def test_other_active_faults_may_prevent_the_fencing(impact, verdict):
+    log = without_standby().fault(5.5, "something-else", id=2, impact=impact).end(100)
     assert log.check(NAME).verdict is verdict
 
 
@@ -102,20 +102,20 @@ def test_the_time_restarts_when_fencing_becomes_possible():
     assert log.bmc(80, C).off(80.1, C).end(200).check(NAME).verdict is PASS
 
 
-@pytest.mark.parametrize(("mended", "refusals", "verdict"), [(20, 0, FAIL), (20, 10, PASS), (90, 0, PASS)])
-def test_a_repaired_device_is_retried_unless_the_cluster_has_given_up(mended, refusals, verdict):
+@pytest.mark.parametrize(("repaired_at", "refusals", "verdict"), [(20, 0, FAIL), (20, 10, PASS), (90, 0, PASS)])
+def test_a_repaired_device_is_retried_unless_the_cluster_has_given_up(repaired_at, refusals, verdict):
     """Pacemaker tries ten times, and then once every 15 minutes."""
-    log = without_standby().fault(3, "fence-device-dead", id=2, healed=mended, impact=Impact(unfenceable=frozenset({C})))
+    log = without_standby().fault(3, "fence-device-dead", id=2, healed=repaired_at, impact=Impact(unfenceable=frozenset({C})))
     for t in range(refusals):
         log.bmc(7 + t, C, ok=False)
     assert log.end(300).check(NAME).verdict is verdict
 
 
 def test_no_fencing_is_required_while_it_is_disabled():
-    log, about = without_standby(), topology(3)
-    log.fault(3, "fencing-off", id=2, impact=FencingOff().impact(about))
+    log, cluster_topology = without_standby(), topology(3)
+    log.fault(3, "fencing-off", id=2, impact=FencingOff().impact(cluster_topology))
     assert log.end(100).check(NAME).verdict is PASS
-    assert not pending_items(build_history([event for event in log.events if event.t_ns < ns(50)], about), ns(50))
+    assert not pending_items(build_history([event for event in log.events if event.t_ns < ns(50)], cluster_topology), ns(50))
 
 
 def test_a_node_that_stopped_its_resource_manager_cleanly_is_not_fenced():
@@ -144,12 +144,12 @@ def test_a_powered_off_node_need_not_fence():
     assert log.end(200).check(NAME).verdict is PASS
 
 
-def two_of_five_lost(**cost) -> Log:
+def two_of_five_lost(**impact_fields) -> Log:
     """Two members of five lose their power at once."""
     raw, names = topology(4).model_dump(mode="json", exclude_unset=True), [A, B, C, "rs-04", "rs-05"]
     raw["nodes"]["rs-05"], raw["services"]["web"]["domain"]["nodes"] = {}, names
     log = Log(parse_topology(raw, "a test")).baseline().ready(1)
-    log.fault(5, "power-off", *names[3:], impact=Impact(lost=frozenset(names[3:]), **cost))
+    log.fault(5, "power-off", *names[3:], impact=Impact(lost=frozenset(names[3:]), **impact_fields))
     for node in names[:3]:
         log.quorum(6, node, True, A, B, C)
     return log
@@ -198,13 +198,13 @@ def test_a_baseline_power_on_is_not_a_reboot():
     assert log.check(NAME).verdict is FAIL
 
 
-@pytest.mark.parametrize(("again", "verdict"), [(False, PASS), (True, FAIL)])
-def test_a_fenced_node_that_leaves_by_itself_is_not_fenced_again(again, verdict):
+@pytest.mark.parametrize(("is_fenced_again", "verdict"), [(False, PASS), (True, FAIL)])
+def test_a_fenced_node_that_leaves_by_itself_is_not_fenced_again(is_fenced_again, verdict):
     """From a real run with SBD: a node that reboots quickly learns of its own fencing, and stops."""
     log = without_standby(ending={"gone_with": [C]}).bmc(7, C).off(7.1, C).power(7.2, C, "on").agent(8, C)
     for node in (A, B, C):
         log.quorum(12, node, True, A, B, C)
-    if again:
+    if is_fenced_again:
         log.fault(14, "hang", C, id=2, impact=LOST)
     log.quorum(15, C, False).quorum(15, A, True, A, B).quorum(15, B, True, A, B)
     assert log.end(150).check(NAME).verdict is verdict
@@ -221,9 +221,9 @@ def test_a_scenario_waits_for_the_fencing():
     def awaited(log: Log, at: float) -> list[str]:
         events = [event for event in log.events if event.t_ns <= ns(at)]
         return [
-            matter.description
-            for matter in pending_items(build_history(events, log.topology), ns(at))
-            if matter.description.startswith("the fencing")
+            item.description
+            for item in pending_items(build_history(events, log.topology), ns(at))
+            if item.description.startswith("the fencing")
         ]
 
     log = without_standby().ticks(6, 100, A)
@@ -232,8 +232,8 @@ def test_a_scenario_waits_for_the_fencing():
     assert awaited(log.bmc(35, C).off(35.1, C), 36) == []
 
 
-@pytest.mark.parametrize(("lost", "shot", "verdict"), [(A, False, FAIL), (A, True, PASS), (B, False, PASS)])
-def test_heartbeat_fences_only_a_lost_node_with_services(lost, shot, verdict):
+@pytest.mark.parametrize(("lost", "is_fenced", "verdict"), [(A, False, FAIL), (A, True, PASS), (B, False, PASS)])
+def test_heartbeat_fences_only_a_lost_node_with_services(lost, is_fenced, verdict):
     """For a node without services, Heartbeat logs "Dead node ... gave up resources" and does not fence it."""
     raw = topology().model_dump(mode="json", exclude_unset=True)
     raw["stack"] = {"kind": "heartbeat"}
@@ -241,7 +241,7 @@ def test_heartbeat_fences_only_a_lost_node_with_services(lost, shot, verdict):
     log.fault(5, "hang", lost, impact=Impact(lost=frozenset({lost})))
     left = B if lost == A else A
     log.quorum(9, left, True, left)
-    if shot:
+    if is_fenced:
         log.bmc(10, lost).off(10.1, lost)
     result = log.end(100).check(NAME)
     assert result.verdict is verdict, result.reason

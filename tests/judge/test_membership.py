@@ -209,7 +209,7 @@ def silent(log: Log, begin: float, end: float, *unreachable: str) -> Log:
     """Add a status query every 10 s that no reachable member answers."""
     t = begin
     while t < end:
-        asked, t = t, min(t + 10, end)
+        queried_at, t = t, min(t + 10, end)
         log.events.append(
             Event(
                 ns(t),
@@ -217,7 +217,7 @@ def silent(log: Log, begin: float, end: float, *unreachable: str) -> Log:
                 None,
                 "state.unknown",
                 {
-                    "asked_ns": ns(asked),
+                    "asked_ns": ns(queried_at),
                     "nodes": [A, B],
                     "unreachable": list(unreachable),
                     "error": "no end within 10 s",

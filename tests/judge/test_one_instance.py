@@ -39,8 +39,8 @@ def test_an_application_may_run_on_only_one_node(what, build, verdict):
 
 def test_the_reason_names_the_application_and_both_nodes():
     reason = Log().baseline().ready(2).listen(10, B).listen(18, B, False).end(60).check(CHECK).reason
-    for word in ("nginx of web (port 80)", A, B, "10.000 s", "18.000 s", "the end of the log"):
-        assert word in reason
+    for fragment in ("nginx of web (port 80)", A, B, "10.000 s", "18.000 s", "the end of the log"):
+        assert fragment in reason
 
 
 def test_applications_that_run_on_every_node_are_ignored():

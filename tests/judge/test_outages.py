@@ -264,13 +264,13 @@ def test_an_outage_within_its_error_bound_is_not_reported():
 
 def test_the_last_reply_may_coincide_with_the_power_cut_of_its_director():
     """Regression: in virtual time both events have the same timestamp, and the report said "lb2 → lb2"."""
-    about = load_topology("lvs-keepalived")
-    first, second = about.cluster_nodes
+    topology = load_topology("lvs-keepalived")
+    first, second = topology.cluster_nodes
 
     def address(log: Log, t: float, node: str) -> None:
         log.add(t, "guest", node, "address", 0, ip="192.168.70.200", device="eth1", present=True)
 
-    log = Log(about).power(0, first, "on", baseline=True).ready(0.5)
+    log = Log(topology).power(0, first, "on", baseline=True).ready(0.5)
     address(log, 0.1, first)
     log.good(0.2, 2, "www1", took=0.02).power(2, first, "off", why="power_off").bad(2, 2.5, took=0.001)
     address(log, 2.5, second)

@@ -13,22 +13,22 @@ PASS, FAIL, UNKNOWN = Verdict.PASS, Verdict.FAIL, Verdict.UNKNOWN
 LIVENESS, OTHER = "liveness at the end", "192.168.98.245"
 
 
-class Two(Log):
+class TwoServiceLog(Log):
     """A ``Log`` whose service has a second, unprobed address, and that has a second service with only a mount."""
 
-    def other(self, t: float, node: str, present: bool = True) -> Two:
+    def other(self, t: float, node: str, present: bool = True) -> TwoServiceLog:
         return self.add(t, "guest", node, "address", 0.02, ip=OTHER, device="eth1", present=present)
 
-    def data(self, t: float, node: str) -> Two:
+    def data(self, t: float, node: str) -> TwoServiceLog:
         return self.add(
             t, "guest", node, "mount", 0.02, source="/dev/sdb", mountpoint="/srv/data", fstype="ext4", mounted=True
         )
 
 
-def taken_over(again: float | None, data: float | None = 0.01) -> Two:
+def taken_over(address_at: float | None, data: float | None = 0.01) -> TwoServiceLog:
     """rs-01 is lost at 10 s, and rs-02 answers from 13 s on.
 
-    rs-02 gets the other address at ``again``, and the second service at ``data``.
+    rs-02 gets the other address at ``address_at``, and the second service at ``data``.
     """
     raw = topology().model_dump(mode="json", exclude_unset=True)
     raw["services"]["web"]["group"].insert(1, {"kind": "vip", "address": OTHER})
@@ -37,12 +37,12 @@ def taken_over(again: float | None, data: float | None = 0.01) -> Two:
         "group": [{"kind": "filesystem", "lun": "data", "mountpoint": "/srv/data"}],
         "failover_budget": 10,
     }
-    log = Two(parse_topology(raw, "a test")).baseline().other(0.01, A).ready(1).good(0.1, 10, A, interval_s=0.1)
+    log = TwoServiceLog(parse_topology(raw, "a test")).baseline().other(0.01, A).ready(1).good(0.1, 10, A, interval_s=0.1)
     if data is not None:
         log.data(data, B)
     log.fault(10, "power-cut", A, impact=Impact(lost=frozenset({A}))).off(10, A, "power_off").quorum(11, B, True, B)
     log.mount(12, B).vip(12.2, B).listen(12.8, B).bad(10, 13, took=0.5, interval_s=0.1).good(13, 40, B, interval_s=0.1)
-    return log.other(again, B) if again is not None else log
+    return log.other(address_at, B) if address_at is not None else log
 
 
 @pytest.mark.parametrize(

@@ -12,7 +12,7 @@ PASS, FAIL = Verdict.PASS, Verdict.FAIL
 
 
 @pytest.mark.parametrize(
-    ("what", "until", "share", "cost", "verdict"),
+    ("what", "until", "share", "impact", "verdict"),
     [
         ("a real server is dead, and clients are sent to it on and on", 40, 8, Impact(lost=frozenset({"real"})), FAIL),
         ("it is found out in time", 13, 2, Impact(lost=frozenset({"real"})), PASS),
@@ -21,8 +21,8 @@ PASS, FAIL = Verdict.PASS, Verdict.FAIL
         ("something is wrong with who has it", 40, 8, Impact(victims=frozenset({A})), PASS),
     ],
 )
-def test_a_persistent_share_of_failures_violates_liveness(what, until, share, cost, verdict):
-    log = Log().baseline().ready(1).fault(5, "a fault", B, impact=cost)
+def test_a_persistent_share_of_failures_violates_liveness(what, until, share, impact, verdict):
+    log = Log().baseline().ready(1).fault(5, "a fault", B, impact=impact)
     for step in range(1200):
         sent = 1 + step / 20
         is_good = not 5 < sent < until or step % share

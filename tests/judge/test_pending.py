@@ -17,13 +17,13 @@ def pending_at(log: Log, at: float) -> list[tuple[str, float]]:
     """Return the items that are pending at ``at`` seconds, with their deadlines in seconds."""
     events = [event for event in log.events if event.t_ns <= ns(at) and event.kind != "scenario.end"]
     return [
-        (matter.description, round((matter.due_ns - ns(0)) / 1e9, 2))
-        for matter in pending_items(build_history(events, log.topology), ns(at))
+        (item.description, round((item.due_ns - ns(0)) / 1e9, 2))
+        for item in pending_items(build_history(events, log.topology), ns(at))
     ]
 
 
-def base(about=None) -> Log:
-    return Log(about).baseline().ready(0.5)
+def base(topology=None) -> Log:
+    return Log(topology).baseline().ready(0.5)
 
 
 def add_fault(
@@ -34,9 +34,9 @@ def add_fault(
     healed: float | None = None,
     lasts_s: float | None = None,
     id: int = 1,
-    **cost,
+    **impact_fields,
 ) -> Log:
-    """Add a fault at ``t`` with the impact ``cost``."""
+    """Add a fault at ``t`` whose impact has the given fields."""
     log.add(
         t,
         "fault",
@@ -46,7 +46,7 @@ def add_fault(
         fault=name,
         targets=list(targets),
         params={},
-        cost=cost,
+        cost=impact_fields,
         **({"lasts_s": lasts_s} if lasts_s else {}),
     )
     log.add(t + 0.02, "fault", None, "fault.injected", id=id).add(t + 0.4, "fault", None, "fault.confirmed", id=id)
@@ -59,10 +59,10 @@ def test_a_healthy_cluster_has_settled():
 
 def test_a_returned_director_gets_time_to_take_the_address():
     """Regression: PASS without nopreempt, because the log ended 0.4 s after keepalived had started."""
-    about = load_topology("lvs-keepalived")
-    log = add_fault(Log(about).baseline("lb2").ready(0.5), 10, "software-stop", "lb1", healed=20)
+    topology = load_topology("lvs-keepalived")
+    log = add_fault(Log(topology).baseline("lb2").ready(0.5), 10, "software-stop", "lb1", healed=20)
     log.quorum(10.1, "lb1", False).quorum(20, "lb1", True, "lb1")
-    assert pending_at(log, 20.4) == [("what lb1 does now that it is back", round(20 + detection_s(about), 2))]
+    assert pending_at(log, 20.4) == [("what lb1 does now that it is back", round(20 + detection_s(topology), 2))]
     assert pending_at(log, 30) == pending_at(log, 5) == []
 
 
@@ -250,10 +250,10 @@ def test_an_exempt_or_expected_outage_is_not_waited_for():
 
 
 def test_delays_of_fencing_and_sbds_own_time_are_added():
-    about = load_topology("web-iscsi")
-    assert about.fencing.delay == {B: 4.0}
-    log = add_fault(Log(about).baseline().ready(0.5).good(0, 12, A), 5, "hang", B, lost=[B])
-    assert pending_at(log, 8)[0][1] == pytest.approx(5.02 + detection_s(about) + 4)
+    topology = load_topology("web-iscsi")
+    assert topology.fencing.delay == {B: 4.0}
+    log = add_fault(Log(topology).baseline().ready(0.5).good(0, 12, A), 5, "hang", B, lost=[B])
+    assert pending_at(log, 8)[0][1] == pytest.approx(5.02 + detection_s(topology) + 4)
     sbd = load_topology("web-iscsi-sbd")
     log = add_fault(Log(sbd).baseline().ready(0.5).good(0, 12, A), 5, "hang", A, lost=[A])
     assert pending_at(log, 8)[0][1] == pytest.approx(5.02 + detection_s(sbd) + sbd.fencing.sbd.message_wait)
@@ -265,12 +265,12 @@ def test_the_detection_time_of_each_stack(name, seconds):
 
 
 def test_replies_of_real_servers_count_only_through_a_new_director():
-    about = load_topology("lvs-keepalived")
+    topology = load_topology("lvs-keepalived")
     vip, web = "192.168.70.200", "www1"
-    first, second = about.cluster_nodes
+    first, second = topology.cluster_nodes
 
     def log(taken: bool) -> Log:
-        log = Log(about).add(0, "scenario", None, "ready", service="web")
+        log = Log(topology).add(0, "scenario", None, "ready", service="web")
         log.add(0.1, "guest", first, "address", 0.02, ip=vip, device="eth1", present=True)
         add_fault(log, 5, "cut-off", first, lost=[first])
         for step in range(600):

@@ -108,14 +108,14 @@ def test_anti_colocation(what, build, verdict):
 
 
 def test_anti_colocation_may_stop_a_service_on_the_last_node():
-    about, lost = apart().topology, Impact(lost=frozenset({A}))
-    assert exemption_reason(about, "app", Impact()) is None
+    topology, lost = apart().topology, Impact(lost=frozenset({A}))
+    assert exemption_reason(topology, "app", Impact()) is None
     assert (
-        exemption_reason(about, "app", lost)
+        exemption_reason(topology, "app", lost)
         == f"only {B} is left, and is needed for web, which must run on a different node"
     )
-    assert exemption_reason(about, "app", lost | Impact(stopped=frozenset({"web"}))) is None, "nobody else wants it"
-    assert exemption_reason(about, "web", lost) is None
+    assert exemption_reason(topology, "app", lost | Impact(stopped=frozenset({"web"}))) is None, "nobody else wants it"
+    assert exemption_reason(topology, "web", lost) is None
 
 
 @pytest.mark.parametrize(
@@ -159,10 +159,10 @@ def test_a_service_must_stay_in_its_restricted_domain(restricted, to, verdict):
     assert result.verdict is verdict, result.reason
 
 
-def taken_over(node: str, about: dict | None = None, before=lambda log: log) -> Log:
+def taken_over(node: str, settings: dict | None = None, before=lambda log: log) -> Log:
     """rs-01, which has the service, loses its power, and ``node`` takes over; rs-02 comes first in the domain."""
     raw = topology(3).model_dump(mode="json", exclude_unset=True)
-    raw["services"]["web"] |= about or {}
+    raw["services"]["web"] |= settings or {}
     run_log = before(Log(parse_topology(raw, "a test")).baseline().ready(1))
     run_log.fault(60, "power-cut", A, impact=Impact(lost=frozenset({A}))).off(60, A, "power_off")
     run_log.quorum(62, B, True, B, C).quorum(62, C, True, B, C)

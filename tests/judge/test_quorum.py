@@ -182,7 +182,7 @@ def test_no_service_without_quorum(what, build, verdict):
 
 
 @pytest.mark.parametrize(
-    ("cost", "healed", "verdict"),
+    ("impact", "healed", "verdict"),
     [
         (Impact(unmanaged=frozenset({"web"})), None, PASS),
         (Impact(unmanaged_on=frozenset({("web", A)})), None, PASS),
@@ -190,9 +190,9 @@ def test_no_service_without_quorum(what, build, verdict):
         (Impact(unmanaged=frozenset({"web"})), 30, FAIL),
     ],
 )
-def test_an_unmanaged_resource_need_not_stop_without_quorum(cost, healed, verdict):
+def test_an_unmanaged_resource_need_not_stop_without_quorum(impact, healed, verdict):
     """The cluster software is updated while the services keep running."""
-    log = base().fault(5, "maintenance", healed=healed, impact=cost).quorum(10, A, False).end(60)
+    log = base().fault(5, "maintenance", healed=healed, impact=impact).quorum(10, A, False).end(60)
     assert log.check(QUORUM).verdict is verdict
 
 

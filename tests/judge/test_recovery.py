@@ -13,7 +13,7 @@ from tests.judge.logs import A, B, Log, green, topology
 PASS, FAIL, UNKNOWN = Verdict.PASS, Verdict.FAIL, Verdict.UNKNOWN
 
 
-def closed(log: Log | None = None, problems: list[str] | None = None, **told) -> Log:
+def closed(log: Log | None = None, problems: list[str] | None = None, **data) -> Log:
     """Return ``log`` (by default the passing run), healed at 21 s and checked until 22 s."""
     log = log or green()
     log.add(21, "scenario", None, "healing", faults=[])
@@ -22,7 +22,7 @@ def closed(log: Log | None = None, problems: list[str] | None = None, **told) ->
         "scenario",
         None,
         "whole",
-        **{"seconds": 1.0, "within": 240.0, "problems": problems or [], "switched_on": [], "cleaned": []} | told,
+        **{"seconds": 1.0, "within": 240.0, "problems": problems or [], "switched_on": [], "cleaned": []} | data,
     )
 
 
@@ -142,8 +142,8 @@ def redundancy_of(log: Log) -> dict | None:
     return redundancy(build_history(log.events, log.topology))
 
 
-def base(about=None) -> Log:
-    return Log(about).baseline().ready(0.5)
+def base(topology=None) -> Log:
+    return Log(topology).baseline().ready(0.5)
 
 
 def test_redundancy_that_was_never_lost():
@@ -184,9 +184,9 @@ def test_paused_and_standby_nodes_provide_no_redundancy():
 
 
 def test_a_lagging_replica_provides_no_redundancy():
-    about = load_topology("ledger-drbd")
-    first, second = about.cluster_nodes
-    log = Log(about).add(0, "scenario", None, "ready", service="ledger")
+    topology = load_topology("ledger-drbd")
+    first, second = topology.cluster_nodes
+    log = Log(topology).add(0, "scenario", None, "ready", service="ledger")
     for node, t in ((first, 5.0), (second, 5.1)):
         log.add(t, "guest", node, "drbd.connection", resource="r0", connection="Connecting", peer_role="Unknown")
         log.add(t + 4, "guest", node, "drbd.connection", resource="r0", connection="Connected", peer_role="Primary")
@@ -196,9 +196,9 @@ def test_a_lagging_replica_provides_no_redundancy():
 
 
 def test_redundancy_of_directors_needs_no_membership():
-    about = load_topology("lvs-keepalived")
-    first, second = about.cluster_nodes
-    log = Log(about).add(0, "scenario", None, "ready", service="web").quorum(1, first, True, first)
+    topology = load_topology("lvs-keepalived")
+    first, second = topology.cluster_nodes
+    log = Log(topology).add(0, "scenario", None, "ready", service="web").quorum(1, first, True, first)
     assert redundancy_of(log.end(20)) is None
     log.off(5, first, "power_off").power(6, first, "on").quorum(11, first, True, first)
     assert redundancy_of(log)["seconds"] == 6

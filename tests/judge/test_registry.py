@@ -13,7 +13,7 @@ from fenceline.model.verdict import Verdict
 from fenceline.reference.invariants import page
 from tests.judge.logs import A, green
 
-OWN = [registered for registered in all_invariants() if registered.check.__module__.startswith("fenceline.")]
+BUILT_IN = [registered for registered in all_invariants() if registered.check.__module__.startswith("fenceline.")]
 
 
 def no_second_coffee(history):
@@ -80,9 +80,9 @@ def test_an_invariant_appears_in_the_reference(coffee):
 
 def test_the_page_is_up_to_date():
     written = Path(__file__).parents[2] / "docs" / "reference" / "invariants.md"
-    assert written.read_text() == page(OWN), "python -m fenceline.reference.invariants > docs/reference/invariants.md"
+    assert written.read_text() == page(BUILT_IN), "python -m fenceline.reference.invariants > docs/reference/invariants.md"
 
 
 def test_each_invariant_has_a_description_and_a_unique_order():
-    assert all(registered.violated_when for registered in OWN)
-    assert len({registered.order for registered in OWN}) == len(OWN)
+    assert all(registered.violated_when for registered in BUILT_IN)
+    assert len({registered.order for registered in BUILT_IN}) == len(BUILT_IN)

@@ -18,10 +18,10 @@ FIRST, SECOND, REMOTE = "node1", "node2", "remote1"
 
 def log(holder: str | None, cut: str = SECOND) -> Log:
     """``holder`` has the connection. 10 s later, ``cut`` can no longer reach the remote node."""
-    about = load_topology("web-remote")
+    topology = load_topology("web-remote")
     resource = {"name": REMOTE, "active": holder is not None, "nodes": [holder] if holder else []}
-    cost = make_fault("one-way", sender=REMOTE, receiver=cut, networks="heartbeat").impact(about)
-    return Log(about).add(5, "stack", FIRST, "state", resources=[resource]).fault(10, "one-way", REMOTE, cut, impact=cost)
+    impact = make_fault("one-way", sender=REMOTE, receiver=cut, networks="heartbeat").impact(topology)
+    return Log(topology).add(5, "stack", FIRST, "state", resources=[resource]).fault(10, "one-way", REMOTE, cut, impact=impact)
 
 
 def victims(log: Log) -> frozenset[str]:
@@ -59,7 +59,7 @@ def test_legitimate_victims(what, build, may_be_fenced):
 def test_a_connection_move_that_cannot_succeed_is_pending(build, is_open):
     """From a real run: it passed a minute before the remote node would have been fenced."""
     history = build_history(build().events, load_topology("web-remote"))
-    due = [matter.due_ns for matter in pending_items(history, ns(55)) if "has to move" in matter.description]
+    due = [item.due_ns for item in pending_items(history, ns(55)) if "has to move" in item.description]
     assert due == ([ns(140.02)] if is_open else [])
 
 
@@ -79,7 +79,7 @@ def test_a_connection_move_that_cannot_succeed_is_pending(build, is_open):
 def test_a_missing_connection_is_pending(what, build, is_open):
     """From a real run: a firewall on a member, which no fault declared, got the remote node fenced after 110 s."""
     history = build_history(build().events, load_topology("web-remote"))
-    due = [matter.due_ns for matter in pending_items(history, ns(55)) if "no eligible member" in matter.description]
+    due = [item.due_ns for item in pending_items(history, ns(55)) if "no eligible member" in item.description]
     assert due == ([ns(140.02)] if is_open else [])
 
 
@@ -113,10 +113,10 @@ def partitioned(holder: str | None, since: float = 0.1) -> Log:
     """Two members that need each other for quorum lose each other at 10 s; the remote node has the service."""
     raw = load_topology("web-remote").model_dump(mode="json", exclude_unset=True)
     raw["stack"]["quorum"] = {"policy": "majority"}
-    about = Log(parse_topology(raw, "a test"))
+    template = Log(parse_topology(raw, "a test"))
     for node in (FIRST, SECOND):
-        about.quorum(0.1, node, True, FIRST, SECOND).quorum(10, node, False, node)
-    return serving(add_status(about.ready(1), 5, holder), since)
+        template.quorum(0.1, node, True, FIRST, SECOND).quorum(10, node, False, node)
+    return serving(add_status(template.ready(1), 5, holder), since)
 
 
 def serving(log: Log, t: float, present: bool = True) -> Log:
@@ -150,10 +150,10 @@ def test_a_remote_node_runs_nothing_without_its_members_quorum(what, build, verd
     assert result.verdict is verdict, result.reason
 
 
-def lost(cost: Impact | None = None, **fault) -> Log:
+def lost(impact: Impact | None = None, **fault) -> Log:
     """The remote node, which has the service, hangs at 10 s."""
     log = serving(add_status(Log(load_topology("web-remote")).baseline(REMOTE).ready(1), 5, FIRST), 0.2)
-    return log.fault(10, "hang", REMOTE, impact=Impact(lost=frozenset({REMOTE})) if cost is None else cost, **fault)
+    return log.fault(10, "hang", REMOTE, impact=Impact(lost=frozenset({REMOTE})) if impact is None else impact, **fault)
 
 
 def fenced_before() -> Log:
@@ -213,13 +213,13 @@ def test_a_remote_node_that_is_lost_is_fenced(what, build, verdict):
 @pytest.mark.parametrize(
     ("given_up", "verdict"),
     [
-        (lambda night: night, Verdict.PASS),  # Regression: a false alarm with "had noticed at 0.000 s".
-        (lambda night: night.add(12, "guest", FIRST, "unclean", target=REMOTE, why="unrecoverable"), Verdict.FAIL),
-        (lambda night: night.bmc(12, REMOTE), Verdict.FAIL),
+        (lambda episode: episode, Verdict.PASS),  # Regression: a false alarm with "had noticed at 0.000 s".
+        (lambda episode: episode.add(12, "guest", FIRST, "unclean", target=REMOTE, why="unrecoverable"), Verdict.FAIL),
+        (lambda episode: episode.bmc(12, REMOTE), Verdict.FAIL),
     ],
     ids=["it was back while they tried to connect", "it was to be fenced", "it was fenced"],
 )
 def test_a_service_must_leave_a_powered_off_remote_node_once_it_is_declared_lost(given_up, verdict):
-    night = Episode(load_topology("web-remote"), web=REMOTE).inject(10, "power-off", 20, node=REMOTE).cut(10, REMOTE)
-    result = given_up(night).power(20, REMOTE, "on").starts(24, REMOTE).finish(40).check("standby takes over")
+    episode = Episode(load_topology("web-remote"), web=REMOTE).inject(10, "power-off", 20, node=REMOTE).cut(10, REMOTE)
+    result = given_up(episode).power(20, REMOTE, "on").starts(24, REMOTE).finish(40).check("standby takes over")
     assert result.verdict is verdict, result.reason

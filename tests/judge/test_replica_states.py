@@ -7,13 +7,13 @@ import pytest
 from fenceline.model.impact import Impact
 from fenceline.model.verdict import Verdict
 from tests.judge.logs import Log, ns
-from tests.judge.test_drbd_replicas import ONE, OTHER, drbd
+from tests.judge.test_drbd_replicas import FIRST, SECOND, drbd
 
 PASS, FAIL = Verdict.PASS, Verdict.FAIL
 CUT = Impact(disturbed=frozenset({"ledger"}))
 
 
-def disk(log: Log, t: float, state: str, node: str = OTHER, peer: str = "DUnknown") -> Log:
+def disk(log: Log, t: float, state: str, node: str = SECOND, peer: str = "DUnknown") -> Log:
     return log.add(
         t,
         "guest",
@@ -30,16 +30,16 @@ def disk(log: Log, t: float, state: str, node: str = OTHER, peer: str = "DUnknow
 def lost(log: Log, back: float) -> Log:
     """The source loses its power at 20 s, is on again at 60 s, and the service answers from ``back`` on."""
     log.fault(
-        20, "power-off", ONE, id=9, healed=60, impact=Impact(lost=frozenset({ONE})), ending={"gone_with": [ONE]}
-    ).off(20, ONE, "power_off").power(60, ONE, "on").agent(63, ONE)
-    log.add(70, "guest", ONE, "quorum", 0.02, quorate=True, members=[ONE, OTHER])
+        20, "power-off", FIRST, id=9, healed=60, impact=Impact(lost=frozenset({FIRST})), ending={"gone_with": [FIRST]}
+    ).off(20, FIRST, "power_off").power(60, FIRST, "on").agent(63, FIRST)
+    log.add(70, "guest", FIRST, "quorum", 0.02, quorate=True, members=[FIRST, SECOND])
     for step in range(4000):
         t = step / 10
         ok = t < 20 or t >= back
         log.add(
             t + 0.005,
             "client",
-            ONE if ok else None,
+            FIRST if ok else None,
             "reply",
             0.001,
             service="ledger",
@@ -47,16 +47,16 @@ def lost(log: Log, back: float) -> Log:
             sent_ns=ns(t),
             status=None,
             error=None if ok else "no connection",
-            **{"from": ONE if ok else None},
+            **{"from": FIRST if ok else None},
         )
     return log.end(400)
 
 
 def base() -> Log:
     log = Log(drbd()).add(0, "scenario", None, "ready", service="ledger")
-    for node in (ONE, OTHER):
+    for node in (FIRST, SECOND):
         log.power(0, node, "on", baseline=True).add(
-            0.1, "guest", node, "quorum", 0.02, quorate=True, members=[ONE, OTHER]
+            0.1, "guest", node, "quorum", 0.02, quorate=True, members=[FIRST, SECOND]
         )
         disk(log, 0.1, "UpToDate", node)
     return log
@@ -65,10 +65,10 @@ def base() -> Log:
 def returned(log: Log, t: float) -> Log:
     """The other node was off, and is a member again at ``t``, before its replica has caught up."""
     log.fault(
-        5, "power-cut", OTHER, id=2, healed=8, impact=Impact(lost=frozenset({OTHER})), ending={"gone_with": [OTHER]}
+        5, "power-cut", SECOND, id=2, healed=8, impact=Impact(lost=frozenset({SECOND})), ending={"gone_with": [SECOND]}
     )
-    disk(log.off(5, OTHER, "power_off"), 6, "UpToDate", ONE, "Outdated").power(8, OTHER, "on").agent(11, OTHER)
-    return disk(log, 11.5, "Outdated").add(t, "guest", OTHER, "quorum", 0.02, quorate=True, members=[ONE, OTHER])
+    disk(log.off(5, SECOND, "power_off"), 6, "UpToDate", FIRST, "Outdated").power(8, SECOND, "on").agent(11, SECOND)
+    return disk(log, 11.5, "Outdated").add(t, "guest", SECOND, "quorum", 0.02, quorate=True, members=[FIRST, SECOND])
 
 
 @pytest.mark.parametrize(
@@ -80,7 +80,7 @@ def returned(log: Log, t: float) -> Log:
         (
             "invalidated, and filled long ago",
             lambda log: disk(
-                disk(log.fault(5, "drbd-resync", OTHER, impact=Impact(), ending={"once": True}), 5.1, "Inconsistent"),
+                disk(log.fault(5, "drbd-resync", SECOND, impact=Impact(), ending={"once": True}), 5.1, "Inconsistent"),
                 15,
                 "UpToDate",
             ),
@@ -95,17 +95,17 @@ def returned(log: Log, t: float) -> Log:
         (
             "behind, as only the source knows",
             lambda log: disk(
-                disk(log.fault(10, "drbd-link-cut", impact=CUT), 12, "UpToDate"), 12.1, "UpToDate", ONE, "Outdated"
+                disk(log.fault(10, "drbd-link-cut", impact=CUT), 12, "UpToDate"), 12.1, "UpToDate", FIRST, "Outdated"
             ),
             PASS,
         ),
         (
             "behind, as the source said, and filled since",
             lambda log: disk(
-                disk(log.fault(10, "drbd-link-cut", impact=CUT), 12, "UpToDate", ONE, "Outdated"),
+                disk(log.fault(10, "drbd-link-cut", impact=CUT), 12, "UpToDate", FIRST, "Outdated"),
                 16,
                 "UpToDate",
-                OTHER,
+                SECOND,
                 "UpToDate",
             ),
             FAIL,

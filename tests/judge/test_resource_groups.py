@@ -57,8 +57,8 @@ def test_start_order(what, build, verdict):
 
 def test_a_wrong_order_is_named():
     result = end_and_check(fenced().vip(12, B).mount(13.5, B).listen(14, B), ORDER)
-    for word in (B, "took 192.168.98.244 at 12.000 s", "mounted /srv/www only at 13.500 s", "web"):
-        assert word in result.reason
+    for fragment in (B, "took 192.168.98.244 at 12.000 s", "mounted /srv/www only at 13.500 s", "web"):
+        assert fragment in result.reason
     assert [(event["kind"], event["t_ns"]) for event in result.evidence][:1] == [("address", 5_012_000_000_000)]
 
 
@@ -93,8 +93,8 @@ def test_group_together(what, build, verdict):
 
 def test_the_reason_names_a_split_group():
     result = end_and_check(base().listen(10, A, False).listen(12, B), TOGETHER)
-    for word in ("web was split over two nodes from 12.000 s to 60.000 s", A, B, "opened port 80"):
-        assert word in result.reason
+    for fragment in ("web was split over two nodes from 12.000 s to 60.000 s", A, B, "opened port 80"):
+        assert fragment in result.reason
 
 
 def test_keepalived_has_no_groups():
@@ -116,8 +116,8 @@ def test_a_port_shared_by_two_services_is_ignored():
         "apart_from": ["web"],
     }
     log = Log(parse_topology(raw, "a test")).baseline().ready(1).listen(5, B)
-    fine = end_and_check(log.off(10, A).mount(12, B).vip(13, B), ORDER)
-    assert fine.verdict is PASS, fine.reason
+    passing = end_and_check(log.off(10, A).mount(12, B).vip(13, B), ORDER)
+    assert passing.verdict is PASS, passing.reason
 
 
 def test_a_service_that_is_active_on_all_nodes_has_only_an_order():

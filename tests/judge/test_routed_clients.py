@@ -135,9 +135,9 @@ def test_an_open_outage_is_waited_for_until_it_is_due_and_no_longer():
     def waits(log, now=31):
         history = build_history(log.events, log.topology)
         return [
-            (matter.description, round((matter.due_ns - history.start_ns) / 1e9))
-            for matter in pending_items(history, ns(now))
-            if "router" in matter.description
+            (item.description, round((item.due_ns - history.start_ns) / 1e9))
+            for item in pending_items(history, ns(now))
+            if "router" in item.description
         ]
 
     assert waits(moved(30).routed_replies(10, 30, None)) == [("web, which does not answer clients behind a router", 41)]
@@ -151,5 +151,5 @@ def test_waiting_until_the_deadline_decides_an_open_outage():
     """Regression: UNKNOWN for an outage of 30.2 s with an error bound of 0.25 s and a budget of 30 s."""
     log = moved(30).routed_replies(10, 60, None)
     history = build_history(log.events, log.topology)
-    due_s = [matter.due_ns - history.start_ns for matter in pending_items(history, ns(31))][0] / 1e9
+    due_s = [item.due_ns - history.start_ns for item in pending_items(history, ns(31))][0] / 1e9
     assert moved(30).routed_replies(10, due_s, None).end(due_s).check(CHECK).verdict is FAIL

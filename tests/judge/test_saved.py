@@ -29,6 +29,6 @@ def test_a_saved_run_reproduces_its_verdict(saved, tmp_path):
 if __name__ == "__main__":
     import tempfile
 
-    for one in SAVED:
-        with tempfile.TemporaryDirectory() as made:
-            (one / "verdict.json").write_text(verdict_json(one, Path(made)))
+    for saved_run in SAVED:
+        with tempfile.TemporaryDirectory() as folder:
+            (saved_run / "verdict.json").write_text(verdict_json(saved_run, Path(folder)))

@@ -15,8 +15,8 @@ def assert_violated(log: Log, *fragments: str) -> None:
     result = log.check(CHECK)
     assert result.verdict is Verdict.FAIL, result.reason
     assert result.at_ns is not None and result.evidence
-    for word in fragments:
-        assert word in result.reason
+    for fragment in fragments:
+        assert fragment in result.reason
 
 
 def assert_holds(log: Log) -> None:
@@ -188,7 +188,7 @@ def test_a_node_locked_out_of_the_disk_does_no_harm_with_its_mount():
 
 
 @pytest.mark.parametrize(
-    "harm",
+    "damage",
     [
         lambda log: add_registered_keys(12, log, A, True).write(13, A),  # it may write again, and does
         lambda log: log.add(
@@ -196,8 +196,8 @@ def test_a_node_locked_out_of_the_disk_does_no_harm_with_its_mount():
         ).write(13, A),
     ],
 )  # the target forgot the reservation
-def test_a_node_that_regains_write_access_counts_again(harm):
-    log = harm(fenced_from_the_disk()).write(14, B).end(25)
+def test_a_node_that_regains_write_access_counts_again(damage):
+    log = damage(fenced_from_the_disk()).write(14, B).end(25)
     assert log.check(CHECK).verdict is Verdict.FAIL
     assert log.check("single mount").verdict is Verdict.FAIL
 

@@ -15,8 +15,8 @@ PASS, FAIL = Verdict.PASS, Verdict.FAIL
 
 
 def base(nodes: int = 2, survivor: str = "serving", **quorum) -> Log:
-    about = topology(nodes, **quorum).model_copy(update={"survivor": survivor})
-    return Log(about).baseline().ready(1)
+    cluster_topology = topology(nodes, **quorum).model_copy(update={"survivor": survivor})
+    return Log(cluster_topology).baseline().ready(1)
 
 
 def cut(log: Log) -> Log:
@@ -60,8 +60,8 @@ def test_serving_side_survives(what, build, verdict):
 
 def test_the_reason_names_the_fenced_serving_node():
     result = fence_and_rejoin(cut(base()), 13, A).end(60).check(SURVIVES)
-    for word in (f"{A}, which had web, was fenced at 13.000 s", f"network-cut on {B}"):
-        assert word in result.reason
+    for fragment in (f"{A}, which had web, was fenced at 13.000 s", f"network-cut on {B}"):
+        assert fragment in result.reason
     assert "does not say which side" in base(survivor="any").end(9).check(SURVIVES).reason
 
 

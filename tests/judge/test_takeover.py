@@ -150,9 +150,9 @@ def test_with_sbd_no_takeover_is_required_before_msgwait(msgwait, verdict):
     assert end_and_check(start_service(power_lost(Log(sbd_topology).baseline().ready(1)), A)).verdict is verdict
 
 
-def out_of_service(log: Log, healed: float = 40, **cost) -> Log:
+def out_of_service(log: Log, healed: float = 40, **impact_fields) -> Log:
     """rs-01 is unavailable from 10 s on, and stops its resources."""
-    log.fault(10, "standby", A, healed=healed, impact=Impact(**cost or {"unfit": frozenset({A})}))
+    log.fault(10, "standby", A, healed=healed, impact=Impact(**impact_fields or {"unfit": frozenset({A})}))
     return log.listen(11, A, False).vip(11, A, False).mount(11, A, False)
 
 
@@ -223,12 +223,12 @@ def test_with_sbd_a_standby_that_had_the_time_is_not_exempt():
 
 def test_the_reason_names_the_eligible_standby():
     result = end_and_check(start_service(power_lost(base()), A))
-    for word in (
+    for fragment in (
         f"web was lost with {A} at 10.000 s and came back only with it, at 20.000 s",
         f"{B} was eligible",
         "had detected the loss at 11.000 s",
     ):
-        assert word in result.reason
+        assert fragment in result.reason
 
 
 def test_a_backup_director_must_take_over_without_a_membership():
@@ -243,7 +243,7 @@ def test_an_outage_that_the_scenario_expects_is_not_judged():
 
 
 @pytest.mark.parametrize(
-    ("what", "nodes", "failback", "begun", "gave_up", "verdict"),
+    ("what", "nodes", "failback", "takeover_at", "gave_up", "verdict"),
     [
         ("its preferred node was back before it was up", [A, B], True, 12, 18, Verdict.UNKNOWN),
         ("nothing sends it back", [A, B], False, 12, 18, FAIL),
@@ -252,11 +252,11 @@ def test_an_outage_that_the_scenario_expects_is_not_judged():
         ("it began just after, as it had been told to", [A, B], True, 17.4, 18.5, Verdict.UNKNOWN),
     ],
 )
-def test_the_preferred_node_returns_during_a_takeover(what, nodes, failback, begun, gave_up, verdict):
+def test_the_preferred_node_returns_during_a_takeover(what, nodes, failback, takeover_at, gave_up, verdict):
     log = (
         power_lost(with_service_settings(domain={"nodes": nodes, "failback": failback}))
-        .mount(begun, B)
-        .vip(begun + 0.2, B)
+        .mount(takeover_at, B)
+        .vip(takeover_at + 0.2, B)
     )
     log.vip(gave_up, B, False).mount(gave_up + 0.5, B, False)
     assert end_and_check(start_service(log, A)).verdict is verdict

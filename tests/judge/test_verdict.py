@@ -360,7 +360,7 @@ def test_a_bad_line_in_the_middle_is_an_error(saved):
 
 def test_a_hundred_thousand_events_are_judged_quickly():
     log = green()
-    about = log.events[:]
+    original_events = log.events[:]
     for second in range(1, 80):  # repeat the replies and ticks of the passing run
         log.events += [
             replace(
@@ -368,11 +368,11 @@ def test_a_hundred_thousand_events_are_judged_quickly():
                 t_ns=event.t_ns + second * 25_000_000_000,
                 data=event.data | {"sent_ns": event.data["sent_ns"] + second * 25_000_000_000},
             )
-            for event in about
+            for event in original_events
             if event.kind == "reply"
         ]
     log.events = [event for event in log.events if event.kind != "scenario.end"]
     assert len(log.events) > 99_000
-    begun = time.process_time()
+    started_at = time.process_time()
     judged(log)
-    assert time.process_time() - begun < 20  # takes about 1 s on a development machine
+    assert time.process_time() - started_at < 20  # takes about 1 s on a development machine

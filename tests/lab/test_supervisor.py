@@ -113,9 +113,9 @@ def test_a_killed_supervisor_does_not_stop_the_next_up(tmp_path):
     os.kill(entry.pid, signal.SIGKILL)
     eventually(lambda: control.running_clusters() == [], "the dead to be noticed")
     (tmp_path / "second").mkdir()
-    again = start_cluster(tmp_path / "second")
-    assert control.request(again, "status")["pid"] == again.pid != entry.pid
-    control.request(again, "down")
+    second = start_cluster(tmp_path / "second")
+    assert control.request(second, "status")["pid"] == second.pid != entry.pid
+    control.request(second, "down")
 
 
 def test_the_supervisor_log_has_no_traceback(tmp_path):

@@ -115,7 +115,7 @@ QEMU_CODE = bytes.fromhex(
 QEMU_KERNEL = bytes(0x1F1) + b"\x01" + bytes(12) + b"\x55\xaa" + QEMU_CODE.ljust(512, b"\0") + bytes(4096)
 
 
-class World:
+class MachineRig:
     """One machine, its events and its guest's output, on ``clock``. ``has_guest`` is false if it runs no guest."""
 
     def __init__(self, has_guest: bool, clock=HOST_CLOCK) -> None:
@@ -124,7 +124,7 @@ class World:
         self.machine = None
         self.driver = None
         self._stream: int | None = None
-        self._heard = b""
+        self._output = b""
 
     def listen(self, *event) -> None:
         self.reported.append(event)
@@ -142,14 +142,14 @@ class World:
 
     def follow(self) -> None:
         """Open the guest's agent stream since the last start."""
-        self.leave()
+        self.close_stream()
         if self.has_guest:
             self._stream = self.machine.agent_stream()
 
-    def leave(self) -> None:
+    def close_stream(self) -> None:
         if self._stream is not None:
             self._stream.close()
-        self._stream, self._heard = None, b""
+        self._stream, self._output = None, b""
 
     def read(self) -> bytes | None:
         """Return all data that has arrived, or None at the end of the stream."""
@@ -157,10 +157,10 @@ class World:
             try:
                 chunk = self._stream.read(2**20)
             except BlockingIOError:
-                return self._heard
+                return self._output
             if not chunk:
                 return None
-            self._heard += chunk
+            self._output += chunk
 
     def executes(self) -> None:
         """Wait for new output from the guest."""
@@ -168,7 +168,7 @@ class World:
             before = len(self.read())
             self.until(lambda: len(self.read()) > before)
 
-    def rests(self) -> None:
+    def assert_silent(self) -> None:
         """Check that the guest is silent for a while. Earlier output may still be in transit."""
 
         def is_silent() -> bool:
@@ -179,9 +179,9 @@ class World:
         if self.has_guest:
             self.until(is_silent)
 
-    def spoke_at(self) -> list[int]:
+    def output_times(self) -> list[int]:
         """Return the times at which the guest wrote, if it knows them. Drain the stream first."""
-        return [int(line) for line in self._heard.split(b"\n")[:-1] if line.isdigit()]
+        return [int(line) for line in self._output.split(b"\n")[:-1] if line.isdigit()]
 
     def until(self, condition, within: float = WAIT_TIMEOUT_S) -> None:
         deadline = self.clock.now() + within
@@ -214,7 +214,7 @@ def fabric(tmp_path_factory):
 
 
 @pytest.fixture(scope="module")
-def libvirt_world(tmp_path_factory):
+def libvirt_rig(tmp_path_factory):
     """The private libvirtd that all libvirt machines share. ``listen`` is set by the current test."""
     skip_unless("ip", "nft", "libvirtd", "qemu-system-x86_64", "qemu-img")
     pytest.importorskip("libvirt")
@@ -243,7 +243,7 @@ def libvirt_world(tmp_path_factory):
 
 
 @pytest.fixture
-def virtual_world():
+def virtual_rig():
     """A powered-off machine in virtual time."""
     if shutil.which("gcc") is None:
         pytest.skip("gcc is not installed")
@@ -251,7 +251,7 @@ def virtual_world():
     clock = VirtualClock(seed=5)
     fabric = VirtualFabric(clock, load_topology("web-iscsi"), seed=5)
     journal = Journal(folder / "journal.jsonl")
-    environment = World(True, clock)
+    environment = MachineRig(True, clock)
     try:
         (folder / "rootfs.ext4").write_bytes(bytes(2**20))
         kernel = script(folder / "linux", VIRTUAL_KERNEL)
@@ -271,13 +271,13 @@ def virtual_world():
 
 
 @pytest.fixture(params=["uml", "libvirt", "virtual", "fake"])
-def world(request, tmp_path):
+def rig(request, tmp_path):
     if request.param == "virtual":
-        environment = request.getfixturevalue("virtual_world")
+        environment = request.getfixturevalue("virtual_rig")
         yield environment
-        environment.leave()
+        environment.close_stream()
         return
-    environment = World(request.param != "fake")
+    environment = MachineRig(request.param != "fake")
     if request.param == "fake":
         log = EventLog()
         log.listeners.append(lambda event: environment.listen(event.node, event.kind, event.t_ns, event.data))
@@ -295,177 +295,177 @@ def world(request, tmp_path):
         yield environment
         environment.machine.close()
     else:
-        shared = request.getfixturevalue("libvirt_world")
+        shared = request.getfixturevalue("libvirt_rig")
         shared.listen, environment.driver = environment.listen, shared.driver
         environment.machine = shared.driver.create(spec(tmp_path, shared.fabric))
         yield environment
         environment.machine.close()
         # The next test's machine has the same name, and does not know about this one.
         environment.until(lambda: not environment.machine.host.connection.listAllDomains())
-    environment.leave()
+    environment.close_stream()
 
 
-def test_a_machine_is_off_until_it_is_started(world):
-    assert world.machine.power() is Power.OFF and world.reported == []
-    before = world.clock.now_ns()
-    world.start()
-    after = world.clock.now_ns()
-    assert world.machine.power() is Power.ON and world.events_of() == ["power.on"]
-    assert before <= world.stamp("power.on") <= after
-    world.executes()
-    assert all(world.stamp("power.on") <= spoke for spoke in world.spoke_at())  # before that it did not execute
+def test_a_machine_is_off_until_it_is_started(rig):
+    assert rig.machine.power() is Power.OFF and rig.reported == []
+    before = rig.clock.now_ns()
+    rig.start()
+    after = rig.clock.now_ns()
+    assert rig.machine.power() is Power.ON and rig.events_of() == ["power.on"]
+    assert before <= rig.stamp("power.on") <= after
+    rig.executes()
+    assert all(rig.stamp("power.on") <= output_ns for output_ns in rig.output_times())  # before that it did not execute
 
 
-def test_a_running_machine_cannot_be_started_again(world):
-    world.start()
+def test_a_running_machine_cannot_be_started_again(rig):
+    rig.start()
     with pytest.raises(MachineError, match="rs-01 is running already"):
-        world.machine.start()
-    world.machine.pause()
+        rig.machine.start()
+    rig.machine.pause()
     with pytest.raises(MachineError, match="rs-01 is running already"):
-        world.machine.start()
-    assert world.events_of() == ["power.on", "power.paused"]
+        rig.machine.start()
+    assert rig.events_of() == ["power.on", "power.paused"]
 
 
-def test_a_power_cut_stops_the_guest(world):
-    world.start()
-    world.executes()
-    before = world.clock.now_ns()
-    stamp = world.machine.power_off("fence")
-    assert before <= stamp <= world.clock.now_ns() and world.machine.power() is Power.OFF
-    assert world.reported[-1][1:] == ("power.off", stamp, {"why": "fence"})
-    if world.has_guest:
-        world.until(lambda: world.read() is None)  # its stream ends with it
-        assert all(spoke <= stamp for spoke in world.spoke_at())  # after that nothing executed
-    assert world.machine.power_off("again") == stamp and world.events_of() == ["power.on", "power.off"]
+def test_a_power_cut_stops_the_guest(rig):
+    rig.start()
+    rig.executes()
+    before = rig.clock.now_ns()
+    stamp = rig.machine.power_off("fence")
+    assert before <= stamp <= rig.clock.now_ns() and rig.machine.power() is Power.OFF
+    assert rig.reported[-1][1:] == ("power.off", stamp, {"why": "fence"})
+    if rig.has_guest:
+        rig.until(lambda: rig.read() is None)  # its stream ends with it
+        assert all(output_ns <= stamp for output_ns in rig.output_times())  # after that nothing executed
+    assert rig.machine.power_off("again") == stamp and rig.events_of() == ["power.on", "power.off"]
 
 
-def test_a_paused_guest_does_not_execute_until_resumed(world):
-    world.start()
-    world.executes()
-    world.machine.pause()
-    assert world.machine.power() is Power.PAUSED
-    world.rests()
-    assert all(spoke <= world.stamp("power.paused") for spoke in world.spoke_at())
-    world.machine.pause()
-    world.machine.resume()
-    assert world.machine.power() is Power.ON
-    world.executes()
-    slept = (world.stamp("power.paused"), world.stamp("power.resumed"))
-    assert not [spoke for spoke in world.spoke_at() if slept[0] < spoke < slept[1]]
-    world.machine.resume()
-    assert world.events_of() == ["power.on", "power.paused", "power.resumed"]
+def test_a_paused_guest_does_not_execute_until_resumed(rig):
+    rig.start()
+    rig.executes()
+    rig.machine.pause()
+    assert rig.machine.power() is Power.PAUSED
+    rig.assert_silent()
+    assert all(output_ns <= rig.stamp("power.paused") for output_ns in rig.output_times())
+    rig.machine.pause()
+    rig.machine.resume()
+    assert rig.machine.power() is Power.ON
+    rig.executes()
+    slept = (rig.stamp("power.paused"), rig.stamp("power.resumed"))
+    assert not [output_ns for output_ns in rig.output_times() if slept[0] < output_ns < slept[1]]
+    rig.machine.resume()
+    assert rig.events_of() == ["power.on", "power.paused", "power.resumed"]
 
 
-def test_the_power_of_a_paused_machine_can_be_cut(world):
-    world.start()
-    world.machine.pause()
-    world.machine.power_off()
-    assert world.machine.power() is Power.OFF
-    world.start()
-    assert world.machine.power() is Power.ON
-    world.executes()
+def test_the_power_of_a_paused_machine_can_be_cut(rig):
+    rig.start()
+    rig.machine.pause()
+    rig.machine.power_off()
+    assert rig.machine.power() is Power.OFF
+    rig.start()
+    assert rig.machine.power() is Power.ON
+    rig.executes()
 
 
-def test_a_reset_is_a_power_cut_and_a_start(world):
-    world.start()
-    world.executes()
-    world.machine.reset("fence")
-    assert world.machine.power() is Power.ON
-    assert [(kind, data) for _, kind, _, data in world.reported] == [
+def test_a_reset_is_a_power_cut_and_a_start(rig):
+    rig.start()
+    rig.executes()
+    rig.machine.reset("fence")
+    assert rig.machine.power() is Power.ON
+    assert [(kind, data) for _, kind, _, data in rig.reported] == [
         ("power.on", {}),
         ("power.off", {"why": "fence"}),
         ("power.on", {}),
     ]
-    if world.has_guest:
-        world.until(lambda: world.read() is None)
-    world.follow()
-    world.executes()
-    if world.has_guest:
-        world.until(lambda: world.machine.spec.console.read_text().count("B") == 2)  # one file across all boots
+    if rig.has_guest:
+        rig.until(lambda: rig.read() is None)
+    rig.follow()
+    rig.executes()
+    if rig.has_guest:
+        rig.until(lambda: rig.machine.spec.console.read_text().count("B") == 2)  # one file across all boots
 
 
-def test_only_a_machine_that_is_off_can_be_reinstalled(world, tmp_path):
+def test_only_a_machine_that_is_off_can_be_reinstalled(rig, tmp_path):
     (tmp_path / "newer.ext4").write_bytes(b"newer".ljust(2**20, b"\0"))
-    present = getattr(world.machine, "image", SimpleNamespace())
+    present = getattr(rig.machine, "image", SimpleNamespace())
     newer = SimpleNamespace(**vars(present) | {"rootfs": tmp_path / "newer.ext4", "folder": tmp_path})
-    world.start()
+    rig.start()
     with pytest.raises(MachineError, match="rs-01 is running: its system can't be replaced"):
-        world.machine.reinstall(newer)
-    world.machine.power_off()
-    if isinstance(world.driver, UmlDriver):  # a real kernel creates this file
+        rig.machine.reinstall(newer)
+    rig.machine.power_off()
+    if isinstance(rig.driver, UmlDriver):  # a real kernel creates this file
         (tmp_path / NODE / "root.cow").touch()
-    world.machine.reinstall(newer)
-    assert world.machine.image is newer and not list(tmp_path.glob(f"{NODE}/root.*"))
-    if world.clock is not HOST_CLOCK:
-        assert world.machine.disk(0).medium.read(0, 5) == b"newer"
-    world.start()
-    world.executes()
+    rig.machine.reinstall(newer)
+    assert rig.machine.image is newer and not list(tmp_path.glob(f"{NODE}/root.*"))
+    if rig.clock is not HOST_CLOCK:
+        assert rig.machine.disk(0).medium.read(0, 5) == b"newer"
+    rig.start()
+    rig.executes()
 
 
-def test_a_panic_stops_the_guest(world):
-    world.start()
-    world.executes()
-    if world.has_guest:
-        world.until(lambda: "B" in world.machine.spec.console.read_text())
-    world.machine.panic()
-    assert world.machine.power() is Power.OFF and world.reported[-1][1] == "power.off"
-    assert world.reported[-1][3] == {"why": "panic"}
-    if world.has_guest:
-        world.until(lambda: world.read() is None)
-        assert all(spoke <= world.stamp("power.off") for spoke in world.spoke_at())
-    world.start()
-    world.executes()
-    assert world.events_of() == ["power.on", "power.off", "power.on"]
+def test_a_panic_stops_the_guest(rig):
+    rig.start()
+    rig.executes()
+    if rig.has_guest:
+        rig.until(lambda: "B" in rig.machine.spec.console.read_text())
+    rig.machine.panic()
+    assert rig.machine.power() is Power.OFF and rig.reported[-1][1] == "power.off"
+    assert rig.reported[-1][3] == {"why": "panic"}
+    if rig.has_guest:
+        rig.until(lambda: rig.read() is None)
+        assert all(output_ns <= rig.stamp("power.off") for output_ns in rig.output_times())
+    rig.start()
+    rig.executes()
+    assert rig.events_of() == ["power.on", "power.off", "power.on"]
 
 
-def test_a_paused_machine_cannot_panic(world):
-    world.start()
-    world.machine.pause()
+def test_a_paused_machine_cannot_panic(rig):
+    rig.start()
+    rig.machine.pause()
     with pytest.raises(MachineError, match="rs-01 is paused: it can't panic"):
-        world.machine.panic()
-    assert world.machine.power() is Power.PAUSED
+        rig.machine.panic()
+    assert rig.machine.power() is Power.PAUSED
 
 
 @pytest.mark.parametrize("action", ["pause", "resume", "panic"])
-def test_operations_on_a_machine_that_is_off_fail(world, action):
+def test_operations_on_a_machine_that_is_off_fail(rig, action):
     with pytest.raises(MachineError, match="rs-01 is off"):
-        getattr(world.machine, action)()
-    assert world.machine.power() is Power.OFF and world.reported == []
+        getattr(rig.machine, action)()
+    assert rig.machine.power() is Power.OFF and rig.reported == []
 
 
-def test_cables_can_be_unplugged_and_plugged_in(world):
-    cable, other = world.machine.link(NETWORK), world.machine.link("heartbeat")
-    world.start()
+def test_cables_can_be_unplugged_and_plugged_in(rig):
+    cable, other = rig.machine.link(NETWORK), rig.machine.link("heartbeat")
+    rig.start()
     cable.down()
     cable.down()
     assert not cable.is_up() and other.is_up()
-    world.machine.reset()
+    rig.machine.reset()
     assert not cable.is_up() and other.is_up()  # cutting twice is harmless
     cable.up()
     cable.up()
     assert cable.is_up() and other.is_up()
-    link_events = [(kind, data) for _, kind, _, data in world.reported if kind.startswith("link")]
+    link_events = [(kind, data) for _, kind, _, data in rig.reported if kind.startswith("link")]
     assert [link_events[0], link_events[-1]] == [("link.down", {"network": NETWORK}), ("link.up", {"network": NETWORK})]
     with pytest.raises(MachineError, match="rs-01 is not plugged into storage-2"):
-        world.machine.link("storage-2")
+        rig.machine.link("storage-2")
 
 
-def test_timestamps_never_go_back(world):
-    begin = world.clock.now_ns()
-    world.start()
+def test_timestamps_never_go_back(rig):
+    begin = rig.clock.now_ns()
+    rig.start()
     for step in (
-        world.machine.pause,
-        world.machine.resume,
-        world.machine.reset,
-        world.machine.pause,
-        world.machine.power_off,
-        world.machine.start,
-        world.machine.power_off,
+        rig.machine.pause,
+        rig.machine.resume,
+        rig.machine.reset,
+        rig.machine.pause,
+        rig.machine.power_off,
+        rig.machine.start,
+        rig.machine.power_off,
     ):
         step()
-    stamps = [begin, *(stamp for _, _, stamp, _ in world.reported), world.clock.now_ns()]
+    stamps = [begin, *(stamp for _, _, stamp, _ in rig.reported), rig.clock.now_ns()]
     assert all(earlier <= later for earlier, later in itertools.pairwise(stamps))
-    assert world.events_of() == [
+    assert rig.events_of() == [
         "power.on",
         "power.paused",
         "power.resumed",
@@ -478,83 +478,83 @@ def test_timestamps_never_go_back(world):
     ]
 
 
-def with_boot_delay(world, seconds: float) -> None:
+def with_boot_delay(rig, seconds: float) -> None:
     """Recreate the machine with a boot delay of ``seconds``, after one earlier boot."""
-    world.machine.close()
-    world.machine = world.driver.create(replace(world.machine.spec, boot_time=seconds))
-    world.machine.start()
-    assert world.events_of() == ["power.on"], "the first time is not held"
-    world.machine.power_off()
-    world.reported.clear()
+    rig.machine.close()
+    rig.machine = rig.driver.create(replace(rig.machine.spec, boot_time=seconds))
+    rig.machine.start()
+    assert rig.events_of() == ["power.on"], "the first time is not held"
+    rig.machine.power_off()
+    rig.reported.clear()
 
 
-@pytest.mark.parametrize("world", ["uml", "libvirt", "virtual"], indirect=True)
-def test_a_boot_delay_postpones_the_start(world):
-    with_boot_delay(world, 0.3)
-    before = world.clock.now_ns()
-    with world.machine.lock:  # keeps the delayed start from running during the check
-        world.machine.start()
-        assert world.machine.power() is Power.ON, "as its fencing device says"
-        assert world.events_of() == []
+@pytest.mark.parametrize("rig", ["uml", "libvirt", "virtual"], indirect=True)
+def test_a_boot_delay_postpones_the_start(rig):
+    with_boot_delay(rig, 0.3)
+    before = rig.clock.now_ns()
+    with rig.machine.lock:  # keeps the delayed start from running during the check
+        rig.machine.start()
+        assert rig.machine.power() is Power.ON, "as its fencing device says"
+        assert rig.events_of() == []
         with pytest.raises(MachineError, match="running already"):
-            world.machine.start()
-    world.until(lambda: world.events_of() == ["power.on"])
-    assert world.stamp("power.on") - before >= 0.3e9
-    with world.machine.lock:
-        world.machine.reset()
-        assert world.events_of() == ["power.on", "power.off"] and world.machine.power() is Power.ON
-    world.until(lambda: world.events_of()[2:] == ["power.on"])
+            rig.machine.start()
+    rig.until(lambda: rig.events_of() == ["power.on"])
+    assert rig.stamp("power.on") - before >= 0.3e9
+    with rig.machine.lock:
+        rig.machine.reset()
+        assert rig.events_of() == ["power.on", "power.off"] and rig.machine.power() is Power.ON
+    rig.until(lambda: rig.events_of()[2:] == ["power.on"])
 
 
-@pytest.mark.parametrize("world", ["uml", "libvirt", "virtual"], indirect=True)
-def test_a_power_cut_cancels_the_boot_delay(world):
-    with_boot_delay(world, 600)
-    world.machine.start()
-    world.machine.power_off("fence")
-    assert world.machine.power() is Power.OFF and world.events_of() == [], "nothing had executed"
-    world.machine.start()
-    assert world.machine.power() is Power.ON
-    world.machine.close()
-    assert world.machine.power() is Power.OFF and world.events_of() == []
+@pytest.mark.parametrize("rig", ["uml", "libvirt", "virtual"], indirect=True)
+def test_a_power_cut_cancels_the_boot_delay(rig):
+    with_boot_delay(rig, 600)
+    rig.machine.start()
+    rig.machine.power_off("fence")
+    assert rig.machine.power() is Power.OFF and rig.events_of() == [], "nothing had executed"
+    rig.machine.start()
+    assert rig.machine.power() is Power.ON
+    rig.machine.close()
+    assert rig.machine.power() is Power.OFF and rig.events_of() == []
 
 
-@pytest.mark.parametrize("world", ["uml", "libvirt", "virtual"], indirect=True)
-def test_a_watchdog_resets_a_machine_that_hangs(world):
-    world.start()
-    world.reported.clear()
-    with world.machine.lock:  # keeps a busy host from triggering the watchdog
-        world.machine.pause(0.5)
-        world.machine.resume()
-    world.machine.pause(0.6)  # the previous watchdog was cancelled
-    before = world.stamp("power.paused")
-    world.until(lambda: "power.on" in world.events_of())
-    assert world.events_of() == ["power.paused", "power.resumed", "power.paused", "power.off", "power.on"]
-    assert {"why": "watchdog"} in [data for _, kind, _, data in world.reported if kind == "power.off"]
-    assert world.stamp("power.off") - before >= 0.6e9
+@pytest.mark.parametrize("rig", ["uml", "libvirt", "virtual"], indirect=True)
+def test_a_watchdog_resets_a_machine_that_hangs(rig):
+    rig.start()
+    rig.reported.clear()
+    with rig.machine.lock:  # keeps a busy host from triggering the watchdog
+        rig.machine.pause(0.5)
+        rig.machine.resume()
+    rig.machine.pause(0.6)  # the previous watchdog was cancelled
+    before = rig.stamp("power.paused")
+    rig.until(lambda: "power.on" in rig.events_of())
+    assert rig.events_of() == ["power.paused", "power.resumed", "power.paused", "power.off", "power.on"]
+    assert {"why": "watchdog"} in [data for _, kind, _, data in rig.reported if kind == "power.off"]
+    assert rig.stamp("power.off") - before >= 0.6e9
 
 
 @pytest.mark.parametrize("panics", [False, True])
-def test_a_kernel_that_hangs_or_panics_during_a_watchdog_reset_is_reset(virtual_world, panics):
-    world = virtual_world
-    world.start()
-    world.clock.sleep(3)
-    assert world.events_of() == ["power.on"]
-    with world.machine.spec.console.open("ab") as console:
+def test_a_kernel_that_hangs_or_panics_during_a_watchdog_reset_is_reset(virtual_rig, panics):
+    rig = virtual_rig
+    rig.start()
+    rig.clock.sleep(3)
+    assert rig.events_of() == ["power.on"]
+    with rig.machine.spec.console.open("ab") as console:
         console.write(b"[   20.6] softdog: Initiating system reboot\n")
     if panics:
-        world.machine.panic()
-    world.clock.sleep(3)
-    assert world.events_of() == ["power.on", "power.off", "power.on"]
-    assert world.reported[1][3] == {"why": "watchdog"}
-    world.leave()
+        rig.machine.panic()
+    rig.clock.sleep(3)
+    assert rig.events_of() == ["power.on", "power.off", "power.on"]
+    assert rig.reported[1][3] == {"why": "watchdog"}
+    rig.close_stream()
 
 
-def test_a_closed_machine_leaves_nothing_behind(world):
-    world.start()
-    folder = getattr(world.machine, "spec", SimpleNamespace(folder=None)).folder
-    world.machine.close()
-    world.machine.close()
-    assert world.machine.power() is Power.OFF
+def test_a_closed_machine_leaves_nothing_behind(rig):
+    rig.start()
+    folder = getattr(rig.machine, "spec", SimpleNamespace(folder=None)).folder
+    rig.machine.close()
+    rig.machine.close()
+    assert rig.machine.power() is Power.OFF
     assert not [
         pid
         for pid in os.listdir("/proc")

@@ -100,12 +100,12 @@ def answering(fabric, node, network, as_if=None):
     own_mac = to_bytes(fabric.mac(node, network))
     ip = (as_if or address(fabric.topology, node, network)).packed
 
-    def go(stop):
+    def keep_answering(stop):
         while not stop.is_set():
             if select.select([fd], [], [], 0.02)[0] and (answer := arp_answer(os.read(fd, 4096), own_mac, ip)):
                 os.write(fd, answer)
 
-    with plugged(fabric, node, network) as fd, meanwhile(go):
+    with plugged(fabric, node, network) as fd, meanwhile(keep_answering):
         yield
 
 
@@ -199,34 +199,34 @@ def test_close_leaves_nothing_and_may_be_repeated(tmp_path, topology):
     created = Fabric(f"t{secrets.token_hex(3)}", topology, journal)
     created.close()  # before create
     created.create()
-    place = Path("/var/run/netns") / created.namespace
-    assert place.exists()
+    path = Path("/var/run/netns") / created.namespace
+    assert path.exists()
     assert [(entry.kind, entry.undo) for entry in open_entries(journal.path)] == [
         ("netns", {"name": created.namespace})
     ]
     created.close()
     created.close()
-    assert not place.exists() and open_entries(journal.path) == []
+    assert not path.exists() and open_entries(journal.path) == []
     journal.close(remove=True)
     remove_namespace(created.namespace)  # nothing to remove is fine
 
 
-@pytest.mark.parametrize("ask", [remove_namespace, namespace.namespace_pids])
-def test_concurrent_namespace_removal_is_tolerated_but_a_failed_removal_is_an_error(tmp_path, monkeypatch, ask):
+@pytest.mark.parametrize("operation", [remove_namespace, namespace.namespace_pids])
+def test_concurrent_namespace_removal_is_tolerated_but_a_failed_removal_is_an_error(tmp_path, monkeypatch, operation):
     monkeypatch.setattr(namespace, "NETNS_DIR", tmp_path)
-    name, place = f"fl-{secrets.token_hex(4)}", None
+    name, path = f"fl-{secrets.token_hex(4)}", None
 
     def refused(command):
-        if place:
-            place.unlink()
+        if path:
+            path.unlink()
         raise HostError("no such file")
 
     monkeypatch.setattr(namespace, "run_command", refused)
     (tmp_path / name).touch()
     with pytest.raises(HostError):
-        ask(name)
-    place = tmp_path / name
-    assert not ask(name)
+        operation(name)
+    path = tmp_path / name
+    assert not operation(name)
 
 
 def test_only_the_calling_thread_enters_and_leaves_the_namespace(fabric):

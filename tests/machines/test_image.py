@@ -92,9 +92,9 @@ def test_a_plug_in_kernel_changes_the_image(monkeypatch):
 
 
 def test_packages_are_parsed():
-    got = read_packages("# c\n\ncorosync  # why\nextract linux-image-amd64\n")
-    assert got.install == ("corosync",)
-    assert got.extract == ("linux-image-amd64",)
+    result = read_packages("# c\n\ncorosync  # why\nextract linux-image-amd64\n")
+    assert result.install == ("corosync",)
+    assert result.extract == ("linux-image-amd64",)
 
 
 def test_a_bad_package_line_is_named():
@@ -103,16 +103,16 @@ def test_a_bad_package_line_is_named():
 
 
 def test_recipe_lists_each_package_once():
-    got = read_packages((guest_image.RECIPE / "packages.txt").read_text())
-    names = got.install + got.extract
+    result = read_packages((guest_image.RECIPE / "packages.txt").read_text())
+    names = result.install + result.extract
     assert len(set(names)) == len(names)
-    assert {"pacemaker", "heartbeat", "open-iscsi"} <= set(got.install)
+    assert {"pacemaker", "heartbeat", "open-iscsi"} <= set(result.install)
 
 
 def test_a_release_replaces_packages_of_the_recipe(monkeypatch, tmp_path):
-    asked, newer = rootfs.packages_for("bookworm").install, rootfs.packages_for("trixie").install
-    assert [package for package in asked if package not in newer] == ["fence-agents"]
-    agents, python = sorted(set(newer) - set(asked), reverse=True)
+    packages, newer = rootfs.packages_for("bookworm").install, rootfs.packages_for("trixie").install
+    assert [package for package in packages if package not in newer] == ["fence-agents"]
+    agents, python = sorted(set(newer) - set(packages), reverse=True)
     assert agents.startswith("~n^fence-agents-") and python == "python3-pacemaker"
     assert newer[newer.index(agents) - 1] == "haproxy" and rootfs.packages_for("sid").install == newer
     before = recipe_key(Guest(release="trixie"))
@@ -134,9 +134,9 @@ def test_no_mirror_is_written_into_the_recipe():
 def test_a_finished_image_is_found_at_once(cache):
     assert find_image() is None
     folder = finished(cache, recipe_key())
-    got = guest_image.ensure_image(progress=pytest.fail)  # a build would report progress
-    assert got.rootfs == folder / "rootfs.ext4"
-    assert uml_kernel.kernel_in(got).seccomp
+    result = guest_image.ensure_image(progress=pytest.fail)  # a build would report progress
+    assert result.rootfs == folder / "rootfs.ext4"
+    assert uml_kernel.kernel_in(result).seccomp
 
 
 def test_an_incomplete_image_is_not_found(cache):
@@ -189,14 +189,14 @@ def test_a_second_builder_waits_and_reuses_the_image(cache, monkeypatch):
     messages: list[str] = []
     with (store / "lock").open("w") as held:
         fcntl.flock(held, fcntl.LOCK_EX)
-        got: list = []
-        second = threading.Thread(target=lambda: got.append(guest_image.ensure_image(messages.append)))
+        result: list = []
+        second = threading.Thread(target=lambda: result.append(guest_image.ensure_image(messages.append)))
         second.start()
         eventually(lambda: messages, "it to wait")
         finished(cache, recipe_key())
     second.join(WAIT_TIMEOUT_S)
     assert "waiting" in messages[0]
-    assert got[0].key == recipe_key()
+    assert result[0].key == recipe_key()
 
 
 def test_too_little_space_is_one_clear_message(cache, monkeypatch):
@@ -284,13 +284,13 @@ def built() -> guest_image.GuestImage:
     return cached
 
 
-def debugfs(found: guest_image.GuestImage, request: str) -> str:
+def debugfs(image: guest_image.GuestImage, request: str) -> str:
     """Ask debugfs about the image's file system, without mounting it."""
     path = os.environ.get("PATH", "") + ":/usr/sbin:/sbin"
     tool = shutil.which("debugfs", path=path)
     if not tool:
         pytest.skip("no debugfs")
-    return subprocess.run([tool, "-R", request, str(found.rootfs)], capture_output=True, text=True, check=True).stdout
+    return subprocess.run([tool, "-R", request, str(image.rootfs)], capture_output=True, text=True, check=True).stdout
 
 
 def test_the_image_has_both_kernels_modules(built):
@@ -320,8 +320,8 @@ def test_the_image_has_free_space_and_no_keys(built):
 
 def test_the_kernel_runs(built):
     kernel = uml_kernel.kernel_in(built)
-    asked = subprocess.run([kernel.binary, "--version"], capture_output=True, text=True, timeout=WAIT_TIMEOUT_S)
-    assert asked.stdout.strip() == kernel.version
+    result = subprocess.run([kernel.binary, "--version"], capture_output=True, text=True, timeout=WAIT_TIMEOUT_S)
+    assert result.stdout.strip() == kernel.version
 
 
 def test_recipe_programs_are_valid():

@@ -10,15 +10,15 @@ import pytest
 from fenceline.host.sandbox import Sandbox
 from fenceline.machines.libvirt import kvm
 
-SAYS = ["sh", "-c", "echo '[    0.0] Linux version 6.1'; exec sleep 600"]
+BOOTS = ["sh", "-c", "echo '[    0.0] Linux version 6.1'; exec sleep 600"]
 HANGS = ["sh", "-c", "echo 'Probing EDD... ok'; exec sleep 600"]
 DIES = ["sh", "-c", "echo 'failed to initialize kvm: Permission denied'; exit 1"]
 
 
 def test_kvm_works_as_soon_as_the_kernel_prints():
-    begun = time.monotonic()
-    assert kvm.probe(SAYS, 600.0, Sandbox())[0]
-    assert time.monotonic() - begun < 300
+    started_at = time.monotonic()
+    assert kvm.probe(BOOTS, 600.0, Sandbox())[0]
+    assert time.monotonic() - started_at < 300
 
 
 def test_kvm_is_unusable_if_the_kernel_hangs():
@@ -28,11 +28,11 @@ def test_kvm_is_unusable_if_the_kernel_hangs():
 
 
 def test_kvm_is_unusable_as_soon_as_qemu_exits():
-    begun = time.monotonic()
+    started_at = time.monotonic()
     usable, reason = kvm.probe(DIES, 600.0, Sandbox())
     assert not usable
     assert "QEMU fails" in reason and "Permission denied" in reason
-    assert time.monotonic() - begun < 300
+    assert time.monotonic() - started_at < 300
 
 
 @pytest.fixture
@@ -44,10 +44,10 @@ def host(tmp_path, monkeypatch):
     monkeypatch.setattr(kvm, "_BOOT_ID", tmp_path / "boot_id")
     monkeypatch.setattr(kvm, "DEVICE", tmp_path / "boot_id")
     monkeypatch.setattr(kvm.shutil, "which", lambda _name: str(tmp_path / "qemu"))
-    asked = []
-    monkeypatch.setattr(kvm, "probe", lambda command, *_: (asked.append(command), (False, "it hangs"))[1])
+    calls = []
+    monkeypatch.setattr(kvm, "probe", lambda command, *_: (calls.append(command), (False, "it hangs"))[1])
     return SimpleNamespace(
-        folder=tmp_path, asked=asked, image=SimpleNamespace(qemu_kernel=tmp_path / "vmlinuz", boots_itself=False)
+        folder=tmp_path, asked=calls, image=SimpleNamespace(qemu_kernel=tmp_path / "vmlinuz", boots_itself=False)
     )
 
 

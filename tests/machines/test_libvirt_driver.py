@@ -35,15 +35,15 @@ class FakeFabric:
 
 
 @pytest.fixture
-def world(tmp_path, monkeypatch):
+def rig(tmp_path, monkeypatch):
     """A driver on the test connection, the events that its listener got, and its libvirt callbacks by event id."""
-    heard = {}
+    callbacks = {}
     register = libvirt.virConnect.domainEventRegisterAny
     monkeypatch.setattr(
         libvirt.virConnect,
         "domainEventRegisterAny",
         lambda connection, domain, event, *callback: (
-            heard.setdefault(event, callback[0]),
+            callbacks.setdefault(event, callback[0]),
             register(connection, domain, event, *callback),
         )[1],
     )
@@ -55,29 +55,29 @@ def world(tmp_path, monkeypatch):
     context = DriverContext(image, FakeFabric(), journal, lambda *event: events.append(event), tmp_path)
     driver = LibvirtDriver(context, FAKE)
     yield SimpleNamespace(
-        driver=driver, events=events, journal=journal, folder=tmp_path, context=context, callbacks=heard
+        driver=driver, events=events, journal=journal, folder=tmp_path, context=context, callbacks=callbacks
     )
     driver.close()
     journal.close(remove=True)
 
 
 @pytest.fixture
-def machine(world):
+def machine(rig):
     nic = Nic("service", "52:54:00:fe:01:0b", "br1", "t0n1")
-    return world.driver.create(
+    return rig.driver.create(
         MachineSpec(
             "rs-01",
             256 * 2**20,
             (nic,),
-            world.folder / "rs-01.seed",
-            world.folder / "rs-01",
-            world.folder / "rs-01.log",
+            rig.folder / "rs-01.seed",
+            rig.folder / "rs-01",
+            rig.folder / "rs-01.log",
         )
     )
 
 
-def kinds(world):
-    return [kind for _, kind, _, _ in world.events]
+def kinds(rig):
+    return [kind for _, kind, _, _ in rig.events]
 
 
 def test_a_name_that_libvirt_is_about_to_release_is_waited_for(machine, monkeypatch):
@@ -93,24 +93,24 @@ def test_a_name_that_libvirt_is_about_to_release_is_waited_for(machine, monkeypa
     assert machine.power() is Power.ON and next(refused, None) is None
 
 
-def test_start_and_power_off_are_reported(world, machine):
+def test_start_and_power_off_are_reported(rig, machine):
     assert machine.power() is Power.OFF
     before = time.monotonic_ns()
     machine.start()
     assert machine.power() is Power.ON
     stamp = machine.power_off("fence")
     assert machine.power() is Power.OFF
-    assert before <= world.events[0][2] <= stamp <= time.monotonic_ns()
-    assert [(event[0], event[1], event[3]) for event in world.events] == [
+    assert before <= rig.events[0][2] <= stamp <= time.monotonic_ns()
+    assert [(event[0], event[1], event[3]) for event in rig.events] == [
         ("rs-01", "power.on", {}),
         ("rs-01", "power.off", {"why": "fence"}),
     ]
 
 
-def test_power_off_twice_returns_the_first_stamp(world, machine):
+def test_power_off_twice_returns_the_first_stamp(rig, machine):
     machine.start()
     assert machine.power_off() == machine.power_off()
-    assert kinds(world) == ["power.on", "power.off"]
+    assert kinds(rig) == ["power.on", "power.off"]
 
 
 def test_start_twice_is_an_error(machine):
@@ -119,7 +119,7 @@ def test_start_twice_is_an_error(machine):
         machine.start()
 
 
-def test_pause_and_resume(world, machine):
+def test_pause_and_resume(rig, machine):
     machine.start()
     machine.pause()
     machine.pause()
@@ -127,7 +127,7 @@ def test_pause_and_resume(world, machine):
     machine.resume()
     machine.resume()
     assert machine.power() is Power.ON
-    assert kinds(world) == ["power.on", "power.paused", "power.resumed"]
+    assert kinds(rig) == ["power.on", "power.paused", "power.resumed"]
 
 
 @pytest.mark.parametrize("action", ["pause", "resume", "panic"])
@@ -136,28 +136,28 @@ def test_operations_on_a_machine_that_is_off_fail(machine, action):
         getattr(machine, action)()
 
 
-def test_reset_is_a_power_cut_and_a_start(world, machine):
+def test_reset_is_a_power_cut_and_a_start(rig, machine):
     machine.start()
     machine.reset("fence")
     assert machine.power() is Power.ON
-    assert kinds(world) == ["power.on", "power.off", "power.on"]
+    assert kinds(rig) == ["power.on", "power.off", "power.on"]
 
 
-def test_a_machine_that_ends_by_itself_has_crashed(world, machine):
+def test_a_machine_that_ends_by_itself_has_crashed(rig, machine):
     machine.start()
     machine.run.domain.destroy()
     eventually(lambda: machine.power() is Power.OFF)
-    assert world.events[-1][1:2] + world.events[-1][3:] == ("power.off", {"why": "crash"})
+    assert rig.events[-1][1:2] + rig.events[-1][3:] == ("power.off", {"why": "crash"})
     machine.start()  # its name is free again
 
 
-def test_a_machine_that_was_shut_down_from_inside_has_not_crashed(world, machine):
+def test_a_machine_that_was_shut_down_from_inside_has_not_crashed(rig, machine):
     machine.start()
     with machine.spec.console.open("a") as console:
         console.write("reboot: Power down\n")
     machine.run.domain.destroy()
     eventually(lambda: machine.power() is Power.OFF)
-    assert world.events[-1][1:2] + world.events[-1][3:] == ("power.off", {"why": "poweroff"})
+    assert rig.events[-1][1:2] + rig.events[-1][3:] == ("power.off", {"why": "poweroff"})
 
 
 @pytest.mark.parametrize(
@@ -169,16 +169,16 @@ def test_a_machine_that_was_shut_down_from_inside_has_not_crashed(world, machine
         ("sysrq: Resetting", "sysrq"),
     ],
 )
-def test_a_guest_that_resets_itself_is_seen_and_starts_again(world, machine, words, why):
+def test_a_guest_that_resets_itself_is_seen_and_starts_again(rig, machine, words, why):
     machine.spec.console.write_text("softdog: Initiating system reboot\n")  # from an earlier boot
     machine.start()
     first = machine.agent_stream()
     with machine.spec.console.open("a") as console:
         console.write(f"{words}\n")
     # The test driver has no such event, so send the one that libvirt sends for QEMU.
-    world.callbacks[libvirt.VIR_DOMAIN_EVENT_ID_REBOOT](None, machine.run.domain, None)
-    eventually(lambda: len(world.events) == 3)
-    assert [(event[1], event[3]) for event in world.events] == [
+    rig.callbacks[libvirt.VIR_DOMAIN_EVENT_ID_REBOOT](None, machine.run.domain, None)
+    eventually(lambda: len(rig.events) == 3)
+    assert [(event[1], event[3]) for event in rig.events] == [
         ("power.on", {}),
         ("power.off", {"why": why}),
         ("power.on", {}),
@@ -188,12 +188,12 @@ def test_a_guest_that_resets_itself_is_seen_and_starts_again(world, machine, wor
     first.close()
 
 
-def test_a_reset_of_a_machine_that_is_already_off_is_ignored(world, machine):
+def test_a_reset_of_a_machine_that_is_already_off_is_ignored(rig, machine):
     machine.start()
     run = machine.run
     machine.power_off("fence")
     machine.handle_reset(run)
-    assert kinds(world) == ["power.on", "power.off"] and machine.power() is Power.OFF
+    assert kinds(rig) == ["power.on", "power.off"] and machine.power() is Power.OFF
 
 
 def test_an_exited_qemu_is_reaped_without_the_hosts_init(machine):
@@ -205,12 +205,12 @@ def test_an_exited_qemu_is_reaped_without_the_hosts_init(machine):
         os.kill(child, 0)
 
 
-def test_a_power_off_by_the_harness_is_reported_once(world, machine):
+def test_a_power_off_by_the_harness_is_reported_once(rig, machine):
     for _ in range(3):
         machine.start()
         machine.power_off()
-    eventually(world.driver._stop_events.empty)
-    assert kinds(world) == ["power.on", "power.off"] * 3
+    eventually(rig.driver._stop_events.empty)
+    assert kinds(rig) == ["power.on", "power.off"] * 3
 
 
 def test_agent_stream_is_new_at_every_start_and_ends_with_the_machine(machine):
@@ -231,7 +231,7 @@ def test_agent_stream_is_new_at_every_start_and_ends_with_the_machine(machine):
     second.close()
 
 
-def test_a_cable_stays_unplugged_across_a_reset(world, machine):
+def test_a_cable_stays_unplugged_across_a_reset(rig, machine):
     machine.start()
     cable = machine.link("service")
     assert cable.is_up()
@@ -242,7 +242,7 @@ def test_a_cable_stays_unplugged_across_a_reset(world, machine):
     assert not cable.is_up()
     cable.up()
     assert 'state="up"' in machine.xml()
-    assert [event[3] for event in world.events if event[1].startswith("link")] == [{"network": "service"}] * 2
+    assert [event[3] for event in rig.events if event[1].startswith("link")] == [{"network": "service"}] * 2
 
 
 def test_an_unknown_cable_is_an_error(machine):
@@ -250,18 +250,18 @@ def test_an_unknown_cable_is_an_error(machine):
         machine.link("storage")
 
 
-def test_close_leaves_nothing(world, machine):
+def test_close_leaves_nothing(rig, machine):
     machine.start()
-    world.driver.close()
-    world.driver.close()
+    rig.driver.close()
+    rig.driver.close()
     assert machine.power() is Power.OFF
     assert not machine.spec.folder.exists()
-    assert not open_entries(world.journal.path)
+    assert not open_entries(rig.journal.path)
 
 
-def test_an_unreachable_libvirt_is_a_host_error(world):
+def test_an_unreachable_libvirt_is_a_host_error(rig):
     with pytest.raises(HostError, match="can't connect"):
-        LibvirtDriver(world.context, "qemu+unix:///system?socket=/nonexistent")
+        LibvirtDriver(rig.context, "qemu+unix:///system?socket=/nonexistent")
 
 
 def test_missing_programs_are_named_with_the_command_that_installs_them(monkeypatch):
@@ -270,13 +270,13 @@ def test_missing_programs_are_named_with_the_command_that_installs_them(monkeypa
         libvirtd.require_programs()
 
 
-def test_a_path_too_long_for_a_socket_is_refused_before_anything_is_made(world, monkeypatch):
+def test_a_path_too_long_for_a_socket_is_refused_before_anything_is_made(rig, monkeypatch):
     monkeypatch.setattr(libvirtd, "require_programs", lambda: None)
-    folder = world.folder / ("x" * 100)
+    folder = rig.folder / ("x" * 100)
     with pytest.raises(HostError, match="set TMPDIR"):
-        libvirtd.Libvirtd(world.context.fabric, world.journal, folder).start()
+        libvirtd.Libvirtd(rig.context.fabric, rig.journal, folder).start()
     assert not folder.exists()
-    assert not open_entries(world.journal.path)
+    assert not open_entries(rig.journal.path)
 
 
 def test_undefine_domain_ignores_a_missing_domain():

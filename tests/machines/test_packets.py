@@ -49,7 +49,7 @@ TWO = Packets("tcp", ((80, 80), (7788, 7799)))
 
 
 @pytest.mark.parametrize(
-    ("packets", "nft", "those", "others"),
+    ("packets", "nft", "matching", "others"),
     [
         (Packets(), "", [udp(1, 2), arp("1.2.3.4", "1.2.3.4"), bytes(60)], []),
         (
@@ -76,9 +76,9 @@ TWO = Packets("tcp", ((80, 80), (7788, 7799)))
         ),
     ],
 )
-def test_filters_match_packets_by_kind(packets, nft, those, others):
+def test_filters_match_packets_by_kind(packets, nft, matching, others):
     assert packets.nft == nft
-    assert all(packets.matches(frame, len(frame) - 14) for frame in those)
+    assert all(packets.matches(frame, len(frame) - 14) for frame in matching)
     assert not any(packets.matches(frame, len(frame) - 14) for frame in others)
 
 

@@ -29,8 +29,8 @@ class Card:
     def __init__(self, fabric, node: str, fd: int) -> None:
         self.fd, self.mac = fd, fabric.mac(node, "service")
         self.owns = False
-        self.asked = 0  # the router's ARP requests for the VIP
-        self.got = 0  # datagrams
+        self.arp_requests = 0  # the router's ARP requests for the VIP
+        self.datagrams = 0
 
     def announce(self) -> None:
         os.write(self.fd, bytes(Ether(src=self.mac, dst=ALL) / ARP(op=1, hwsrc=self.mac, psrc=VIP, pdst=VIP)))
@@ -38,16 +38,16 @@ class Card:
     def take(self) -> None:
         frame = os.read(self.fd, 2048)
         if frame[12:14] == b"\x08\x06" and frame[38:42] == socket.inet_aton(VIP):
-            self.asked += frame[28:32] == socket.inet_aton(ROUTER)
+            self.arp_requests += frame[28:32] == socket.inet_aton(ROUTER)
             answer = arp_answer(frame, bytes.fromhex(self.mac.replace(":", "")), socket.inet_aton(VIP))
             if self.owns and answer:
                 os.write(self.fd, answer)
         elif frame[12:14] == b"\x08\x00" and frame[:6].hex(":") == self.mac:
-            self.got += 1
+            self.datagrams += 1
 
 
 @pytest.fixture
-def world(tmp_path):
+def rig(tmp_path):
     """(router, its sender, the two cards by name)."""
     skip_unless("ip")
     with real_fabric(load_topology(TOPOLOGY), tmp_path) as fabric, contextlib.ExitStack() as stack:
@@ -60,49 +60,49 @@ def world(tmp_path):
         yield router, sender, cards
 
 
-def send_until(sender, cards, done, every=0.02) -> bool:
+def send_until(sender, cards, done, interval_s=0.02) -> bool:
     """Send to the VIP until ``done()``, and return whether that happened."""
     deadline, due = time.monotonic() + WAIT_TIMEOUT_S, 0.0
     while time.monotonic() < deadline:
         if time.monotonic() >= due:
             sender.sendto(b"x", (VIP, 9))
-            due = time.monotonic() + every
-        for fd in select.select([card.fd for card in cards.values()], [], [], every)[0]:
+            due = time.monotonic() + interval_s
+        for fd in select.select([card.fd for card in cards.values()], [], [], interval_s)[0]:
             next(card for card in cards.values() if card.fd == fd).take()
         if done():
             return True
     return False
 
 
-def test_the_entry_changes_only_with_an_announcement(world):
-    router, sender, cards = world
+def test_the_entry_changes_only_with_an_announcement(rig):
+    router, sender, cards = rig
     cards[A].owns = True
-    assert send_until(sender, cards, lambda: cards[A].got >= 5)
+    assert send_until(sender, cards, lambda: cards[A].datagrams >= 5)
     # The address moves silently. An ARP request would find the new owner, but none is sent.
     cards[A].owns, cards[B].owns = False, True
-    asked = cards[B].asked
-    before = cards[A].got
-    assert send_until(sender, cards, lambda: cards[A].got >= before + 150)
-    assert cards[B].got == 0 and cards[B].asked == asked
+    requests_before = cards[B].arp_requests
+    before = cards[A].datagrams
+    assert send_until(sender, cards, lambda: cards[A].datagrams >= before + 150)
+    assert cards[B].datagrams == 0 and cards[B].arp_requests == requests_before
     cards[B].announce()
-    assert send_until(sender, cards, lambda: cards[B].got >= 5)
+    assert send_until(sender, cards, lambda: cards[B].datagrams >= 5)
     # It does not verify an announced entry either.
-    before = cards[B].got
-    assert send_until(sender, cards, lambda: cards[B].got >= before + 50)
-    assert cards[B].asked == asked
+    before = cards[B].datagrams
+    assert send_until(sender, cards, lambda: cards[B].datagrams >= before + 50)
+    assert cards[B].arp_requests == requests_before
     # The latest announcement takes effect at once.
     cards[A].announce()
-    before = cards[A].got
-    assert send_until(sender, cards, lambda: cards[A].got >= before + 5)
+    before = cards[A].datagrams
+    assert send_until(sender, cards, lambda: cards[A].datagrams >= before + 5)
 
 
-def test_a_flush_causes_one_new_request(world):
-    router, sender, cards = world
+def test_a_flush_causes_one_new_request(rig):
+    router, sender, cards = rig
     cards[A].owns = True
-    assert send_until(sender, cards, lambda: cards[A].got >= 2)
+    assert send_until(sender, cards, lambda: cards[A].datagrams >= 2)
     cards[A].owns, cards[B].owns = False, True
     router.flush_neighbours()
-    assert send_until(sender, cards, lambda: cards[B].got >= 2)
+    assert send_until(sender, cards, lambda: cards[B].datagrams >= 2)
 
 
 def test_nothing_is_left(tmp_path):

@@ -54,7 +54,7 @@ class Fabric:
 
 
 @pytest.fixture
-def world(tmp_path, monkeypatch):
+def rig(tmp_path, monkeypatch):
     monkeypatch.setenv(NO_SANDBOX.variable, "1")
     kernel = tmp_path / "uml" / "linux.uml"
     kernel.parent.mkdir()
@@ -80,9 +80,9 @@ def world(tmp_path, monkeypatch):
 
 
 @pytest.fixture
-def machine(world, tmp_path):
+def machine(rig, tmp_path):
     nics = (Nic("heartbeat", "52:54:00:fe:00:0b", "br0", "t0n0"), Nic("service", "52:54:00:fe:01:0b", "br1", "t0n1"))
-    return world.driver.create(
+    return rig.driver.create(
         MachineSpec(
             "rs-01",
             256 * 2**20,
@@ -95,18 +95,18 @@ def machine(world, tmp_path):
     )
 
 
-def reported(world):
-    return [(event[1], event[3]) for event in world.events]
+def reported(rig):
+    return [(event[1], event[3]) for event in rig.events]
 
 
-def running_entry(world):
-    (entry,) = open_entries(world.journal.path)
+def running_entry(rig):
+    (entry,) = open_entries(rig.journal.path)
     return entry
 
 
-def test_the_kernels_command_line(machine, world, tmp_path):
+def test_the_kernels_command_line(machine, rig, tmp_path):
     arguments = machine.command(7)
-    assert arguments[0] == str(world.kernel)
+    assert arguments[0] == str(rig.kernel)
     assert {
         "mem=256M",
         "seccomp=on",
@@ -120,22 +120,22 @@ def test_the_kernels_command_line(machine, world, tmp_path):
         f"uml_dir={tmp_path}/rs-01",
         "net.ifnames=0",
     } <= set(arguments)
-    cards = [word for word in arguments if word.startswith("vec")]
+    cards = [argument for argument in arguments if argument.startswith("vec")]
     assert [card.partition(",depth")[0] for card in cards] == [
         "vec0:transport=tap,ifname=t0n0,mac=52:54:00:fe:00:0b",
         "vec1:transport=tap,ifname=t0n1,mac=52:54:00:fe:01:0b",
     ]
 
 
-def test_the_compiled_kernel_is_booted_if_selected_and_recorded_in_the_run(machine, world, monkeypatch):
+def test_the_compiled_kernel_is_booted_if_selected_and_recorded_in_the_run(machine, rig, monkeypatch):
     compiled = SimpleNamespace(binary=Path("/cache/linux"), source="7.2.13-1", recipe="abc")
     monkeypatch.setattr("fenceline.machines.virtual.kernel_build.find_kernel", lambda: compiled)
-    world.image.packages.write_text("")
-    assert machine.command(7)[0] == str(world.kernel), "that it is there is not enough"
+    rig.image.packages.write_text("")
+    assert machine.command(7)[0] == str(rig.kernel), "that it is there is not enough"
     monkeypatch.setenv("FENCELINE_UML_KERNEL", "own")
     assert machine.command(7)[0] == "/cache/linux"
-    assert versions_in(world.image, "uml") == {"image": "k", "kernel": "7.2.13-1 abc"}
-    for driver, is_own in ((UmlDriver(world.context), True), (world.driver, False)):
+    assert versions_in(rig.image, "uml") == {"image": "k", "kernel": "7.2.13-1 abc"}
+    for driver, is_own in ((UmlDriver(rig.context), True), (rig.driver, False)):
         driver.seed(seed := Seed())
         assert ("/usr/local/sbin/modprobe" in seed.files) is (driver.boot_time > 0) is is_own
 
@@ -148,17 +148,17 @@ def test_a_missing_selected_kernel_is_an_error(machine, monkeypatch, choice, wor
         machine.start()
 
 
-def test_a_kernel_without_seccomp(machine, world):
-    world.image.facts["uml_is_seccomp"] = False
+def test_a_kernel_without_seccomp(machine, rig):
+    rig.image.facts["uml_is_seccomp"] = False
     assert "seccomp=on" not in machine.command(7)
 
 
-def test_start_and_power_cut(machine, world):
+def test_start_and_power_cut(machine, rig):
     assert machine.power() is Power.OFF and machine.agent_stream() is None
     before = time.monotonic_ns()
     machine.start()
     assert machine.power() is Power.ON
-    entry = running_entry(world)
+    entry = running_entry(rig)
     pid = entry.undo["pid"]
     assert entry.kind == "process" and entry.undo["group"] and process.is_same_process(pid, entry.undo["start_time"])
     eventually(lambda: "child" in machine.spec.console.read_text())
@@ -167,15 +167,15 @@ def test_start_and_power_cut(machine, world):
     stamp = machine.power_off("fence")
     assert machine.power() is Power.OFF
     assert process.group_members(pid) == []  # the whole group, at once
-    assert reported(world) == [("power.on", {}), ("power.off", {"why": "fence"})]
-    assert before < world.events[0][2] <= world.events[1][2] == stamp <= time.monotonic_ns()
-    assert open_entries(world.journal.path) == []
-    assert machine.power_off() == stamp and len(world.events) == 2  # a second power_off does nothing
+    assert reported(rig) == [("power.on", {}), ("power.off", {"why": "fence"})]
+    assert before < rig.events[0][2] <= rig.events[1][2] == stamp <= time.monotonic_ns()
+    assert open_entries(rig.journal.path) == []
+    assert machine.power_off() == stamp and len(rig.events) == 2  # a second power_off does nothing
 
 
-def test_the_kernel_gets_the_console_but_not_the_environment(machine, monkeypatch, world):
+def test_the_kernel_gets_the_console_but_not_the_environment(machine, monkeypatch, rig):
     monkeypatch.setenv("SECRET", "x")
-    world.kernel.write_text("#!/bin/sh\nenv; echo done; exec sleep 1000\n")
+    rig.kernel.write_text("#!/bin/sh\nenv; echo done; exec sleep 1000\n")
     machine.start()
     eventually(lambda: "done" in machine.spec.console.read_text())
     assert "SECRET" not in machine.spec.console.read_text()
@@ -195,7 +195,7 @@ def test_the_agent_stream_is_readable(machine):
 
 
 @pytest.mark.skipif(os.geteuid() != 0, reason="needs root, to go before others")
-def test_a_machine_started_by_an_observer_thread_has_normal_priority(machine, world):
+def test_a_machine_started_by_an_observer_thread_has_normal_priority(machine, rig):
     """Regression: a fenced node always came back with the observers' nice value of -15."""
     loop = ObserverLoop(EventLog())
     try:
@@ -204,7 +204,7 @@ def test_a_machine_started_by_an_observer_thread_has_normal_priority(machine, wo
         assert nice == [-15]
         loop.call(machine.start)
         eventually(lambda: "child" in machine.spec.console.read_text())
-        members = process.group_members(running_entry(world).undo["pid"])
+        members = process.group_members(running_entry(rig).undo["pid"])
         assert len(members) == 2
         assert {os.getpriority(os.PRIO_PROCESS, pid) for pid in members} == {
             os.getpriority(os.PRIO_PROCESS, os.getpid())
@@ -231,24 +231,24 @@ def test_start_twice_is_an_error(machine):
         machine.start()
 
 
-def test_reset(machine, world):
+def test_reset(machine, rig):
     machine.start()
-    pid = running_entry(world).undo["pid"]
+    pid = running_entry(rig).undo["pid"]
     machine.reset("fence")
-    assert running_entry(world).undo["pid"] != pid
-    assert reported(world) == [("power.on", {}), ("power.off", {"why": "fence"}), ("power.on", {})]
+    assert running_entry(rig).undo["pid"] != pid
+    assert reported(rig) == [("power.on", {}), ("power.off", {"why": "fence"}), ("power.on", {})]
 
 
 def state_of(pid):
     return Path(f"/proc/{pid}/stat").read_text().rpartition(")")[2].split()[0]
 
 
-def test_pause_and_resume(machine, world):
+def test_pause_and_resume(machine, rig):
     machine.start()
-    pid = running_entry(world).undo["pid"]
+    pid = running_entry(rig).undo["pid"]
     eventually(lambda: len(process.group_members(pid)) == 2)
     stopped = []
-    world.stopped = lambda: stopped.append({state_of(member) for member in process.group_members(pid)})
+    rig.stopped = lambda: stopped.append({state_of(member) for member in process.group_members(pid)})
     machine.pause()
     assert machine.power() is Power.PAUSED
     assert stopped == [{"T"}]  # at the time of the event
@@ -257,10 +257,10 @@ def test_pause_and_resume(machine, world):
     machine.resume()
     assert machine.power() is Power.ON
     eventually(lambda: "T" not in {state_of(member) for member in process.group_members(pid)})
-    assert [kind for kind, _ in reported(world)] == ["power.on", "power.paused", "power.resumed"]
+    assert [kind for kind, _ in reported(rig)] == ["power.on", "power.paused", "power.resumed"]
 
 
-def test_the_power_of_a_paused_machine_can_be_cut(machine, world):
+def test_the_power_of_a_paused_machine_can_be_cut(machine, rig):
     machine.start()
     machine.pause()
     machine.power_off("fence")
@@ -270,30 +270,30 @@ def test_the_power_of_a_paused_machine_can_be_cut(machine, world):
 
 
 @pytest.mark.parametrize("action", ["pause", "resume", "panic"])
-def test_operations_on_a_machine_that_is_off_fail(machine, world, action):
+def test_operations_on_a_machine_that_is_off_fail(machine, rig, action):
     with pytest.raises(MachineError, match="rs-01 is off"):
         getattr(machine, action)()
-    assert machine.power() is Power.OFF and world.events == []
+    assert machine.power() is Power.OFF and rig.events == []
 
 
-def test_a_kernel_that_ends_by_itself_has_crashed(machine, world):
-    world.kernel.write_text("#!/bin/sh\nsleep 1000 & exit 1\n")  # and leaves a child
+def test_a_kernel_that_ends_by_itself_has_crashed(machine, rig):
+    rig.kernel.write_text("#!/bin/sh\nsleep 1000 & exit 1\n")  # and leaves a child
     machine.start()
-    pid = world.events and world.context.journal and open_entries(world.journal.path)
+    pid = rig.events and rig.context.journal and open_entries(rig.journal.path)
     eventually(lambda: machine.power() is Power.OFF)
-    eventually(lambda: len(world.events) == 2)
-    assert reported(world)[1] == ("power.off", {"why": "crash"})
-    assert open_entries(world.journal.path) == []
+    eventually(lambda: len(rig.events) == 2)
+    assert reported(rig)[1] == ("power.off", {"why": "crash"})
+    assert open_entries(rig.journal.path) == []
     for entry in pid:
         assert process.group_members(entry.undo["pid"]) == []
 
 
 @pytest.mark.parametrize("words", ["Power down", "System halted"])  # as `poweroff` and `halt` in a guest end it
-def test_a_kernel_that_was_shut_down_from_inside_has_not_crashed(machine, world, words):
-    world.kernel.write_text(f"#!/bin/sh\necho '[   12.3] reboot: {words}'\n")
+def test_a_kernel_that_was_shut_down_from_inside_has_not_crashed(machine, rig, words):
+    rig.kernel.write_text(f"#!/bin/sh\necho '[   12.3] reboot: {words}'\n")
     machine.start()
-    eventually(lambda: len(world.events) == 2)
-    assert reported(world)[1] == ("power.off", {"why": "poweroff"}) and machine.power() is Power.OFF
+    eventually(lambda: len(rig.events) == 2)
+    assert reported(rig)[1] == ("power.off", {"why": "poweroff"}) and machine.power() is Power.OFF
     machine.start()
 
 
@@ -315,40 +315,40 @@ exec {folder}/reset
         ("watchdog: watchdog1: watchdog did not stop!\nsysrq: Resetting", "sysrq"),
     ],
 )
-def test_a_kernel_that_resets_itself_is_seen_and_starts_again(machine, world, tmp_path, words, why):
+def test_a_kernel_that_resets_itself_is_seen_and_starts_again(machine, rig, tmp_path, words, why):
     machine.spec.console.write_text("softdog: Initiating system reboot\n")  # from an earlier boot
-    world.kernel.write_text(RESETS.format(mark=tmp_path / "mark", words=words, folder=tmp_path))
+    rig.kernel.write_text(RESETS.format(mark=tmp_path / "mark", words=words, folder=tmp_path))
     machine.start()
-    eventually(lambda: len(world.events) == 3)
-    assert reported(world) == [("power.on", {}), ("power.off", {"why": why}), ("power.on", {})]
-    assert machine.power() is Power.ON and running_entry(world).undo["pid"]
+    eventually(lambda: len(rig.events) == 3)
+    assert reported(rig) == [("power.on", {}), ("power.off", {"why": why}), ("power.on", {})]
+    assert machine.power() is Power.ON and running_entry(rig).undo["pid"]
 
 
-def test_a_kernel_that_panics_during_a_watchdog_reset_starts_again(machine, world, tmp_path):
-    world.kernel.write_text(
+def test_a_kernel_that_panics_during_a_watchdog_reset_starts_again(machine, rig, tmp_path):
+    rig.kernel.write_text(
         RESETS.format(mark=tmp_path / "mark", words="softdog: Initiating system reboot", folder=tmp_path / "nowhere")
     )
     machine.start()
-    eventually(lambda: len(world.events) == 3)
-    assert reported(world) == [("power.on", {}), ("power.off", {"why": "watchdog"}), ("power.on", {})]
+    eventually(lambda: len(rig.events) == 3)
+    assert reported(rig) == [("power.on", {}), ("power.off", {"why": "watchdog"}), ("power.on", {})]
 
 
-def test_the_kernels_argv0_is_the_reset_script(machine, world):
+def test_the_kernels_argv0_is_the_reset_script(machine, rig):
     """UML resets itself by executing its argv[0]."""
-    world.kernel.unlink()
-    world.kernel.symlink_to("/usr/bin/tail")  # a binary, because a script's argv[0] would be its interpreter
-    machine.command = lambda pipe: [str(world.kernel), "-f", "/dev/null"]
+    rig.kernel.unlink()
+    rig.kernel.symlink_to("/usr/bin/tail")  # a binary, because a script's argv[0] would be its interpreter
+    machine.command = lambda pipe: [str(rig.kernel), "-f", "/dev/null"]
     machine.start()
-    pid = running_entry(world).undo["pid"]
+    pid = running_entry(rig).undo["pid"]
     eventually(lambda: Path(f"/proc/{pid}/cmdline").read_bytes().split(b"\0")[1:3] == [b"-f", b"/dev/null"])
-    assert Path(f"/proc/{pid}/cmdline").read_bytes().split(b"\0")[0].decode() == f"{world.context.folder}/reset"
+    assert Path(f"/proc/{pid}/cmdline").read_bytes().split(b"\0")[0].decode() == f"{rig.context.folder}/reset"
 
 
-def test_a_missing_kernel_is_an_error(machine, world):
-    world.kernel.unlink()
+def test_a_missing_kernel_is_an_error(machine, rig):
+    rig.kernel.unlink()
     with pytest.raises(HostError, match="can't start .*linux.uml"):
         machine.start()
-    assert machine.power() is Power.OFF and open_entries(world.journal.path) == [] and world.events == []
+    assert machine.power() is Power.OFF and open_entries(rig.journal.path) == [] and rig.events == []
 
 
 @pytest.fixture
@@ -357,30 +357,30 @@ def mconsole(tmp_path, monkeypatch):
     folder = tmp_path / "bin"
     folder.mkdir()
 
-    def go(text):
+    def install(text):
         (folder / "uml_mconsole").write_text("#!/bin/sh\n" + text)
         (folder / "uml_mconsole").chmod(0o755)
         monkeypatch.setenv("PATH", f"{folder}:{os.environ['PATH']}")
 
-    return go
+    return install
 
 
-def test_panic(machine, world, mconsole):
+def test_panic(machine, rig, mconsole):
     machine.start()
-    pid = running_entry(world).undo["pid"]
+    pid = running_entry(rig).undo["pid"]
     (watcher,) = (thread for thread in threading.enumerate() if thread.name == "uml-rs-01")
     mconsole(f'echo "$@" > {machine.spec.folder}/asked; kill -9 {pid}')
     machine.panic()
     assert machine.power() is Power.OFF
     assert (machine.spec.folder / "asked").read_text() == f"{machine.spec.folder}/rs-01/mconsole sysrq c\n"
-    assert reported(world)[-1] == ("power.off", {"why": "panic"})
+    assert reported(rig)[-1] == ("power.off", {"why": "panic"})
     assert process.group_members(pid) == []
     watcher.join(WAIT_TIMEOUT_S)
     # it is not reported again
-    assert not watcher.is_alive() and [kind for kind, _ in reported(world)].count("power.off") == 1
+    assert not watcher.is_alive() and [kind for kind, _ in reported(rig)].count("power.off") == 1
 
 
-def test_a_panic_request_without_effect_is_an_error(machine, world, mconsole, monkeypatch):
+def test_a_panic_request_without_effect_is_an_error(machine, rig, mconsole, monkeypatch):
     machine.start()
     mconsole("echo 'no such console' >&2; exit 1")
     monkeypatch.setattr(process, "wait_exit", lambda pid, within: False)
@@ -397,7 +397,7 @@ def test_missing_uml_mconsole_is_a_host_error(machine, monkeypatch, tmp_path):
         machine.panic()
 
 
-def test_cables(machine, world):
+def test_cables(machine, rig):
     cable = machine.link("service")
     assert cable.is_up()
     cable.down()
@@ -405,17 +405,17 @@ def test_cables(machine, world):
     assert not cable.is_up() and machine.link("heartbeat").is_up()
     cable.up()
     assert cable.is_up()
-    assert reported(world) == [("link.down", {"network": "service"})] * 2 + [("link.up", {"network": "service"})]
+    assert reported(rig) == [("link.down", {"network": "service"})] * 2 + [("link.up", {"network": "service"})]
     with pytest.raises(MachineError, match="rs-01 is not plugged into storage"):
         machine.link("storage")
 
 
-def test_close_may_be_repeated_and_leaves_nothing(machine, world):
+def test_close_may_be_repeated_and_leaves_nothing(machine, rig):
     machine.start()
-    pid = running_entry(world).undo["pid"]
-    world.driver.close()
-    world.driver.close()
-    assert process.group_members(pid) == [] and open_entries(world.journal.path) == []
+    pid = running_entry(rig).undo["pid"]
+    rig.driver.close()
+    rig.driver.close()
+    assert process.group_members(pid) == [] and open_entries(rig.journal.path) == []
     assert machine.agent_stream() is None
 
 
@@ -427,5 +427,5 @@ def test_console_tail(tmp_path):
     assert lines == [f"last lines of {path}:", "  line 9998", "  line 9999", "  \ufffd"]
 
 
-def kinds(world):
-    return [event[1] for event in world.events]
+def kinds(rig):
+    return [event[1] for event in rig.events]

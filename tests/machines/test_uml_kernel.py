@@ -22,7 +22,7 @@ PTRACE = 'case "$*" in *seccomp=on*) exit 1;; esac; echo "Linux version 9.9"; ec
 
 def make_kernel(
     folder: Path,
-    does: str = BOOTS,
+    behaviour: str = BOOTS,
     modules: tuple[str, ...] = MODULES,
     version: str = "9.9.1",
     config: str = "CONFIG_UML_NET_VECTOR=y",
@@ -30,14 +30,14 @@ def make_kernel(
     (folder / "modules").mkdir(parents=True, exist_ok=True)
     (folder / "modules/modules.dep").write_text("".join(f"kernel/x/{name}.ko: \n" for name in modules))
     binary = folder / "linux.uml"
-    binary.write_text(f'#!/bin/sh\n# {config}\n[ "$1" = --version ] && echo {version} && exit\n{does}\n')
+    binary.write_text(f'#!/bin/sh\n# {config}\n[ "$1" = --version ] && echo {version} && exit\n{behaviour}\n')
     binary.chmod(0o755)
     return binary
 
 
-@pytest.mark.parametrize(("does", "seccomp"), [(BOOTS, True), (PTRACE, False)])
-def test_a_kernel_that_boots_is_accepted(tmp_path, does, seccomp):
-    assert verify_kernel(make_kernel(tmp_path, does), tmp_path / "modules", tmp_path / "log") is seccomp
+@pytest.mark.parametrize(("behaviour", "seccomp"), [(BOOTS, True), (PTRACE, False)])
+def test_a_kernel_that_boots_is_accepted(tmp_path, behaviour, seccomp):
+    assert verify_kernel(make_kernel(tmp_path, behaviour), tmp_path / "modules", tmp_path / "log") is seccomp
     assert "Linux version 9.9" in (tmp_path / "log").read_text()
 
 
@@ -55,7 +55,7 @@ def test_a_rejected_kernel_is_reported(tmp_path, changes, words):
 
 
 @pytest.mark.parametrize(
-    ("told", "words"),
+    ("apt_output", "words"),
     [
         (
             "E: Release file for http://m.test/unstable/InRelease is expired (invalid since 9d).",
@@ -64,10 +64,10 @@ def test_a_rejected_kernel_is_reported(tmp_path, changes, words):
         ("E: Failed to fetch", "reading Debian unstable's package list failed"),
     ],
 )
-def test_an_outdated_mirror_is_reported(tmp_path, monkeypatch, told, words):
+def test_an_outdated_mirror_is_reported(tmp_path, monkeypatch, apt_output, words):
     (tmp_path / "bin").mkdir()
     apt = tmp_path / "bin/apt-get"
-    apt.write_text(f"#!/bin/sh\necho '{told}'\nexit 100\n")
+    apt.write_text(f"#!/bin/sh\necho '{apt_output}'\nexit 100\n")
     apt.chmod(0o755)
     monkeypatch.setenv("PATH", str(tmp_path / "bin"), prepend=":")
     monkeypatch.setenv("FENCELINE_MIRROR", "http://m.test")
@@ -76,7 +76,7 @@ def test_an_outdated_mirror_is_reported(tmp_path, monkeypatch, told, words):
 
 
 @pytest.fixture
-def world(tmp_path, monkeypatch):
+def fetch_kernel(tmp_path, monkeypatch):
     """Return a function that fetches a kernel. Debian's newest behaves as ``newest``, and the host has none."""
     monkeypatch.setenv("FENCELINE_CACHE", str(tmp_path / "cache"))
     monkeypatch.setattr(kernel, "HOST_BINARY", tmp_path / "none")
@@ -93,44 +93,44 @@ def world(tmp_path, monkeypatch):
         out = tmp_path / f"out-{version}"
         return fetch_uml_kernel(out, out, tmp_path / "log", messages.append), out
 
-    fetch.said = messages
+    fetch.messages = messages
     return fetch
 
 
-def test_the_newest_kernel_is_selected_and_recorded(world):
-    got, out = world(BOOTS, "9.9.1")
-    assert (got.version, got.package, got.source, got.seccomp) == ("9.9.1", "9.9.1um1", "unstable", True)
-    assert json.loads((out / "uml-kernel.json").read_text())["package"] == "9.9.1um1" and not world.said
+def test_the_newest_kernel_is_selected_and_recorded(fetch_kernel):
+    kernel, out = fetch_kernel(BOOTS, "9.9.1")
+    assert (kernel.version, kernel.package, kernel.source, kernel.seccomp) == ("9.9.1", "9.9.1um1", "unstable", True)
+    assert json.loads((out / "uml-kernel.json").read_text())["package"] == "9.9.1um1" and not fetch_kernel.messages
 
 
-def test_the_last_working_kernel_is_used_if_the_newest_does_not_boot(world):
-    world(BOOTS, "9.9.1")
-    world(BOOTS, "9.9.2")
-    got, _ = world(PANICS, "9.9.3")
-    assert (got.version, got.package, got.source) == ("9.9.2", "9.9.2um1", "kept")
-    assert "unstable: the UML kernel" in world.said[0] and "does not boot" in world.said[0]
-    assert world(BOOTS, "9.9.4")[0].version == "9.9.4"
+def test_the_last_working_kernel_is_used_if_the_newest_does_not_boot(fetch_kernel):
+    fetch_kernel(BOOTS, "9.9.1")
+    fetch_kernel(BOOTS, "9.9.2")
+    kernel, _ = fetch_kernel(PANICS, "9.9.3")
+    assert (kernel.version, kernel.package, kernel.source) == ("9.9.2", "9.9.2um1", "kept")
+    assert "unstable: the UML kernel" in fetch_kernel.messages[0] and "does not boot" in fetch_kernel.messages[0]
+    assert fetch_kernel(BOOTS, "9.9.4")[0].version == "9.9.4"
 
 
-def test_all_reasons_are_reported_if_no_kernel_works(world, monkeypatch):
+def test_all_reasons_are_reported_if_no_kernel_works(fetch_kernel, monkeypatch):
     monkeypatch.setattr(verification, "BOOT_TIMEOUT_S", 0.2)
     with pytest.raises(
         UmlKernelError, match="unstable: .*does not boot.*kept: no earlier download worked.*host: .*user-mode-linux"
     ):
-        world(PANICS, "9.9.1")
+        fetch_kernel(PANICS, "9.9.1")
 
 
 def test_a_kernel_whose_cache_was_moved_finds_its_library_again(tmp_path):
     image = fake_image(tmp_path / "moved")
-    place = image.folder / "uml"
-    (place / "lib").mkdir(parents=True)
-    shutil.copy(shutil.which("true"), place / "linux.uml")
-    subprocess.run(["patchelf", "--set-interpreter", "/gone/lib/ld-linux-x86-64.so.2", place / "linux.uml"], check=True)
+    folder = image.folder / "uml"
+    (folder / "lib").mkdir(parents=True)
+    shutil.copy(shutil.which("true"), folder / "linux.uml")
+    subprocess.run(["patchelf", "--set-interpreter", "/gone/lib/ld-linux-x86-64.so.2", folder / "linux.uml"], check=True)
     relocate_kernel(image)  # it has no library of its own
     for name in ("ld-linux-x86-64.so.2", "libc.so.6"):
-        shutil.copy(Path("/lib/x86_64-linux-gnu") / name, place / "lib")
+        shutil.copy(Path("/lib/x86_64-linux-gnu") / name, folder / "lib")
     with pytest.raises(OSError):
-        subprocess.run([place / "linux.uml"])
+        subprocess.run([folder / "linux.uml"])
     relocate_kernel(image)
-    assert subprocess.run([place / "linux.uml"]).returncode == 0
-    assert sorted(path.name for path in place.iterdir()) == ["lib", "linux.uml"]
+    assert subprocess.run([folder / "linux.uml"]).returncode == 0
+    assert sorted(path.name for path in folder.iterdir()) == ["lib", "linux.uml"]

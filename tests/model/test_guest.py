@@ -27,9 +27,9 @@ def test_a_nodes_guest_is_merged_over_the_topologys():
             "rs-02": {"guest": {"run": ["true"]}},
         },
     )
-    one, two = topology.guest_of("rs-01"), topology.guest_of("rs-02")
-    assert (one.release, one.packages, one.files) == ("bookworm", ("a1", "b1"), {"/x": "1", "/y": "2"})
-    assert (two.release, two.run) == ("trixie", ("true",)) and topology.guest_of("san-01").release == "trixie"
+    first, second = topology.guest_of("rs-01"), topology.guest_of("rs-02")
+    assert (first.release, first.packages, first.files) == ("bookworm", ("a1", "b1"), {"/x": "1", "/y": "2"})
+    assert (second.release, second.run) == ("trixie", ("true",)) and topology.guest_of("san-01").release == "trixie"
 
 
 @pytest.mark.parametrize(

@@ -680,7 +680,7 @@ def test_inconsistencies_are_reported(name):
 
 def messages(module) -> list[str]:
     """Return a pattern for each message in ``module``, with a wildcard for each interpolated value."""
-    found = []
+    problems = []
     for node in ast.walk(ast.parse(Path(module.__file__).read_text())):
         if isinstance(node, ast.Call) and getattr(node.func, "id", "") == "Mistake":
             text = node.args[1]
@@ -699,8 +699,8 @@ def messages(module) -> list[str]:
         ):
             continue
         parts = text.values if isinstance(text, ast.JoinedStr) else [text]
-        found.append("".join(re.escape(part.value) if isinstance(part, ast.Constant) else ".+" for part in parts))
-    return found
+        problems.append("".join(re.escape(part.value) if isinstance(part, ast.Constant) else ".+" for part in parts))
+    return problems
 
 
 @functools.cache
@@ -800,8 +800,8 @@ def test_a_name_that_a_shell_would_split_is_refused():
 
 
 def test_all_bad_fields_are_reported_at_once():
-    found = errors(stack__token="soon", nodes__rs_01={"rolle": 1}, fencing__method="prayer")
-    assert sorted(line.partition(":")[0] for line in found) == [
+    problems = errors(stack__token="soon", nodes__rs_01={"rolle": 1}, fencing__method="prayer")
+    assert sorted(line.partition(":")[0] for line in problems) == [
         "fencing.method",
         "nodes.rs-01.rolle",
         "stack.pacemaker.token",
@@ -809,13 +809,13 @@ def test_all_bad_fields_are_reported_at_once():
 
 
 def test_all_inconsistencies_are_reported_at_once():
-    found = errors(
+    problems = errors(
         storage__iscsi__target="nas",
         stack__quorum={"policy": "qdevice"},
         fencing__delay={"x": 1},
         services__web__domain__nodes=["y"],
     )
-    assert sorted(line.partition(":")[0] for line in found) == [
+    assert sorted(line.partition(":")[0] for line in problems) == [
         "fencing.delay.x",
         "services.web.domain.nodes",
         "stack.quorum.device",
@@ -888,11 +888,11 @@ def test_the_stable_name_of_an_unnamed_file_is_its_absolute_path(tmp_path, monke
 
 
 def test_a_project_topology_hides_the_shipped_one(tmp_path):
-    own = tmp_path / "web-iscsi.yaml"
-    own.write_text("")
-    assert find_topology("web-iscsi", [tmp_path]) == own
+    path = tmp_path / "web-iscsi.yaml"
+    path.write_text("")
+    assert find_topology("web-iscsi", [tmp_path]) == path
     known = known_topologies([tmp_path])
-    assert known[0] == own and [path.stem for path in known].count("web-iscsi") == 1
+    assert known[0] == path and [path.stem for path in known].count("web-iscsi") == 1
     assert len(known) == len(SHIPPED)
 
 
@@ -905,9 +905,9 @@ def test_off_is_a_string_and_not_a_boolean(tmp_path):
         .replace("action: reboot", "action: off\n  extra: {ipmi: {pcmk_reboot_action: off, method: onoff}}")
         .replace("policy: two_node", "policy: two_node, wait_for_all: off")
     )
-    made = load_topology(str(path))
-    assert (made.fencing.action, made.fencing.extra["ipmi"]["pcmk_reboot_action"]) == ("off", "off")
-    assert made.stack.quorum.wait_for_all is False
+    topology = load_topology(str(path))
+    assert (topology.fencing.action, topology.fencing.extra["ipmi"]["pcmk_reboot_action"]) == ("off", "off")
+    assert topology.stack.quorum.wait_for_all is False
 
 
 def test_a_folder_is_not_a_topology(tmp_path):

@@ -75,7 +75,7 @@ def test_ten_percent_loss_exceeds_the_tolerated_rate():
 
 
 def test_the_shipped_scenarios_use_clearly_intolerable_loss_rates():
-    percents = [float(word) / 100 for word in re.findall(r"([0-9.]+) % of the packets", FEATURE.read_text())]
+    percents = [float(number) / 100 for number in re.findall(r"([0-9.]+) % of the packets", FEATURE.read_text())]
     totem = Totem.of(load_topology("web-iscsi"))
     assert percents and all(totem.split_probability(share, 15) > 0.999 for share in percents)
     assert "as many of the packets on the heartbeat network are dropped as the cluster tolerates" in FEATURE.read_text()

@@ -29,7 +29,7 @@ def loop(log, monkeypatch):
 
 
 @pytest.fixture
-def world():
+def simulation():
     """A ``loop`` with its ``log`` on a fake ``clock``, so that timing is exact."""
     clock = SimulatedClock()
     log = EventLog(clock=clock)

@@ -40,8 +40,8 @@ DONE = struct.pack("=IHHIII", 20, 3, 2, 0, 0, 0)
 
 
 def test_mountinfo():
-    found = agent.parse_mountinfo(MOUNTINFO, ["/srv/www", "/srv/my site", "/none"])
-    assert found == {"/srv/www": ("/dev/sdb", "xfs"), "/srv/my site": ("10.0.0.1:/x\\y", "nfs")}
+    mounts = agent.parse_mountinfo(MOUNTINFO, ["/srv/www", "/srv/my site", "/none"])
+    assert mounts == {"/srv/www": ("/dev/sdb", "xfs"), "/srv/my site": ("10.0.0.1:/x\\y", "nfs")}
     assert agent.parse_mountinfo(MOUNTINFO, ["/nowhere"]) == {}
     assert agent.parse_mountinfo("35 21 8:0 / /srv/www rw - ext4 /dev/a b rw\n", ["/srv/www"])
 
@@ -108,12 +108,12 @@ def test_a_full_port_never_blocks_and_ticks_go_first(pipe):
     out.put("mount", {"mountpoint": "/srv/www"})
     out.flush()  # would wait for ever if it blocked
     assert out.size <= agent.SOFT_LIMIT + 100
-    got = b""
+    received = b""
     while out.size:
-        got += os.read(read, 1 << 20)
+        received += os.read(read, 1 << 20)
         out.flush()
-    got += os.read(read, 1 << 20)
-    lines = [json.loads(line) for line in got.splitlines()]
+    received += os.read(read, 1 << 20)
+    lines = [json.loads(line) for line in received.splitlines()]
     assert lines[-1]["kind"] == "mount"
     assert not out.lost
 
@@ -157,26 +157,26 @@ def test_a_log_is_followed_through_rotation_and_truncation(tmp_path):
 def test_a_flood_of_log_lines_is_cut_and_reported(tmp_path, pipe):
     path = tmp_path / "log"
     path.write_text("")
-    whole = agent.Agent({"logs": [str(path)]}, pipe[1])
+    subject = agent.Agent({"logs": [str(path)]}, pipe[1])
     path.write_text("line\n" * 1000)
-    whole.check_logs()
-    assert len(whole.out._lines) == agent.LOG_LINES_PER_S + 1
-    assert json.loads(whole.out._lines[-1])["data"]["line"] == "[fenceline: 800 lines dropped]"
+    subject.check_logs()
+    assert len(subject.out._lines) == agent.LOG_LINES_PER_S + 1
+    assert json.loads(subject.out._lines[-1])["data"]["line"] == "[fenceline: 800 lines dropped]"
 
 
 def test_pacemakers_fencing_target_is_reported(tmp_path, pipe):
     _, pattern = Pacemaker.unclean_log
     path = tmp_path / "pacemaker.log"
     path.write_text("")
-    whole = agent.Agent({"lines": {"unclean": [str(path), pattern]}}, pipe[1])
+    running_agent = agent.Agent({"lines": {"unclean": [str(path), pattern]}}, pipe[1])
     head = "Dec 21 08:00:06.100 beta pacemaker-schedulerd[146] "
     path.write_text(
         f"{head}(pe_fence_node) \twarning: Cluster node alpha will be fenced: peer is no longer part of "
         f"the cluster\n{head}(schedule_fencing) \twarning: Scheduling node alpha for fencing\n"
         f"{head}(pe_fence_node) \twarning: Remote node far is unclean: connection is unrecoverable\n"
     )
-    whole.check_lines()
-    assert [json.loads(line) for line in whole.out._lines] == [
+    running_agent.check_lines()
+    assert [json.loads(line) for line in running_agent.out._lines] == [
         {"kind": "unclean", "data": {"target": "alpha", "why": "peer is no longer part of the cluster"}},
         {"kind": "unclean", "data": {"target": "far", "why": "connection is unrecoverable"}},
     ]
@@ -185,7 +185,7 @@ def test_pacemakers_fencing_target_is_reported(tmp_path, pipe):
 def test_the_begin_of_a_start_or_stop_is_reported(tmp_path, pipe):
     path = tmp_path / "pacemaker.log"
     path.write_text("")
-    whole = agent.Agent(
+    running_agent = agent.Agent(
         {
             "lines": {
                 "stop.begin": [str(path), Pacemaker.stop_log[1]],
@@ -198,8 +198,8 @@ def test_the_begin_of_a_start_or_stop_is_reported(tmp_path, pipe):
     path.write_text(
         f"{head} action:start call_id:31\n{head} action:monitor call_id:32\n{head} action:stop call_id:41\n"
     )
-    whole.check_lines()
-    assert [json.loads(line) for line in whole.out._lines] == [
+    running_agent.check_lines()
+    assert [json.loads(line) for line in running_agent.out._lines] == [
         {"kind": "start.begin", "data": {"resource": "web-resource"}},
         {"kind": "stop.begin", "data": {"resource": "web-resource"}},
     ]
@@ -221,19 +221,19 @@ def test_registered_keys():
 
 def test_a_preempted_key_is_reported(tmp_path, pipe):
     holder, keys = tmp_path / "res_holder", tmp_path / "res_pr_registered_i_pts"
-    whole = agent.Agent({"keys": {"disks": {"www": str(tmp_path)}, "initiators": INITIATORS}}, pipe[1])
-    whole.check_keys()  # the target is still being created
+    running_agent = agent.Agent({"keys": {"disks": {"www": str(tmp_path)}, "initiators": INITIATORS}}, pipe[1])
+    running_agent.check_keys()  # the target is still being created
     holder.write_text("No SPC-3 Reservation holder\n")
     keys.write_text("SPC-3 PR Registrations:\nNone\n")
-    whole.check_keys()
+    running_agent.check_keys()
     holder.write_text("SPC-3 Reservation: iSCSI Initiator: iqn.2026-01.io.fenceline:web:node1,i,0x00023d000001\n")
     keys.write_text(REGISTERED)
-    whole.check_keys()
+    running_agent.check_keys()
     keys.write_text("".join(line for line in REGISTERED.splitlines(True) if "node2" not in line))
-    whole.check_keys()
-    whole.check_keys()
-    told = [json.loads(line)["data"] for line in whole.out._lines]
-    assert [(one["node"], one["registered"], one["writes"], one["preempted"]) for one in told] == [
+    running_agent.check_keys()
+    running_agent.check_keys()
+    reports = [json.loads(line)["data"] for line in running_agent.out._lines]
+    assert [(report["node"], report["registered"], report["writes"], report["preempted"]) for report in reports] == [
         ("node1", False, True, False),
         ("node2", False, True, False),
         ("node1", True, True, False),
@@ -246,41 +246,41 @@ def test_a_virtual_machine_has_its_address_and_its_port_where_it_runs(pipe, monk
     from fenceline.daemons.virtual_machine import watch
 
     monkeypatch.setitem(sys.modules, "machinewatch", watch)  # as the seed puts it beside the agent
-    whole = agent.Agent({"machines": {"guest-1": {"ip": "192.168.87.201", "port": 8081}}}, pipe[1])
+    running_agent = agent.Agent({"machines": {"guest-1": {"ip": "192.168.87.201", "port": 8081}}}, pipe[1])
 
-    def told():
-        lines = [json.loads(line) for line in whole.out._lines]
-        whole.out._lines.clear()
+    def take_reports():
+        lines = [json.loads(line) for line in running_agent.out._lines]
+        running_agent.out._lines.clear()
         return [(line["kind"], line["data"]["present"]) for line in lines if line["kind"] in ("address", "listen")]
 
-    whole.report_all()
-    assert told() == [("address", False), ("listen", False)]
-    whole._report_machine("guest-1", True)
-    assert told() == [("address", True), ("listen", True)]
-    whole.report_all()  # report everything again, as after a blocked port
-    assert told() == [("address", True), ("listen", True)]
+    running_agent.report_all()
+    assert take_reports() == [("address", False), ("listen", False)]
+    running_agent._report_machine("guest-1", True)
+    assert take_reports() == [("address", True), ("listen", True)]
+    running_agent.report_all()  # report everything again, as after a blocked port
+    assert take_reports() == [("address", True), ("listen", True)]
 
 
 def test_changes_during_a_port_scan_are_reported_first(pipe, monkeypatch):
     """A port and an address are then reported in the order in which they appeared."""
-    made = agent.Agent({"addresses": ["127.0.0.1"], "ports": [1]}, pipe[1])
+    subject = agent.Agent({"addresses": ["127.0.0.1"], "ports": [1]}, pipe[1])
     monkeypatch.setattr(agent, "parse_listening", lambda _data, _ports: ({1}, True))
-    made.listening = set()
-    made._request_address_dump()
-    made.check_ports()
-    assert [json.loads(line)["kind"] for line in made.out._lines] == ["address", "listen"]
+    subject.listening = set()
+    subject._request_address_dump()
+    subject.check_ports()
+    assert [json.loads(line)["kind"] for line in subject.out._lines] == ["address", "listen"]
 
 
 def test_ports_are_scanned_only_on_kernel_notifications_if_available(pipe, monkeypatch, tmp_path):
     monkeypatch.setattr(agent, "LISTENERS_FILE", str(tmp_path / "listeners"))
-    untold = agent.Agent({"ports": [1]}, pipe[1])
+    without_reports = agent.Agent({"ports": [1]}, pipe[1])
     (tmp_path / "listeners").touch()
-    told = agent.Agent({"ports": [1]}, pipe[1])
-    for made in (untold, told):
-        made.check_ports()
-    assert untold._ports_may_have_changed and not told._ports_may_have_changed
-    told._dispatch([(told._listeners, select.POLLPRI)])
-    assert told._ports_may_have_changed
+    with_reports = agent.Agent({"ports": [1]}, pipe[1])
+    for subject in (without_reports, with_reports):
+        subject.check_ports()
+    assert without_reports._ports_may_have_changed and not with_reports._ports_may_have_changed
+    with_reports._dispatch([(with_reports._listeners, select.POLLPRI)])
+    assert with_reports._ports_may_have_changed
 
 
 class RunningAgent:
@@ -354,8 +354,8 @@ class RunningAgent:
         except OSError:
             return
         assert b"\r" not in chunk, "the port is not raw"
-        *whole, self.rest = (self.rest + chunk).split(b"\n")
-        self.lines += [json.loads(line) for line in whole]
+        *complete_lines, self.rest = (self.rest + chunk).split(b"\n")
+        self.lines += [json.loads(line) for line in complete_lines]
 
     def close(self) -> None:
         self.process.kill()
@@ -378,44 +378,44 @@ def soon(within: float, *steps: Callable[[], float]) -> None:
 
 
 @pytest.fixture
-def whole(tmp_path):
+def running_agent(tmp_path):
     if os.geteuid() != 0:
         pytest.skip("needs root to make namespaces")
     for tool in ("unshare", "nsenter", "ip", "mount"):
         if shutil.which(tool) is None:
             pytest.skip(f"{tool} is not installed")
-    made = RunningAgent(tmp_path)
-    yield made
-    made.close()
+    running = RunningAgent(tmp_path)
+    yield running
+    running.close()
 
 
-def test_without_corosync_there_is_no_quorum(whole):
-    whole.wait("quorum", quorate=False, members=[])
-    whole.wait("tick")
+def test_without_corosync_there_is_no_quorum(running_agent):
+    running_agent.wait("quorum", quorate=False, members=[])
+    running_agent.wait("tick")
 
 
-def test_the_complete_agent(whole):
-    whole.wait("agent.start")
-    whole.wait("mount", mountpoint=str(whole.mountpoint), mounted=False)
-    whole.wait("listen", port=8080, present=False)
-    whole.wait("address", ip="192.168.98.244", present=False)
-    whole.wait("tick")
+def test_the_complete_agent(running_agent):
+    running_agent.wait("agent.start")
+    running_agent.wait("mount", mountpoint=str(running_agent.mountpoint), mounted=False)
+    running_agent.wait("listen", port=8080, present=False)
+    running_agent.wait("address", ip="192.168.98.244", present=False)
+    running_agent.wait("tick")
 
-    def told(command: str, kind: str, **data) -> float:
-        whole.run(*shlex.split(command))
-        return whole.wait(kind, **data)
+    def run_and_wait(command: str, kind: str, **data) -> float:
+        running_agent.run(*shlex.split(command))
+        return running_agent.wait(kind, **data)
 
     def logged() -> float:
-        with whole.log.open("a") as file:
+        with running_agent.log.open("a") as file:
             file.write("new\n")
-        return whole.wait("log", line="new")
+        return running_agent.wait("log", line="new")
 
     def listened() -> float:
         server = subprocess.Popen(
             [
                 "nsenter",
                 "-t",
-                str(whole.process.pid),
+                str(running_agent.process.pid),
                 "--net",
                 sys.executable,
                 "-S",
@@ -424,22 +424,22 @@ def test_the_complete_agent(whole):
             ]
         )
         try:
-            whole.wait("listen", present=True)
+            running_agent.wait("listen", present=True)
         finally:
             server.kill()
             server.wait()
-        return whole.wait("listen", present=False)
+        return running_agent.wait("listen", present=False)
 
     soon(
         0.1,
-        lambda: told(f"mount -t tmpfs disk {whole.mountpoint}", "mount", mounted=True, source="disk", fstype="tmpfs"),
-        lambda: told(f"umount {whole.mountpoint}", "mount", mounted=False, source="disk"),
+        lambda: run_and_wait(f"mount -t tmpfs disk {running_agent.mountpoint}", "mount", mounted=True, source="disk", fstype="tmpfs"),
+        lambda: run_and_wait(f"umount {running_agent.mountpoint}", "mount", mounted=False, source="disk"),
     )
     soon(
         0.1,
-        lambda: told("ip addr add 192.168.98.244/24 dev lo", "address", present=True, device="lo"),
-        lambda: told("ip addr del 192.168.98.244/24 dev lo", "address", present=False, device="lo"),
+        lambda: run_and_wait("ip addr add 192.168.98.244/24 dev lo", "address", present=True, device="lo"),
+        lambda: run_and_wait("ip addr del 192.168.98.244/24 dev lo", "address", present=False, device="lo"),
     )
     soon(0.5, logged)
     soon(0.3, listened)
-    assert whole.process.poll() is None
+    assert running_agent.process.poll() is None

@@ -23,39 +23,39 @@ def known(begin: float, end: float) -> KnownOutage:
 
 def test_a_known_outage_is_matched_with_its_error():
     log = Log().baseline().ready(0.5).good(0.1, 4, A).bad(4, 6).good(6, 9, A)
-    (found,) = compare([known(3.99, 5.99)], log.events, log.topology)
-    assert found.error == pytest.approx(0.02, abs=0.001)
-    assert found.within_bound
-    assert found.service_time == pytest.approx(0.004) and found.measurement_error == pytest.approx(0.016, abs=0.001)
-    assert summary([found])["own_p95"] == pytest.approx(0.016, abs=0.001)
+    (result,) = compare([known(3.99, 5.99)], log.events, log.topology)
+    assert result.error == pytest.approx(0.02, abs=0.001)
+    assert result.within_bound
+    assert result.service_time == pytest.approx(0.004) and result.measurement_error == pytest.approx(0.016, abs=0.001)
+    assert summary([result])["own_p95"] == pytest.approx(0.016, abs=0.001)
 
 
 def test_a_probe_sent_before_the_end_counts_as_measurement_error():
     log = Log().baseline().ready(0.5).good(0.1, 4, A).bad(4, 5.9).request(5.98, 0.4, True, A).good(6.4, 9, A)
-    (found,) = compare([known(3.99, 5.99)], log.events, log.topology)
-    assert found.service_time == 0 and found.measurement_error == found.error
+    (result,) = compare([known(3.99, 5.99)], log.events, log.topology)
+    assert result.service_time == 0 and result.measurement_error == result.error
 
 
 def test_a_probes_wait_before_the_outage_counts_as_service_time():
     log = Log().baseline().ready(0.5).good(0.1, 4, A).bad(4, 6).good(6, 9, A)
-    (found,) = compare([known(4.02, 6)], log.events, log.topology)
+    (result,) = compare([known(4.02, 6)], log.events, log.topology)
     first_in_vain = min(event.data["sent_ns"] for event in log.events if event.kind == "reply" and not event.data["ok"])
     assert first_in_vain < ns(4.02)
-    assert found.service_time == pytest.approx((ns(4.02) - first_in_vain) / 1e9 + 0.004)
+    assert result.service_time == pytest.approx((ns(4.02) - first_in_vain) / 1e9 + 0.004)
 
 
 def test_an_outage_that_was_not_reported_is_missed():
     log = Log().baseline().ready(0.5).good(0.1, 9, A)
-    (found,) = compare([known(4, 4.01)], log.events, log.topology)
-    assert found.reported is None
-    assert not found.within_bound
+    (result,) = compare([known(4, 4.01)], log.events, log.topology)
+    assert result.reported is None
+    assert not result.within_bound
 
 
 def test_an_error_beyond_the_bound_is_reported():
     log = Log().baseline().ready(0.5).good(0.1, 4, A).bad(4, 6).good(6, 9, A)
-    (found,) = compare([known(4.5, 5.5)], log.events, log.topology)
-    assert not found.within_bound
-    figures = summary([found, Comparison(known(3.99, 5.99), found.reported)])
+    (result,) = compare([known(4.5, 5.5)], log.events, log.topology)
+    assert not result.within_bound
+    figures = summary([result, Comparison(known(3.99, 5.99), result.reported)])
     assert (figures["n"], figures["missed"], figures["outside_bound"]) == (2, 0, 1)
     assert figures["max"] == pytest.approx(1.02, abs=0.001)
 
@@ -71,9 +71,9 @@ class Net:
     Its switch drops all packets while it is cut, and its TCP retransmits them as Linux does.
     """
 
-    def __init__(self, world) -> None:
-        self.world, self.chance, self.is_cut = world, random.Random(3), False
-        self.client = ClientObserver(SimpleNamespace(tcp_socket=None), topology(), world.log, world.loop)
+    def __init__(self, simulation) -> None:
+        self.simulation, self.chance, self.is_cut = simulation, random.Random(3), False
+        self.client = ClientObserver(SimpleNamespace(tcp_socket=None), topology(), simulation.log, simulation.loop)
         self.client._start_probe = self.ask
 
     def cut(self, address):
@@ -83,47 +83,47 @@ class Net:
         return self._set(False)
 
     def _set(self, is_cut):
-        before, self.is_cut = self.world.clock.now_ns(), is_cut
-        return before, self.world.clock.now_ns()
+        before, self.is_cut = self.simulation.clock.now_ns(), is_cut
+        return before, self.simulation.clock.now_ns()
 
     def ask(self, target):
-        asked = _Probe(target, SimpleNamespace(close=lambda: None), None, self.world.clock.now_ns())
-        self.client._open_probes[target].append(asked)
+        probe = _Probe(target, SimpleNamespace(close=lambda: None), None, self.simulation.clock.now_ns())
+        self.client._open_probes[target].append(probe)
 
         def connected():
-            asked.connected = True
-            self.carry(0.2, lambda: self.world.loop.later(self.chance.uniform(0.0003, 0.001), answered))
+            probe.connected = True
+            self.carry(0.2, lambda: self.simulation.loop.later(self.chance.uniform(0.0003, 0.001), answered))
 
         def answered():
             self.carry(
-                0.2, lambda: asked in self.client._open_probes[target] and self.client._finish(asked, Answer(True, A))
+                0.2, lambda: probe in self.client._open_probes[target] and self.client._finish(probe, Answer(True, A))
             )
 
         self.carry(1.0, connected)
 
-    def carry(self, again, there):
-        """A packet is ``there`` at once, or said ``again`` after so many seconds, then after twice as many."""
+    def carry(self, retry_s, deliver):
+        """Call ``deliver`` now, or retransmit after ``retry_s`` if the link is cut. Each retry doubles the delay."""
         if self.is_cut:
-            self.world.loop.later(again + self.chance.uniform(0, 0.01), lambda: self.carry(2 * again, there))
+            self.simulation.loop.later(retry_s + self.chance.uniform(0, 0.01), lambda: self.carry(2 * retry_s, deliver))
         else:
-            there()
+            deliver()
 
 
-def test_the_failover_time_is_within_its_error_bound(world):
+def test_the_failover_time_is_within_its_error_bound(simulation):
     """Test the client and the judge on a simulated network. benchmarks/failover_error.py uses a real one."""
-    net = Net(world)
+    net = Net(simulation)
     net.client.start()
-    world.log.record("scenario", None, "ready", {"service": "web"})
+    simulation.log.record("scenario", None, "ready", {"service": "web"})
     lengths, pause = lengths_and_pauses(20, 3)
-    found = summary(compare(inject(net, VIP, lengths, pause, world.clock), world.log.events(), topology()))
+    result = summary(compare(inject(net, VIP, lengths, pause, simulation.clock), simulation.log.events(), topology()))
     net.client.stop()
-    assert (found["n"], found["missed"], found["outside_bound"]) == (20, 0, 0), found
-    assert found["p95"] <= TARGET_P95_S, found
+    assert (result["n"], result["missed"], result["outside_bound"]) == (20, 0, 0), result
+    assert result["p95"] <= TARGET_P95_S, result
 
 
 @pytest.mark.skipif(os.geteuid() != 0 or not hasattr(socket, "AF_PACKET"), reason="needs root for the fabric")
 def test_a_known_outage_in_a_real_fabric_is_seen_completely(monkeypatch):
     """A busy host makes the outage longer, but it is never shorter than its error bound allows."""
     monkeypatch.setattr(calibration, "lengths_and_pauses", lambda count, seed: ([2.0], lambda: 1.2))
-    (found,) = measure(1, seed=3)
-    assert found.reported is not None and found.error >= -found.reported.plus_minus - found.known.plus_minus
+    (result,) = measure(1, seed=3)
+    assert result.reported is not None and result.error >= -result.reported.plus_minus - result.known.plus_minus

@@ -50,7 +50,7 @@ def test_a_stuck_capture_is_reported_and_the_others_are_stopped(monkeypatch):
         capture._running.append(made)
     with pytest.raises(HostError, match="tcpdump survives SIGKILL for 3 s: pid 4713$"):
         capture.stop()
-    assert [one.survives for one in processes] == [0, -1, -1]
+    assert [process.survives for process in processes] == [0, -1, -1]
     capture.stop()
 
 

@@ -88,10 +88,10 @@ def observing(server_or_port, log, loop):
 def server(monkeypatch):
     """A server whose clients have a long timeout, because the host may be busy."""
     monkeypatch.setattr(client_module, "PROBE_TIMEOUT_S", 600.0)
-    made = Server()
-    yield made
+    http_server = Server()
+    yield http_server
     with contextlib.suppress(OSError):
-        made.close()
+        http_server.close()
 
 
 def replies(log):
@@ -112,9 +112,9 @@ def test_answers_one_after_the_other(log, loop, server):
     with observing(server, log, loop) as observer:
         assert observer.services == ("web",)
         several(log, 30)
-    found = replies(log)
-    assert all(event.data["ok"] and event.node == event.data["from"] == "n1" for event in found)
-    assert all(0 <= event.late_ns <= event.t_ns - event.data["sent_ns"] for event in found)
+    events = replies(log)
+    assert all(event.data["ok"] and event.node == event.data["from"] == "n1" for event in events)
+    assert all(0 <= event.late_ns <= event.t_ns - event.data["sent_ns"] for event in events)
     assert not [event for event in log.events() if event.kind == "broken"]
 
 
@@ -123,42 +123,42 @@ class NoSocket:
         pass
 
 
-def silent(world, kind, connected=True, probe_interval_s=None, asked=lambda question: None):
+def silent(simulation, kind, connected=True, probe_interval_s=None, on_probe=lambda probe: None):
     """Return a client of ``kind`` whose probes are never answered. Each probe is passed to ``asked``."""
-    about = topology(80)
-    about.services["web"].probe_interval_s = probe_interval_s
-    observer = kind(Thing(tcp_socket=NoSocket), about, world.log, world.loop)
+    cluster_topology = topology(80)
+    cluster_topology.services["web"].probe_interval_s = probe_interval_s
+    observer = kind(Thing(tcp_socket=NoSocket), cluster_topology, simulation.log, simulation.loop)
 
     def ask(target):
-        question = client_module._Probe(target, NoSocket(), None, world.clock.now_ns())
-        question.connected = connected
-        observer._open_probes[target].append(question)
-        asked(question)
+        probe = client_module._Probe(target, NoSocket(), None, simulation.clock.now_ns())
+        probe.connected = connected
+        observer._open_probes[target].append(probe)
+        on_probe(probe)
 
     observer._start_probe = ask
     return observer
 
 
-def probes_per_second(world, kind, connected, after, probe_interval_s=None, lasts=2):
+def probes_per_second(simulation, kind, connected, after, probe_interval_s=None, lasts=2):
     """Return the number of probes that a client of ``kind`` sends in the last second of ``lasts``.
 
     Its connections are accepted or not, and are answered ``after`` this many seconds, if at all.
     """
     times = []
 
-    def asked(question):
-        times.append(world.clock.now())
+    def on_probe(probe):
+        times.append(simulation.clock.now())
         if after is not None:
-            world.loop.later(after, lambda: observer._finish(question, Answer(connected)))
+            simulation.loop.later(after, lambda: observer._finish(probe, Answer(connected)))
 
-    observer = silent(world, kind, connected, probe_interval_s, asked)
+    observer = silent(simulation, kind, connected, probe_interval_s, on_probe)
     observer.start()
 
-    world.clock.sleep(lasts)
+    simulation.clock.sleep(lasts)
     observer.stop()
-    world.clock.sleep(1)
+    simulation.clock.sleep(1)
     last = times[-1]
-    return len([one for one in times if one > last - 1])
+    return len([moment for moment in times if moment > last - 1])
 
 
 @pytest.mark.parametrize(
@@ -173,33 +173,33 @@ def probes_per_second(world, kind, connected, after, probe_interval_s=None, last
         (RoutedClientObserver, False, None, 4),
     ],
 )
-def test_probe_rate(world, kind, connected, after, wanted):
-    assert probes_per_second(world, kind, connected, after) == pytest.approx(wanted, rel=0.02)
+def test_probe_rate(simulation, kind, connected, after, wanted):
+    assert probes_per_second(simulation, kind, connected, after) == pytest.approx(wanted, rel=0.02)
 
 
 @pytest.mark.parametrize(("connected", "after"), [(True, 0.003), (False, 0.0005), (False, None)])
-def test_an_expensive_service_is_not_flooded_while_down(world, connected, after):
-    asked = probes_per_second(world, ClientObserver, connected, after, 0.25)
-    assert asked == pytest.approx(4 if connected else 8, abs=1)
+def test_an_expensive_service_is_not_flooded_while_down(simulation, connected, after):
+    rate = probes_per_second(simulation, ClientObserver, connected, after, 0.25)
+    assert rate == pytest.approx(4 if connected else 8, abs=1)
 
 
-@pytest.mark.parametrize(("news", "wanted"), [(None, 20), ("tick", 20), ("power.off", 125), ("bmc.request", 125)])
-def test_virtual_time_probes_less_while_idle(world, monkeypatch, news, wanted):
-    monkeypatch.setattr(type(world.clock), "is_repeatable", True)
-    if news:
-        world.clock.soon(0.9, lambda: world.log.record("machines", "n1", news))
-    assert probes_per_second(world, ClientObserver, True, 0.003) == pytest.approx(wanted, abs=15)
+@pytest.mark.parametrize(("event_kind", "wanted"), [(None, 20), ("tick", 20), ("power.off", 125), ("bmc.request", 125)])
+def test_virtual_time_probes_less_while_idle(simulation, monkeypatch, event_kind, wanted):
+    monkeypatch.setattr(type(simulation.clock), "is_repeatable", True)
+    if event_kind:
+        simulation.clock.soon(0.9, lambda: simulation.log.record("machines", "n1", event_kind))
+    assert probes_per_second(simulation, ClientObserver, True, 0.003) == pytest.approx(wanted, abs=15)
 
 
-def test_the_probe_rate_falls_with_idle_time(world, monkeypatch):
-    monkeypatch.setattr(type(world.clock), "is_repeatable", True)
-    assert probes_per_second(world, ClientObserver, True, 0.003, lasts=13) == pytest.approx(5, abs=1)
+def test_the_probe_rate_falls_with_idle_time(simulation, monkeypatch):
+    monkeypatch.setattr(type(simulation.clock), "is_repeatable", True)
+    assert probes_per_second(simulation, ClientObserver, True, 0.003, lasts=13) == pytest.approx(5, abs=1)
 
 
-def test_a_changed_reply_counts_as_activity(world, monkeypatch):
-    monkeypatch.setattr(type(world.clock), "is_repeatable", True)
-    assert probes_per_second(world, ClientObserver, False, 0.0005) == pytest.approx(20, abs=3)
-    assert not world.log.listeners
+def test_a_changed_reply_counts_as_activity(simulation, monkeypatch):
+    monkeypatch.setattr(type(simulation.clock), "is_repeatable", True)
+    assert probes_per_second(simulation, ClientObserver, False, 0.0005) == pytest.approx(20, abs=3)
+    assert not simulation.log.listeners
 
 
 def test_the_routed_client_probes_from_the_router_with_its_own_event_kind(log, loop, server):
@@ -216,16 +216,16 @@ def test_the_routed_client_probes_from_the_router_with_its_own_event_kind(log, l
         several(log, 2, "reply.routed")
     finally:
         observer.stop()
-    found = [event for event in log.events() if event.kind == "reply.routed"]
-    assert len(entered) >= len(found) >= 2
-    assert all(event.data["ok"] and event.node == "n1" for event in found)
+    events = [event for event in log.events() if event.kind == "reply.routed"]
+    assert len(entered) >= len(events) >= 2
+    assert all(event.data["ok"] and event.node == "n1" for event in events)
     assert replies(log) == []
 
 
 def test_the_routed_client_probes_only_vips(log, loop):
-    about = topology(80)
-    about.services["web"].is_probed_at_vip = False
-    assert RoutedClientObserver(Thing(tcp_socket=socket.socket), about, log, loop).services == ()
+    cluster_topology = topology(80)
+    cluster_topology.services["web"].is_probed_at_vip = False
+    assert RoutedClientObserver(Thing(tcp_socket=socket.socket), cluster_topology, log, loop).services == ()
 
 
 def test_no_time_wait_is_left(log, loop, server):
@@ -283,13 +283,13 @@ def test_a_slow_answer_counts(log, loop, server):
     assert round_trip(next(event for event in replies(log) if event.data["ok"])) >= 0.2
 
 
-def test_outstanding_probes_are_bounded(world, monkeypatch):
+def test_outstanding_probes_are_bounded(simulation, monkeypatch):
     monkeypatch.setattr(client_module, "MAX_OUTSTANDING", 5)
     monkeypatch.setattr(client_module, "PROBE_TIMEOUT_S", 600.0)
-    observer = silent(world, ClientObserver)
+    observer = silent(simulation, ClientObserver)
     (target,) = observer.targets_of("web")
     observer.start()
-    world.clock.sleep(10)
+    simulation.clock.sleep(10)
     assert len(observer._open_probes[target]) == 5
     observer.stop()
     assert len(observer._open_probes[target]) == 0
@@ -325,8 +325,8 @@ def test_a_service_that_is_active_on_all_nodes_is_probed_on_each(log, loop, serv
             observer.wait_answering("farm", 0.05, since_ns=0, node="n2")
     finally:
         observer.stop()
-    asked = {(event.data["to"], event.data["ok"]) for event in log.events() if event.kind == "reply"}
-    assert asked == {("n1", True), ("n2", False)}
+    outcomes = {(event.data["to"], event.data["ok"]) for event in log.events() if event.kind == "reply"}
+    assert outcomes == {("n1", True), ("n2", False)}
 
 
 def test_wait_answering_does_not_take_an_old_answer(log, loop, server):
@@ -367,7 +367,7 @@ def test_a_large_body_is_read_only_in_part():
 
 
 @pytest.mark.parametrize(
-    ("raw", "said"),
+    ("raw", "expected"),
     [
         (b"SSH-2.0-OpenSSH\r\n\r\n", "not an HTTP answer: illegal status line"),
         (b"HTTP/1.1 abc\r\n\r\n", "not an HTTP answer: illegal status line"),
@@ -378,8 +378,8 @@ def test_a_large_body_is_read_only_in_part():
         (b"HTTP/1.1 200 OK\r\nContent-Length: 3\r\n\r\nab", "the connection was closed after 2 of 3 bytes"),
     ],
 )
-def test_the_parser_rejects_invalid_responses(raw, said):
+def test_the_parser_rejects_invalid_responses(raw, expected):
     reply = HttpResponse()
-    with pytest.raises(ValueError, match=said):
+    with pytest.raises(ValueError, match=expected):
         if reply.feed(raw) is None:
             reply.feed(b"")

@@ -24,7 +24,7 @@ class FakeStream:
     def __init__(self):
         self.wakers, self.waiting, self.ended, self.closed = [], b"", False, False
 
-    def say(self, text):
+    def feed(self, text):
         self.waiting += text
         self._wake()
 
@@ -40,24 +40,24 @@ class FakeStream:
         return selectors.EVENT_READ if self.waiting or self.ended else 0
 
     def read(self, size):
-        said, self.waiting = self.waiting, b""
-        return said
+        data, self.waiting = self.waiting, b""
+        return data
 
     def close(self):
         self.closed = True
 
 
 @pytest.fixture
-def log(world):
-    return world.log
+def log(simulation):
+    return simulation.log
 
 
 @pytest.fixture
-def stream(world):
+def stream(simulation):
     """A guest observer, and a fake stream that feeds it."""
-    observer, said = GuestObserver("rs-01", world.log, world.loop), FakeStream()
-    observer.attach(said)
-    yield observer, said.say
+    observer, fake_stream = GuestObserver("rs-01", simulation.log, simulation.loop), FakeStream()
+    observer.attach(fake_stream)
+    yield observer, fake_stream.say
     observer.close()
 
 
@@ -65,10 +65,10 @@ def wait(log, kind, **data):
     return log.wait_for(lambda e: e.kind == kind and all(e.data[k] == v for k, v in data.items()), 2, kind)[0]
 
 
-def test_lines_become_events(world, log, stream):
+def test_lines_become_events(simulation, log, stream):
     observer, write = stream
     write(line("agent.start") + line("mount", **MOUNT)[:20])
-    world.clock.sleep(0.05)
+    simulation.clock.sleep(0.05)
     write(line("mount", **MOUNT)[20:] + line("listen", port=80, present=True))
     event = wait(log, "mount")
     assert (event.source, event.node, event.data, event.late_ns) == ("guest", "rs-01", MOUNT, 20_000_000)
@@ -140,8 +140,8 @@ def test_a_reader_sees_a_consistent_snapshot(log, stream):
 
     class Slow(dict):
         def items(self):
-            for place, pair in enumerate(super().items()):
-                if not place and threading.current_thread() is reader:  # in the middle of the iteration
+            for index, pair in enumerate(super().items()):
+                if not index and threading.current_thread() is reader:  # in the middle of the iteration
                     write(line("address", ip="192.168.98.244", device="eth1", present=True) + line("tick"))
                     wait(log, "tick")
                 yield pair
@@ -168,27 +168,27 @@ def test_garbage_is_counted_and_logged_once(log, stream):
 
 
 @pytest.mark.parametrize(("silence", "late"), [(0.4, 0.12), (0.7, 0.82)])
-def test_after_a_silence_the_bound_is_its_length(world, silence, late):
-    observer, said = GuestObserver("rs-01", world.log, world.loop), FakeStream()
+def test_after_a_silence_the_bound_is_its_length(simulation, silence, late):
+    observer, said = GuestObserver("rs-01", simulation.log, simulation.loop), FakeStream()
     observer.attach(said)
-    said.say(line("tick"))
-    world.clock.sleep(silence)
-    said.say(line("listen", port=80, present=False))
-    assert wait(world.log, "listen").late_ns / 1e9 == pytest.approx(late, abs=0.001)
+    said.feed(line("tick"))
+    simulation.clock.sleep(silence)
+    said.feed(line("listen", port=80, present=False))
+    assert wait(simulation.log, "listen").late_ns / 1e9 == pytest.approx(late, abs=0.001)
     observer.close()
 
 
-def test_a_new_stream_replaces_the_old_one(world):
-    observer, first, second = GuestObserver("rs-01", world.log, world.loop), FakeStream(), FakeStream()
+def test_a_new_stream_replaces_the_old_one(simulation):
+    observer, first, second = GuestObserver("rs-01", simulation.log, simulation.loop), FakeStream(), FakeStream()
     observer.attach(first)
     observer.attach(second)
     assert first.closed and not second.closed
-    second.say(line("tick"))
-    wait(world.log, "tick")
+    second.feed(line("tick"))
+    wait(simulation.log, "tick")
     second.end()
-    world.clock.sleep(1)
+    simulation.clock.sleep(1)
     assert second.closed and observer._stream is None
-    assert not [event for event in world.log.events() if event.kind == "broken"]
+    assert not [event for event in simulation.log.events() if event.kind == "broken"]
     observer.close()
 
 

@@ -75,26 +75,26 @@ def test_tasks_that_share_a_cpu_wait_for_it(monkeypatch):
         assert event.data["over"] >= 0.3 and event.source == "host"
     finally:
         observer.stop()
-        for one in (*busy, idle):
-            one.kill()
-            one.wait(WAIT_TIMEOUT_S)
+        for process in (*busy, idle):
+            process.kill()
+            process.wait(WAIT_TIMEOUT_S)
     assert not [thread for thread in threading.enumerate() if thread.name == "fenceline-host"]
 
 
 def test_no_event_without_waiting(monkeypatch):
     monkeypatch.setattr(host, "SAMPLE_INTERVAL_S", 0.01)
-    looked = threading.Event()
-    looks = []
+    was_sampled = threading.Event()
+    samples = []
 
     def tasks():
-        looks.append(1)
-        if len(looks) > 3:
-            looked.set()
+        samples.append(1)
+        if len(samples) > 3:
+            was_sampled.set()
         return {"off": []}
 
     log = EventLog()
     observer = HostObserver(tasks, log)
     observer.start()
-    assert looked.wait(WAIT_TIMEOUT_S)
+    assert was_sampled.wait(WAIT_TIMEOUT_S)
     observer.stop()
     assert log.events() == []

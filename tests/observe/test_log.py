@@ -70,21 +70,21 @@ def test_a_switch_begins_an_empty_segment(log, tmp_path):
     assert log.segment != segment
 
 
-def test_wait_for_finds_past_and_future_events(world):
-    log = world.log
+def test_wait_for_finds_past_and_future_events(simulation):
+    log = simulation.log
     log.record("guest", "n1", "tick")
     assert log.wait_for(lambda e: e.kind == "tick", 0, "a tick")[0].node == "n1"
-    since = world.clock.now_ns()
-    world.clock.soon(0.1, log.record, "guest", "n2", "tick")
+    since = simulation.clock.now_ns()
+    simulation.clock.soon(0.1, log.record, "guest", "n2", "tick")
     event, waited = log.wait_for(lambda e: e.kind == "tick", 5, "a tick", since)
     assert event.node == "n2"
     assert waited == pytest.approx(0.1, abs=0.001)
 
 
-def test_wait_for_says_what_it_waited_for(world):
-    world.log.record("guest", "n1", "tick")
+def test_wait_for_says_what_it_waited_for(simulation):
+    simulation.log.record("guest", "n1", "tick")
     with pytest.raises(Timeout, match="for rs-01 to be fenced") as caught:
-        world.log.wait_for(lambda e: e.kind == "power.off", 0.1, "rs-01 to be fenced")
+        simulation.log.wait_for(lambda e: e.kind == "power.off", 0.1, "rs-01 to be fenced")
     assert caught.value.waited == pytest.approx(0.1, abs=0.001)
 
 
@@ -114,10 +114,10 @@ def test_many_threads_lose_nothing(log):
 
 
 def test_a_listener_that_fails_makes_the_run_broken(log):
-    heard = []
-    log.listeners += [lambda event: 1 / 0, heard.append]
+    received = []
+    log.listeners += [lambda event: 1 / 0, received.append]
     log.record("guest", "n1", "tick")
-    assert [event.kind for event in heard] == ["tick"]
+    assert [event.kind for event in received] == ["tick"]
     assert "ZeroDivisionError" in log.events()[1].data["reason"]
 
 
@@ -156,7 +156,7 @@ assert judgement_to_json(judgement) == judgement_to_json(judge_folder(disk))
 
 @pytest.mark.skipif(os.geteuid() != 0 or shutil.which("unshare") is None, reason="needs root, for a small disk")
 def test_the_verdict_on_a_full_disk_is_reproducible_from_the_file(tmp_path):
-    def told(kib):
+    def run_with_free_space(kib):
         done = subprocess.run(
             ["unshare", "--mount", sys.executable, "-c", FULL_DISK, str(tmp_path), str(kib)],
             capture_output=True,
@@ -168,9 +168,9 @@ def test_the_verdict_on_a_full_disk_is_reproducible_from_the_file(tmp_path):
         first, second = done.stdout.splitlines()
         return first.split(), second.split(" ", 2)
 
-    (events, sealed, *last), _ = told(4096)
+    (events, sealed, *last), _ = run_with_free_space(4096)
     assert events == sealed and last == ["scenario.end", "PASS"]
-    (events, sealed, *last), (broken, in_memory, reason) = told(128)
+    (events, sealed, *last), (broken, in_memory, reason) = run_with_free_space(128)
     assert int(sealed) < int(events) and last == ["broken", "BROKEN"]
     assert broken == "1" and int(in_memory) == int(events) + 1  # waits still see every event
     assert "can't write the event log: No space left on device" in reason

@@ -15,14 +15,14 @@ from tests.clocks import WAIT_TIMEOUT_S
 
 def test_a_ready_file_triggers_its_callback(loop):
     left, right = socket.socketpair()
-    got = threading.Event()
-    loop.add(right, lambda: (right.recv(10), got.set()))
+    was_called = threading.Event()
+    loop.add(right, lambda: (right.recv(10), was_called.set()))
     left.send(b"x")
-    assert got.wait(WAIT_TIMEOUT_S)
+    assert was_called.wait(WAIT_TIMEOUT_S)
     loop.remove(right)
-    got.clear()
+    was_called.clear()
     left.send(b"x")
-    assert not got.wait(0.2)
+    assert not was_called.wait(0.2)
     left.close()
     right.close()
 
@@ -31,10 +31,10 @@ def test_a_closed_descriptors_number_may_be_reused(loop, log):
     hits = []
     for _ in range(3):
         read, write = os.pipe()
-        got = threading.Event()
-        loop.add(read, lambda read=read, got=got: (hits.append(os.read(read, 1)), got.set()))
+        was_called = threading.Event()
+        loop.add(read, lambda read=read, was_called=was_called: (hits.append(os.read(read, 1)), was_called.set()))
         os.write(write, b"x")
-        assert got.wait(WAIT_TIMEOUT_S)
+        assert was_called.wait(WAIT_TIMEOUT_S)
         os.close(read)  # without remove
         os.close(write)
     assert len(hits) == 3
@@ -59,41 +59,41 @@ def test_a_failing_callback_is_reported_once_and_the_loop_continues(loop, log):
     assert broken[0].source == "scenario"
 
 
-def test_timers_keep_their_pace_and_can_be_cancelled(world):
+def test_timers_keep_their_pace_and_can_be_cancelled(simulation):
     times = []
-    timer = world.loop.every(0.02, lambda: times.append(world.clock.now()))
-    world.clock.sleep(0.51)
+    timer = simulation.loop.every(0.02, lambda: times.append(simulation.clock.now()))
+    simulation.clock.sleep(0.51)
     timer.cancel()
     assert len(times) == 25
-    world.clock.sleep(0.1)
+    simulation.clock.sleep(0.1)
     assert len(times) == 25
     once = []
-    world.loop.later(0.05, lambda: once.append(1))
-    world.clock.sleep(0.04)
+    simulation.loop.later(0.05, lambda: once.append(1))
+    simulation.clock.sleep(0.04)
     assert once == []
-    world.clock.sleep(0.3)
+    simulation.clock.sleep(0.3)
     assert once == [1]
 
 
-def test_missed_calls_are_skipped(world):
+def test_missed_calls_are_skipped(simulation):
     times = []
-    world.loop.every(0.02, lambda: times.append(world.clock.now()))
-    world.loop.call_soon(lambda: world.clock.sleep(0.205))
-    world.clock.sleep(0.25)
+    simulation.loop.every(0.02, lambda: times.append(simulation.clock.now()))
+    simulation.loop.call_soon(lambda: simulation.clock.sleep(0.205))
+    simulation.clock.sleep(0.25)
     assert len(times) == 3
 
 
-def test_a_stall_is_reported(world):
-    world.loop.call_soon(lambda: world.clock.sleep(0.8))
-    event, _ = world.log.wait_for(lambda e: e.kind == "observer.stall", 3, "the stall")
+def test_a_stall_is_reported(simulation):
+    simulation.loop.call_soon(lambda: simulation.clock.sleep(0.8))
+    event, _ = simulation.log.wait_for(lambda e: e.kind == "observer.stall", 3, "the stall")
     assert event.source == "client"
     assert 0.7 <= event.data["seconds"] <= 0.8
 
 
-def test_a_healthy_loop_reports_no_stall(world):
-    world.loop.call_soon(lambda: world.clock.sleep(0.2))
-    world.clock.sleep(5)
-    assert world.log.events() == []
+def test_a_healthy_loop_reports_no_stall(simulation):
+    simulation.loop.call_soon(lambda: simulation.clock.sleep(0.2))
+    simulation.clock.sleep(5)
+    assert simulation.log.events() == []
 
 
 def test_stop_is_idempotent_and_calls_the_cleanups(log):

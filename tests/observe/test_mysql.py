@@ -45,11 +45,11 @@ TOO_MANY = bytes.fromhex("17000000ff1004546f6f206d616e7920636f6e6e656374696f6e73
 def run_dialogue(dialogue, raw, step):
     """Feed ``raw`` to a dialogue in chunks of ``step`` bytes. Return all that it sends, and its answer."""
     sent = b""
-    for place in range(0, len(raw), step):
-        said = dialogue.feed(raw[place : place + step])
-        if isinstance(said, Answer):
-            return sent, said
-        sent += said
+    for index in range(0, len(raw), step):
+        response = dialogue.feed(raw[index : index + step])
+        if isinstance(response, Answer):
+            return sent, response
+        sent += response
     return sent, None
 
 
@@ -139,13 +139,13 @@ class Database:
         if body[1:].startswith(b"SELECT id"):
             columns = HOSTNAME[5 : 4 + 1 + 36]
             rows = [
-                b"".join(bytes([len(word)]) + word for word in (b"%d" % number, b"node1", b"%d" % place))
-                for place, number in enumerate(self.rows, 1)
+                b"".join(bytes([len(field)]) + field for field in (b"%d" % number, b"node1", b"%d" % index))
+                for index, number in enumerate(self.rows, 1)
             ]
             text = columns[4:]
             number = text[:-6] + b"\x08" + text[-5:]  # a column of MYSQL_TYPE_LONGLONG
             parts = [b"\x03", number, text, number, b"\xfe\0\0\x02\0", *rows, b"\xfe\0\0\x02\0"]
-            return b"".join(packet(place, part) for place, part in enumerate(parts, 1))
+            return b"".join(packet(index, part) for index, part in enumerate(parts, 1))
         if body[1:].startswith(b"INSERT"):
             assert f"INSERT INTO {RECORDS_TABLE} ".encode() in body
             self.rows.append(int(body.partition(b"VALUES (")[2].partition(b",")[0]))
@@ -162,9 +162,9 @@ class Database:
 
 @pytest.fixture
 def database():
-    made = Database()
-    yield made
-    made.close()
+    server = Database()
+    yield server
+    server.close()
 
 
 class _Host:
@@ -205,12 +205,12 @@ def test_the_client_probes_a_database_every_10_ms(log, loop, database):
             observer.wait_answering("mysql", 0.05, refused.data["sent_ns"])
     finally:
         observer.stop()
-    found = [event for event in log.events() if event.kind == "reply"]
-    good = [event for event in found if event.data["ok"]]
-    asked = sorted(event.data["sent_ns"] for event in good)
-    assert (asked[-1] - asked[0]) / (len(asked) - 1) > 7e6  # ns; a busy host skips ticks
+    replies = [event for event in log.events() if event.kind == "reply"]
+    good = [event for event in replies if event.data["ok"]]
+    sent_ns = sorted(event.data["sent_ns"] for event in good)
+    assert (sent_ns[-1] - sent_ns[0]) / (len(sent_ns) - 1) > 7e6  # ns; a busy host skips ticks
     assert {event.data["from"] for event in good} == {"node1"}
-    assert {event.data["status"] for event in found} == {None}
+    assert {event.data["status"] for event in replies} == {None}
     assert not [event for event in log.events() if event.kind == "broken"]
 
 
@@ -267,24 +267,24 @@ def test_the_end_does_not_wait_for_a_silent_database(log, loop, database, monkey
     try:
         log.wait_for(lambda event: event.kind == "append" and event.data["ok"], WAIT_TIMEOUT_S, "a row")
         database.silent = True
-        begun = time.monotonic()
+        started_at = time.monotonic()
     finally:
         client.stop()
-    assert time.monotonic() - begun < WAIT_TIMEOUT_S
+    assert time.monotonic() - started_at < WAIT_TIMEOUT_S
 
 
 def test_a_stop_in_the_middle_of_a_connect_ends_that_thread_for_good(database, monkeypatch):
     """Otherwise its late connection would keep writing beside that of the next start."""
     monkeypatch.setattr("fenceline.observe.sql_writer.APPEND_TIMEOUT_S", 0.1)
-    trying, go_on, made, ended = threading.Event(), threading.Event(), [], []
+    trying, proceed, connections, ended = threading.Event(), threading.Event(), [], []
 
     def connect(within):
-        if not made:
-            made.append(None)
+        if not connections:
+            connections.append(None)
             trying.set()
-            assert go_on.wait(WAIT_TIMEOUT_S)
-        made.append(socket.create_connection(("127.0.0.1", database.port), 5))
-        return made[-1]
+            assert proceed.wait(WAIT_TIMEOUT_S)
+        connections.append(socket.create_connection(("127.0.0.1", database.port), 5))
+        return connections[-1]
 
     numbers = iter(range(1, 10_000))
     done = threading.Event()
@@ -300,13 +300,13 @@ def test_a_stop_in_the_middle_of_a_connect_ends_that_thread_for_good(database, m
     writer.stop()
     writer.start()
     assert done.wait(WAIT_TIMEOUT_S)  # the second one writes
-    go_on.set()
+    proceed.set()
     late.join(WAIT_TIMEOUT_S)
     assert not late.is_alive()
     (last,) = [thread for thread in threading.enumerate() if thread.name == "fenceline-sql"]
     writer.stop()
     last.join(WAIT_TIMEOUT_S)
-    assert all(sock.fileno() == -1 for sock in made if sock)  # nothing is left open
+    assert all(sock.fileno() == -1 for sock in connections if sock)  # nothing is left open
     assert [row[0] for row in ended] == [row[0] for row in ended if row[2]] and 1 not in database.rows
 
 

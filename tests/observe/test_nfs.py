@@ -91,9 +91,9 @@ def test_a_read_is_not_a_change(call):
 
 def test_an_open_without_create_is_not_a_change():
     at = OPEN.index(b"open id:") - 4
-    how = at + 4 + struct.unpack_from("!I", OPEN, at)[0]
-    assert struct.unpack_from("!I", OPEN, how)[0] == 1
-    assert changes(OPEN[4:how] + struct.pack("!I", 0) + OPEN[how + 4 :]) == []
+    mode_offset = at + 4 + struct.unpack_from("!I", OPEN, at)[0]
+    assert struct.unpack_from("!I", OPEN, mode_offset)[0] == 1
+    assert changes(OPEN[4:mode_offset] + struct.pack("!I", 0) + OPEN[mode_offset + 4 :]) == []
 
 
 @pytest.mark.parametrize("size", [1, 7, 100, 1448, 10_000])
@@ -156,23 +156,23 @@ def test_an_export_is_reported_by_name():
     observer = WriteObserver(None, topology, log, ObserverLoop(log))
     assert observer._disks_written(segment(WRITE)) == ["htdoc"]
     at = WRITE.index(bytes.fromhex("0000001001000101")) + 8
-    stranger = WRITE[:at] + (9).to_bytes(4, "little") + WRITE[at + 4 :]
-    assert observer._disks_written(segment(stranger, 1000 + len(WRITE))) == ["export-9"]
+    other_client = WRITE[:at] + (9).to_bytes(4, "little") + WRITE[at + 4 :]
+    assert observer._disks_written(segment(other_client, 1000 + len(WRITE))) == ["export-9"]
 
 
 def test_two_writers_of_one_export_are_found():
-    about = logs.topology()
+    topology = logs.topology()
     nas = {"nfs": Nfs(server=logs.SAN, exports=[{"name": "www"}]), "iscsi": None}
-    group = (Filesystem(kind="filesystem", export="www", mountpoint=logs.MOUNT), *about.services["web"].group[1:])
-    about = about.model_copy(
+    group = (Filesystem(kind="filesystem", export="www", mountpoint=logs.MOUNT), *topology.services["web"].group[1:])
+    topology = topology.model_copy(
         update={
-            "storage": about.storage.model_copy(update=nas),
-            "services": {"web": about.services["web"].model_copy(update={"group": group})},
+            "storage": topology.storage.model_copy(update=nas),
+            "services": {"web": topology.services["web"].model_copy(update={"group": group})},
         }
     )
 
     def log():
-        return logs.Log(about).mount(0, logs.A, fstype="nfs4").ticks(0, 30, logs.A, logs.B)
+        return logs.Log(topology).mount(0, logs.A, fstype="nfs4").ticks(0, 30, logs.A, logs.B)
 
     apart = log().write(5, logs.A).mount(9, logs.A, False).mount(10, logs.B, fstype="nfs4").write(11, logs.B).end(30)
     assert apart.check("single writer").verdict is Verdict.PASS

@@ -23,9 +23,9 @@ QUIET_S = 60
 
 def steady(first_s: float, last_s: float, node: str = logs.A, ok: bool = True, every_ms: int = 8) -> list[Event]:
     """Replies (and a tick of every node 4 times a second) from ``first_s`` to ``last_s`` of the log."""
-    found = []
+    events = []
     for at in range(logs.ns(first_s), logs.ns(last_s), every_ms * MS):
-        found.append(
+        events.append(
             Event(
                 at,
                 "client",
@@ -43,8 +43,8 @@ def steady(first_s: float, last_s: float, node: str = logs.A, ok: bool = True, e
             )
         )
     for name in (logs.A, logs.B):
-        found += [Event(at, "guest", name, "tick", {}) for at in range(logs.ns(first_s), logs.ns(last_s), 250 * MS)]
-    return found
+        events += [Event(at, "guest", name, "tick", {}) for at in range(logs.ns(first_s), logs.ns(last_s), 250 * MS)]
+    return events
 
 
 def failover(at_s: float, length_s: float) -> list[Event]:
@@ -57,7 +57,7 @@ def failover(at_s: float, length_s: float) -> list[Event]:
 
 
 @functools.cache
-def night() -> tuple[Event, ...]:
+def long_log() -> tuple[Event, ...]:
     """A minute of quiet, a failover of 3 s, two minutes of quiet on the other node, a blip of 40 ms, quiet again."""
     log = logs.Log()
     log.add(0, "scenario", None, "scenario.begin", name="a test")
@@ -84,17 +84,17 @@ def thinned(events) -> ThinLog:
 
 
 @functools.cache
-def thin_night() -> tuple[Event, ...]:
-    return tuple(thinned(night()).seal())
+def thinned_long_log() -> tuple[Event, ...]:
+    return tuple(thinned(long_log()).seal())
 
 
 def test_repetitions_far_from_any_change_are_dropped():
-    full = night()
+    full = long_log()
     log = thinned(full)
     kept = log.seal()
     assert len(kept) < len(full) / 5
-    said = [event for event in kept if event.kind == "quiet"]
-    assert len(kept) - len(said) + log.dropped + len(log._held) == len(full) and said
+    summaries = [event for event in kept if event.kind == "quiet"]
+    assert len(kept) - len(summaries) + log.dropped + len(log._held) == len(full) and summaries
     quiet = [event for event in kept if logs.ns(100) < event.t_ns < logs.ns(160) and event.kind == "reply"]
     assert len(quiet) <= 60e9 / SAMPLE_INTERVAL_NS
 
@@ -117,9 +117,9 @@ def test_a_quiet_hour_stays_small_even_on_a_busy_host():
     kept = thinned(sorted(events, key=lambda event: event.t_ns)).seal()
     assert len([event for event in kept if event.t_ns > logs.ns(60)]) <= 59 * 7 + 100  # the last seconds are all there
     # all records that were acknowledged are known
-    (said,) = [event.data["records"]["web"] for event in kept if event.kind == "quiet"]
-    own = {event.data["id"] for event in kept if event.kind == "append"}
-    assert own | set(range(said[0], said[1] + 1)) == set(range(3600))
+    (summaries,) = [event.data["records"]["web"] for event in kept if event.kind == "quiet"]
+    kept_ids = {event.data["id"] for event in kept if event.kind == "append"}
+    assert kept_ids | set(range(summaries[0], summaries[1] + 1)) == set(range(3600))
 
 
 @pytest.mark.parametrize(
@@ -134,20 +134,20 @@ def test_a_silence_in_a_quiet_hour_is_judged_as_in_the_full_log(kind, node, verd
         if (event.kind, event.node) != (kind, node) or not logs.ns(300) < event.t_ns < logs.ns(330)
     ]
     events.sort(key=lambda event: event.t_ns)
-    found = [
-        next(one for one in judge(told, log.topology).results if one.check == "evidence")
-        for told in (events, thinned(events).seal())
+    results = [
+        next(result for result in judge(variant, log.topology).results if result.check == "evidence")
+        for variant in (events, thinned(events).seal())
     ]
-    assert [one.verdict for one in found] == [verdict] * 2, found[1].reason
-    assert found[0].at_ns == found[1].at_ns
+    assert [result.verdict for result in results] == [verdict] * 2, results[1].reason
+    assert results[0].at_ns == results[1].at_ns
 
 
 def test_the_judge_gets_the_same_results_as_from_the_full_log():
-    full = night()
-    kept = thin_night()
+    full = long_log()
+    kept = thinned_long_log()
     topology = logs.topology()
-    wanted, found = outages(build_history(full, topology)), outages(build_history(kept, topology))
-    assert wanted and found == wanted  # to the nanosecond, with their phases and bounds
+    wanted, results = outages(build_history(full, topology)), outages(build_history(kept, topology))
+    assert wanted and results == wanted  # to the nanosecond, with their phases and bounds
     verdicts = [
         {finding.check: (finding.verdict, finding.at_ns) for finding in judge(events, topology).results}
         for events in (full, kept)
@@ -156,11 +156,11 @@ def test_the_judge_gets_the_same_results_as_from_the_full_log():
 
 
 def test_everything_around_a_change_is_kept():
-    full = night()
-    kept = set(map(id, thin_night()))
+    full = long_log()
+    kept = set(map(id, thinned_long_log()))
     for at in (logs.ns(60), logs.ns(183)):
-        near = [event for event in full if at - KEEP_AROUND_NS <= event.t_ns <= at + KEEP_AROUND_NS]
-        assert near and all(id(event) in kept for event in near)
+        nearby = [event for event in full if at - KEEP_AROUND_NS <= event.t_ns <= at + KEEP_AROUND_NS]
+        assert nearby and all(id(event) in kept for event in nearby)
 
 
 def test_an_outage_without_end_is_not_written_again_and_again():
@@ -183,10 +183,10 @@ def test_a_slow_reply_and_a_pause_are_changes():
 
 
 def test_another_answering_or_writing_node_is_a_change():
-    own = [Event(logs.ns(at / 50), "storage", logs.A, "write", {"lun": "www"}) for at in range(50 * QUIET_S)]
+    writes = [Event(logs.ns(at / 50), "storage", logs.A, "write", {"lun": "www"}) for at in range(50 * QUIET_S)]
     other = Event(logs.ns(QUIET_S), "storage", logs.B, "write", {"lun": "www"})
-    kept = thinned([*own, other]).seal()
-    assert other in kept and own[-1] in kept and len(kept) < len(own) / 2
+    kept = thinned([*writes, other]).seal()
+    assert other in kept and writes[-1] in kept and len(kept) < len(writes) / 2
 
 
 @pytest.mark.parametrize("kind", ["reply", "reply.routed"])
@@ -205,12 +205,12 @@ def test_a_wait_gets_every_event():
     for event in steady(0, 30):
         log.emit(event)
     last = log.events()[-1]
-    got = []
+    received = []
     waiting = threading.Event()
 
     def predicate(event: Event) -> bool:
         waiting.set()
-        got.append(event)
+        received.append(event)
         return event.kind == "stop"
 
     thread = threading.Thread(target=lambda: log.wait_for(predicate, WAIT_TIMEOUT_S, "the end", last.t_ns))
@@ -221,7 +221,7 @@ def test_a_wait_gets_every_event():
         log.emit(event)
     log.record("scenario", None, "stop", t_ns=logs.ns(35))
     thread.join(WAIT_TIMEOUT_S)
-    assert {id(event) for event in more} <= {id(event) for event in got}
+    assert {id(event) for event in more} <= {id(event) for event in received}
 
 
 def test_a_wait_sees_what_was_held_back():
@@ -235,7 +235,7 @@ def test_a_wait_sees_what_was_held_back():
 
 def test_the_file_has_what_memory_has(tmp_path):
     log = ThinLog(tmp_path / "events.jsonl")
-    for event in night():
+    for event in long_log():
         log.emit(event)
     sealed = log.seal()
     lines = (tmp_path / "events.jsonl").read_text().splitlines()
@@ -253,7 +253,7 @@ def test_a_new_segment_begins_anew(tmp_path):
 
 @pytest.mark.parametrize("cut", [60.5, 61.5, 63.2, 183.02])
 def test_wherever_it_ends(cut):
-    full = [event for event in night() if event.t_ns < logs.ns(cut)]
+    full = [event for event in long_log() if event.t_ns < logs.ns(cut)]
     full.append(Event(logs.ns(cut), "scenario", None, "scenario.end", {}))
     topology = logs.topology()
     assert outages(build_history(thinned(full).seal(), topology)) == outages(build_history(full, topology))

@@ -57,16 +57,16 @@ def test_no_claims(raw):
 
 
 def test_scapy_parses_the_arp_request():
-    asked = Ether(who_has(VIP, CLIENT, bytes.fromhex("020000000001")))
-    assert (asked.dst, asked.src, asked[ARP].op) == (ALL, "02:00:00:00:00:01", 1)
-    assert (asked[ARP].psrc, asked[ARP].pdst, asked[ARP].hwsrc) == (CLIENT, VIP, "02:00:00:00:00:01")
-    assert dissect(bytes(asked)) is None
+    request = Ether(who_has(VIP, CLIENT, bytes.fromhex("020000000001")))
+    assert (request.dst, request.src, request[ARP].op) == (ALL, "02:00:00:00:00:01", 1)
+    assert (request[ARP].psrc, request[ARP].pdst, request[ARP].hwsrc) == (CLIENT, VIP, "02:00:00:00:00:01")
+    assert dissect(bytes(request)) is None
 
 
 def test_only_changed_claims_are_logged():
     throttle, ms = Throttle(), 1_000_000
-    one, two = ArpClaim(VIP, MAC, "reply"), ArpClaim(VIP, "52:54:00:fe:01:0c", "reply")
-    assert [throttle.should_log(one, t * ms) for t in (0, 200, 400, 999, 1000, 1200)] == [
+    first, second = ArpClaim(VIP, MAC, "reply"), ArpClaim(VIP, "52:54:00:fe:01:0c", "reply")
+    assert [throttle.should_log(first, t * ms) for t in (0, 200, 400, 999, 1000, 1200)] == [
         True,
         False,
         False,
@@ -74,8 +74,8 @@ def test_only_changed_claims_are_logged():
         True,
         False,
     ]
-    assert throttle.should_log(two, 1300 * ms)
-    assert throttle.should_log(one, 1310 * ms)  # with two owners, every change of owner is logged
+    assert throttle.should_log(second, 1300 * ms)
+    assert throttle.should_log(first, 1310 * ms)  # with two owners, every change of owner is logged
     assert throttle.should_log(ArpClaim(VIP, MAC, "gratuitous"), 1320 * ms)
     assert not throttle.should_log(ArpClaim(VIP, MAC, "gratuitous"), 1330 * ms)
 
@@ -94,8 +94,8 @@ def test_kernel_stamps_become_monotonic():
 @pytest.fixture
 def fabric(tmp_path):
     skip_unless("ip")
-    with real_fabric(load_topology(TOPOLOGY), tmp_path) as made:
-        yield made
+    with real_fabric(load_topology(TOPOLOGY), tmp_path) as created:
+        yield created
 
 
 def test_an_owner_and_its_moves_are_seen(fabric, log, loop):
@@ -118,25 +118,25 @@ def test_an_owner_and_its_moves_are_seen(fabric, log, loop):
     observer = WireObserver(fabric, topology, log, loop)
     observer.start()
     try:
-        asked = Ether(guests[0].recv(2048))
-        assert (asked[ARP].pdst, asked[ARP].psrc) == (VIP, CLIENT)
-        one, two = (fabric.mac(node, "service") for node in ("rs-01", "rs-02"))
+        request = Ether(guests[0].recv(2048))
+        assert (request[ARP].pdst, request[ARP].psrc) == (VIP, CLIENT)
+        first, second = (fabric.mac(node, "service") for node in ("rs-01", "rs-02"))
         before = now_ns()
         guests[0].send(
-            bytes(Ether(src=one, dst=asked.src) / ARP(op=2, hwsrc=one, psrc=VIP, hwdst=asked.src, pdst=CLIENT))
+            bytes(Ether(src=first, dst=request.src) / ARP(op=2, hwsrc=first, psrc=VIP, hwdst=request.src, pdst=CLIENT))
         )
         event, _ = log.wait_for(lambda e: e.kind == "arp", WAIT_TIMEOUT_S, "the answer")
-        assert (event.node, event.data) == ("rs-01", {"ip": VIP, "mac": one, "how": "reply"})
+        assert (event.node, event.data) == ("rs-01", {"ip": VIP, "mac": first, "how": "reply"})
         assert before <= event.t_ns <= now_ns()
         for _ in range(5):
-            guests[1].send(bytes(Ether(src=two, dst=ALL) / ARP(op=1, hwsrc=two, psrc=VIP, pdst=VIP)))
+            guests[1].send(bytes(Ether(src=second, dst=ALL) / ARP(op=1, hwsrc=second, psrc=VIP, pdst=VIP)))
         event, _ = log.wait_for(lambda e: e.kind == "arp" and e.node == "rs-02", WAIT_TIMEOUT_S, "the move")
         assert event.data["how"] == "gratuitous"
         # between two guests: the host's stack would never see it
-        guests[0].send(bytes(Ether(src=one, dst=two) / ARP(op=2, hwsrc=one, psrc=VIP, pdst="192.168.98.12")))
+        guests[0].send(bytes(Ether(src=first, dst=second) / ARP(op=2, hwsrc=first, psrc=VIP, pdst="192.168.98.12")))
         log.wait_for(lambda e: e.kind == "arp" and e.node == "rs-01", WAIT_TIMEOUT_S, "the unicast", event.t_ns + 1)
         log.switch(None)
-        guests[0].send(bytes(Ether(src=one, dst=ALL) / ARP(op=1, hwsrc=one, psrc=VIP, pdst=VIP)))
+        guests[0].send(bytes(Ether(src=first, dst=ALL) / ARP(op=1, hwsrc=first, psrc=VIP, pdst=VIP)))
         log.wait_for(lambda e: e.kind == "arp", WAIT_TIMEOUT_S, "the owner in the new segment")
         assert not [e for e in log.events() if e.kind == "broken"]
     finally:
@@ -150,7 +150,7 @@ def test_an_announcement_is_seen_on_the_cable_although_the_switch_drops_it(fabri
     observer = WireObserver(fabric, fabric.topology, log, loop)
     mac = fabric.mac("rs-02", "service")
 
-    def say(fd, **arp):
+    def send_arp(fd, **arp):
         os.write(fd, bytes(Ether(src=mac, dst=ALL) / ARP(hwsrc=mac, psrc=VIP, **arp)))
 
     observer.start()
@@ -158,12 +158,12 @@ def test_an_announcement_is_seen_on_the_cable_although_the_switch_drops_it(fabri
         log.wait_for(
             lambda e: e.kind == "wire.watch" and e.data == {"addresses": [VIP]}, WAIT_TIMEOUT_S, "the watch to begin"
         )
-        with plugged(fabric, "rs-01", "service"), plugged(fabric, "rs-02", "service") as two:
+        with plugged(fabric, "rs-01", "service"), plugged(fabric, "rs-02", "service") as second:
 
             def is_passed_on():  # not until the bridge has seen the carrier of a cable just plugged in
-                say(two, op=1, pdst=CLIENT)
+                send_arp(second, op=1, pdst=CLIENT)
                 os.write(
-                    two,
+                    second,
                     bytes(
                         Ether(src=mac, dst=fabric.mac("rs-01", "service"))
                         / ARP(op=2, hwsrc=mac, psrc=VIP, pdst="192.168.98.11")
@@ -177,13 +177,13 @@ def test_an_announcement_is_seen_on_the_cable_although_the_switch_drops_it(fabri
                 "table bridge deaf { chain in {\ntype filter hook prerouting priority 0\n"
                 f"arp saddr ip {VIP} drop\n}}\n}}\n",
             )
-            say(two, op=2, pdst=VIP)
+            send_arp(second, op=2, pdst=VIP)
             event, _ = log.wait_for(lambda e: e.kind == "arp.sent", WAIT_TIMEOUT_S, "the announcement on the cable")
             assert (event.node, event.data) == ("rs-02", {"ip": VIP, "mac": mac})
             fabric.run(["nft", "delete", "table", "bridge", "deaf"])
             log.switch(None)
             log.wait_for(lambda e: e.kind == "wire.watch", WAIT_TIMEOUT_S, "the watch in the new segment")
-            say(two, op=1, pdst=VIP)
+            send_arp(second, op=1, pdst=VIP)
             log.wait_for(
                 lambda e: e.kind == "arp" and e.data["how"] == "gratuitous", WAIT_TIMEOUT_S, "it on the bridge"
             )

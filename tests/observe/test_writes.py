@@ -33,7 +33,7 @@ def segment(payload: bytes, sequence: int = 1000, start: bool = False) -> Segmen
 
 
 def writes(stream: Stream, *segments: Segment) -> list[int]:
-    return [command.lun for one in segments for command in stream.feed(one) if command.writes]
+    return [command.lun for part in segments for command in stream.feed(part) if command.writes]
 
 
 def test_a_write_is_detected_and_a_read_is_not():
@@ -43,10 +43,10 @@ def test_a_write_is_detected_and_a_read_is_not():
 
 def test_commands_amid_data_and_split_headers():
     raw = pdu(data=8191) + pdu(ahs=4, data=5, lun=1) + pdu(0x05, data=70000) + pdu(lun=2)
-    stream, found = Stream(), []
+    stream, result = Stream(), []
     for begin in range(0, len(raw), 1009):
-        found += writes(stream, segment(raw[begin : begin + 1009], 1000 + begin))
-    assert found == [0, 1, 2]
+        result += writes(stream, segment(raw[begin : begin + 1009], 1000 + begin))
+    assert result == [0, 1, 2]
     assert stream.gaps == 0
 
 
@@ -101,8 +101,8 @@ def frame(port: int = 3260, payload: bytes = b"x" * 10, fragment: int = 0) -> by
 
 
 def test_frames_are_dissected_without_their_padding():
-    found = dissect(frame() + bytes(6), 3260)
-    assert found == Segment("10.0.0.11", 40000, 99, b"x" * 10, False, 3260)
+    result = dissect(frame() + bytes(6), 3260)
+    assert result == Segment("10.0.0.11", 40000, 99, b"x" * 10, False, 3260)
     assert dissect(frame(2049), 3260, 2049).port == 2049
     assert dissect(frame(80), 3260) is None
     assert dissect(frame(fragment=5), 3260) is None

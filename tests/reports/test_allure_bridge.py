@@ -83,23 +83,23 @@ def test_a_violation_is_failed_and_later_steps_are_shown_as_skipped(run):
 
 
 @pytest.mark.parametrize(
-    ("given", "reason"),
+    ("given_step", "reason"),
     [
         ("a machine that does not boot", "rs-01 never booted"),
         ("a fixture that fails", "no disk"),
         ("a precondition that does not hold", "web never answered"),
     ],
 )
-def test_a_scenario_whose_set_up_failed_stays_in_the_report_as_broken(run, given, reason):
+def test_a_scenario_whose_set_up_failed_stays_in_the_report_as_broken(run, given_step, reason):
     result = run(f"""
         Feature: F
           Scenario: S
-            Given {given}
+            Given {given_step}
             Then it is fenced within 20 seconds
     """).one()
     assert result["name"] == "S" and result["status"] == "broken"
     assert reason in result["statusDetails"]["message"]
-    assert steps(result) == [(f"Given {given}", "broken"), ("Then it is fenced within 20 seconds", "skipped")]
+    assert steps(result) == [(f"Given {given_step}", "broken"), ("Then it is fenced within 20 seconds", "skipped")]
 
 
 @pytest.mark.parametrize("error", ["MachineError('no host')", "AssertionError('no host')"])

@@ -60,17 +60,17 @@ def test_the_pinned_version_is_installed_once_and_run(tools, tmp_path):
     assert os.listdir(tmp_path / "cache") == [f"allure-{VERSION}"]
 
 
-@pytest.mark.parametrize(("gone", "words"), [("node", "Node is not installed"), ("npm", "npm is not installed")])
-def test_missing_node_or_npm_is_reported(tools, tmp_path, gone, words):
+@pytest.mark.parametrize(("gone", "message"), [("node", "Node is not installed"), ("npm", "npm is not installed")])
+def test_missing_node_or_npm_is_reported(tools, tmp_path, gone, message):
     (tools / gone).unlink()
-    with pytest.raises(NoAllure, match=words):
+    with pytest.raises(NoAllure, match=message):
         allure_html(tmp_path / "allure-results", tmp_path / "allure.html")
 
 
-@pytest.mark.parametrize(("how", "words"), [("BROKEN", "node failed: Error: no"), ("SILENT", "wrote no index.html")])
-def test_a_failure_of_allure_is_reported_in_one_line(tools, tmp_path, monkeypatch, how, words):
-    monkeypatch.setenv(how, "1")
-    with pytest.raises(NoAllure, match=words) as caught:
+@pytest.mark.parametrize(("variable", "message"), [("BROKEN", "node failed: Error: no"), ("SILENT", "wrote no index.html")])
+def test_a_failure_of_allure_is_reported_in_one_line(tools, tmp_path, monkeypatch, variable, message):
+    monkeypatch.setenv(variable, "1")
+    with pytest.raises(NoAllure, match=message) as caught:
         allure_html(tmp_path / "allure-results", tmp_path / "allure.html")
     assert "\n" not in caught.value.message and not (tmp_path / "allure.html").exists()
 

@@ -16,7 +16,7 @@ from tests.reports import sample
 from tests.reports.test_history import OLD, make_runs
 from tests.reports.test_run_page import save
 
-BROWSER = next((found for name in acceptance._BROWSERS if (found := shutil.which(name))), None)
+BROWSER = next((path for name in acceptance._BROWSERS if (path := shutil.which(name))), None)
 WIDTHS = (1280, 390)
 #: A page that loads the report in a frame of each width and prints the width that the content needs.
 FRAMES = """<!doctype html><title>frames</title><body>{frames}<script>

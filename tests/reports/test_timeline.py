@@ -382,7 +382,7 @@ def test_neighbouring_phases_differ_in_grey():
 
 def test_states_of_one_lane_differ_in_grey_or_in_pattern():
     for group in {group for group, _ in palette.STATES}:
-        fills = [fill for (of, _), (fill, _, _) in palette.STATES.items() if of == group]
+        fills = [fill for (state_group, _), (fill, _, _) in palette.STATES.items() if state_group == group]
         plain = [lightness(fill) for fill in fills if not fill.startswith("url")]
         assert len(set(fills)) == len(fills)
         assert all(abs(first - second) > 0.3 for index, first in enumerate(plain) for second in plain[index + 1 :])

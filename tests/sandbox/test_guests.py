@@ -16,7 +16,7 @@ from fenceline.machines.virtual.kernel_build import find_kernel
 from fenceline.model.load import load_with_overrides
 from fenceline.observe.log import EventLog
 from tests.fabrics import skip_unless
-from tests.machines.test_contract import libvirt_world, spec  # noqa: F401 - the first is a fixture
+from tests.machines.test_contract import libvirt_rig, spec  # noqa: F401 - the first is a fixture
 
 
 @contextlib.contextmanager
@@ -59,12 +59,12 @@ def test_hostfs_shows_only_the_sandbox(driver, markers, tmp_path):
     assert not cluster.folder.exists()
 
 
-def test_a_guest_that_took_qemu_over_finds_no_host_file(libvirt_world, markers, tmp_path):  # noqa: F811
+def test_a_guest_that_took_qemu_over_finds_no_host_file(libvirt_rig, markers, tmp_path):  # noqa: F811
     """QEMU's monitor stands for the guest that broke out: it opens any file with QEMU's rights."""
     import libvirt_qemu
 
-    libvirt_world.listen = lambda *event: None
-    machine = libvirt_world.driver.create(spec(tmp_path, libvirt_world.fabric))
+    libvirt_rig.listen = lambda *event: None
+    machine = libvirt_rig.driver.create(spec(tmp_path, libvirt_rig.fabric))
     machine.start()
 
     def monitor(command: str) -> str:

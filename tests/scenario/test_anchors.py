@@ -13,9 +13,9 @@ from tests.clocks import SimulatedClock
 
 @pytest.fixture
 def log():
-    world = SimulatedClock()
-    yield EventLog(clock=world)
-    world.end()
+    clock = SimulatedClock()
+    yield EventLog(clock=clock)
+    clock.end()
 
 
 def anchored(log, action=lambda: None, delay=0.0, words="fencing starts"):
@@ -42,18 +42,18 @@ def test_the_action_runs_once_after_the_delay(log):
     assert len(done) == 1 and (done[0] - event.t_ns) / 1e9 == pytest.approx(0.2, abs=0.001)
     waiting.end()
     assert "fault.begin" not in kinds(log) and log.listeners == []
-    told = next(event for event in log.events() if event.kind == "anchor")
-    assert told.data["wanted_s"] == 0.2 and told.data["after_s"] >= 0.2
+    anchor_event = next(event for event in log.events() if event.kind == "anchor")
+    assert anchor_event.data["wanted_s"] == 0.2 and anchor_event.data["after_s"] >= 0.2
 
 
 def test_the_delay_compensates_for_a_late_event(log):
     done = []
     waiting = anchored(log, lambda: done.append(log.clock.now()), delay=0.5)
     log.clock.sleep(0.5)
-    begun = log.clock.now()
+    started_at = log.clock.now()
     fence(log, t_ns=log.clock.ago(0.45))
     waiting.wait(2)
-    assert done[0] - begun == pytest.approx(0.05, abs=0.001)
+    assert done[0] - started_at == pytest.approx(0.05, abs=0.001)
 
 
 @pytest.mark.parametrize(

@@ -26,19 +26,19 @@ from tests.judge.test_recovery import base
 
 
 @pytest.fixture
-def kinds(stage):
-    def told(kind: str) -> list[dict]:
-        return [event.data for event in stage.run.log.events() if event.kind == kind]
+def kinds(context):
+    def event_data(kind: str) -> list[dict]:
+        return [event.data for event in context.run.log.events() if event.kind == kind]
 
-    return told
+    return event_data
 
 
-def replies(stage, node: str | None, ok: bool = True) -> None:
-    stage.run.log.record(
+def replies(context, node: str | None, ok: bool = True) -> None:
+    context.run.log.record(
         "client",
         node,
         "reply",
-        {"service": "web", "ok": ok, "sent_ns": stage.clock.now_ns(), "from": node, "status": None, "error": None},
+        {"service": "web", "ok": ok, "sent_ns": context.clock.now_ns(), "from": node, "status": None, "error": None},
     )
 
 
@@ -50,17 +50,17 @@ class Client:
 
 
 @contextlib.contextmanager
-def answered_client(stage, node: str) -> Iterator[Client]:
+def answered_client(context, node: str) -> Iterator[Client]:
     """Return a client that ``node`` has been answering for a while."""
     client = Client(node)
-    with stage.clock.every(0.05, lambda: replies(stage, client.node, client.node is not None)):
-        stage.clock.sleep(0.5)
+    with context.clock.every(0.05, lambda: replies(context, client.node, client.node is not None)):
+        context.clock.sleep(0.5)
         yield client
 
 
-def power_off(stage, node: str = A) -> None:
+def power_off(context, node: str = A) -> None:
     """Record that ``node`` has just lost its power, with the fault's impact."""
-    log = stage.run.log
+    log = context.run.log
     log.record(
         "fault",
         None,
@@ -75,30 +75,30 @@ def power_off(stage, node: str = A) -> None:
 # --- settling ---
 
 
-def test_a_settled_run_needs_almost_no_wait(stage, kinds):
-    with answered_client(stage, A):
-        assert settle(stage.run.log, stage.cluster.topology, stage.progress) < 0.3
+def test_a_settled_run_needs_almost_no_wait(context, kinds):
+    with answered_client(context, A):
+        assert settle(context.run.log, context.cluster.topology, context.progress) < 0.3
     assert kinds("settled")[0]["waited_for"] == []
 
 
-def test_an_outage_that_has_not_begun_to_show_is_waited_for(stage, kinds):
+def test_an_outage_that_has_not_begun_to_show_is_waited_for(context, kinds):
     """Otherwise a run could pass 40 ms after the active node was powered off, with no outage seen."""
-    with answered_client(stage, A) as client:
+    with answered_client(context, A) as client:
         client.node = None
-        power_off(stage)
-        stage.clock.soon(9.0, setattr, client, "node", B)
-        seconds = settle(stage.run.log, stage.cluster.topology, stage.progress)
+        power_off(context)
+        context.clock.soon(9.0, setattr, client, "node", B)
+        seconds = settle(context.run.log, context.cluster.topology, context.progress)
     assert 9.0 < seconds < 20.0
     assert "an answer of web, which rs-01 had" in kinds("settled")[0]["waited_for"]
-    assert any(event.kind == "reply" and event.data["from"] == B for event in stage.run.log.events())
+    assert any(event.kind == "reply" and event.data["from"] == B for event in context.run.log.events())
 
 
-def test_the_wait_ends_at_the_budget(stage, kinds):
-    budget = stage.cluster.topology.services["web"].failover_budget
-    with answered_client(stage, A) as client:
+def test_the_wait_ends_at_the_budget(context, kinds):
+    budget = context.cluster.topology.services["web"].failover_budget
+    with answered_client(context, A) as client:
         client.node = None
-        power_off(stage)
-        assert budget < settle(stage.run.log, stage.cluster.topology, stage.progress) < 2 * budget
+        power_off(context)
+        assert budget < settle(context.run.log, context.cluster.topology, context.progress) < 2 * budget
 
 
 def test_the_log_continues_past_a_deadline_on_an_exact_clock(monkeypatch):
@@ -116,67 +116,67 @@ def test_the_log_continues_past_a_deadline_on_an_exact_clock(monkeypatch):
         clock.end()
 
 
-def test_an_outage_right_after_recovery_is_waited_for(stage, monkeypatch):
+def test_an_outage_right_after_recovery_is_waited_for(context, monkeypatch):
     """Otherwise the log could end in an outage that began right after the recovery, giving UNKNOWN."""
     read = []
-    with answered_client(stage, A) as client:
+    with answered_client(context, A) as client:
 
-        def become_whole(cluster) -> bool:
+        def recover(cluster) -> bool:
             client.node = None
-            stage.run.log.wait_for(lambda event: event.kind == "reply" and not event.data["ok"], 5.0, "silence")
-            stage.clock.soon(1.0, setattr, client, "node", B)
+            context.run.log.wait_for(lambda event: event.kind == "reply" and not event.data["ok"], 5.0, "silence")
+            context.clock.soon(1.0, setattr, client, "node", B)
             return True
 
         monkeypatch.setattr("fenceline.scenario.context.reason_to_skip_recovery", lambda *_: None)
-        monkeypatch.setattr("fenceline.scenario.context.heal_and_recover", become_whole)
-        monkeypatch.setattr(stage.run, "note", lambda **_: None)
-        monkeypatch.setattr(stage.run, "collect_final_evidence", lambda cluster: None)
-        monkeypatch.setattr(stage.run, "read_back", lambda cluster: read.append(client.node))
-        stage.finish(None)
+        monkeypatch.setattr("fenceline.scenario.context.heal_and_recover", recover)
+        monkeypatch.setattr(context.run, "note", lambda **_: None)
+        monkeypatch.setattr(context.run, "collect_final_evidence", lambda cluster: None)
+        monkeypatch.setattr(context.run, "read_back", lambda cluster: read.append(client.node))
+        context.finish(None)
         assert client.node == B
     assert read == [B], "what was acknowledged is read back when nothing can happen to it any more"
-    last = [event for event in stage.run.log.events() if event.kind == "settled"][-1]
+    last = [event for event in context.run.log.events() if event.kind == "settled"][-1]
     assert last.data["after"] == "healing" and last.data["waited_for"] == ["web, which does not answer"]
 
 
-def test_an_outage_that_begins_during_a_scan_is_waited_for(stage, kinds, monkeypatch):
+def test_an_outage_that_begins_during_a_scan_is_waited_for(context, kinds, monkeypatch):
     """A scan can take 8 s on a busy host, and an outage that begins meanwhile would give UNKNOWN."""
-    looks = []
-    with answered_client(stage, A) as client:
+    calls = []
+    with answered_client(context, A) as client:
 
-        def look(log_events, topology):
+        def count_pending(log_events, topology):
             history = build_history(log_events, topology)
-            looks.append(1)
-            if len(looks) == 1:  # the service goes down during a slow scan
+            calls.append(1)
+            if len(calls) == 1:  # the service goes down during a slow scan
                 client.node = None
-                stage.clock.soon(8.0, setattr, client, "node", B)
-                stage.clock.sleep(5.0)
+                context.clock.soon(8.0, setattr, client, "node", B)
+                context.clock.sleep(5.0)
             return history
 
-        monkeypatch.setattr("fenceline.scenario.ending.build_history", look)
-        settle(stage.run.log, stage.cluster.topology, stage.progress, "healing")
+        monkeypatch.setattr("fenceline.scenario.ending.build_history", count_pending)
+        settle(context.run.log, context.cluster.topology, context.progress, "healing")
         assert client.node == B
     assert kinds("settled")[-1]["waited_for"] == ["web, which does not answer"]
 
 
-def test_a_flapping_service_does_not_delay_the_end_forever(stage, monkeypatch):
-    with answered_client(stage, A) as client:
+def test_a_flapping_service_does_not_delay_the_end_forever(context, monkeypatch):
+    with answered_client(context, A) as client:
 
-        def look(log_events, topology):
+        def count_pending(log_events, topology):
             history = build_history(log_events, topology)
             client.node = None
-            stage.clock.sleep(1.0)
+            context.clock.sleep(1.0)
             client.node = A
-            stage.clock.soon(0.3, setattr, client, "node", None)
-            stage.clock.sleep(1.0)
+            context.clock.soon(0.3, setattr, client, "node", None)
+            context.clock.sleep(1.0)
             return history
 
-        monkeypatch.setattr("fenceline.scenario.ending.build_history", look)
-        assert settle(stage.run.log, stage.cluster.topology, stage.progress, "healing") < 120
+        monkeypatch.setattr("fenceline.scenario.ending.build_history", count_pending)
+        assert settle(context.run.log, context.cluster.topology, context.progress, "healing") < 120
 
 
-def test_a_fault_that_ends_by_itself_is_waited_for(stage, kinds):
-    log = stage.run.log
+def test_a_fault_that_ends_by_itself_is_waited_for(context, kinds):
+    log = context.run.log
     log.record(
         "fault",
         None,
@@ -184,34 +184,34 @@ def test_a_fault_that_ends_by_itself_is_waited_for(stage, kinds):
         {"id": 1, "fault": "io-load", "targets": [A], "params": {}, "cost": {}, "lasts_s": 1.0},
     )
     log.record("fault", None, "fault.injected", {"id": 1})
-    with answered_client(stage, A):
-        assert settle(log, stage.cluster.topology, stage.progress) == pytest.approx(0.5, abs=0.3)
+    with answered_client(context, A):
+        assert settle(log, context.cluster.topology, context.progress) == pytest.approx(0.5, abs=0.3)
     assert kinds("settled")[0]["waited_for"] == ["io-load on rs-01, which lasts 1 s"]
 
 
-def test_the_state_is_queried_until_it_has_settled(stage, monkeypatch):
+def test_the_state_is_queried_until_it_has_settled(context, monkeypatch):
     """No event announces that a member holds the connection to a remote node again."""
-    begun, asked = stage.clock.now(), []
+    started_at, calls = context.clock.now(), []
     monkeypatch.setattr(
         "fenceline.scenario.ending.pending_items",
         lambda history, now_ns: (
-            [PendingItem("the connection", now_ns + 10**11)] if stage.clock.now() - begun < 5 else []
+            [PendingItem("the connection", now_ns + 10**11)] if context.clock.now() - started_at < 5 else []
         ),
     )
-    assert settle(stage.run.log, stage.cluster.topology, stage.progress, query_state=lambda: asked.append(1)) < 10
-    assert len(asked) > 2
+    assert settle(context.run.log, context.cluster.topology, context.progress, query_state=lambda: calls.append(1)) < 10
+    assert len(calls) > 2
 
 
-def test_distant_deadlines_are_skipped_after_a_failed_step(stage):
-    stage.run.log.record(
+def test_distant_deadlines_are_skipped_after_a_failed_step(context):
+    context.run.log.record(
         "fault",
         None,
         "fault.begin",
         {"id": 1, "fault": "io-load", "targets": [A], "params": {}, "cost": {}, "lasts_s": 600.0},
     )
-    stage.run.log.record("fault", None, "fault.injected", {"id": 1})
-    with answered_client(stage, A):
-        assert settle(stage.run.log, stage.cluster.topology, stage.progress, has_failed=True) < 0.3
+    context.run.log.record("fault", None, "fault.injected", {"id": 1})
+    with answered_client(context, A):
+        assert settle(context.run.log, context.cluster.topology, context.progress, has_failed=True) < 0.3
 
 
 def test_a_faults_duration_is_logged(cluster):
@@ -219,8 +219,8 @@ def test_a_faults_duration_is_logged(cluster):
     cluster.sessions[A].answer = lambda command: (0, "0 100000")  # sectors written
     cluster.faults.inject(make_fault("io-load", node=A, seconds=7))
     cluster.faults.inject(make_fault("standby", node=B))
-    told = {event.data["fault"]: event.data.get("lasts_s") for event in log.events() if event.kind == "fault.begin"}
-    assert told == {"io-load": 7.0, "standby": None}
+    durations = {event.data["fault"]: event.data.get("lasts_s") for event in log.events() if event.kind == "fault.begin"}
+    assert durations == {"io-load": 7.0, "standby": None}
 
 
 # --- reasons to skip the recovery ---
@@ -264,12 +264,12 @@ def test_an_undecided_check_does_not_skip_the_recovery():
 # --- healing and recovery ---
 
 
-def whole(cluster) -> dict:
-    """Return the data of the log's ``whole`` event."""
+def recovery_data(cluster) -> dict:
+    """Return the data of the log's ``recovery_data`` event."""
     heal_and_recover(cluster)
-    found = [event.data for event in cluster.log.events() if event.kind == "whole"]
-    assert len(found) == 1
-    return found[0]
+    data = [event.data for event in cluster.log.events() if event.kind == "whole"]
+    assert len(data) == 1
+    return data[0]
 
 
 @pytest.fixture
@@ -279,8 +279,8 @@ def healthy(cluster, monkeypatch):
 
 
 def test_an_undisturbed_cluster_is_checked_once(healthy):
-    told = whole(healthy)
-    assert (told["problems"], told["switched_on"], told["cleaned"]) == ([], [], [])
+    recovery = recovery_data(healthy)
+    assert (recovery["problems"], recovery["switched_on"], recovery["cleaned"]) == ([], [], [])
     assert "cleanup" not in healthy.stack.calls
     assert sum(event.kind == "state" for event in healthy.log.events()) == 1
 
@@ -303,8 +303,8 @@ def test_an_unhealable_fault_is_logged_and_ends_the_recovery(healthy):
     assert [event.kind for event in healthy.log.events()][-1] == "fault.unhealed"
 
 
-@pytest.mark.parametrize(("after", "is_whole"), [(5, True), (5000, False)])
-def test_healing_by_a_cluster_command_waits_for_a_member(healthy, after, is_whole):
+@pytest.mark.parametrize(("after", "is_recovered"), [(5, True), (5000, False)])
+def test_healing_by_a_cluster_command_waits_for_a_member(healthy, after, is_recovered):
     """If all members have just booted, the healing fails until one is online."""
 
     def boots() -> None:
@@ -313,52 +313,52 @@ def test_healing_by_a_cluster_command_waits_for_a_member(healthy, after, is_whol
     healthy.faults.inject(make_fault("standby", node=B))
     healthy.stack.deaf, healthy.stack.broken = True, ClusterError("no member reports")
     healthy.clock.soon(after, boots)
-    assert heal_and_recover(healthy) is is_whole
-    assert bool(healthy.faults.active) is not is_whole
+    assert heal_and_recover(healthy) is is_recovered
+    assert bool(healthy.faults.active) is not is_recovered
 
 
 @pytest.mark.parametrize(
-    ("harm", "said"),
+    ("damage", "expected"),
     [
         (lambda cluster: cluster.quorum.update({B: None}), "rs-02 has not joined: its agent reports no quorum"),
         (lambda cluster: cluster.answering.update(web=False), "web does not answer on its VIP"),
         (lambda cluster: setattr(cluster.stack, "broken", ClusterError("no member reports")), "no member reports"),
     ],
 )
-def test_remaining_problems_are_logged(healthy, harm, said):
-    harm(healthy)
-    assert whole(healthy)["problems"] == [said]
+def test_remaining_problems_are_logged(healthy, damage, expected):
+    damage(healthy)
+    assert recovery_data(healthy)["problems"] == [expected]
 
 
 @pytest.mark.parametrize(
-    ("replication", "takes", "is_whole", "within"),
+    ("replication", "takes_s", "is_recovered", "within"),
     [("SyncTarget", 300, True, 440), ("SyncTarget", 5000, False, 440), ("Off", 300, False, 240)],
 )
-def test_a_resync_that_is_under_way_is_given_the_time_that_it_needs(tmp_path, replication, takes, is_whole, within):
+def test_a_resync_that_is_under_way_is_given_the_time_that_it_needs(tmp_path, replication, takes_s, is_recovered, within):
     """Under load DRBD resyncs at 0.7 MiB/s by default, which can exceed the usual deadline."""
     with make_cluster(load_topology("mysql-drbd-heartbeat"), tmp_path) as cluster:
-        well = dict(cluster.drbd["vm02"])
+        healthy_drbd = dict(cluster.drbd["vm02"])
         cluster.drbd["vm02"] |= {"disk": "Inconsistent", "replication": replication, "kib": 40_000}
-        cluster.clock.soon(takes, lambda: cluster.drbd.update(vm02=well))
-        told = whole(cluster)
-    assert (not told["problems"], told["within"]) == (is_whole, within)
+        cluster.clock.soon(takes_s, lambda: cluster.drbd.update(vm02=healthy_drbd))
+        recovery = recovery_data(cluster)
+    assert (not recovery["problems"], recovery["within"]) == (is_recovered, within)
 
 
 def test_configurations_that_differ(healthy, monkeypatch):
     monkeypatch.setattr("fenceline.scenario.ending.configuration_digests", lambda cluster: {A: "a" * 64, B: "b" * 64})
-    assert whole(healthy)["problems"] == ["the nodes' configurations differ: rs-01 aaaaaaaaaaaa, rs-02 bbbbbbbbbbbb"]
+    assert recovery_data(healthy)["problems"] == ["the nodes' configurations differ: rs-01 aaaaaaaaaaaa, rs-02 bbbbbbbbbbbb"]
 
 
 def test_a_failure_is_cleaned_up_once_all_the_rest_is_well(healthy, monkeypatch):
     healthy.stack.changes = {"failures": ("web-nginx_monitor_0 on rs-01: error",)}
     monkeypatch.setattr(healthy.stack, "cleanup", lambda: healthy.stack.changes.clear())
-    told = whole(healthy)
+    told = recovery_data(healthy)
     assert (told["problems"], told["cleaned"]) == ([], ["web-nginx_monitor_0 on rs-01: error"])
 
 
 def test_a_recurring_failure_is_logged(healthy):
     healthy.stack.changes = {"failures": ("web-nginx_monitor_0 on rs-01: error",)}
-    assert whole(healthy)["problems"] == ["failed action: web-nginx_monitor_0 on rs-01: error"]
+    assert recovery_data(healthy)["problems"] == ["failed action: web-nginx_monitor_0 on rs-01: error"]
     assert healthy.stack.calls.count("cleanup") == 1
 
 
@@ -368,18 +368,18 @@ def test_no_cleanup_while_a_failure_keeps_a_service_down(healthy, monkeypatch):
     """
     healthy.answering.update(web=False)
     healthy.stack.changes = {"failures": ("web-nginx_start_0 on rs-01: error",)}
-    assert len(whole(healthy)["problems"]) == 2
+    assert len(recovery_data(healthy)["problems"]) == 2
     assert "cleanup" not in healthy.stack.calls
 
 
 @pytest.mark.parametrize("change", [{"fencing": "none"}, {"recovery": "disable"}, {"recovery": "restart-disable"}])
 def test_early_cleanup_if_the_topology_needs_an_administrator(healthy, monkeypatch, change):
-    about = healthy.topology
+    topology = healthy.topology
     if "recovery" in change:
-        web = about.services["web"].model_copy(update=change)
-        healthy.topology = about.model_copy(update={"services": {"web": web}})
+        web = topology.services["web"].model_copy(update=change)
+        healthy.topology = topology.model_copy(update={"services": {"web": web}})
     else:
-        healthy.topology = about.model_copy(update={"fencing": about.fencing.model_copy(update={"method": "none"})})
+        healthy.topology = topology.model_copy(update={"fencing": topology.fencing.model_copy(update={"method": "none"})})
     healthy.answering.update(web=False)
     healthy.stack.changes = {"failures": ("web-nginx_start_0 on rs-01: error",)}
 
@@ -388,7 +388,7 @@ def test_early_cleanup_if_the_topology_needs_an_administrator(healthy, monkeypat
         healthy.answering.update(web=True)
 
     monkeypatch.setattr(healthy.stack, "cleanup", cleanup)
-    assert whole(healthy)["problems"] == []
+    assert recovery_data(healthy)["problems"] == []
 
 
 def test_a_machine_that_fencing_left_off_is_switched_on(healthy):
@@ -396,20 +396,20 @@ def test_a_machine_that_fencing_left_off_is_switched_on(healthy):
         update={"fencing": healthy.topology.fencing.model_copy(update={"action": "off"})}
     )
     healthy.machines[A].state = Power.OFF
-    assert whole(healthy)["switched_on"] == [A]
+    assert recovery_data(healthy)["switched_on"] == [A]
     assert healthy.machines[A].power() is Power.ON
 
 
 def test_a_machine_that_its_fence_device_reboots_is_left_alone(healthy):
     healthy.machines[A].state = Power.OFF
     healthy.clock.soon(4.5, healthy.machines[A].start)
-    assert whole(healthy)["switched_on"] == []
+    assert recovery_data(healthy)["switched_on"] == []
     assert healthy.machines[A].power() is Power.ON
 
 
 def test_a_machine_that_stays_off_is_switched_on_after_a_while(healthy):
     healthy.machines[A].state = Power.OFF
-    assert whole(healthy)["switched_on"] == [A]
+    assert recovery_data(healthy)["switched_on"] == [A]
 
 
 @pytest.fixture
@@ -421,20 +421,20 @@ def reserved(healthy):
 
 
 def test_a_node_fenced_from_its_disks_is_rebooted_once(reserved):
-    told = {"lun": "www", "registered": False, "writes": False, "preempted": True}
-    reserved.log.record("storage", A, "scsi.key", told)
+    keys = {"lun": "www", "registered": False, "writes": False, "preempted": True}
+    reserved.log.record("storage", A, "scsi.key", keys)
     resets = []
     reserved.machines[A].reset = lambda why="reset": resets.append(A)
     reserved.answering.update(web=False)
-    assert whole(reserved)["rebooted"] == [A] == resets
+    assert recovery_data(reserved)["rebooted"] == [A] == resets
 
 
 def test_a_locked_out_node_is_unhealthy_although_everything_answers(reserved):
     told = {"lun": "www", "registered": False, "writes": False, "preempted": True}
     reserved.log.record("storage", A, "scsi.key", told)
     reserved.machines[A].reset = lambda why="reset": reserved.log.record("machine", A, "power.on", {})
-    found = whole(reserved)
-    assert found["rebooted"] == [A] and found["problems"] == []
+    data = recovery_data(reserved)
+    assert data["rebooted"] == [A] and data["problems"] == []
 
 
 def test_a_node_that_has_rebooted_since_is_left_alone(reserved):
@@ -442,7 +442,7 @@ def test_a_node_that_has_rebooted_since_is_left_alone(reserved):
     reserved.log.record("storage", A, "scsi.key", told)
     reserved.log.record("machine", A, "power.on", {})
     reserved.answering.update(web=False)
-    assert whole(reserved)["rebooted"] == []
+    assert recovery_data(reserved)["rebooted"] == []
 
 
 def test_a_readmitted_node_is_not_rebooted(reserved):
@@ -450,70 +450,70 @@ def test_a_readmitted_node_is_not_rebooted(reserved):
     reserved.log.record("storage", A, "scsi.key", told)
     reserved.log.record("storage", A, "scsi.key", told | {"registered": True, "writes": True, "preempted": False})
     reserved.answering.update(web=False)
-    assert whole(reserved)["rebooted"] == []
+    assert recovery_data(reserved)["rebooted"] == []
 
 
 # --- ScenarioContext.finish ---
 
 
 @pytest.fixture
-def ending(stage, monkeypatch):
+def ending(context, monkeypatch):
     """Record the phases that the context runs at its end, with the cluster's part stubbed."""
     done: list[str] = []
     monkeypatch.setattr("fenceline.scenario.context.settle", lambda *_, **__: done.append("settled") or 0.0)
     monkeypatch.setattr("fenceline.scenario.context.reason_to_skip_recovery", lambda *_: None)
     monkeypatch.setattr("fenceline.scenario.context.heal_and_recover", lambda cluster: done.append("whole") or True)
-    monkeypatch.setattr(stage.run, "collect_final_evidence", lambda cluster: done.append("look back"))
-    monkeypatch.setattr(stage.run, "read_back", lambda cluster: done.append("read back"))
-    monkeypatch.setattr(stage.run, "note", lambda **_: None)
+    monkeypatch.setattr(context.run, "collect_final_evidence", lambda cluster: done.append("look back"))
+    monkeypatch.setattr(context.run, "read_back", lambda cluster: done.append("read back"))
+    monkeypatch.setattr(context.run, "note", lambda **_: None)
     return done
 
 
-def test_a_completed_scenario(stage, ending):
-    stage.finish(None)
+def test_a_completed_scenario(context, ending):
+    context.finish(None)
     assert ending == ["settled", "look back", "whole", "settled", "read back"]
-    assert stage.pool._is_healthy
+    assert context.pool._is_healthy
 
 
 @pytest.mark.parametrize("error", [AssertionError("too late"), Undecided("put it earlier")])
-def test_a_then_that_failed_does_not_end_the_log_before_all_is_decided(stage, ending, error, kinds):
-    stage.finish(error)
+def test_a_then_that_failed_does_not_end_the_log_before_all_is_decided(context, ending, error, kinds):
+    context.finish(error)
     assert ending == ["settled", "look back"]
     assert kinds("whole") == [{"skipped": "the scenario ended early"}]
-    assert not stage.pool._is_healthy
+    assert not context.pool._is_healthy
 
 
 @pytest.mark.parametrize("error", [FaultError("no effect"), ZeroDivisionError()])
-def test_no_settling_after_an_error(stage, ending, error):
-    stage.finish(error)
+def test_no_settling_after_an_error(context, ending, error):
+    context.finish(error)
     assert ending == ["look back"]
 
 
-def test_an_interrupted_run_is_not_judged(stage, ending, monkeypatch):
-    monkeypatch.setattr(stage.pool, "close", lambda: ending.append("taken down"), raising=False)
-    assert stage.finish(KeyboardInterrupt()) is None
-    assert ending == ["taken down"] and not stage.has_cluster
+def test_an_interrupted_run_is_not_judged(context, ending, monkeypatch):
+    monkeypatch.setattr(context.pool, "close", lambda: ending.append("taken down"), raising=False)
+    assert context.finish(KeyboardInterrupt()) is None
+    assert ending == ["taken down"] and not context.has_cluster
 
 
-def test_a_run_that_is_decided_is_not_healed(stage, ending, monkeypatch, kinds):
+def test_a_run_that_is_decided_is_not_healed(context, ending, monkeypatch, kinds):
     monkeypatch.setattr(
         "fenceline.scenario.context.reason_to_skip_recovery", lambda *_: "the run was FAIL before (steps)"
     )
-    stage.finish(None)
+    context.finish(None)
     assert ending == ["settled", "look back"]
     assert kinds("whole") == [{"skipped": "the run was FAIL before (steps)"}]
 
 
-def test_records_are_not_read_again_without_recovery(stage, ending, monkeypatch):
+def test_records_are_not_read_again_without_recovery(context, ending, monkeypatch):
     monkeypatch.setattr("fenceline.scenario.context.heal_and_recover", lambda cluster: False)
-    assert stage.finish(None).verdict is not Verdict.PASS
-    assert ending == ["settled", "look back"] and not stage.pool._is_healthy
+    assert context.finish(None).verdict is not Verdict.PASS
+    assert ending == ["settled", "look back"] and not context.pool._is_healthy
 
 
-def test_a_harness_error_at_the_end_gives_the_verdict_broken(stage, ending, monkeypatch, kinds):
+def test_a_harness_error_at_the_end_gives_the_verdict_broken(context, ending, monkeypatch, kinds):
     def fail(cluster):
         raise ZeroDivisionError("a bug")
 
     monkeypatch.setattr("fenceline.scenario.context.heal_and_recover", fail)
-    assert stage.finish(None) is not None
+    assert context.finish(None) is not None
     assert kinds("broken") == [{"reason": "ZeroDivisionError: a bug"}]

@@ -29,15 +29,15 @@ UP = 'Given the topology "web-iscsi" is up and "web" is answering'
 def check(tmp_path):
     """Return a function that lists the problems of a feature's text with their lines, without the suggestions."""
 
-    def go(text):
+    def check_text(text):
         path = tmp_path / "x.feature"
         path.write_text(textwrap.dedent(text).lstrip())
         feature = get_feature(str(tmp_path), path.name)
-        found = [*title_problems(path), *tag_problems(path, feature), *step_problems(path, feature)]
-        assert all(problem.startswith(f"{path}:") for problem in found)
-        return [problem.removeprefix(f"{path}:").partition("\n")[0] for problem in found]
+        problems = [*title_problems(path), *tag_problems(path, feature), *step_problems(path, feature)]
+        assert all(problem.startswith(f"{path}:") for problem in problems)
+        return [problem.removeprefix(f"{path}:").partition("\n")[0] for problem in problems]
 
-    return go
+    return check_text
 
 
 def test_a_valid_feature(check):
@@ -92,7 +92,7 @@ def test_an_unknown_step(check):
 
 
 @pytest.mark.parametrize(
-    ("kind", "text", "near"),
+    ("kind", "text", "expected"),
     [
         ("when", "the power of the active node is cutt", "When the power of NODE is cut"),
         ("when", 'the "ring-a" network of node rs-01 is cut', "When the NETWORK of NODE is cut"),
@@ -121,8 +121,8 @@ def test_an_unknown_step(check):
         ("then", "exactly one node is fenced", "Then somebody is fenced within N seconds"),
     ],
 )
-def test_the_most_similar_step_comes_first(kind, text, near):
-    assert similar_steps(kind, text, step_definitions())[0] == near
+def test_the_most_similar_step_comes_first(kind, text, expected):
+    assert similar_steps(kind, text, step_definitions())[0] == expected
 
 
 def test_without_a_similar_step_the_reference_is_named(tmp_path):
@@ -134,13 +134,13 @@ def test_without_a_similar_step_the_reference_is_named(tmp_path):
 
 
 def test_every_paraphrase_maps_to_a_real_step():
-    there = {_without_arguments(display_text(context)) for context in step_definitions()}
-    for _, ours in step_synonyms._PARAPHRASES:
-        assert {re.sub(r"\\\d", tail, ours) for tail in ("", " for X", " within X")} & there, ours
+    existing = {_without_arguments(display_text(context)) for context in step_definitions()}
+    for _, step_text in step_synonyms._PARAPHRASES:
+        assert {re.sub(r"\\\d", tail, step_text) for tail in ("", " for X", " within X")} & existing, step_text
 
 
 @pytest.mark.parametrize(
-    ("text", "said"),
+    ("text", "expected"),
     [
         ("rs-01 is put into standby", "When node rs-01 is put into standby"),
         (
@@ -149,8 +149,8 @@ def test_every_paraphrase_maps_to_a_real_step():
         ),
     ],
 )
-def test_a_bare_node_name_gets_the_corrected_step(text, said):
-    assert similar_steps("when", text, step_definitions()) == [said]
+def test_a_bare_node_name_gets_the_corrected_step(text, expected):
+    assert similar_steps("when", text, step_definitions()) == [expected]
 
 
 def test_suggestions_follow_the_problem(tmp_path):
@@ -226,7 +226,7 @@ def test_every_row_of_an_outline_is_checked(check):
 
 @pytest.mark.parametrize(("first", "second"), [("S one", "S one"), ("S one", "S: one!"), ("S-one", "s  ONE")])
 def test_a_duplicate_title(check, first, second):
-    found = check(f"""
+    problems = check(f"""
         Feature: F
           Scenario: {first}
             When the active node hangs
@@ -235,7 +235,7 @@ def test_a_duplicate_title(check, first, second):
           Scenario: {second}
             When the active node hangs
     """)
-    assert found == [f"6: the scenario in line 2 has the same title: {second}"]
+    assert problems == [f"6: the scenario in line 2 has the same title: {second}"]
 
 
 def test_a_scenario_without_steps_is_refused(check):

@@ -7,7 +7,7 @@ import sys
 
 import pytest
 
-_TOLD = """
+_PRINT_OPTIONS = """
 import pytest
 from fenceline.scenario.options import project_of
 
@@ -26,7 +26,7 @@ def test_runs_of_features_outside_the_project_go_to_the_project(tmp_path, settin
     (ours / "features").mkdir(parents=True)
     theirs.mkdir()
     (theirs / "site.feature").write_text("Feature: a site\n")
-    (theirs / "conftest.py").write_text(_TOLD)
+    (theirs / "conftest.py").write_text(_PRINT_OPTIONS)
     if settings:
         (theirs / "pytest.ini").write_text(settings)
     done = subprocess.run(

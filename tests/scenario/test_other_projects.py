@@ -97,13 +97,13 @@ def test_a_broken_foreign_feature_is_not_reported(project):
 
 
 @pytest.mark.parametrize(
-    ("text", "said"),
+    ("text", "expected"),
     [("", "there is no `Feature: NAME` in it"), (THEIRS, "unknown step: Given")],
     ids=["empty", "unknown"],
 )
-def test_a_feature_named_on_the_command_line_is_always_reported(project, text, said):
+def test_a_feature_named_on_the_command_line_is_always_reported(project, text, expected):
     project.write(own_dot_feature=text)
-    assert f"own.feature{':3' if text else ''}: {said}" in project("own.feature", "--collect-only").stdout
+    assert f"own.feature{':3' if text else ''}: {expected}" in project("own.feature", "--collect-only").stdout
 
 
 def test_every_feature_in_a_feature_folder_is_collected(project):
@@ -140,7 +140,7 @@ OTHER = """
         parser.addoption("--driver", help="of a browser")
         parser.addoption("--rebuild", action="store_true", help="of the house")
 """
-ASKS = """
+PRINT_OPTIONS = """
     import pytest
     def pytest_configure(config):
         names = ("driver", "rebuild", "repeat", "fenceline_driver", "fenceline_repeat", "fenceline_rebuild")
@@ -151,7 +151,7 @@ ASKS = """
 
 @pytest.mark.parametrize("where", ["plugin", "conftest"])
 def test_taken_short_options_are_left_alone(project, where):
-    project.write(other_dot_py=OTHER, asks_dot_py=ASKS)
+    project.write(other_dot_py=OTHER, asks_dot_py=PRINT_OPTIONS)
     if where == "conftest":
         project.write(conftest_dot_py=OTHER)
     plugins = ["-p", "other"] if where == "plugin" else []
@@ -166,7 +166,7 @@ def test_taken_short_options_are_left_alone(project, where):
 
 
 def test_free_short_options_are_added(project):
-    project.write(asks_dot_py=ASKS)
+    project.write(asks_dot_py=PRINT_OPTIONS)
     done = project("-s", "-p", "asks", "--driver=libvirt", "--repeat", "3")
     assert "'fenceline_driver': 'libvirt', 'fenceline_repeat': 3" in done.stdout, done.stdout
     done = project("-s", "-p", "asks")
@@ -183,14 +183,14 @@ def test_a_wrong_driver_is_refused_by_either_name(project):
 # -- topologies ------------------------------------------------------------------------------------------------
 
 
-def mine(name: str) -> str:
+def renamed_topology(name: str) -> str:
     return (TOPOLOGY_DIR / "web-iscsi.yaml").read_text().replace("name: web-iscsi", f"name: {name}")
 
 
 def test_the_projects_own_topologies_come_first_then_the_shipped(project):
-    hidden = mine("web-iscsi").replace("  web:", "  shop:")
+    hidden = renamed_topology("web-iscsi").replace("  web:", "  shop:")
     project.write(
-        topologies__mine_dot_yaml=mine("mine"),
+        topologies__mine_dot_yaml=renamed_topology("mine"),
         a_dot_feature=OURS.format(topology="mine"),
         b_dot_feature=OURS.format(topology="web-iscsi-3").replace('"web"', '"webservice"'),
     )
@@ -205,17 +205,17 @@ def test_the_projects_own_topologies_come_first_then_the_shipped(project):
 
 def test_other_folders_may_be_named_and_errors_name_every_place(project):
     project.write(
-        clusters__mine_dot_yaml=mine("mine"),
+        clusters__mine_dot_yaml=renamed_topology("mine"),
         a_dot_feature=OURS.format(topology="mine"),
         more__b_dot_feature=OURS.format(topology="nonsense"),
         pytest_dot_ini="[pytest]\nfenceline_topologies = clusters spare\n",
     )
     done = project("--collect-only", cwd=project.folder / "more")
     assert done.returncode == 2
-    said = " ".join(done.stdout.split())
+    output = " ".join(done.stdout.split())
     assert (
         f"no topology 'nonsense': neither a file nor in {project.folder}/clusters (there: mine), nor in "
-        f"{project.folder}/spare (there: none), nor in the shipped {TOPOLOGY_DIR} (there: " in said
+        f"{project.folder}/spare (there: none), nor in the shipped {TOPOLOGY_DIR} (there: " in output
     ), done.stdout
     done = project("--collect-only", "a.feature")
     assert "1 test collected" in done.stdout, done.stdout

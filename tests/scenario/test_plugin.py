@@ -120,9 +120,9 @@ class Session:
 
     def phase(self, test: str, when: str = "call") -> dict:
         """The report of a phase of ``test``; there must be exactly one."""
-        found = [report for report in self.reports if report["test"] == f"test_{test}" and report["when"] == when]
-        assert len(found) == 1, self.output
-        return found[0]
+        matching = [report for report in self.reports if report["test"] == f"test_{test}" and report["when"] == when]
+        assert len(matching) == 1, self.output
+        return matching[0]
 
     def events(self, slug: str) -> list[dict]:
         (folder,) = self.folder.glob(f"runs/*-{slug}")
@@ -329,7 +329,7 @@ def test_steps_are_logged_with_their_status(run):
         for event in run.events("step-fails")
         if event["kind"] == "step"
     ]
-    assert steps[-2:] == [("When a step raises AssertionError", word) for word in ("begin", "failed")]
+    assert steps[-2:] == [("When a step raises AssertionError", status) for status in ("begin", "failed")]
     # the log begins within the Given step, when its topology is known
     assert steps[0] == ('Given the topology "web-iscsi" is up and "web" is answering', "passed")
     status = [event["data"]["status"] for event in run.events("fault-fails") if event["kind"] == "step"][-1]
@@ -527,8 +527,8 @@ def test_workers_prefix_their_output_and_their_measurements_are_merged(tmp_path)
     features = [textwrap.dedent(REPEATED).replace("Three times", f"Three times {name}") for name in ("here", "there")]
     done = session(tmp_path, *features, options=("-n", "2", "--dist", "loadfile"))
     assert done.code == 0, done.output
-    said = re.findall(r"  (gw\d): \[.*Given the topology", done.output)
-    assert sorted(set(said)) == ["gw0", "gw1"] and len(said) == 8
+    workers = re.findall(r"  (gw\d): \[.*Given the topology", done.output)
+    assert sorted(set(workers)) == ["gw0", "gw1"] and len(workers) == 8
     assert len(list(tmp_path.glob("runs/*"))) == 8
 
 

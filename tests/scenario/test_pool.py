@@ -20,38 +20,38 @@ OPTIONS = ClusterOptions("uml")
 
 
 @pytest.fixture
-def world(tmp_path, web, monkeypatch):
-    """A pool of fake clusters; ``world.begin`` counts its calls and switches the log."""
+def rig(tmp_path, web, monkeypatch):
+    """A pool of fake clusters; ``rig.begin`` counts its calls and switches the log."""
 
     class Clusters:
         def __init__(self):
             self.lines: list[str] = []
-            self.made: list[FakeCluster] = []
-            self.begun = 0
+            self.created: list[FakeCluster] = []
+            self.begin_count = 0
             self.pool = ClusterPool(OPTIONS, Progress(self.lines.append))
 
         def make(self, topology, log, consoles, options, progress):
             assert options is OPTIONS and log is self.pool.log
-            (tmp_path / str(len(self.made))).mkdir()
-            self.made.append(FakeCluster(topology, log, tmp_path / str(len(self.made)) / "consoles", options, progress))
-            return self.made[-1]
+            (tmp_path / str(len(self.created))).mkdir()
+            self.created.append(FakeCluster(topology, log, tmp_path / str(len(self.created)) / "consoles", options, progress))
+            return self.created[-1]
 
         def begin(self):
-            self.begun += 1
-            self.pool.log.switch(tmp_path / f"events-{self.begun}.jsonl")
+            self.begin_count += 1
+            self.pool.log.switch(tmp_path / f"events-{self.begin_count}.jsonl")
             self.pool.log.record("scenario", None, "scenario.begin", {})
 
         def acquire(self, topology=web):
             return self.pool.acquire(topology, self.begin, tmp_path / "consoles")
 
-        def said(self, text):
+        def has_printed(self, text):
             return any(text in line for line in self.lines)
 
-    made, clock = Clusters(), SimulatedClock()
-    monkeypatch.setattr(pool_module, "Cluster", made.make)
+    clusters, clock = Clusters(), SimulatedClock()
+    monkeypatch.setattr(pool_module, "Cluster", clusters.make)
     monkeypatch.setattr(pool_module, "make_clock", lambda *_: clock)
-    yield made
-    for cluster in made.made:
+    yield clusters
+    for cluster in clusters.created:
         cluster.journal.close(remove=True)
     clock.end()
 
@@ -60,70 +60,70 @@ def kinds(cluster):
     return [event.kind for event in cluster.log.events()]
 
 
-def test_a_cluster_is_built_after_the_log_has_begun(world):
+def test_a_cluster_is_built_after_the_log_has_begun(rig):
     up = FakeCluster.up
     seen = []
     FakeCluster.up = lambda self: seen.append(kinds(self))
     try:
-        world.acquire()
+        rig.acquire()
     finally:
         FakeCluster.up = up
     assert seen == [["scenario.begin"]]  # so that its bring-up is judged
-    assert (world.pool.built, world.pool.reused, world.begun) == (1, 0, 1)
+    assert (rig.pool.built, rig.pool.reused, rig.begin_count) == (1, 0, 1)
 
 
-def test_a_deterministic_simulation_is_used_once(world, monkeypatch):
-    first = world.acquire()
-    monkeypatch.setattr(type(world.pool.log.clock), "is_repeatable", True)
-    assert world.pool.cluster is first
-    world.pool.release(first)
-    assert "down" in first.calls and world.pool.cluster is None
+def test_a_deterministic_simulation_is_used_once(rig, monkeypatch):
+    first = rig.acquire()
+    monkeypatch.setattr(type(rig.pool.log.clock), "is_repeatable", True)
+    assert rig.pool.cluster is first
+    rig.pool.release(first)
+    assert "down" in first.calls and rig.pool.cluster is None
 
 
-def test_a_simulation_is_reused_on_request(world, monkeypatch):
-    world.pool = ClusterPool(OPTIONS, world.pool.progress, reuse_simulations=True)
-    first = world.acquire()
-    monkeypatch.setattr(type(world.pool.log.clock), "is_repeatable", True)
-    world.pool.release(first)
-    assert "down" not in first.calls and world.acquire() is first
+def test_a_simulation_is_reused_on_request(rig, monkeypatch):
+    rig.pool = ClusterPool(OPTIONS, rig.pool.progress, reuse_simulations=True)
+    first = rig.acquire()
+    monkeypatch.setattr(type(rig.pool.log.clock), "is_repeatable", True)
+    rig.pool.release(first)
+    assert "down" not in first.calls and rig.acquire() is first
 
 
-def test_a_healthy_cluster_is_reused(world, tmp_path):
-    first = world.acquire()
-    assert world.pool.release(first) == []
+def test_a_healthy_cluster_is_reused(rig, tmp_path):
+    first = rig.acquire()
+    assert rig.pool.release(first) == []
     assert "down" not in first.calls
-    assert world.acquire() is first
+    assert rig.acquire() is first
     assert "cleanup" in first.stack.calls
-    assert (world.pool.built, world.pool.reused, world.begun) == (1, 1, 2)
+    assert (rig.pool.built, rig.pool.reused, rig.begin_count) == (1, 1, 2)
     assert kinds(first)[:2] == ["scenario.begin", "power.on"]  # the new segment starts with the current state
     assert first.calls == ["up", "baseline"] and (tmp_path / "consoles" / "rs-01.log").is_symlink()
-    assert world.said("reused, because it is healthy")
+    assert rig.has_printed("reused, because it is healthy")
 
 
-def test_what_happened_between_scenarios_is_in_no_scenarios_log(world):
-    first = world.acquire()
-    world.pool.release(first)
+def test_what_happened_between_scenarios_is_in_no_scenarios_log(rig):
+    first = rig.acquire()
+    rig.pool.release(first)
     first.log.record("test", None, "between")
-    world.acquire()
+    rig.acquire()
     assert "between" not in kinds(first)
 
 
-def test_a_cluster_of_another_topology_is_taken_down(world):
-    first = world.acquire()
-    world.pool.release(first)
-    second = world.acquire(load_topology("web-iscsi-3"))
+def test_a_cluster_of_another_topology_is_taken_down(rig):
+    first = rig.acquire()
+    rig.pool.release(first)
+    second = rig.acquire(load_topology("web-iscsi-3"))
     assert second is not first and first.calls[-1] == "down"
-    assert (world.pool.built, world.pool.reused) == (2, 0)
+    assert (rig.pool.built, rig.pool.reused) == (2, 0)
 
 
-def test_a_cluster_with_other_timing_is_not_reused(world, web):
-    first = world.acquire()
-    world.pool.release(first)
-    assert world.acquire(web.model_copy(update={"boot_deadline": 99.0})) is not first
+def test_a_cluster_with_other_timing_is_not_reused(rig, web):
+    first = rig.acquire()
+    rig.pool.release(first)
+    assert rig.acquire(web.model_copy(update={"boot_deadline": 99.0})) is not first
 
 
 @pytest.mark.parametrize(
-    "harm",
+    "damage",
     [
         lambda cluster: cluster.quorum.update({"rs-02": None}),
         lambda cluster: setattr(cluster.machines["rs-02"], "state", Power.OFF),
@@ -132,72 +132,72 @@ def test_a_cluster_with_other_timing_is_not_reused(world, web):
         lambda cluster: setattr(cluster.stack, "broken", ClusterError("no member reports")),
     ],
 )
-def test_an_unhealthy_cluster_is_rebuilt(world, harm):
-    first = world.acquire()
-    world.pool.release(first)
-    harm(first)
-    second = world.acquire()
+def test_an_unhealthy_cluster_is_rebuilt(rig, damage):
+    first = rig.acquire()
+    rig.pool.release(first)
+    damage(first)
+    second = rig.acquire()
     assert second is not first and first.calls[-1] == "down"
-    assert (world.pool.built, world.pool.reused) == (2, 0)
-    assert world.said("rebuilding the cluster, because")
+    assert (rig.pool.built, rig.pool.reused) == (2, 0)
+    assert rig.has_printed("rebuilding the cluster, because")
     assert kinds(second)[0] == "scenario.begin"
 
 
-def test_release_heals_and_keeps(world):
-    cluster = world.acquire()
+def test_release_heals_and_keeps(rig):
+    cluster = rig.acquire()
     cluster.faults.inject(make_fault("standby", node="rs-02"))
-    assert world.pool.release(cluster) == []
+    assert rig.pool.release(cluster) == []
     assert cluster.faults.active == [] and cluster.stack.standbys == set()
     assert "down" not in cluster.calls
 
 
-def test_an_unhealable_cluster_is_taken_down(world):
-    cluster = world.acquire()
+def test_an_unhealable_cluster_is_taken_down(rig):
+    cluster = rig.acquire()
     cluster.faults.inject(make_fault("standby", node="rs-02"))
     cluster.stack.deaf = True
-    (problem,) = world.pool.release(cluster)
+    (problem,) = rig.pool.release(cluster)
     assert problem.startswith("standby: ")
     assert cluster.calls[-1] == "down"
-    assert world.acquire() is not cluster
+    assert rig.acquire() is not cluster
 
 
-def test_without_reuse_every_scenario_has_its_own(world):
-    world.pool._reuse = False
-    cluster = world.acquire()
-    assert world.pool.release(cluster) == []
-    assert cluster.calls[-1] == "down" and world.acquire() is not cluster
+def test_without_reuse_every_scenario_has_its_own(rig):
+    rig.pool._reuse = False
+    cluster = rig.acquire()
+    assert rig.pool.release(cluster) == []
+    assert cluster.calls[-1] == "down" and rig.acquire() is not cluster
 
 
-def test_a_new_clusters_placement_is_reset(world, monkeypatch):
+def test_a_new_clusters_placement_is_reset(rig, monkeypatch):
     monkeypatch.setattr(FakeCluster, "up", lambda self: self.owners.update(web="rs-02"))
-    assert world.acquire().owners == {"web": "rs-01"}
+    assert rig.acquire().owners == {"web": "rs-01"}
 
 
-def test_a_new_cluster_whose_service_does_not_move_back_is_not_kept(world, monkeypatch):
+def test_a_new_cluster_whose_service_does_not_move_back_is_not_kept(rig, monkeypatch):
     def up(self):
         self.owners["web"], self.stack.deaf = "rs-02", True
 
     monkeypatch.setattr(FakeCluster, "up", up)
     with pytest.raises(ClusterError, match="web to move back to rs-01"):
-        world.acquire()
-    assert world.made[0].calls[-1] == "down" and world.pool._cluster is None
+        rig.acquire()
+    assert rig.created[0].calls[-1] == "down" and rig.pool._cluster is None
 
 
-def test_a_cluster_that_does_not_come_up_is_not_kept(world, monkeypatch):
+def test_a_cluster_that_does_not_come_up_is_not_kept(rig, monkeypatch):
     def fail(self):
         raise MachineError("rs-01 never booted")
 
     monkeypatch.setattr(FakeCluster, "up", fail)
     with pytest.raises(MachineError):
-        world.acquire()
+        rig.acquire()
     monkeypatch.undo()
-    assert world.pool._cluster is None and world.pool.built == 0
+    assert rig.pool._cluster is None and rig.pool.built == 0
 
 
-def test_close_is_idempotent(world):
-    cluster = world.acquire()
-    world.pool.close()
-    world.pool.close()
+def test_close_is_idempotent(rig):
+    cluster = rig.acquire()
+    rig.pool.close()
+    rig.pool.close()
     assert cluster.calls.count("down") == 1
 
 
@@ -225,20 +225,20 @@ def test_a_moving_service_is_waited_for_by_its_client_and_the_cluster_is_asked_o
             "client", node, "reply", {"service": "web", "ok": True, "from": node, "sent_ns": cluster.clock.now_ns()}
         )
 
-    asked, looked = [], []
+    calls, inspected = [], []
     state, wait_for = cluster.stack.state, cluster.log.wait_for
 
     def wait(predicate, within, what, since_ns=0):
-        looked.append(what)
+        inspected.append(what)
         answered("rs-01" if cluster.stack.moves else "rs-02")
         return wait_for(predicate, within, what, since_ns)
 
     monkeypatch.setattr(cluster.log, "wait_for", wait)
-    monkeypatch.setattr(cluster.stack, "state", lambda *a, **k: (asked.append(bool(cluster.stack.moves)), state())[1])
+    monkeypatch.setattr(cluster.stack, "state", lambda *a, **k: (calls.append(bool(cluster.stack.moves)), state())[1])
     reset_placement(cluster)
     assert cluster.stack.calls == ["move web rs-01", "clear_moves web"]
-    assert looked == ["web to answer", "rs-01 to answer for web"]
-    assert asked.count(True) == 1  # while it moved
+    assert inspected == ["web to answer", "rs-01 to answer for web"]
+    assert calls.count(True) == 1  # while it moved
 
 
 def test_no_wait_if_replies_do_not_identify_the_node(cluster):
@@ -275,10 +275,10 @@ def test_an_unhealthy_clusters_placement_is_not_reset(cluster):
         Judgement(Verdict.UNKNOWN),
     ],
 )
-def test_a_cluster_with_a_violation_is_never_reused(world, judgement):
-    cluster = world.acquire()
-    assert world.pool.release(cluster, judgement) == []
-    assert world.acquire() is not cluster
+def test_a_cluster_with_a_violation_is_never_reused(rig, judgement):
+    cluster = rig.acquire()
+    assert rig.pool.release(cluster, judgement) == []
+    assert rig.acquire() is not cluster
 
 
 @pytest.mark.parametrize(
@@ -292,14 +292,14 @@ def test_a_cluster_with_a_violation_is_never_reused(world, judgement):
         ),
     ],
 )
-def test_a_cluster_without_violations_is_reused(world, judgement):
-    cluster = world.acquire()
-    assert world.pool.release(cluster, judgement) == []
-    assert world.acquire() is cluster
+def test_a_cluster_without_violations_is_reused(rig, judgement):
+    cluster = rig.acquire()
+    assert rig.pool.release(cluster, judgement) == []
+    assert rig.acquire() is cluster
 
 
-def test_a_failed_cleanup_is_retried(world, monkeypatch):
-    cluster = world.acquire()
+def test_a_failed_cleanup_is_retried(rig, monkeypatch):
+    cluster = rig.acquire()
     answers = iter([ClusterError("crm_resource failed: 102"), None])
 
     def cleanup():
@@ -307,6 +307,6 @@ def test_a_failed_cleanup_is_retried(world, monkeypatch):
             raise error
 
     monkeypatch.setattr(cluster.stack, "cleanup", cleanup)
-    assert world.pool.release(cluster) == []
-    assert world.acquire() is cluster and next(answers, "asked twice") == "asked twice"
-    assert world.pool.reused == 1
+    assert rig.pool.release(cluster) == []
+    assert rig.acquire() is cluster and next(answers, "asked twice") == "asked twice"
+    assert rig.pool.reused == 1

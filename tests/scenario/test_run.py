@@ -24,9 +24,9 @@ INFO = RunInfo("Heartbeat cut: fence & relocate!", "features/x.feature::test_x",
 
 @pytest.fixture
 def run(tmp_path):
-    made = Run(Run.new_folder(tmp_path / "runs", INFO.scenario), INFO, EventLog())
-    yield made
-    made.log.close()
+    new_run = Run(Run.new_folder(tmp_path / "runs", INFO.scenario), INFO, EventLog())
+    yield new_run
+    new_run.log.close()
 
 
 def test_a_folders_name_sorts_and_reads_well(run):
@@ -141,20 +141,20 @@ def test_the_recorded_kernel_is_that_of_the_machines(tmp_path, driver, kernel):
 
 
 def test_a_run_in_virtual_time_records_its_trace_hash_and_fingerprint(tmp_path, web):
-    def course(*kinds):
+    def trace(*kinds):
         clock = VirtualClock(seed=4)
-        made = Run(Run.new_folder(tmp_path, "x"), INFO, EventLog(clock=clock))
-        made.begin(web, {})
+        new_run = Run(Run.new_folder(tmp_path, "x"), INFO, EventLog(clock=clock))
+        new_run.begin(web, {})
         for kind in kinds:
             clock.sleep(1)
-            made.log.record("machine", "rs-01", kind)
-        made.end()
+            new_run.log.record("machine", "rs-01", kind)
+        new_run.end()
         clock.end()
-        facts = json.loads((made.folder / "run.json").read_text())
+        facts = json.loads((new_run.folder / "run.json").read_text())
         # although no cluster was built
         assert len(facts["code"]) == 12 and {"kernel", "image"} <= set(facts["versions"])
-        return facts["course"], facts["bursts"], made.bursts
+        return facts["course"], facts["bursts"], new_run.bursts
 
-    assert course("tick") == course("tick")
-    assert course("tick")[0] != course("burst")[0]
-    assert course("tick")[1:] == (0, 0) and course("burst", "burst")[1:] == (2, 2)
+    assert trace("tick") == trace("tick")
+    assert trace("tick")[0] != trace("burst")[0]
+    assert trace("tick")[1:] == (0, 0) and trace("burst", "burst")[1:] == (2, 2)

@@ -44,7 +44,7 @@ def test_supported_steps_are_accepted(problems):
 
 
 @pytest.mark.parametrize(
-    ("topology", "when", "then", "word"),
+    ("topology", "when", "then", "fragment"),
     [
         ("web-nfs-heartbeat", CUT, "the surviving partition has quorum", "quorum"),
         ("web-nfs-heartbeat", CUT, "no service ran without quorum", "quorum"),
@@ -70,16 +70,16 @@ def test_supported_steps_are_accepted(problems):
         ("web-nfs-heartbeat", CUT, '"web" is restarted in place on the active node within 5 seconds', "restart"),
     ],
 )
-def test_unsupported_steps_are_reported_with_the_stack(problems, topology, when, then, word):
-    found = problems(topology, when, then)
-    assert len(found) == 1
-    assert f"the {load_topology(topology).stack.kind} stack" in found[0]
-    assert f"offers no {word}" in found[0]
-    assert ".feature:" in found[0]
+def test_unsupported_steps_are_reported_with_the_stack(problems, topology, when, then, fragment):
+    reported = problems(topology, when, then)
+    assert len(reported) == 1
+    assert f"the {load_topology(topology).stack.kind} stack" in reported[0]
+    assert f"offers no {fragment}" in reported[0]
+    assert ".feature:" in reported[0]
 
 
 @pytest.mark.parametrize(
-    ("when", "then", "told"),
+    ("when", "then", "expected"),
     [
         ("the power of node rs-09 is cut", BACK, "'node rs-09' is not a node of this topology; use the active node"),
         (CUT, "the second standby is fenced within 9 seconds", "'the second standby' is not a node of this topology"),
@@ -101,14 +101,14 @@ def test_unsupported_steps_are_reported_with_the_stack(problems, topology, when,
         ),
     ],
 )
-def test_an_unknown_name_is_reported_at_collection(problems, when, then, told):
+def test_an_unknown_name_is_reported_at_collection(problems, when, then, expected):
     """Otherwise the error would come minutes later, from the running cluster, and make the run BROKEN."""
-    (found,) = problems("web-iscsi", when, then)
-    assert told in found
+    (reported,) = problems("web-iscsi", when, then)
+    assert expected in reported
 
 
 @pytest.mark.parametrize(
-    ("when", "then_when", "told"),
+    ("when", "then_when", "expected"),
     [
         (
             CUT,
@@ -134,9 +134,9 @@ def test_an_unknown_name_is_reported_at_collection(problems, when, then, told):
         ("the active node hangs", "the active node is switched on", ""),  # also a node that fencing left off
     ],
 )
-def test_a_healing_without_a_fault_is_reported_at_collection(problems, when, then_when, told):
-    found = problems("web-iscsi", f"{when}\n    And {then_when}")
-    assert told in found[0] if told else found == []
+def test_a_healing_without_a_fault_is_reported_at_collection(problems, when, then_when, expected):
+    reported = problems("web-iscsi", f"{when}\n    And {then_when}")
+    assert expected in reported[0] if expected else reported == []
 
 
 def test_every_possible_active_node_is_considered(problems):
@@ -229,11 +229,11 @@ def test_an_unsupported_row_is_refused_and_not_skipped(tmp_path):
     farm = next(iter(load_topology("gfs2-iscsi").services))
     path = tmp_path / "farm.feature"
     path.write_text("Feature: f\n" + FARM.replace("farm", farm))
-    found = list(capability_problems(path, get_feature(str(tmp_path), path.name), step_definitions()))
+    reported = list(capability_problems(path, get_feature(str(tmp_path), path.name), step_definitions()))
     assert [
-        word for line in found for word in ("process web", f"failover {farm}", "has no service 'web'") if word in line
+        fragment for line in reported for fragment in ("process web", f"failover {farm}", "has no service 'web'") if fragment in line
     ] == ["process web", f"failover {farm}", "has no service 'web'"]
-    assert not any("web-iscsi" in line for line in found)
+    assert not any("web-iscsi" in line for line in reported)
 
 
 def test_the_daemons_are_those_that_run():

@@ -14,7 +14,7 @@ from fenceline.scenario.sweep_step import SweepRange, arm_sweep, is_swept
 from tests.scenario.test_plugin import CONFTEST, session
 
 S = 10**9
-COURSE = [
+TRACE = [
     Event(1 * S, "x", "a", "bmc.request", {"action": "off"}),
     Event(2 * S, "x", "a", "power.off"),
     Event(2 * S, "x", "b", "write"),
@@ -32,28 +32,28 @@ def span(first="fencing starts", last="the other has the VIP", since_ns=0, most=
 
 
 def test_the_points_lie_between_the_two_events():
-    assert span().points(COURSE) == [1 * S, 2 * S, 4 * S, 5 * S]
-    assert span(most=2).points(COURSE) == [1 * S, 5 * S]
+    assert span().points(TRACE) == [1 * S, 2 * S, 4 * S, 5 * S]
+    assert span(most=2).points(TRACE) == [1 * S, 5 * S]
 
 
 def test_a_missing_event_is_reported():
     with pytest.raises(FaultError, match="'fencing starts' did not occur"):
-        span(since_ns=2 * S).points(COURSE)
+        span(since_ns=2 * S).points(TRACE)
     with pytest.raises(FaultError, match="'the other boots' did not occur"):
-        span(last="the other boots").points(COURSE)
+        span(last="the other boots").points(TRACE)
     with pytest.raises(FaultError, match="nothing happened between"):
         SweepRange(lambda event: event.kind == "tick", lambda event: event.kind == "tick", ("a", "b"), 0, 0).points(
-            COURSE
+            TRACE
         )
 
 
 def test_a_sweep_needs_virtual_time_and_may_occur_once():
-    scene = SimpleNamespace(clock=SimpleNamespace(is_repeatable=False), span=None)
+    context = SimpleNamespace(clock=SimpleNamespace(is_repeatable=False), span=None)
     with pytest.raises(ClusterError, match="only machines in virtual time"):
-        arm_sweep(scene, "fencing starts", "fencing starts", 0, print, "it")
-    scene = SimpleNamespace(clock=SimpleNamespace(is_repeatable=True), span=span())
+        arm_sweep(context, "fencing starts", "fencing starts", 0, print, "it")
+    context = SimpleNamespace(clock=SimpleNamespace(is_repeatable=True), span=span())
     with pytest.raises(ClusterError, match="only one step"):
-        arm_sweep(scene, "fencing starts", "fencing starts", 0, print, "it")
+        arm_sweep(context, "fencing starts", "fencing starts", 0, print, "it")
 
 
 STEPS = (
@@ -93,7 +93,7 @@ def test_a_scenario_runs_without_the_step_and_then_at_each_point(tmp_path):
         tmp_path, FEATURE, options=("--fenceline-driver=virtual", "--fenceline-seed=7", "-rA"), conftest=STEPS
     )
     assert "3 passed" in run.output, run.output
-    courses = [
+    traces = [
         [
             (event["t_ns"], event["kind"])
             for event in map(json.loads, path.read_text().splitlines())
@@ -101,10 +101,10 @@ def test_a_scenario_runs_without_the_step_and_then_at_each_point(tmp_path):
         ]
         for path in sorted(tmp_path.glob("runs/*/events.jsonl"))
     ]
-    alone, first, last = courses
+    alone, first, last = traces
     assert [kind for _, kind in alone] == ["bmc.request", "power.off", "address", "listen"]
-    for course, (at, _) in ((first, alone[0]), (last, alone[2])):
-        assert course == sorted([*alone, (at + 1000, "more")])
+    for trace, (at, _) in ((first, alone[0]), (last, alone[2])):
+        assert trace == sorted([*alone, (at + 1000, "more")])
         assert f"PASSED f0.feature::test_everywhere at {at / 1e9:.9f} s" in run.output
 
 

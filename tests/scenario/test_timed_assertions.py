@@ -36,13 +36,13 @@ def test_a_late_event_is_reported_as_late(log):
         demands(log, 98.5).expect_event(lambda event: True, 5, "it")
 
 
-def test_a_fault_that_is_injected_meanwhile_moves_no_deadline(stage):
-    stage.moments.mark_fault()
+def test_a_fault_that_is_injected_meanwhile_moves_no_deadline(context):
+    context.moments.mark_fault()
 
     def it(event):
-        stage.moments.last_fault_ns += 3600 * SECOND  # as an injecting thread does
+        context.moments.last_fault_ns += 3600 * SECOND  # as an injecting thread does
         return event.kind == "it"
 
-    stage.run.log.record("test", None, "it")
-    assert stage.since_fault.expect_event(it, 30, "it").kind == "it"
-    assert stage.since_fault.begin_ns == stage.moments.last_fault_ns
+    context.run.log.record("test", None, "it")
+    assert context.since_fault.expect_event(it, 30, "it").kind == "it"
+    assert context.since_fault.begin_ns == context.moments.last_fault_ns

@@ -46,9 +46,9 @@ def test_ids_are_unique_and_references_resolve(name):
     ids = [element.get("id") for element in root.iter() if element.get("id") and element.tag != "node"]
     assert len(ids) == len(set(ids))
     resources = {element.get("id") for element in root.find("configuration/resources").iter()}
-    for place in root.iter("rsc_location"):
-        assert place.get("rsc") in resources
-        assert place.get("node") in topology.service_nodes or place.find("rule/expression") is not None
+    for location in root.iter("rsc_location"):
+        assert location.get("rsc") in resources
+        assert location.get("node") in topology.service_nodes or location.find("rule/expression") is not None
     for constraint in (*root.iter("rsc_order"), *root.iter("rsc_colocation")):
         assert {constraint.get(key) for key in ("first", "then", "rsc", "with-rsc")} - {None} <= resources
 

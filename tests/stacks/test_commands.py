@@ -95,17 +95,17 @@ def test_choice_of_the_member_that_reports_the_state(topology, running, stopped,
     ("topology", "node"), [("web-iscsi", "rs-02"), ("web-nfs-heartbeat", "node2"), ("lvs-keepalived", "lb2")]
 )
 def test_every_stack_gives_slow_machines_more_time(topology, node, sessions, monkeypatch):
-    given = []
+    inputs = []
 
     def run(command, within=None, check=True):
-        given.append((*command, within))
+        inputs.append((*command, within))
         return Result()
 
     monkeypatch.setattr(sessions[node], "run", run)
     stack = make_stack(load_topology(topology), sessions, "pw", lambda name: True, 5.0)
     assert stack.command(["uptime"], node, within=10) == "said"
     # The guest itself kills a command that hangs.
-    assert given == [("timeout", "50", "uptime", 51)]
+    assert inputs == [("timeout", "50", "uptime", 51)]
 
 
 class Result:

@@ -13,19 +13,19 @@ def parsed(text: str) -> dict:
     """Parse corosync.conf into nested dicts. Repeatable sections (node, interface) become lists."""
     stack = [{}]
     for line in text.splitlines():
-        word = line.strip()
-        if word.endswith("{"):
-            name, section = word[:-1].strip(), {}
+        stripped = line.strip()
+        if stripped.endswith("{"):
+            name, section = stripped[:-1].strip(), {}
             if name in ("node", "interface"):
                 stack[-1].setdefault(name, []).append(section)
             else:
                 assert name not in stack[-1], f"{name} is there twice"
                 stack[-1][name] = section
             stack.append(section)
-        elif word == "}":
+        elif stripped == "}":
             stack.pop()
         else:
-            key, _, value = word.partition(": ")
+            key, _, value = stripped.partition(": ")
             assert key not in stack[-1], f"{key} is there twice"
             stack[-1][key] = value
     assert len(stack) == 1, "braces do not match"
@@ -90,9 +90,9 @@ def test_lms_device_has_one_vote_less_than_the_nodes():
     assert parsed(corosync_conf(topology))["quorum"]["device"]["votes"] == "2"
 
 
-@pytest.mark.parametrize(("wanted", "said"), [(True, "1"), (False, "0")])
-def test_wait_for_all_is_always_explicit(wanted, said):
-    assert conf(quorum={"policy": "two_node", "wait_for_all": wanted})["quorum"]["wait_for_all"] == said
+@pytest.mark.parametrize(("wanted", "expected"), [(True, "1"), (False, "0")])
+def test_wait_for_all_is_always_explicit(wanted, expected):
+    assert conf(quorum={"policy": "two_node", "wait_for_all": wanted})["quorum"]["wait_for_all"] == expected
 
 
 def test_timeouts_and_encryption():

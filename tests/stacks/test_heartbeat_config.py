@@ -15,8 +15,8 @@ def directives(text):
     """Parse ha.cf into {directive: the arguments of each of its lines}."""
     settings = {}
     for line in text.splitlines():
-        word, _, rest = line.partition(" ")
-        settings.setdefault(word, []).append(rest)
+        directive, _, rest = line.partition(" ")
+        settings.setdefault(directive, []).append(rest)
     return settings
 
 
@@ -41,17 +41,17 @@ def test_custom_times():
 
 
 @pytest.mark.parametrize(
-    ("media", "word", "arguments"),
+    ("media", "directive", "arguments"),
     [
         ("mcast", "mcast", "eth0 239.0.0.1 694 1 0"),
         ("bcast", "bcast", "eth0"),
         ("ucast", "ucast", "eth0 10.74.1.12"),
     ],
 )
-def test_media(media, word, arguments):
+def test_media(media, directive, arguments):
     settings = directives(config.ha_cf(changed(stack={"media": media}), "node1", "pw"))
-    assert settings[word] == [arguments]
-    assert not {"mcast", "bcast", "ucast"} - {word} & set(settings)
+    assert settings[directive] == [arguments]
+    assert not {"mcast", "bcast", "ucast"} - {directive} & set(settings)
 
 
 def test_the_port_comes_before_the_media_that_use_it():
@@ -92,7 +92,7 @@ def test_authkeys(method, line):
 def test_haresources_has_the_group_in_its_order_on_its_preferred_node():
     node, *entries = config.haresources(changed()).split()
     assert node == "node1"
-    assert [word.partition("::")[0] for word in entries] == ["IPaddr2", "Filesystem", "OCF"]
+    assert [entry.partition("::")[0] for entry in entries] == ["IPaddr2", "Filesystem", "OCF"]
     assert entries[0] == "IPaddr2::192.168.60.200/24"
     device, mountpoint, fstype, options = entries[1].split("::")[1:]
     assert (device, mountpoint, fstype) == ("10.74.3.41:/srv/export/htdoc", "/var/www/html", "nfs")

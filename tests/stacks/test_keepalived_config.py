@@ -134,8 +134,8 @@ def test_a_real_server_of_two_services_starts_each_port_once(port, started):
     shop = SHOP | {"group": [*SHOP["group"], {"kind": "virtual-server", "port": port, "real_servers": ["www1"]}]}
     seed = Seed()
     seed_real_server(changed(services={"shop": shop}), "www1", seed)
-    assert seed.late == [f"/usr/sbin/nginx -c /etc/nginx/fenceline-{one}.conf" for one in started]
-    assert all(f"listen {one};" in seed.files[f"/etc/nginx/fenceline-{one}.conf"][0] for one in started)
+    assert seed.late == [f"/usr/sbin/nginx -c /etc/nginx/fenceline-{port}.conf" for port in started]
+    assert all(f"listen {port};" in seed.files[f"/etc/nginx/fenceline-{port}.conf"][0] for port in started)
 
 
 def test_proxy_check_by_process_events():

@@ -179,7 +179,7 @@ def test_nobody_is_online(stack, sessions):
 
 
 @pytest.mark.parametrize(
-    ("constraints", "found"),
+    ("constraints", "expected"),
     [
         ('<rsc_location id="cli-prefer-web" rsc="web"/>', True),
         ('<rsc_location id="cli-ban-web-on-rs-01" rsc="web"/>', True),
@@ -188,11 +188,11 @@ def test_nobody_is_online(stack, sessions):
         ("", False),
     ],
 )
-def test_the_constraints_of_a_move(stack, sessions, constraints, found):
+def test_the_constraints_of_a_move(stack, sessions, constraints, expected):
     sessions["rs-01"].answer = lambda command: (
         HEALTHY if "crm_mon" in command else (0, f"<constraints>{constraints}</constraints>")
     )
-    assert stack.has_moves("web") is found
+    assert stack.has_moves("web") is expected
 
 
 def test_configured_ban_survives_a_move(stack, sessions, monkeypatch):
@@ -241,13 +241,13 @@ def test_seed_of_a_member(stack):
     ],
     ids=["2.1", "3.0"],
 )
-@pytest.mark.parametrize("then", ["Pacemaker CIB manager successfully started and accepting connections", "Exiting"])
-def test_cib_manager_has_priority_only_until_it_listens(web, tmp_path, forked, then):
+@pytest.mark.parametrize("next_line", ["Pacemaker CIB manager successfully started and accepting connections", "Exiting"])
+def test_cib_manager_has_priority_only_until_it_listens(web, tmp_path, forked, next_line):
     seed = Seed()
     PacemakerStack(web, {}, "secret", lambda node: True).seed_member("rs-01", seed)
     script = seed.files["/etc/fenceline/cib-manager-first"][0].replace(LOGS[1], str(tmp_path / "log"))
     (tmp_path / "tail").write_text(
-        f"#!/bin/sh\nprintf '%s\\n' 'Forked child 7 for process pacemaker-execd' '{forked}' '{then}'\n"
+        f"#!/bin/sh\nprintf '%s\\n' 'Forked child 7 for process pacemaker-execd' '{forked}' '{next_line}'\n"
     )
     (tmp_path / "renice").write_text('#!/bin/sh\necho "$*"\n')
     for name in ("tail", "renice"):

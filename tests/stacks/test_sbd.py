@@ -81,13 +81,13 @@ def test_a_member_feeds_its_watchdog_and_starts_corosync_when_the_disk_is_there(
     assert order == sorted(order)
 
 
-@pytest.mark.parametrize(("said", "told", "looks"), [("0s", "no", 300), ("12s", "12", 420)])
-def test_delay_start(said, told, looks):
+@pytest.mark.parametrize(("delay_start", "expected", "poll_count"), [("0s", "no", 300), ("12s", "12", 420)])
+def test_delay_start(delay_start, expected, poll_count):
     """Regression: a node was back 2 s after its poison pill, learned of its own fencing after msgwait, and stopped."""
-    topology = load_with_overrides("web-iscsi-sbd", (), {"fencing": {"sbd": {"delay_start": said}}}, "the test")
+    topology = load_with_overrides("web-iscsi-sbd", (), {"fencing": {"sbd": {"delay_start": delay_start}}}, "the test")
     seed = seeds(topology, "rs-01")
-    assert f"SBD_DELAY_START={told}" in seed.files["/etc/default/sbd"][0].splitlines()
-    assert any(f"seq {looks})" in line for line in seed.late), "the start script must wait for the delay"
+    assert f"SBD_DELAY_START={expected}" in seed.files["/etc/default/sbd"][0].splitlines()
+    assert any(f"seq {poll_count})" in line for line in seed.late), "the start script must wait for the delay"
 
 
 def test_a_member_without_a_disk(diskless):

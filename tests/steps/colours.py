@@ -27,10 +27,10 @@ def invariant_holds(name):
     return invariant_step(INVARIANTS[name])
 
 
-def fault_was(stage, seconds_ago: float) -> None:
-    stage.moments.last_fault_ns = stage.clock.ago(seconds_ago)
+def fault_was(context, seconds_ago: float) -> None:
+    context.moments.last_fault_ns = context.clock.ago(seconds_ago)
 
 
-def keep(stage, reply, *arguments, **named):
+def keep(context, reply, *arguments, **named):
     """Keep recording replies until the end of the ``with`` block."""
-    return stage.clock.every(0.02, lambda: reply(*arguments, **named))
+    return context.clock.every(0.02, lambda: reply(*arguments, **named))

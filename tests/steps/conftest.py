@@ -9,28 +9,28 @@ from tests.judge import logs
 
 
 @pytest.fixture
-def say(stage):
+def emit(context):
     """Return a function that records an event, by default at the current time."""
 
     def record(node, kind, seconds_ago=0.0, **data):
-        return stage.run.log.record("test", node, kind, data, t_ns=stage.clock.ago(seconds_ago))
+        return context.run.log.record("test", node, kind, data, t_ns=context.clock.ago(seconds_ago))
 
     return record
 
 
 @pytest.fixture
-def reply(stage):
-    """Return a function that records a reply or a failed request, sent now or ``asked`` seconds ago."""
+def reply(context):
+    """Return a function that records a reply or a failed request, sent now or ``sent_ago`` seconds ago."""
 
-    def record_reply(node=None, ok=True, service="web", asked=0.0, kind="reply"):
-        stage.run.log.record(
+    def record_reply(node=None, ok=True, service="web", sent_ago=0.0, kind="reply"):
+        context.run.log.record(
             "client",
             node,
             kind,
             {
                 "service": service,
                 "ok": ok,
-                "sent_ns": stage.clock.ago(asked),
+                "sent_ns": context.clock.ago(sent_ago),
                 "from": node,
                 "status": 200 if ok else None,
                 "error": None if ok else "refused",

@@ -10,23 +10,23 @@ from tests.steps.colours import green, red
 
 
 @pytest.fixture
-def write(stage):
+def write(context):
     class Client:
         services = ("web",)
         records: list = []
 
         def read_back(self, service):
-            stage.run.log.record(
+            context.run.log.record(
                 "client",
                 None,
                 "ledger.read",
-                {"service": service, "sent_ns": stage.clock.now_ns(), "from": None, "records": list(self.records)},
+                {"service": service, "sent_ns": context.clock.now_ns(), "from": None, "records": list(self.records)},
             )
 
-    stage.cluster.append_client = Client()
+    context.cluster.append_client = Client()
 
-    def go(number, ok=True):
-        stage.run.log.record(
+    def record_append(number, ok=True):
+        context.run.log.record(
             "client",
             "rs-01" if ok else None,
             "append",
@@ -34,59 +34,59 @@ def write(stage):
                 "service": "web",
                 "id": number,
                 "ok": ok,
-                "sent_ns": stage.clock.now_ns() - 1,
+                "sent_ns": context.clock.now_ns() - 1,
                 "from": "rs-01",
                 "error": None,
             },
         )
-        stage.cluster.append_client.records = [*stage.cluster.append_client.records, [number, "rs-01", number]]
+        context.cluster.append_client.records = [*context.cluster.append_client.records, [number, "rs-01", number]]
 
-    return go
+    return record_append
 
 
-def test_records_acknowledged(stage, write):
+def test_records_acknowledged(context, write):
     for number in range(1, 4):
         write(number)
-    green(append_workload.records_acknowledged, stage, "3", "web", "0.2")
+    green(append_workload.records_acknowledged, context, "3", "web", "0.2")
     with pytest.raises(FaultError, match="4 acknowledged records"):
-        append_workload.records_acknowledged(stage, "4", "web", "0.2")
+        append_workload.records_acknowledged(context, "4", "web", "0.2")
 
 
-def test_more_records_acknowledged(stage, write):
+def test_more_records_acknowledged(context, write):
     for number in range(1, 4):
         write(number)
-    red(append_workload.more_records_acknowledged, stage, "1", "web", "0.1", match="1 more acknowledged")
-    stage.clock.soon(4.9, write, 4)
-    green(append_workload.more_records_acknowledged, stage, "1", "web", "5")
+    red(append_workload.more_records_acknowledged, context, "1", "web", "0.1", match="1 more acknowledged")
+    context.clock.soon(4.9, write, 4)
+    green(append_workload.more_records_acknowledged, context, "1", "web", "5")
 
 
-def test_more_records_on_an_overloaded_host(stage, write):
+def test_more_records_on_an_overloaded_host(context, write):
     def late():
-        stage.run.log.record("host", None, "host.waited", {"over": 0.5, "seconds": {"rs-01": 0.5}})
+        context.run.log.record("host", None, "host.waited", {"over": 0.5, "seconds": {"rs-01": 0.5}})
         write(7)
 
-    stage.clock.soon(0.3, late)
-    stage.clock.soon(0.6, write, 8)
+    context.clock.soon(0.3, late)
+    context.clock.soon(0.6, write, 8)
     with pytest.raises(Undecided, match="2 more acknowledged records .* waited for a CPU of the host"):
-        append_workload.more_records_acknowledged(stage, "2", "web", "0.4")
+        append_workload.more_records_acknowledged(context, "2", "web", "0.4")
 
 
-def test_repeated_record_counts_once(stage, write):
+def test_repeated_record_counts_once(context, write):
     write(1)
-    event, enough = stage.run.log.events()[-1], append_workload._acknowledged("web", 2)
+    event, enough = context.run.log.events()[-1], append_workload._acknowledged("web", 2)
     assert not enough(event) and not enough(event)
 
 
-def test_nothing_and_something_lost(stage, write):
+def test_nothing_and_something_lost(context, write):
     write(1)
     write(2)
-    green(append_workload.nothing_lost, stage, "web")
-    red(append_workload.something_lost, stage, "web")
-    stage.cluster.append_client.records = [[1, "rs-01", 1]]
+    green(append_workload.nothing_lost, context, "web")
+    red(append_workload.something_lost, context, "web")
+    context.cluster.append_client.records = [[1, "rs-01", 1]]
     red(
         append_workload.nothing_lost,
-        stage,
+        context,
         "web",
         match="no lost acknowledgement: 1 acknowledged records of web were lost",
     )
-    green(append_workload.something_lost, stage, "web")
+    green(append_workload.something_lost, context, "web")

@@ -14,43 +14,43 @@ from tests.fakes import make_cluster, make_context
 from tests.steps.colours import SOON, A, B, fault_was, green, keep, red
 
 
-def test_relocates(stage, reply):
+def test_relocates(context, reply):
     reply("rs-01")
-    red(assertions.relocates, stage, "web", B, SOON, match="web answered by rs-02: not within")
+    red(assertions.relocates, context, "web", B, SOON, match="web answered by rs-02: not within")
     reply("rs-02", ok=False)
     reply("rs-02", service="other")
-    reply("rs-02", asked=60)  # sent before the fault
-    red(assertions.relocates, stage, "web", B, "0.1")
-    fault_was(stage, 0.01)
+    reply("rs-02", sent_ago=60)  # sent before the fault
+    red(assertions.relocates, context, "web", B, "0.1")
+    fault_was(context, 0.01)
     reply("rs-02")
-    green(assertions.relocates, stage, "web", B, "5")
+    green(assertions.relocates, context, "web", B, "5")
 
 
-def test_failed_relocation_hints_at_boot_time(stage, reply):
+def test_failed_relocation_hints_at_boot_time(context, reply):
     """A fenced node that boots in 3 s can take the service back before the standby is promoted."""
-    fault_was(stage, 4)
-    stage.run.log.record("machine", "rs-01", "power.on", {})
+    fault_was(context, 4)
+    context.run.log.record("machine", "rs-01", "power.on", {})
     reply("rs-01")
-    red(assertions.relocates, stage, "web", B, SOON, match="it runs on rs-01, which started again .* boot_time: 30s")
+    red(assertions.relocates, context, "web", B, SOON, match="it runs on rs-01, which started again .* boot_time: 30s")
 
 
-def test_late_relocation_fails(stage, reply):
-    fault_was(stage, 40)
+def test_late_relocation_fails(context, reply):
+    fault_was(context, 40)
     reply("rs-02")
-    red(assertions.relocates, stage, "web", B, "30", match="too late, after 40")
+    red(assertions.relocates, context, "web", B, "30", match="too late, after 40")
 
 
-def test_answers(stage, reply):
+def test_answers(context, reply):
     reply("rs-01", ok=False)
-    reply("rs-01", asked=60)
+    reply("rs-01", sent_ago=60)
     reply("rs-01", service="other")
-    red(assertions.answers, stage, "web", SOON, match="web answering: not within")
+    red(assertions.answers, context, "web", SOON, match="web answering: not within")
     reply(None)
-    green(assertions.answers, stage, "web", "5")
+    green(assertions.answers, context, "web", "5")
 
 
-def test_answers_by_a_node_that_is_lost_do_not_count(stage, reply):
-    log = stage.run.log
+def test_answers_by_a_node_that_is_lost_do_not_count(context, reply):
+    log = context.run.log
     log.record(
         "fault",
         None,
@@ -58,16 +58,16 @@ def test_answers_by_a_node_that_is_lost_do_not_count(stage, reply):
         {"id": 1, "fault": "cut-off", "targets": ["rs-01"], "params": {}, "cost": {"lost": ["rs-01"]}},
     )
     log.record("fault", None, "fault.injected", {"id": 1})
-    with keep(stage, reply, "rs-01"):
-        red(assertions.answers, stage, "web", "4", match="web answering: not within")
-    fault_was(stage, 0)
-    with keep(stage, reply, "rs-02"):
-        green(assertions.answers, stage, "web", "5")
+    with keep(context, reply, "rs-01"):
+        red(assertions.answers, context, "web", "4", match="web answering: not within")
+    fault_was(context, 0)
+    with keep(context, reply, "rs-02"):
+        green(assertions.answers, context, "web", "5")
 
 
-def test_answers_count_if_all_nodes_are_lost(stage, reply):
+def test_answers_count_if_all_nodes_are_lost(context, reply):
     """Lost nodes are known from impacts. If all are lost, impacts cannot say which replies to ignore."""
-    log = stage.run.log
+    log = context.run.log
     log.record(
         "fault",
         None,
@@ -81,26 +81,26 @@ def test_answers_count_if_all_nodes_are_lost(stage, reply):
         },
     )
     log.record("fault", None, "fault.injected", {"id": 1})
-    with keep(stage, reply, "rs-01"):
-        green(assertions.answers, stage, "web", "5")
+    with keep(context, reply, "rs-01"):
+        green(assertions.answers, context, "web", "5")
 
 
-def test_stops_answering(stage, reply):
+def test_stops_answering(context, reply):
     reply("rs-01")
-    reply(None, ok=False, asked=60)
+    reply(None, ok=False, sent_ago=60)
     reply(None, ok=False, service="other")
-    red(assertions.stops_answering, stage, "web", SOON, match="web not answering: not within")
+    red(assertions.stops_answering, context, "web", SOON, match="web not answering: not within")
     reply(None, ok=False)
-    green(assertions.stops_answering, stage, "web", "5")
+    green(assertions.stops_answering, context, "web", "5")
 
 
-def test_stays(stage, reply):
-    with keep(stage, reply, "rs-01"):
-        green(assertions.stays, stage, "web", A, "5")
+def test_stays(context, reply):
+    with keep(context, reply, "rs-01"):
+        green(assertions.stays, context, "web", A, "5")
         reply("rs-02")  # sent before the step, so it does not count
-        green(assertions.stays, stage, "web", A, "5")
-        stage.clock.soon(4.9, reply, "rs-02")
-        red(assertions.stays, stage, "web", A, "5", match="web was answered by a node other than rs-01")
+        green(assertions.stays, context, "web", A, "5")
+        context.clock.soon(4.9, reply, "rs-02")
+        red(assertions.stays, context, "web", A, "5", match="web was answered by a node other than rs-01")
 
 
 def test_stays_with_real_servers(tmp_path, monkeypatch):
@@ -128,120 +128,120 @@ def test_stays_with_real_servers(tmp_path, monkeypatch):
         red(assertions.stays, context, "web", A, "5", match="192.168.70.200 on a node other than lb1")
 
 
-def test_request_sent_during_injection_does_not_count(stage, say, reply):
+def test_request_sent_during_injection_does_not_count(context, emit, reply):
     """On a busy host, 185 ms can pass between the start of the step and the power cut."""
-    fault_was(stage, 5)
-    reply("rs-01", asked=4.9)
-    reply("rs-02", asked=4.9)
-    say(None, "fault.injected", seconds_ago=4.8, id=1)
-    say("rs-01", "listen", port=80, present=True)
-    red(assertions.answers, stage, "web", "5.2", match="web answering: not within")
-    red(assertions.relocates, stage, "web", B, "5.2", match="web answered by rs-02: not within")
-    red(assertions.restarted_in_place, stage, "web", A, "5.2", match="web answered by rs-01: not within")
-    red(directors.machine_answers, stage, A, "web", "5.2", match="web answered by rs-01: not within")
+    fault_was(context, 5)
+    reply("rs-01", sent_ago=4.9)
+    reply("rs-02", sent_ago=4.9)
+    emit(None, "fault.injected", seconds_ago=4.8, id=1)
+    emit("rs-01", "listen", port=80, present=True)
+    red(assertions.answers, context, "web", "5.2", match="web answering: not within")
+    red(assertions.relocates, context, "web", B, "5.2", match="web answered by rs-02: not within")
+    red(assertions.restarted_in_place, context, "web", A, "5.2", match="web answered by rs-01: not within")
+    red(directors.machine_answers, context, A, "web", "5.2", match="web answered by rs-01: not within")
 
 
-def test_stays_needs_a_reply(stage, reply):
+def test_stays_needs_a_reply(context, reply):
     reply("rs-01")
-    red(assertions.stays, stage, "web", A, "0.05", match="web answered by rs-01")
+    red(assertions.stays, context, "web", A, "0.05", match="web answered by rs-01")
 
 
-def test_stays_down(stage, reply):
+def test_stays_down(context, reply):
     reply("rs-01")  # before the step began
-    green(assertions.stays_down, stage, "web", "0.1")
-    with keep(stage, reply, "rs-02", ok=False):
-        green(assertions.stays_down, stage, "web", "5")
-    with keep(stage, reply, "rs-02"):
-        red(assertions.stays_down, stage, "web", "5", match="web answered")
+    green(assertions.stays_down, context, "web", "0.1")
+    with keep(context, reply, "rs-02", ok=False):
+        green(assertions.stays_down, context, "web", "5")
+    with keep(context, reply, "rs-02"):
+        red(assertions.stays_down, context, "web", "5", match="web answered")
 
 
-def test_restarted_in_place(stage, say, reply):
+def test_restarted_in_place(context, emit, reply):
     reply("rs-01")
-    say("rs-01", "listen", port=80, present=False)
-    say("rs-01", "listen", port=81, present=True)
-    say("rs-02", "listen", port=80, present=True)
-    red(assertions.restarted_in_place, stage, "web", A, SOON, match="web's daemon restarted on rs-01: not within")
-    fault_was(stage, 0)
-    say("rs-01", "listen", port=80, present=True)
-    red(assertions.restarted_in_place, stage, "web", A, SOON, match="web answered by rs-01: not within")
-    fault_was(stage, 0)
-    say("rs-01", "listen", port=80, present=True)
+    emit("rs-01", "listen", port=80, present=False)
+    emit("rs-01", "listen", port=81, present=True)
+    emit("rs-02", "listen", port=80, present=True)
+    red(assertions.restarted_in_place, context, "web", A, SOON, match="web's daemon restarted on rs-01: not within")
+    fault_was(context, 0)
+    emit("rs-01", "listen", port=80, present=True)
+    red(assertions.restarted_in_place, context, "web", A, SOON, match="web answered by rs-01: not within")
+    fault_was(context, 0)
+    emit("rs-01", "listen", port=80, present=True)
     reply("rs-01")
-    green(assertions.restarted_in_place, stage, "web", A, "5")
+    green(assertions.restarted_in_place, context, "web", A, "5")
 
 
 # -- quorum and membership -----------------------------------------------------------------------------------------
 
 
-def test_loses_quorum(stage, say):
-    say("rs-01", "quorum", quorate=True, members=["rs-01"])
-    say("rs-02", "quorum", quorate=False, members=["rs-02"])
-    red(assertions.loses_quorum, stage, A, SOON, match="rs-01 without quorum: not within")
-    say("rs-01", "quorum", quorate=False, members=["rs-01"])
-    green(assertions.loses_quorum, stage, A, "5")
+def test_loses_quorum(context, emit):
+    emit("rs-01", "quorum", quorate=True, members=["rs-01"])
+    emit("rs-02", "quorum", quorate=False, members=["rs-02"])
+    red(assertions.loses_quorum, context, A, SOON, match="rs-01 without quorum: not within")
+    emit("rs-01", "quorum", quorate=False, members=["rs-01"])
+    green(assertions.loses_quorum, context, A, "5")
 
 
-def test_survivors_have_quorum(stage):
-    cluster = stage.cluster
+def test_survivors_have_quorum(context):
+    cluster = context.cluster
     cluster.machines["rs-01"].state = Power.OFF
     cluster.quorum["rs-01"] = None
-    green(assertions.survivors_have_quorum, stage)
+    green(assertions.survivors_have_quorum, context)
     cluster.stack.changes = {"quorate": False}
-    red(assertions.survivors_have_quorum, stage, match="rs-02 has quorum, but the partition of its DC")
+    red(assertions.survivors_have_quorum, context, match="rs-02 has quorum, but the partition of its DC")
     cluster.stack.changes = {}
     cluster.quorum["rs-02"] = {"quorate": False, "members": ["rs-02"]}
-    red(assertions.survivors_have_quorum, stage, match="no surviving node has quorum; the survivors are: rs-02")
+    red(assertions.survivors_have_quorum, context, match="no surviving node has quorum; the survivors are: rs-02")
     cluster.quorum["rs-02"] = None
-    red(assertions.survivors_have_quorum, stage)
+    red(assertions.survivors_have_quorum, context)
     cluster.quorum["rs-01"] = {"quorate": True, "members": ["rs-01"]}  # an old report of a node that is off
-    red(assertions.survivors_have_quorum, stage)
+    red(assertions.survivors_have_quorum, context)
     cluster.machines["rs-02"].state = Power.PAUSED
-    red(assertions.survivors_have_quorum, stage, match="the survivors are: none")
+    red(assertions.survivors_have_quorum, context, match="the survivors are: none")
 
 
-def test_survivor_without_pacemaker_need_not_report(stage, monkeypatch):
-    real = stage.cluster.stack.state
+def test_survivor_without_pacemaker_need_not_report(context, monkeypatch):
+    real = context.cluster.stack.state
 
     def state(node=None, within=10.0):
         if node == "rs-01":
             raise ClusterSilent("no member reports the cluster's state", nodes=("rs-01",))
         return real(node, within)
 
-    monkeypatch.setattr(stage.cluster.stack, "state", state)
-    green(assertions.survivors_have_quorum, stage)
-    stage.cluster.stack.changes = {"quorate": False}
-    red(assertions.survivors_have_quorum, stage, match="has quorum, but the partition of its DC")
+    monkeypatch.setattr(context.cluster.stack, "state", state)
+    green(assertions.survivors_have_quorum, context)
+    context.cluster.stack.changes = {"quorate": False}
+    red(assertions.survivors_have_quorum, context, match="has quorum, but the partition of its DC")
 
 
-def test_restarted_node_is_not_a_survivor(stage, say):
-    stage.cluster.quorum["rs-02"] = {"quorate": False, "members": ["rs-02"]}
-    green(assertions.survivors_have_quorum, stage)
-    say("rs-01", "power.on")
-    red(assertions.survivors_have_quorum, stage, match="the survivors are: rs-02")
-    say("rs-02", "power.on")
-    red(assertions.survivors_have_quorum, stage, match="the survivors are: none")
+def test_restarted_node_is_not_a_survivor(context, emit):
+    context.cluster.quorum["rs-02"] = {"quorate": False, "members": ["rs-02"]}
+    green(assertions.survivors_have_quorum, context)
+    emit("rs-01", "power.on")
+    red(assertions.survivors_have_quorum, context, match="the survivors are: rs-02")
+    emit("rs-02", "power.on")
+    red(assertions.survivors_have_quorum, context, match="the survivors are: none")
 
 
-def test_runs_nowhere(stage):
-    cluster = stage.cluster
-    green(assertions.runs_nowhere, stage, "web", SOON)
+def test_runs_nowhere(context):
+    cluster = context.cluster
+    green(assertions.runs_nowhere, context, "web", SOON)
     cluster.holdings = {"rs-02": ["mount /srv/www"]}
-    red(assertions.runs_nowhere, stage, "web", SOON, match="no node to hold a resource of web")
+    red(assertions.runs_nowhere, context, "web", SOON, match="no node to hold a resource of web")
     cluster.machines["rs-02"].state = Power.OFF
     with pytest.raises(
         Undecided, match=r"true [\d.]+ s after the fault, but it is unknown whether it was true within 0.2 s"
     ):
-        assertions.runs_nowhere(stage, "web", SOON)
-    fault_was(stage, 0)
-    green(assertions.runs_nowhere, stage, "web", SOON)
+        assertions.runs_nowhere(context, "web", SOON)
+    fault_was(context, 0)
+    green(assertions.runs_nowhere, context, "web", SOON)
 
 
 @pytest.mark.parametrize("part", ["mount /srv/www", "address 192.168.98.244", "listen 80"])
-def test_every_resource_counts(stage, part):
-    stage.cluster.holdings = {"rs-01": [part]}
-    red(assertions.runs_nowhere, stage, "web", SOON, match="no node to hold a resource of web")
-    fault_was(stage, 0)
-    red(assertions.node_stops, stage, A, "web", SOON, match="rs-01 to have stopped web")
+def test_every_resource_counts(context, part):
+    context.cluster.holdings = {"rs-01": [part]}
+    red(assertions.runs_nowhere, context, "web", SOON, match="no node to hold a resource of web")
+    fault_was(context, 0)
+    red(assertions.node_stops, context, A, "web", SOON, match="rs-01 to have stopped web")
 
 
 def test_resources_of_other_services_do_not_count(tmp_path):
@@ -249,8 +249,8 @@ def test_resources_of_other_services_do_not_count(tmp_path):
     with make_cluster(load_topology("services-3"), tmp_path) as cluster:
         context = make_context(cluster, tmp_path, "web")
         services = cluster.topology.services
-        mine = services["web"]
-        theirs = [
+        web_service = services["web"]
+        other_keys = [
             f"{kind} {value}"
             for name, other_service in services.items()
             if name != "web"
@@ -261,26 +261,26 @@ def test_resources_of_other_services_do_not_count(tmp_path):
             )
             if value
         ]
-        assert theirs
+        assert other_keys
         node = context.node(A)
-        cluster.holdings = {name: theirs for name in cluster.topology.cluster_nodes}
+        cluster.holdings = {name: other_keys for name in cluster.topology.cluster_nodes}
         for step in (
             lambda: assertions.runs_nowhere(context, "web", "5"),
             lambda: assertions.node_stops(context, A, "web", "5"),
         ):
-            cluster.holdings[node] = theirs
+            cluster.holdings[node] = other_keys
             fault_was(context, 0)
             green(step)
-            cluster.holdings[node] = [*theirs, f"address {mine.vip.address}"]
+            cluster.holdings[node] = [*other_keys, f"address {web_service.vip.address}"]
             red(step, match="to hold a resource of web|to have stopped web")
 
 
-def test_shared_port_counts_for_neither_service(stage):
-    web = stage.cluster.topology.services["web"]
-    both = stage.cluster.topology.model_copy(update={"services": {"web": web, "other": web}})
-    stage.cluster.topology = both
-    stage.cluster.holdings = {"rs-01": ["listen 80"]}
-    green(assertions.node_stops, stage, A, "web", "5")
+def test_shared_port_counts_for_neither_service(context):
+    web = context.cluster.topology.services["web"]
+    both = context.cluster.topology.model_copy(update={"services": {"web": web, "other": web}})
+    context.cluster.topology = both
+    context.cluster.holdings = {"rs-01": ["listen 80"]}
+    green(assertions.node_stops, context, A, "web", "5")
 
 
 def test_service_without_observable_resources_uses_the_cluster_status(tmp_path):
@@ -296,67 +296,67 @@ def test_service_without_observable_resources_uses_the_cluster_status(tmp_path):
         green(assertions.node_stops, context, A, "web", "5")
 
 
-def test_node_stops(stage):
-    cluster = stage.cluster
+def test_node_stops(context):
+    cluster = context.cluster
     cluster.holdings = {"rs-01": ["address 192.168.98.244"], "rs-02": []}
-    red(assertions.node_stops, stage, A, "web", SOON, match="rs-01 to have stopped web")
-    fault_was(stage, 0)
-    green(assertions.node_stops, stage, B, "web", SOON)
-    stage.clock.soon(4.5, cluster.holdings.clear)
-    green(assertions.node_stops, stage, A, "web", "5")
+    red(assertions.node_stops, context, A, "web", SOON, match="rs-01 to have stopped web")
+    fault_was(context, 0)
+    green(assertions.node_stops, context, B, "web", SOON)
+    context.clock.soon(4.5, cluster.holdings.clear)
+    green(assertions.node_stops, context, A, "web", "5")
 
 
-def test_rejoins(stage):
-    cluster = stage.cluster
-    green(assertions.rejoins, stage, A, SOON)
+def test_rejoins(context):
+    cluster = context.cluster
+    green(assertions.rejoins, context, A, SOON)
     cluster.machines["rs-01"].state = Power.OFF
-    red(assertions.rejoins, stage, A, SOON, match="rs-01 online again")
+    red(assertions.rejoins, context, A, SOON, match="rs-01 online again")
     cluster.stack.broken = ClusterError("no member reports the cluster's state")
-    red(assertions.rejoins, stage, A, SOON, match="rs-01 online again")
+    red(assertions.rejoins, context, A, SOON, match="rs-01 online again")
 
 
-def test_has_recovered(stage):
-    green(assertions.has_recovered, stage, SOON)
-    stage.cluster.answering["web"] = False
-    red(assertions.has_recovered, stage, SOON, match="web does not answer on its VIP")
-    stage.cluster.answering["web"] = True
+def test_has_recovered(context):
+    green(assertions.has_recovered, context, SOON)
+    context.cluster.answering["web"] = False
+    red(assertions.has_recovered, context, SOON, match="web does not answer on its VIP")
+    context.cluster.answering["web"] = True
     with pytest.raises(Undecided, match="the cluster is healthy: true"):
-        assertions.has_recovered(stage, SOON)
+        assertions.has_recovered(context, SOON)
 
 
-def test_same_configuration(stage):
-    for session in stage.cluster.sessions.values():
+def test_same_configuration(context):
+    for session in context.cluster.sessions.values():
         session.answer = lambda command: (0, "5f1e  -\n")
-    green(assertions.same_configuration, stage)
-    stage.cluster.sessions["rs-02"].answer = lambda command: (0, "a0b1  -\n")
-    red(assertions.same_configuration, stage, match="rs-01 5f1e, rs-02 a0b1")
+    green(assertions.same_configuration, context)
+    context.cluster.sessions["rs-02"].answer = lambda command: (0, "a0b1  -\n")
+    red(assertions.same_configuration, context, match="rs-01 5f1e, rs-02 a0b1")
 
 
-def test_audited(stage):
-    fine = (
+def test_audited(context):
+    passing = (
         "df Filesystem 1024-blocks Used Available Capacity Mounted on\ndf /dev/root 1000 400 600 40% /\n"
         "df tmpfs 1000 10 990 1% /var/log\nlog /var/log/corosync/corosync.log 812\n"
     )
-    for session in stage.cluster.sessions.values():
-        session.answer = lambda command: (0, fine)
-    green(assertions.audited, stage)
+    for session in context.cluster.sessions.values():
+        session.answer = lambda command: (0, passing)
+    green(assertions.audited, context)
     for line, pattern in (
         ("core /var/lib/pacemaker/cores/core.812", "rs-02: core file .*/core.812"),
         ("crash [ 12.1] corosync[99]: segfault at 0 ip 00", "rs-02: a process crashed: .*segfault"),
         ("df /dev/sdb 100 97 3 97% /srv", "rs-02: /srv has only 3 % free"),
         ("log /var/log/pacemaker/pacemaker.log 0", "rs-02: nothing was logged to .*pacemaker.log"),
     ):
-        stage.cluster.sessions["rs-02"].answer = lambda command, line=line: (0, f"{fine}{line}\n")
-        red(assertions.audited, stage, match=pattern)
+        context.cluster.sessions["rs-02"].answer = lambda command, line=line: (0, f"{passing}{line}\n")
+        red(assertions.audited, context, match=pattern)
 
 
 # -- common behaviour ----------------------------------------------------------------------------------------------
 
 
 @pytest.mark.parametrize("words", ["the moon", "node rs-09", 'node "rs 01"', "rs-01", "the second standby"])
-def test_an_unknown_node_is_not_the_clusters_failure(stage, words):
+def test_an_unknown_node_is_not_the_clusters_failure(context, words):
     with pytest.raises(ClusterError, match="is not a node of this topology; use the active node"):
-        assertions.is_fenced(stage, words, SOON)
+        assertions.is_fenced(context, words, SOON)
 
 
 @pytest.mark.parametrize(
@@ -370,27 +370,27 @@ def test_an_unknown_node_is_not_the_clusters_failure(stage, words):
         ("the storage host", "san-01"),
     ],
 )
-def test_roles_are_resolved(stage, words, node):
-    assert stage.node(words) == node
+def test_roles_are_resolved(context, words, node):
+    assert context.node(words) == node
 
 
-def test_roles_are_fixed_when_the_scenario_begins(stage):
-    stage.cluster.owners["web"] = "rs-02"
-    assert stage.node(A) == "rs-01"
+def test_roles_are_fixed_when_the_scenario_begins(context):
+    context.cluster.owners["web"] = "rs-02"
+    assert context.node(A) == "rs-01"
 
 
-def test_unmet_wait_makes_the_run_invalid(stage, say):
+def test_unmet_wait_makes_the_run_invalid(context, emit):
     with pytest.raises(FaultError, match="waited .* for the moon"):
-        stage.await_event(lambda event: event.kind == "moon", 0.1, "the moon")
-    say(None, "scenario.end")
-    evidence = stage.judge.check("evidence")
+        context.await_event(lambda event: event.kind == "moon", 0.1, "the moon")
+    emit(None, "scenario.end")
+    evidence = context.judge.check("evidence")
     assert evidence.verdict is Verdict.INVALID
     assert "awaited" in [event["data"].get("fault") for event in evidence.evidence]
-    assert [event.data["reason"] for event in stage.run.log.events() if event.kind == "fault.unconfirmed"] == [
+    assert [event.data["reason"] for event in context.run.log.events() if event.kind == "fault.unconfirmed"] == [
         "waited 0.1 s for the moon; it did not happen"
     ]
-    say(None, "moon")
-    assert stage.await_event(lambda event: event.kind == "moon", 0.1, "the moon") >= 0
+    emit(None, "moon")
+    assert context.await_event(lambda event: event.kind == "moon", 0.1, "the moon") >= 0
 
 
 def test_missed_deadline_is_a_failed_assertion():

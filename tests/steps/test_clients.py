@@ -45,16 +45,16 @@ def test_a_new_owner_announced_itself(judged):  # noqa: F811 - the fixture
     )
 
 
-def test_clients_behind_a_router_are_answered(stage):
-    def say(kind="reply.routed", ok=True, asked=0.0, service="web"):
-        stage.run.log.record(
-            "client", "rs-02", kind, {"service": service, "ok": ok, "sent_ns": stage.clock.ago(asked), "from": "rs-02"}
+def test_clients_behind_a_router_are_answered(context):
+    def record_reply(kind="reply.routed", ok=True, sent_ago=0.0, service="web"):
+        context.run.log.record(
+            "client", "rs-02", kind, {"service": service, "ok": ok, "sent_ns": context.clock.ago(sent_ago), "from": "rs-02"}
         )
 
-    say("reply")
-    say(ok=False)
-    say(asked=5)
-    say(service="mail")
-    red(clients.answers_routed, stage, "web", "0.2", match="behind a router: not within 0.2 s")
-    say()
-    green(clients.answers_routed, stage, "web", "5")
+    record_reply("reply")
+    record_reply(ok=False)
+    record_reply(sent_ago=5)
+    record_reply(service="mail")
+    red(clients.answers_routed, context, "web", "0.2", match="behind a router: not within 0.2 s")
+    record_reply()
+    green(clients.answers_routed, context, "web", "5")

@@ -8,37 +8,37 @@ from tests.fakes import make_cluster, make_context
 from tests.steps.colours import SOON, A, B, fault_was, green, keep, red
 
 
-def test_all_answered(stage, reply):
-    with keep(stage, reply, None, ok=False):
-        red(directors.all_answered, stage, "web", SOON, match="web to answer every client: not within 0.2 s")
-    fault_was(stage, 0)
-    with keep(stage, reply, "rs-02"):
-        green(directors.all_answered, stage, "web", SOON)
-        fault_was(stage, 0)
+def test_all_answered(context, reply):
+    with keep(context, reply, None, ok=False):
+        red(directors.all_answered, context, "web", SOON, match="web to answer every client: not within 0.2 s")
+    fault_was(context, 0)
+    with keep(context, reply, "rs-02"):
+        green(directors.all_answered, context, "web", SOON)
+        fault_was(context, 0)
         with keep(
-            stage, reply, None, ok=False, kind="reply.routed"
+            context, reply, None, ok=False, kind="reply.routed"
         ):  # must not pass merely because those clients were ignored
-            red(directors.all_answered, stage, "web", SOON, match="web to answer every client: not within 0.2 s")
+            red(directors.all_answered, context, "web", SOON, match="web to answer every client: not within 0.2 s")
 
 
-def test_all_answered_waits_for_the_last_request(stage, reply):
+def test_all_answered_waits_for_the_last_request(context, reply):
     """A client times out after a second, so its last failure is not logged yet at the deadline."""
-    fault_was(stage, 0)
-    with keep(stage, reply, "rs-02"), keep(stage, reply, None, ok=False, asked=1.0):
-        red(directors.all_answered, stage, "web", SOON, match="web to answer every client: not within 0.2 s")
+    fault_was(context, 0)
+    with keep(context, reply, "rs-02"), keep(context, reply, None, ok=False, sent_ago=1.0):
+        red(directors.all_answered, context, "web", SOON, match="web to answer every client: not within 0.2 s")
 
 
-def test_only_answers(stage, reply):
-    with keep(stage, reply, "rs-02"):
-        green(directors.only_answers, stage, B, "web", "5")
+def test_only_answers(context, reply):
+    with keep(context, reply, "rs-02"):
+        green(directors.only_answers, context, B, "web", "5")
         reply("rs-01")  # before the step began
-        green(directors.only_answers, stage, B, "web", "5")
-    with keep(stage, reply, "rs-01"):
-        red(directors.only_answers, stage, B, "web", "5", match="web was answered by a machine other than rs-02")
+        green(directors.only_answers, context, B, "web", "5")
+    with keep(context, reply, "rs-01"):
+        red(directors.only_answers, context, B, "web", "5", match="web was answered by a machine other than rs-02")
 
 
-def test_silence_does_not_count_as_an_answer(stage):
-    red(directors.only_answers, stage, B, "web", "0.05", match="web answered by rs-02")
+def test_silence_does_not_count_as_an_answer(context):
+    red(directors.only_answers, context, B, "web", "0.05", match="web answered by rs-02")
 
 
 def test_director_answers_if_it_has_the_vip(tmp_path):
@@ -96,10 +96,10 @@ def test_resumed_director_still_has_the_vip(tmp_path):
         green(assertions.relocates, context, "web", A, "5")
 
 
-def test_machine_answers(stage, reply):
+def test_machine_answers(context, reply):
     reply("rs-01")
-    reply("rs-02", asked=60)
+    reply("rs-02", sent_ago=60)
     reply("rs-02", ok=False)
-    red(directors.machine_answers, stage, B, "web", SOON, match="web answered by rs-02: not within")
+    red(directors.machine_answers, context, B, "web", SOON, match="web answered by rs-02: not within")
     reply("rs-02")
-    green(directors.machine_answers, stage, B, "web", "5")
+    green(directors.machine_answers, context, B, "web", "5")

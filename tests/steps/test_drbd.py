@@ -20,11 +20,11 @@ def replicas(tmp_path):
 
 
 @pytest.fixture
-def says(replicas):
-    def go(kind, node, **data):
+def report(replicas):
+    def record(kind, node, **data):
         replicas.run.log.record("guest", node, kind, {"resource": "r0", **data})
 
-    return go
+    return record
 
 
 @pytest.fixture
@@ -45,7 +45,7 @@ def ledger(replicas):
                     "service": service,
                     "sent_ns": replicas.clock.now_ns(),
                     "from": "node2",
-                    "records": [[number, "node1", number] for number in self.there],
+                    "records": [[number, "node1", number] for number in self.stored],
                 },
             )
             return self.is_read
@@ -75,38 +75,38 @@ def test_both_replicas_are_the_same(replicas):
     red(drbd.in_sync, replicas, "r0", "0.2", match="both replicas of r0 to be up to date")
 
 
-def test_split_brain_is_reported(replicas, says):
-    says("drbd.helper", "node1", helper="fence-peer", status=None)
+def test_split_brain_is_reported(replicas, report):
+    report("drbd.helper", "node1", helper="fence-peer", status=None)
     red(drbd.split_brain_reported, replicas, "r0", "0.1", match="DRBD reporting a split brain of r0: not within")
     green(invariant_holds("no split brain"), replicas)
-    says("drbd.helper", "node1", helper="split-brain", status=None)
+    report("drbd.helper", "node1", helper="split-brain", status=None)
     green(drbd.split_brain_reported, replicas, "r0", "5")
     red(invariant_holds("no split brain"), replicas, match="the replicas of r0 had diverged")
 
 
-def test_primary_role(replicas, says):
-    says("drbd.role", "node1", role="Primary")
-    says("drbd.role", "node2", role="Secondary")
+def test_primary_role(replicas, report):
+    report("drbd.role", "node1", role="Primary")
+    report("drbd.role", "node2", role="Secondary")
     red(drbd.becomes_primary, replicas, B, "r0", "0.1", match="node2 primary of r0: not within")
     green(drbd.not_primary, replicas, B, "r0", "0.1")
-    says("drbd.role", "node2", role="Primary")
+    report("drbd.role", "node2", role="Primary")
     green(drbd.becomes_primary, replicas, B, "r0", "5")
     red(drbd.not_primary, replicas, B, "r0", "0.1", match="node2 became primary of r0")
 
 
-def test_an_outdated_replica(replicas, says):
-    says("drbd.disk", "node1", disk="Outdated", peer_disk="UpToDate", replication="Off")
+def test_an_outdated_replica(replicas, report):
+    report("drbd.disk", "node1", disk="Outdated", peer_disk="UpToDate", replication="Off")
     red(drbd.is_outdated, replicas, "r0", B, "0.1", match="node2's replica of r0 outdated: not within")
-    says("drbd.disk", "node2", disk="Outdated", peer_disk="UpToDate", replication="Off")
+    report("drbd.disk", "node2", disk="Outdated", peer_disk="UpToDate", replication="Off")
     green(drbd.is_outdated, replicas, "r0", B, "5")
 
 
 def test_lost_at_most(replicas, ledger):
     for number in (1, 2, 3):
         ledger.append(number, "node1")
-    ledger.there = (1, 2, 3)
+    ledger.stored = (1, 2, 3)
     green(drbd.lost_at_most, replicas, "0", "ledger")
-    ledger.there = (1,)
+    ledger.stored = (1,)
     red(drbd.lost_at_most, replicas, "1", "ledger", match="2 acknowledged records of ledger are lost, at most 1")
     # within the step's limit, but more than protocol C allows
     red(drbd.lost_at_most, replicas, "2", "ledger", match="protocol C may lose none")
@@ -117,24 +117,24 @@ def test_lost_at_most(replicas, ledger):
 def test_writer_of_lost_records(replicas, ledger):
     ledger.append(1, "node1")
     ledger.append(2, "node2")
-    ledger.there = (1, 2)
+    ledger.stored = (1, 2)
     red(drbd.lost_by, replicas, "ledger", B, match="no acknowledged record of ledger is lost")
-    ledger.there = (1,)
+    ledger.stored = (1,)
     green(drbd.lost_by, replicas, "ledger", B)
-    ledger.there = ()
+    ledger.stored = ()
     red(drbd.lost_by, replicas, "ledger", B, match="some were acknowledged by node1")
 
 
-def test_waiting_steps(replicas, says):
-    says("drbd.oos", "node1", kib=16)
+def test_waiting_steps(replicas, report):
+    report("drbd.oos", "node1", kib=16)
     drbd.is_behind(replicas, "4", "0.1")
     with pytest.raises(FaultError, match="a replica to be 5 blocks behind"):
         drbd.is_behind(replicas, "5", "0.1")
-    says("drbd.helper", "node1", helper="fence-peer", status=None)
-    says("drbd.helper", "node1", helper="fence-peer", status=1)
+    report("drbd.helper", "node1", helper="fence-peer", status=None)
+    report("drbd.helper", "node1", helper="fence-peer", status=1)
     with pytest.raises(FaultError, match="the fence-peer handler of r0"):
         drbd.peer_fenced(replicas, "r0", "0.1")
-    says("drbd.helper", "node1", helper="fence-peer", status=4)
+    report("drbd.helper", "node1", helper="fence-peer", status=4)
     drbd.peer_fenced(replicas, "r0", "0.1")
     drbd.is_secondary(replicas, B, "r0", "0.1")
     with pytest.raises(ClusterError, match="node1 to be secondary of r0"):

@@ -13,11 +13,11 @@ A, B = "the active node", "the standby"
 
 
 @pytest.fixture
-def cut(stage):
+def cut(context):
     """Return a context in which the standby's cable has just been unplugged."""
-    log = stage.run.log
-    stage.moments.mark_step_start("when")
-    stage.moments.mark_fault()
+    log = context.run.log
+    context.moments.mark_step_start("when")
+    context.moments.mark_fault()
     log.record(
         "fault",
         None,
@@ -25,12 +25,12 @@ def cut(stage):
         {"id": 1, "fault": "network-cut", "targets": ["rs-02"], "params": {}, "cost": {"lost": ["rs-02"]}},
     )
     log.record("fault", None, "fault.injected", {"id": 1})
-    stage.moments.mark_step_start("then")
-    return stage
+    context.moments.mark_step_start("then")
+    return context
 
 
-def reply(stage, node: str | None) -> None:
-    stage.run.log.record(
+def reply(context, node: str | None) -> None:
+    context.run.log.record(
         "client",
         node,
         "reply",
@@ -38,18 +38,18 @@ def reply(stage, node: str | None) -> None:
             "service": "web",
             "ok": node is not None,
             "from": node,
-            "sent_ns": stage.clock.now_ns(),
+            "sent_ns": context.clock.now_ns(),
             "status": 200,
             "error": "refused",
         },
     )
 
 
-def answered(stage, seconds: float):
+def answered(context, seconds: float):
     """Record replies of web, with an outage of 3 s that begins in ``seconds``."""
-    begun = stage.clock.now()
-    return stage.clock.every(
-        0.05, lambda: reply(stage, None if seconds < stage.clock.now() - begun < seconds + 3 else "rs-01")
+    started_at = context.clock.now()
+    return context.clock.every(
+        0.05, lambda: reply(context, None if seconds < context.clock.now() - started_at < seconds + 3 else "rs-01")
     )
 
 

@@ -10,71 +10,71 @@ from fenceline.steps import assertions
 from tests.steps.colours import A, fault_was, green, red
 
 
-def record_host_delay(stage, seconds: float, of: float) -> None:
-    """Record that the host delayed the machines for ``seconds`` of the last ``of`` seconds."""
-    stage.run.log.record("host", None, "host.waited", {"over": of, "seconds": {"rs-01": seconds, "rs-02": 0.0}})
+def record_host_delay(context, seconds: float, period_s: float) -> None:
+    """Record that the host delayed the machines for ``seconds`` of the last ``period_s`` seconds."""
+    context.run.log.record("host", None, "host.waited", {"over": period_s, "seconds": {"rs-01": seconds, "rs-02": 0.0}})
 
 
-def test_miss_within_the_host_delay_is_undecided(stage, say):  # noqa: F811
-    fault_was(stage, 8)
-    say("rs-01", "power.off", why="fence")
-    red(assertions.is_fenced, stage, A, "5", match="too late, after 8.0 s; 5 s were allowed$")
-    record_host_delay(stage, 2.0, 8)
-    red(assertions.is_fenced, stage, A, "5", match=r"too late, .*the host took 2\.0 s of 8\.0 s")
-    record_host_delay(stage, 2.0, 8)
+def test_miss_within_the_host_delay_is_undecided(context, emit):  # noqa: F811
+    fault_was(context, 8)
+    emit("rs-01", "power.off", why="fence")
+    red(assertions.is_fenced, context, A, "5", match="too late, after 8.0 s; 5 s were allowed$")
+    record_host_delay(context, 2.0, 8)
+    red(assertions.is_fenced, context, A, "5", match=r"too late, .*the host took 2\.0 s of 8\.0 s")
+    record_host_delay(context, 2.0, 8)
     with pytest.raises(
         Undecided, match=r"too late, after 8.0 s; 5 s were allowed; but for 4\.0 s of 8\.0 s the machines"
     ):
-        assertions.is_fenced(stage, A, "5")
+        assertions.is_fenced(context, A, "5")
 
 
-def test_timely_event_passes_despite_host_delay(stage, say):  # noqa: F811
-    fault_was(stage, 1)
-    record_host_delay(stage, 1.0, 1)
-    say("rs-01", "power.off", why="fence")
-    green(assertions.is_fenced, stage, A, "5")
+def test_timely_event_passes_despite_host_delay(context, emit):  # noqa: F811
+    fault_was(context, 1)
+    record_host_delay(context, 1.0, 1)
+    emit("rs-01", "power.off", why="fence")
+    green(assertions.is_fenced, context, A, "5")
 
 
-def test_wait_is_extended_by_the_host_delay(stage, say):  # noqa: F811
-    fault_was(stage, 5)
-    record_host_delay(stage, 4.0, 5)
-    stage.clock.soon(0.3, lambda: say("rs-01", "power.off", why="fence"))
+def test_wait_is_extended_by_the_host_delay(context, emit):  # noqa: F811
+    fault_was(context, 5)
+    record_host_delay(context, 4.0, 5)
+    context.clock.soon(0.3, lambda: emit("rs-01", "power.off", why="fence"))
     with pytest.raises(Undecided, match="not within 4 s of the fault; but for 4"):
-        assertions.is_fenced(stage, A, "4")
+        assertions.is_fenced(context, A, "4")
 
 
-def test_wait_is_extended_at_most_by_the_deadline(stage):
-    fault_was(stage, 8.1)
-    record_host_delay(stage, 8.0, 8.1)
+def test_wait_is_extended_at_most_by_the_deadline(context):
+    fault_was(context, 8.1)
+    record_host_delay(context, 8.0, 8.1)
     with pytest.raises(Undecided, match="not within 4 s"):
-        assertions.is_fenced(stage, A, "4")
+        assertions.is_fenced(context, A, "4")
 
 
-def test_missing_event_fails_once_the_host_delay_cannot_explain_it(stage):
-    fault_was(stage, 1)
-    record_host_delay(stage, 0.3, 1)
-    begun = stage.clock.now()
-    red(assertions.is_fenced, stage, A, "1", match=r"not within 1 s of the fault \(the host took 0\.3 s of 1\.\d s\)")
-    assert stage.clock.now() - begun < 1
+def test_missing_event_fails_once_the_host_delay_cannot_explain_it(context):
+    fault_was(context, 1)
+    record_host_delay(context, 0.3, 1)
+    started_at = context.clock.now()
+    red(assertions.is_fenced, context, A, "1", match=r"not within 1 s of the fault \(the host took 0\.3 s of 1\.\d s\)")
+    assert context.clock.now() - started_at < 1
 
 
 @pytest.mark.parametrize(
     "step",
-    [lambda stage: assertions.has_recovered(stage, "2"), lambda stage: assertions.rejoins(stage, A, "2")],
+    [lambda context: assertions.has_recovered(context, "2"), lambda context: assertions.rejoins(context, A, "2")],
     ids=["whole", "rejoins"],
 )
-def test_polled_conditions(stage, step):
-    stage.cluster.stack.broken = ClusterError("no node tells")
-    fault_was(stage, 5)
-    red(step, stage)
-    record_host_delay(stage, 4.0, 5)
+def test_polled_conditions(context, step):
+    context.cluster.stack.broken = ClusterError("no node tells")
+    fault_was(context, 5)
+    red(step, context)
+    record_host_delay(context, 4.0, 5)
     with pytest.raises(Undecided, match="the machines waited for a CPU"):
-        step(stage)
+        step(context)
 
 
-def test_expected_violation(stage):
-    fault_was(stage, 5)
-    red(assertions.invariant_violated, stage, "single mount", "2", match="a violation of the invariant 'single mount'$")
-    record_host_delay(stage, 4.0, 5)
+def test_expected_violation(context):
+    fault_was(context, 5)
+    red(assertions.invariant_violated, context, "single mount", "2", match="a violation of the invariant 'single mount'$")
+    record_host_delay(context, 4.0, 5)
     with pytest.raises(Undecided, match="a violation of the invariant 'single mount'; but for 4"):
-        assertions.invariant_violated(stage, "single mount", "2")
+        assertions.invariant_violated(context, "single mount", "2")

@@ -99,10 +99,10 @@ def test_invariant_violated(judged):
         context.moments.last_fault_ns = context.judge.check("single mount").at_ns - int(seconds * 1e9)
         return context
 
-    planted = BROKEN["single mount"][0]
-    green(assertions.invariant_violated, broken_after(0.1, planted()), "single mount", SOON)
+    make_violation = BROKEN["single mount"][0]
+    green(assertions.invariant_violated, broken_after(0.1, make_violation()), "single mount", SOON)
     green(
-        assertions.invariant_violated, broken_after(0.1, planted().expect_break("single mount")), "single mount", SOON
+        assertions.invariant_violated, broken_after(0.1, make_violation().expect_break("single mount")), "single mount", SOON
     )
     red(
         assertions.invariant_violated,
@@ -116,7 +116,7 @@ def test_invariant_violated(judged):
         assertions.invariant_violated(judged(doubtful_mount()), "single mount", SOON)
     red(
         assertions.invariant_violated,
-        broken_after(0.3, planted()),
+        broken_after(0.3, make_violation()),
         "single mount",
         SOON,
         match=r"came too late, after 0\.3 s; 0\.2 s were allowed",

@@ -25,11 +25,11 @@ def contexts():
     return [context for context in unique if context.step_func.__module__.startswith("fenceline.steps.")]
 
 
-def matching_steps(sentence: str, kind: str) -> set[str]:
+def matching_steps(text: str, kind: str) -> set[str]:
     return {
         context.step_func.__name__
         for context in contexts()
-        if context.type in (None, kind) and context.parser.is_matching(sentence)
+        if context.type in (None, kind) and context.parser.is_matching(text)
     }
 
 
@@ -46,7 +46,7 @@ def test_there_are_features():
 
 
 @pytest.mark.parametrize(
-    ("sentence", "kind", "taker"),
+    ("text", "kind", "expected_step"),
     [
         ("nobody is fenced", "then", "nobody_fenced"),
         ("nobody is fenced for 8 seconds", "then", "nobody_fenced_for"),
@@ -80,12 +80,12 @@ def test_there_are_features():
         ("the standby has lost sight of the active node within 10 seconds", "when", "lost_sight"),
     ],
 )
-def test_text_matches_the_expected_step(sentence, kind, taker):
-    assert matching_steps(sentence, kind) == {taker}
+def test_text_matches_the_expected_step(text, kind, expected_step):
+    assert matching_steps(text, kind) == {expected_step}
 
 
 @pytest.mark.parametrize(
-    ("sentence", "kind"),
+    ("text", "kind"),
     [
         ("the active node is fenced", "then"),
         ("the active node is fenced within 20 s", "then"),
@@ -100,8 +100,8 @@ def test_text_matches_the_expected_step(sentence, kind, taker):
         ("web answers within 3 seconds", "then"),
     ],
 )
-def test_invalid_text_matches_no_step(sentence, kind):
-    assert matching_steps(sentence, kind) == set()
+def test_invalid_text_matches_no_step(text, kind):
+    assert matching_steps(text, kind) == set()
 
 
 def test_step_patterns_do_not_overlap():
@@ -114,14 +114,14 @@ def test_step_patterns_do_not_overlap():
         "<network>": 'network "ring-a"',
     }
     for context in contexts():
-        sentence = _filled(context.parser.name, placeholders)
-        assert matching_steps(sentence, context.type or "given") == {context.step_func.__name__}, sentence
+        text = _filled(context.parser.name, placeholders)
+        assert matching_steps(text, context.type or "given") == {context.step_func.__name__}, text
 
 
 def _filled(pattern: str, words: dict[str, str]) -> str:
-    for word, value in words.items():
-        taken = re.escape(phrase(word).name.removesuffix("$"))
-        pattern = re.sub(taken.replace(re.escape(word), r"<\w+>"), lambda _, value=value: value, pattern)
+    for placeholder, value in words.items():
+        taken = re.escape(phrase(placeholder).name.removesuffix("$"))
+        pattern = re.sub(taken.replace(re.escape(placeholder), r"<\w+>"), lambda _, value=value: value, pattern)
     pattern = re.sub(r'\(\?P<\w+>\[\^"\]\+\)', "x", pattern)  # anything in quotes
     pattern = re.sub(r"\(\?P<\w+>\\d\+(\(\?:\\\.\\d\+\)\?)?\)", "10", pattern)  # a number
     pattern = re.sub(r"\(\?P<\w+>(\[a-z\]\[A-Za-z0-9-\]\*|\[a-z-\]\+)\)", "one-word", pattern)  # a name
@@ -155,11 +155,11 @@ def test_arguments_are_parsed(words, node, seconds):
 
 
 @pytest.fixture
-def injected(stage, monkeypatch):
+def injected(context, monkeypatch):
     """Record injections and heals without performing them."""
     done = []
-    monkeypatch.setattr(stage.faults, "inject", lambda name, **parameters: done.append(("inject", name, parameters)))
-    monkeypatch.setattr(stage.faults, "heal_any", lambda wanted: done.extend(("heal", *entry) for entry in wanted))
+    monkeypatch.setattr(context.faults, "inject", lambda name, **parameters: done.append(("inject", name, parameters)))
+    monkeypatch.setattr(context.faults, "heal_any", lambda wanted: done.extend(("heal", *entry) for entry in wanted))
     return done
 
 
@@ -208,125 +208,125 @@ SENTENCES = {
 }
 
 
-@pytest.mark.parametrize("sentence", SENTENCES)
-def test_step_injects_or_heals_the_expected_fault(stage, injected, sentence):
-    context = next(context for context in contexts() if context.type == "when" and context.parser.is_matching(sentence))
-    context.step_func(stage, **context.parser.parse_arguments(sentence))
-    meant = SENTENCES[sentence]
+@pytest.mark.parametrize("text", SENTENCES)
+def test_step_injects_or_heals_the_expected_fault(stage, injected, text):
+    context = next(context for context in contexts() if context.type == "when" and context.parser.is_matching(text))
+    context.step_func(stage, **context.parser.parse_arguments(text))
+    meant = SENTENCES[text]
     assert injected == (meant if isinstance(meant, list) else [meant])
 
 
-def test_unmet_wait_is_not_a_cluster_failure(stage):
-    stage.run.log.record("guest", "rs-02", "quorum", {"quorate": True, "members": ["rs-01", "rs-02"]})
+def test_unmet_wait_is_not_a_cluster_failure(context):
+    context.run.log.record("guest", "rs-02", "quorum", {"quorate": True, "members": ["rs-01", "rs-02"]})
     with pytest.raises(FaultError, match="rs-02 to lose sight of rs-01"):
-        actions.lost_sight(stage, "the standby", "the active node", "0.1")
-    stage.run.log.record("guest", "rs-02", "quorum", {"quorate": True, "members": ["rs-02"]})
-    actions.lost_sight(stage, "the standby", "the active node", "0.1")
+        actions.lost_sight(context, "the standby", "the active node", "0.1")
+    context.run.log.record("guest", "rs-02", "quorum", {"quorate": True, "members": ["rs-02"]})
+    actions.lost_sight(context, "the standby", "the active node", "0.1")
 
 
-def test_heal_all_heals_or_names_the_failures(stage):
-    stage.moments.last_fault_ns = 0
-    stage.faults.inject("standby", node="rs-01")
-    began = stage.clock.now_ns()
-    actions.all_healed(stage)
-    assert stage.cluster.faults.active == [] and stage.moments.last_fault_ns > began
-    stage.faults.inject("network-cut", node="rs-01", networks=("storage",))
-    stage.cluster.machines["rs-01"].stuck = "link"
+def test_heal_all_heals_or_names_the_failures(context):
+    context.moments.last_fault_ns = 0
+    context.faults.inject("standby", node="rs-01")
+    began = context.clock.now_ns()
+    actions.all_healed(context)
+    assert context.cluster.faults.active == [] and context.moments.last_fault_ns > began
+    context.faults.inject("network-cut", node="rs-01", networks=("storage",))
+    context.cluster.machines["rs-01"].stuck = "link"
     with pytest.raises(ClusterError, match="could not be healed: network-cut: the cables of rs-01 in storage"):
-        actions.all_healed(stage)
+        actions.all_healed(context)
 
 
-def test_only_matching_faults_are_healed(stage):
-    stage.faults.inject("network-cut", node="rs-01", networks=("storage",))
-    stage.faults.inject("network-cut", node="rs-02", networks=("storage",))
-    stage.faults.heal("network-cut", node="rs-01")
-    assert [active.fault.node for active in stage.cluster.faults.active] == ["rs-02"]
+def test_only_matching_faults_are_healed(context):
+    context.faults.inject("network-cut", node="rs-01", networks=("storage",))
+    context.faults.inject("network-cut", node="rs-02", networks=("storage",))
+    context.faults.heal("network-cut", node="rs-01")
+    assert [active.fault.node for active in context.cluster.faults.active] == ["rs-02"]
     with pytest.raises(ClusterError, match="no fault network-cut is active, so there is nothing to heal"):
-        stage.faults.heal("network-cut", node="rs-01")
+        context.faults.heal("network-cut", node="rs-01")
 
 
 @pytest.mark.parametrize("why", ["power-off-several", "shutdown", "fence"])
-def test_switch_on_works_for_any_cause_of_power_off(stage, why):
-    machine = stage.cluster.machine("rs-01")
+def test_switch_on_works_for_any_cause_of_power_off(context, why):
+    machine = context.cluster.machine("rs-01")
 
     def tick() -> None:
         if machine.power() is Power.ON:
-            stage.run.log.record("guest", "rs-01", "tick", {})
+            context.run.log.record("guest", "rs-01", "tick", {})
 
-    with stage.clock.every(0.25, tick):
+    with context.clock.every(0.25, tick):
         if why == "power-off-several":
-            stage.faults.inject(why, nodes=("rs-01", "rs-02"))
+            context.faults.inject(why, nodes=("rs-01", "rs-02"))
         elif why == "shutdown":
-            stage.clock.soon(0.1, machine.power_off, why)
-            stage.faults.inject(why, node="rs-01")
+            context.clock.soon(0.1, machine.power_off, why)
+            context.faults.inject(why, node="rs-01")
         else:
             machine.power_off(why)
-        switch_on = step_for(stage, "the active node is switched on")
+        switch_on = step_for(context, "the active node is switched on")
         switch_on()
         assert machine.power() is Power.ON
         switch_on()  # the node is already on
 
 
-def test_switching_on_a_node_that_was_never_off_is_an_error(stage):
+def test_switching_on_a_node_that_was_never_off_is_an_error(context):
     with pytest.raises(ClusterError, match="is active, so there is nothing to heal"):
-        step_for(stage, "the standby is switched on")()
+        step_for(context, "the standby is switched on")()
 
 
-def test_one_component_is_started_where_all_were_stopped(stage):
-    step_for(stage, "corosync is started again on the standby")()
-    assert stage.cluster.session("rs-02").commands == [["systemctl", "start", "corosync.service"]]
+def test_one_component_is_started_where_all_were_stopped(context):
+    step_for(context, "corosync is started again on the standby")()
+    assert context.cluster.session("rs-02").commands == [["systemctl", "start", "corosync.service"]]
 
 
-def test_deadlines_start_before_the_injection(stage):
-    stage.moments.last_fault_ns = 0
-    began = stage.clock.now_ns()
-    active = stage.faults.inject("standby", node="rs-01")
-    assert began <= stage.moments.last_fault_ns <= active.begun_ns
+def test_deadlines_start_before_the_injection(context):
+    context.moments.last_fault_ns = 0
+    began = context.clock.now_ns()
+    active = context.faults.inject("standby", node="rs-01")
+    assert began <= context.moments.last_fault_ns <= active.begun_ns
 
 
 # -- Given ---------------------------------------------------------------------------------------------------------
 
 
 @pytest.mark.parametrize("text", ["a: [1", "- 1", "just words", ""])
-def test_topology_changes_must_be_a_mapping(stage, text):
+def test_topology_changes_must_be_a_mapping(context, text):
     with pytest.raises(FaultError, match="the changes to topology 'web-iscsi' are not"):
-        preconditions.changed_topology_is_up(stage, "web-iscsi", "web", text)
+        preconditions.changed_topology_is_up(context, "web-iscsi", "web", text)
 
 
-def test_expectation_is_recorded_or_refused(stage):
-    preconditions.violation_expected(stage, "single mount")
-    preconditions.violation_allowed(stage, "one instance")
-    preconditions.outage_expected(stage, "web", "so be it")
-    assert [event.data for event in stage.run.log.events() if event.kind == "expect"] == [
+def test_expectation_is_recorded_or_refused(context):
+    preconditions.violation_expected(context, "single mount")
+    preconditions.violation_allowed(context, "one instance")
+    preconditions.outage_expected(context, "web", "so be it")
+    assert [event.data for event in context.run.log.events() if event.kind == "expect"] == [
         {"break": "single mount"},
         {"break": "one instance", "always": False},
         {"outage": "web", "why": "so be it"},
     ]
     for step in (preconditions.violation_expected, preconditions.violation_allowed):
         with pytest.raises(FaultError, match="no promise 'peace'; there are .*single mount"):
-            step(stage, "peace")
+            step(context, "peace")
 
 
-def test_bring_up_changes_the_topology_and_knows_the_roles(stage, monkeypatch):
-    stage._cluster = None
+def test_bring_up_changes_the_topology_and_knows_the_roles(context, monkeypatch):
+    context._cluster = None
     with pytest.raises(ClusterError, match="needs a Given step"):
-        _ = stage.cluster
-    got = []
+        _ = context.cluster
+    received = []
 
     def acquire(topology, begin, consoles, seed):
-        got.append(topology)
+        received.append(topology)
         begin()
         return cluster
 
-    pool = stage.pool
+    pool = context.pool
     cluster = pool._cluster
     monkeypatch.setattr(pool, "acquire", acquire)
-    preconditions.changed_topology_is_up(stage, "web-iscsi", "web", "fencing: {delay: {rs-01: 4s, rs-02: 4s}}")
-    assert got[0].fencing.delay == {"rs-01": 4.0, "rs-02": 4.0}
-    assert got[0].stack.token == 1.0  # other settings are unchanged
-    assert [event.kind for event in stage.run.log.events()][-1] == "ready"
+    preconditions.changed_topology_is_up(context, "web-iscsi", "web", "fencing: {delay: {rs-01: 4s, rs-02: 4s}}")
+    assert received[0].fencing.delay == {"rs-01": 4.0, "rs-02": 4.0}
+    assert received[0].stack.token == 1.0  # other settings are unchanged
+    assert [event.kind for event in context.run.log.events()][-1] == "ready"
     with pytest.raises(ClusterError, match="has no service 'mail'; it has web"):
-        preconditions.topology_is_up(stage, "web-iscsi", "mail")
+        preconditions.topology_is_up(context, "web-iscsi", "mail")
 
 
 def test_second_standby_role(tmp_path):
@@ -346,8 +346,8 @@ def test_second_standby_role(tmp_path):
         assert cluster.machines["node1"].power() is Power.ON
 
 
-def test_tolerated_loss_follows_from_the_corosync_settings(stage, monkeypatch):
-    asked = []
-    monkeypatch.setattr(stage.faults, "inject", lambda name, **parameters: asked.append((name, parameters)))
-    actions.as_many_dropped_as_tolerated(stage, "heartbeat network")
-    assert asked == [("packet-drop", {"network": "heartbeat", "percent": 1.1})]
+def test_tolerated_loss_follows_from_the_corosync_settings(context, monkeypatch):
+    calls = []
+    monkeypatch.setattr(context.faults, "inject", lambda name, **parameters: calls.append((name, parameters)))
+    actions.as_many_dropped_as_tolerated(context, "heartbeat network")
+    assert calls == [("packet-drop", {"network": "heartbeat", "percent": 1.1})]

@@ -11,58 +11,58 @@ from tests.steps.colours import green, red
 
 
 @pytest.fixture
-def stage(tmp_path):
+def context(tmp_path):
     with make_cluster(load_topology("web-remote"), tmp_path) as cluster:
         context = make_context(cluster, tmp_path, "web")
         hold(context, "node1")
         yield context
 
 
-def hold(scene, *nodes):
-    scene.cluster.stack.changes = {
+def hold(context, *nodes):
+    context.cluster.stack.changes = {
         "resources": (ResourceState("remote1", "ocf:pacemaker:remote", "Started", nodes, bool(nodes), False, True),)
     }
 
 
-def test_connection_held_by_another_member(stage):
-    remote_nodes.holder_into_standby(stage, "node remote1")
-    assert stage.cluster.stack.calls == ["standby node1 True"]
-    red(remote_nodes.held_by_another, stage, "node remote1", "0.2", match="a member other than node1 to hold")
-    hold(stage)
-    red(remote_nodes.held_by_another, stage, "node remote1", "0.2")
-    hold(stage, "node2")
-    stage.moments.last_fault_ns = stage.run.log.record("test", None, "x", {}).t_ns
-    green(remote_nodes.held_by_another, stage, "node remote1", "5")
+def test_connection_held_by_another_member(context):
+    remote_nodes.holder_into_standby(context, "node remote1")
+    assert context.cluster.stack.calls == ["standby node1 True"]
+    red(remote_nodes.held_by_another, context, "node remote1", "0.2", match="a member other than node1 to hold")
+    hold(context)
+    red(remote_nodes.held_by_another, context, "node remote1", "0.2")
+    hold(context, "node2")
+    context.moments.last_fault_ns = context.run.log.record("test", None, "x", {}).t_ns
+    green(remote_nodes.held_by_another, context, "node remote1", "5")
 
 
-def test_missing_connection(stage):
+def test_missing_connection(context):
     with pytest.raises(ClusterError, match="node2 is not a remote node"):
-        remote_nodes.holder_into_standby(stage, "node node2")
-    hold(stage)
+        remote_nodes.holder_into_standby(context, "node node2")
+    hold(context)
     with pytest.raises(ClusterError, match="no member holds the connection to remote1"):
-        remote_nodes.holder_into_standby(stage, "node remote1")
+        remote_nodes.holder_into_standby(context, "node remote1")
 
 
-def test_starting_connection_is_waited_for(stage):
-    hold(stage)
-    stage.clock.soon(0.2, hold, stage, "node2")
-    remote_nodes.holder_into_standby(stage, "node remote1")
-    assert stage.cluster.stack.calls == ["standby node2 True"]
+def test_starting_connection_is_waited_for(context):
+    hold(context)
+    context.clock.soon(0.2, hold, context, "node2")
+    remote_nodes.holder_into_standby(context, "node remote1")
+    assert context.cluster.stack.calls == ["standby node2 True"]
 
 
-def test_connection_holder_can_be_used_as_a_role(stage):
-    assert stage.node("the member with the connection to the active node") == "node1"
-    assert stage.node("the member with the connection to node remote1") == "node1"
+def test_connection_holder_can_be_used_as_a_role(context):
+    assert context.node("the member with the connection to the active node") == "node1"
+    assert context.node("the member with the connection to node remote1") == "node1"
 
 
-def test_dc_is_resolved_at_its_first_use(stage):
-    stage.cluster.stack.changes = {"coordinator": "node2"}
-    assert stage.node("the DC") == "node2"
-    stage.cluster.stack.changes = {"coordinator": "node1"}
-    assert stage.node("the DC") == "node2"
+def test_dc_is_resolved_at_its_first_use(context):
+    context.cluster.stack.changes = {"coordinator": "node2"}
+    assert context.node("the DC") == "node2"
+    context.cluster.stack.changes = {"coordinator": "node1"}
+    assert context.node("the DC") == "node2"
 
 
-def test_a_cluster_without_a_dc(stage):
-    stage.cluster.stack.changes = {"coordinator": None}
+def test_a_cluster_without_a_dc(context):
+    context.cluster.stack.changes = {"coordinator": None}
     with pytest.raises(FaultError, match="the members have no DC now"):
-        stage.node("the DC")
+        context.node("the DC")

@@ -300,8 +300,8 @@ def test_no_mutant_of_a_topology_reaches_the_host(attempt, project, host):
 
 
 def test_no_mutant_of_a_schedule_reaches_the_host(attempt, host):
-    repertoire = ScheduleGenerator(load_topology("web-iscsi"), load_profile("everything"), None, "everything")
-    generated = [yaml.safe_load(dump_schedule(repertoire.generate(seed, 120))) for seed in range(4)]
+    generator = ScheduleGenerator(load_topology("web-iscsi"), load_profile("everything"), None, "everything")
+    generated = [yaml.safe_load(dump_schedule(generator.generate(seed, 120))) for seed in range(4)]
     originals = [schedule | {"actions": [action]} for schedule in generated for action in schedule["actions"]]
     originals += [
         {"topology": "web-iscsi", "actions": [{"fault": fault, "with": values, "after": "fencing starts"}]}

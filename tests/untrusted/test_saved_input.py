@@ -295,8 +295,8 @@ def test_a_deeply_nested_line_from_a_guest_is_noise():
 
 
 def test_a_schedule_adds_no_steps_to_its_shrunk_feature():
-    planted = 'x\n"""\nAnd a planted step\n"""\n'
-    schedule = Schedule(topology="web-iscsi", changes={"description": planted}, actions=(ACTION,))
-    text = feature_text(FailingSchedule(schedule, "single mount", "1 of 1"), load_topology("web-iscsi"), [planted])
+    injected = 'x\n"""\nAnd a planted step\n"""\n'
+    schedule = Schedule(topology="web-iscsi", changes={"description": injected}, actions=(ACTION,))
+    text = feature_text(FailingSchedule(schedule, "single mount", "1 of 1"), load_topology("web-iscsi"), [injected])
     lines = [line.strip() for line in text.splitlines()]
     assert lines.count('"""') == 2 and "And a planted step" not in lines

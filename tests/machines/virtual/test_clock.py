@@ -15,15 +15,15 @@ from tests.clocks import WAIT_TIMEOUT_S
 
 @pytest.fixture
 def clock():
-    made = VirtualClock()
-    yield made
-    made.end()
+    virtual_clock = VirtualClock()
+    yield virtual_clock
+    virtual_clock.end()
 
 
 def test_sleep_takes_only_virtual_time(clock):
-    begun = time.monotonic()
+    started_at = time.monotonic()
     clock.sleep(3600)
-    assert clock.now() == 3600 and time.monotonic() - begun < 3600
+    assert clock.now() == 3600 and time.monotonic() - started_at < 3600
     clock.sleep(-1)
     assert clock.now_ns() == 3600 * 10**9
 
@@ -47,27 +47,27 @@ def test_threads_take_turns_in_the_order_of_their_time(clock):
 
 
 def test_random_bytes_come_from_the_seed_and_do_not_repeat(clock):
-    drawn = [clock.random_bytes(16, "keys"), clock.random_bytes(16, "keys"), clock.random_bytes(16, "ids")]
-    assert len(set(drawn)) == 3 and {len(one) for one in drawn} == {16}
-    again, other = VirtualClock(), VirtualClock(seed=1)
-    assert [again.random_bytes(16, what) for what in ("keys", "keys", "ids")] == drawn
-    assert other.random_bytes(16, "keys") not in drawn
-    again.end()
+    generated = [clock.random_bytes(16, "keys"), clock.random_bytes(16, "keys"), clock.random_bytes(16, "ids")]
+    assert len(set(generated)) == 3 and {len(value) for value in generated} == {16}
+    same_seed, other = VirtualClock(), VirtualClock(seed=1)
+    assert [same_seed.random_bytes(16, what) for what in ("keys", "keys", "ids")] == generated
+    assert other.random_bytes(16, "keys") not in generated
+    same_seed.end()
     other.end()
 
 
 def test_a_notified_thread_continues_at_once_and_others_at_their_timeout(clock):
     flag, other = Flag(clock), Flag(clock)
-    found = []
+    results = []
     threads = [
-        clock.thread(lambda: found.append((flag.wait(10), clock.now())), "told"),
-        clock.thread(lambda: found.append((other.wait(5), clock.now())), "not told"),
+        clock.thread(lambda: results.append((flag.wait(10), clock.now())), "told"),
+        clock.thread(lambda: results.append((other.wait(5), clock.now())), "not told"),
     ]
     clock.sleep(1)
     flag.set()
     for thread in threads:
         thread.join()
-    assert found == [(True, 1), (False, 5)]
+    assert results == [(True, 1), (False, 5)]
 
 
 def test_a_wait_leaves_no_waiter_in_the_condition(clock):
@@ -103,18 +103,18 @@ def test_a_deadlock_is_reported(clock):
 
 
 def test_an_unmanaged_thread_may_not_wait(clock):
-    found = []
+    results = []
 
     def work():
         try:
             clock.sleep(1)
         except MachineError as error:
-            found.append(error.message)
+            results.append(error.message)
 
-    stranger = threading.Thread(target=work, name="stranger")
-    stranger.start()
-    stranger.join()
-    assert "stranger waits in a simulation that does not manage it" in found[0]
+    foreign_thread = threading.Thread(target=work, name="stranger")
+    foreign_thread.start()
+    foreign_thread.join()
+    assert "stranger waits in a simulation that does not manage it" in results[0]
 
 
 def test_ending_the_simulation_releases_waiters_and_stops_time(clock):
@@ -129,7 +129,7 @@ def test_ending_the_simulation_releases_waiters_and_stops_time(clock):
 
 
 def test_the_same_threads_give_the_same_trace():
-    def course():
+    def trace():
         clock, seen = VirtualClock(), []
         flag = Flag(clock)
 
@@ -148,4 +148,4 @@ def test_the_same_threads_give_the_same_trace():
         clock.end()
         return seen
 
-    assert course() == course()
+    assert trace() == trace()

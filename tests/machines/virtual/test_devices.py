@@ -37,16 +37,16 @@ def frame(source, target, body=b"hello"):
 
 @pytest.fixture
 def disk(calendar, tmp_path):
-    made = Disk(calendar, "node-1.root", tmp_path / "disk", Medium(size=64 * SECTOR))
-    yield made
-    made.close()
+    device = Disk(calendar, "node-1.root", tmp_path / "disk", Medium(size=64 * SECTOR))
+    yield device
+    device.close()
 
 
 @pytest.fixture
 def guest(disk):
-    made = Frontend(disk, 1)
-    yield made
-    made.close()
+    frontend = Frontend(disk, 1)
+    yield frontend
+    frontend.close()
 
 
 def request(guest, kind, sector, data=b"", length=0):
@@ -151,15 +151,15 @@ def test_a_frame_goes_from_a_guest_to_the_switch_and_back(calendar, tmp_path):
     guest.put(guest.at(0), NO_HEADER + sent)
     guest.offer(1, (guest.at(0), 12 + len(sent), False))
     calendar.run_until(1_000_000)
-    assert [one.data for one in other.received] == [sent] and guest.used(1) == [(0, 0)]
+    assert [frame.data for frame in other.received] == [sent] and guest.used(1) == [(0, 0)]
     back = frame(OTHER, MAC, b"y" * 600)
     for number in (1, 2):  # it needs two buffers
         guest.offer(0, (guest.at(number), 512, True))
     switch.send(other, Frame(back))
     calendar.run_until(2_000_000)
     assert [length for _, length in guest.used(0)] == [512, 12 + len(back) - 512]
-    got = guest.get(guest.at(1), 512) + guest.get(guest.at(2), 12 + len(back) - 512)
-    assert got[12:] == back and struct.unpack_from("<H", got, 10)[0] == 2
+    data = guest.get(guest.at(1), 512) + guest.get(guest.at(2), 12 + len(back) - 512)
+    assert data[12:] == back and struct.unpack_from("<H", data, 10)[0] == 2
     card.close()
     guest.close()
 
@@ -182,11 +182,11 @@ def test_a_frame_sent_ahead_of_the_calendar_is_lost_in_an_earlier_power_cut(cale
 
 
 def test_a_machine_that_has_not_run_since_its_interrupt_gets_no_other_one(guest, disk, monkeypatch):
-    place = SimpleNamespace(runs=7)
+    machine = SimpleNamespace(runs=7)
     with monkeypatch.context() as patch:
-        patch.setattr(disk.calendar, "machines", {disk.machine: place})
-        patch.setattr(disk.calendar, "send_interrupt", lambda number, tell: tell())
-        for place.runs in (7, 7, 8, 8):
+        patch.setattr(disk.calendar, "machines", {disk.machine: machine})
+        patch.setattr(disk.calendar, "send_interrupt", lambda number, notify: notify())
+        for machine.runs in (7, 7, 8, 8):
             disk.call(0)
     assert len(guest.calls) == 2
 
@@ -230,12 +230,12 @@ def test_a_cut_cable_is_reported_to_the_guest_and_carries_nothing(calendar, tmp_
     calendar.run_until(1_000_000)
     assert not other.received and not guest.used(0)
     calendar.run_until(CARRIER_DELAY)
-    news = [kind for kind, _ in guest.calls if kind == 2]
-    assert len(news) == 1 and card.config()[6:] == b"\0\0"
+    notifications = [kind for kind, _ in guest.calls if kind == 2]
+    assert len(notifications) == 1 and card.config()[6:] == b"\0\0"
     card.set_link(True)
     card.set_link(False)
     calendar.run_until(3 * CARRIER_DELAY)
-    assert [kind for kind, _ in guest.calls if kind == 2] == news, "a contact that short is no news"
+    assert [kind for kind, _ in guest.calls if kind == 2] == notifications, "a contact that short is no news"
     guest.close()
     card.unplug()
     card.set_link(True)
@@ -258,14 +258,14 @@ def test_a_different_console_byte_changes_the_traffic_checksum(calendar, tmp_pat
 
 
 def test_a_console_carries_both_ways_at_its_time(calendar, tmp_path):
-    heard = []
-    console = Console(calendar, "node-1.agent", tmp_path / "console", lambda data: heard.append((calendar.now, data)))
+    received = []
+    console = Console(calendar, "node-1.agent", tmp_path / "console", lambda data: received.append((calendar.now, data)))
     console.write(b"lost: nobody is there")
     guest = Frontend(console, 2)
     guest.put(guest.at(0), b"hello")
     guest.offer(1, (guest.at(0), 5, False))
     calendar.run_until(1_000_000)
-    assert heard == [(10_000, b"hello")]
+    assert received == [(10_000, b"hello")]
     console.write(b"abcdef")
     guest.offer(0, (guest.at(1), 4, True), kick=False)
     calendar.run_until(2_000_000)

@@ -42,13 +42,13 @@ SECOND = 10**9
 
 @pytest.fixture
 def folder():
-    made = Path(tempfile.mkdtemp(prefix="fl-", dir="/dev/shm"))  # short, for sockets
-    yield made
-    shutil.rmtree(made)
+    path = Path(tempfile.mkdtemp(prefix="fl-", dir="/dev/shm"))  # short, for sockets
+    yield path
+    shutil.rmtree(path)
 
 
-class World:
-    """Two guests on a switch. ``said`` has the output of the first guest's script, with its time."""
+class Simulation:
+    """Two guests on a switch. ``output`` has the output of the first guest's script, with its time."""
 
     def __init__(
         self,
@@ -63,7 +63,7 @@ class World:
         self.calendar.lookahead, self.calendar.stretch = LATENCY - 1, STRETCH
         if cpus is not None:
             self.calendar.side_by_side(STRETCH, cpus)
-        self.said: list[tuple[int, str]] = []
+        self.output: list[tuple[int, str]] = []
         self.kernels = []
         switch, image = Switch(self.calendar, "lan"), find_image()
         for number, name in enumerate(("one", "two"), 1):
@@ -78,7 +78,7 @@ class World:
                 Disk(self.calendar, f"{name}.vda", home / "vda", Medium(image.rootfs)),
                 Disk(self.calendar, f"{name}.vdb", home / "vdb", Medium(folder / f"{name}.seed")),
                 NetworkCard(self.calendar, f"{name}.lan", home / "lan", switch, f"52:54:00:00:00:0{number}"),
-                Console(self.calendar, f"{name}.hvc0", home / "hvc0", self._heard),
+                Console(self.calendar, f"{name}.hvc0", home / "hvc0", self._on_output),
             ]
             self.kernels.append(
                 KernelProcess(
@@ -99,13 +99,13 @@ class World:
                 lambda: None,
             )
 
-    def _heard(self, data: bytes) -> None:
-        self.said.append((self.calendar.now, data.decode(errors="replace")))
+    def _on_output(self, data: bytes) -> None:
+        self.output.append((self.calendar.now, data.decode(errors="replace")))
 
     def until(self, words: str, seconds: float) -> None:
         end = self.calendar.now + int(seconds * SECOND)
-        while words not in "".join(text for _, text in self.said):
-            assert self.calendar.now < end, (words, self.said)
+        while words not in "".join(text for _, text in self.output):
+            assert self.calendar.now < end, (words, self.output)
             self.calendar.run_until(self.calendar.now + SECOND // 10)
 
     def close(self) -> None:
@@ -117,20 +117,20 @@ class World:
 
 
 def test_two_guests_communicate_with_the_same_trace_each_time(folder):
-    def course(name):
-        world = World(folder / name, "sleep 2; ping -c 10 -i 0.5 10.0.0.2; date +%s; echo the end\n")
+    def trace(name):
+        simulation = Simulation(folder / name, "sleep 2; ping -c 10 -i 0.5 10.0.0.2; date +%s; echo the end\n")
         try:
-            world.until("the end", 30)
-            return world.calendar.steps, world.calendar.digest, world.said
+            simulation.until("the end", 30)
+            return simulation.calendar.steps, simulation.calendar.digest, simulation.output
         finally:
-            world.close()
+            simulation.close()
 
-    steps, digest, said = course("a")
-    text = "".join(part for _, part in said)
+    steps, digest, output = trace("a")
+    text = "".join(part for _, part in output)
     assert "10 packets transmitted, 10 received, 0% packet loss" in text
     assert "time=0.2" in text  # twice the switch's latency
     assert f"\n{EPOCH // SECOND + 6}" in text.replace("\r", "")
-    assert course("b") == (steps, digest, said)
+    assert trace("b") == (steps, digest, output)
 
 
 def test_only_flushed_data_survives_a_power_cut(folder):
@@ -138,39 +138,39 @@ def test_only_flushed_data_survives_a_power_cut(folder):
         "if [ -e /root/kept ]; then ls /root/kept /root/lost; echo looked; else "
         "echo a >/root/kept; sync; sleep 1; echo b >/root/lost; echo written; fi\n"
     )
-    world = World(folder / "a", script)
+    simulation = Simulation(folder / "a", script)
     try:
-        world.until("written", 30)
-        one = world.kernels[0]
-        one.power_off()
-        assert sum(disk.lose_cache()[0] for disk in one.disks()) >= 0
-        one.power_on({}, lambda: None)
-        world.until("looked", 30)
-        text = "".join(part for _, part in world.said)
+        simulation.until("written", 30)
+        kernel = simulation.kernels[0]
+        kernel.power_off()
+        assert sum(disk.lose_cache()[0] for disk in kernel.disks()) >= 0
+        kernel.power_on({}, lambda: None)
+        simulation.until("looked", 30)
+        text = "".join(part for _, part in simulation.output)
         assert "/root/kept" in text and "cannot access '/root/lost'" in text
     finally:
-        world.close()
+        simulation.close()
 
 
 def test_a_machine_paused_while_busy_resumes_with_its_overdue_timers(folder):
     """Regression: a pause in a system call or an interrupt, with long overdue timers, made the kernel report a BUG."""
-    world = World(
+    simulation = Simulation(
         folder / "a",
         "(sleep 1; echo woke) & for n in 1 2 3; do dd if=/proc/kallsyms bs=64 of=/dev/null; "
         "done 2>/dev/null; wait; echo the end\n",
     )
     try:
-        one = world.kernels[0]
+        kernel = simulation.kernels[0]
         for _ in range(20):
-            world.calendar.run_until(world.calendar.now + 77_777_777)
-            world.calendar.pause(one.client)
-            world.calendar.run_until(world.calendar.now + SECOND)
-            world.calendar.resume(one.client)
-        world.until("the end", 600)
-        assert "woke" in "".join(text for _, text in world.said)
-        assert "BUG" not in one.console.read_text(errors="replace")
+            simulation.calendar.run_until(simulation.calendar.now + 77_777_777)
+            simulation.calendar.pause(kernel.client)
+            simulation.calendar.run_until(simulation.calendar.now + SECOND)
+            simulation.calendar.resume(kernel.client)
+        simulation.until("the end", 600)
+        assert "woke" in "".join(text for _, text in simulation.output)
+        assert "BUG" not in kernel.console.read_text(errors="replace")
     finally:
-        world.close()
+        simulation.close()
 
 
 # A second after the start, when the guest is otherwise idle.
@@ -178,33 +178,33 @@ _CALLS = "sleep 1; dd if=/dev/zero of=/dev/null bs=1 count=1000 2>&1 | tail -1\n
 _FORKS = "sleep 1; B=$(date +%s%N); for n in 1 2 3 4 5 6 7 8 9 10; do (:); done; echo forks $(($(date +%s%N) - B)) ns\n"
 
 
-def _seconds(world: World) -> float:
-    return float(re.findall(r"([\d.e-]+) s,", "".join(text for _, text in world.said))[-1])
+def _seconds(simulation: Simulation) -> float:
+    return float(re.findall(r"([\d.e-]+) s,", "".join(text for _, text in simulation.output))[-1])
 
 
 def test_work_takes_what_it_costs_and_more_on_a_slow_machine(folder):
-    world = World(folder / "a", f"{_CALLS}echo now; read line </dev/hvc0; {_CALLS}echo the end\n")
+    simulation = Simulation(folder / "a", f"{_CALLS}echo now; read line </dev/hvc0; {_CALLS}echo the end\n")
     try:
         # dd makes a few more calls of its own, depending on its version.
-        world.until("now", 30)
-        assert _seconds(world) == pytest.approx(2000 * PROFILES["free"].syscall / 1e9, rel=0.1)
-        one = world.kernels[0]
-        one.slow(7.5)
-        one.devices[-1].write(b"go\n")
-        world.until("the end", 30)
-        assert _seconds(world) == pytest.approx(7.5 * 2000 * PROFILES["free"].syscall / 1e9, rel=0.1)
+        simulation.until("now", 30)
+        assert _seconds(simulation) == pytest.approx(2000 * PROFILES["free"].syscall / 1e9, rel=0.1)
+        kernel = simulation.kernels[0]
+        kernel.slow(7.5)
+        kernel.devices[-1].write(b"go\n")
+        simulation.until("the end", 30)
+        assert _seconds(simulation) == pytest.approx(7.5 * 2000 * PROFILES["free"].syscall / 1e9, rel=0.1)
     finally:
-        world.close()
+        simulation.close()
 
 
 def test_a_fork_has_its_price(folder):
     def took(name, work):
-        world = World(folder / name, f"{_FORKS}echo the end\n", work=work)
+        simulation = Simulation(folder / name, f"{_FORKS}echo the end\n", work=work)
         try:
-            world.until("the end", 30)
-            return int(re.search(r"forks (\d+)", "".join(text for _, text in world.said))[1])
+            simulation.until("the end", 30)
+            return int(re.search(r"forks (\d+)", "".join(text for _, text in simulation.output))[1])
         finally:
-            world.close()
+            simulation.close()
 
     free = took("a", PROFILES["free"])
     # Ten forks, and one for the final reading of the time.
@@ -225,12 +225,12 @@ END
 """
 
     def counted(name):
-        world = World(folder / name, script)
+        simulation = Simulation(folder / name, script)
         try:
-            world.until("the end", 30)
-            return re.search(r"counted (\d+) (\d+)", "".join(text for _, text in world.said)).groups()
+            simulation.until("the end", 30)
+            return re.search(r"counted (\d+) (\d+)", "".join(text for _, text in simulation.output)).groups()
         finally:
-            world.close()
+            simulation.close()
 
     first, passed = counted("a")
     assert 2 * SECOND <= int(passed) < 2.1 * SECOND
@@ -251,16 +251,16 @@ time.sleep(1)
 print("others", locked.find(b"x"), "the end")
 END
 """
-    world = World(folder / "a", script)
+    simulation = Simulation(folder / "a", script)
     try:
-        memory = max(Path(f"/proc/{world.kernels[0].kernel_pid}/fd").iterdir(), key=lambda path: path.stat().st_size)
-        world.until("before", 30)
+        memory = max(Path(f"/proc/{simulation.kernels[0].kernel_pid}/fd").iterdir(), key=lambda path: path.stat().st_size)
+        simulation.until("before", 30)
         before = memory.stat().st_blocks * 512
-        world.until("locked", 30)
+        simulation.until("locked", 30)
         assert memory.stat().st_blocks * 512 < before + (20 << 20)
-        world.until("others -1 the end", 30)
+        simulation.until("others -1 the end", 30)
     finally:
-        world.close()
+        simulation.close()
 
 
 def test_two_polling_processes_share_the_cpu_after_many_yields(folder):
@@ -282,24 +282,24 @@ child and os.wait()
 END
 echo the end
 """
-    world = World(folder / "a", script)
+    simulation = Simulation(folder / "a", script)
     try:
-        world.until("the end", 30)
-        waited = re.findall(r"waited (\S+)", "".join(text for _, text in world.said))
+        simulation.until("the end", 30)
+        waited = re.findall(r"waited (\S+)", "".join(text for _, text in simulation.output))
         assert len(waited) == 2 and max(map(float, waited)) < 0.1
     finally:
-        world.close()
+        simulation.close()
 
 
 def test_parallel_guests_have_the_same_trace_on_one_cpu_as_on_two(folder):
-    def course(name, cpus):
-        world = World(folder / name, "sleep 2; ping -c 100 -i 0.01 10.0.0.2; echo the end\n", cpus=cpus)
+    def trace(name, cpus):
+        simulation = Simulation(folder / name, "sleep 2; ping -c 100 -i 0.01 10.0.0.2; echo the end\n", cpus=cpus)
         try:
-            world.until("the end", 30)
-            return world.calendar.steps, world.calendar.digest, world.calendar.traffic, world.said
+            simulation.until("the end", 30)
+            return simulation.calendar.steps, simulation.calendar.digest, simulation.calendar.traffic, simulation.output
         finally:
-            world.close()
+            simulation.close()
 
-    alone = course("a", [])
+    alone = trace("a", [])
     assert "100 packets transmitted, 100 received" in "".join(part for _, part in alone[-1])
-    assert course("b", sorted(os.sched_getaffinity(0))[-1:]) == alone
+    assert trace("b", sorted(os.sched_getaffinity(0))[-1:]) == alone

@@ -22,7 +22,7 @@ from fenceline.observe.log import EventLog
 from tests.machines.virtual.test_simulation import Card
 
 MS = 1_000_000
-MINE = b"\x88\xb6"
+TEST_ETHERTYPE = b"\x88\xb6"
 
 
 class Faults:
@@ -31,9 +31,9 @@ class Faults:
 
 @pytest.fixture
 def clock():
-    made = VirtualClock(seed=5, make_poller=VirtualPoller)
-    yield made
-    made.end()
+    virtual_clock = VirtualClock(seed=5, make_poller=VirtualPoller)
+    yield virtual_clock
+    virtual_clock.end()
 
 
 @pytest.fixture
@@ -43,10 +43,10 @@ def fabric(clock):
 
 @pytest.fixture
 def cards(fabric):
-    found = [Card(fabric, node, "service") for node in ("rs-01", "rs-02")]
-    for card in found:
+    plugged = [Card(fabric, node, "service") for node in ("rs-01", "rs-02")]
+    for card in plugged:
         fabric.switches["service"]._port_by_mac[card.mac] = card
-    return found
+    return plugged
 
 
 @pytest.fixture
@@ -56,32 +56,32 @@ def cluster(fabric, clock):
     )
 
 
-def sent(clock, cards, number=400, every=0.005):
+def sent(clock, cards, number=400, interval_s=0.005):
     """Send ``number`` frames from the first card to the second. Return their delays in ms, in order of arrival."""
-    begun, late = {}, []
-    one, other = cards
+    sent_at, late = {}, []
+    sender, other = cards
     arrive = other.deliver
 
     def deliver(frame):
-        if frame.data[12:14] == MINE:
+        if frame.data[12:14] == TEST_ETHERTYPE:
             late.append((int.from_bytes(frame.data[14:18], "big"), clock.now_ns()))
 
     other.deliver = deliver
     for count in range(number):
-        begun[count] = clock.now_ns()
-        one.say(other.mac, MINE + count.to_bytes(4, "big"))
-        clock.sleep(every)
+        sent_at[count] = clock.now_ns()
+        sender.say(other.mac, TEST_ETHERTYPE + count.to_bytes(4, "big"))
+        clock.sleep(interval_s)
     clock.sleep(3)
     other.deliver = arrive
-    return [(count, (at - begun.get(count, at)) / MS) for count, at in late]
+    return [(count, (at - sent_at.get(count, at)) / MS) for count, at in late]
 
 
 def test_delay_jitter_and_order(fabric, cards, clock):
     fabric.shape("rs-02", "service", Shaping(delay=0.05, jitter=0.02))
-    came = sent(clock, cards)
-    times = [late for _, late in came]
-    assert len(came) == 400 and mean(times) == pytest.approx(50.1, abs=2) and 8 < pstdev(times) < 16
-    assert [count for count, _ in came] != list(range(400))
+    arrivals = sent(clock, cards)
+    times = [late for _, late in arrivals]
+    assert len(arrivals) == 400 and mean(times) == pytest.approx(50.1, abs=2) and 8 < pstdev(times) < 16
+    assert [count for count, _ in arrivals] != list(range(400))
     assert [count for count, _ in sent(clock, cards[::-1])] == list(range(400)), "what it sends is not late"
     with pytest.raises(HostError, match="the traffic to rs-02 in service is shaped already"):
         fabric.shape("rs-02", "service", Shaping(rate=100))
@@ -101,16 +101,16 @@ def test_duplicates_reordering_and_corruption(fabric, cards, clock):
     fabric.shape("rs-02", "service", Shaping(corrupted=50))
     cards[1].received.clear()
     for _ in range(100):
-        cards[0].say(cards[1].mac, MINE + bytes(100))
+        cards[0].say(cards[1].mac, TEST_ETHERTYPE + bytes(100))
     clock.sleep(1)
     assert 25 < sum(any(data[16:]) for data in cards[1].received) < 75
 
 
 def test_losses_come_in_a_row(fabric, cards, clock):
     fabric.shape("rs-02", "service", Shaping(bursts=(5, 20)))
-    came = [count for count, _ in sent(clock, cards, 2000)]
-    gaps = [after - before - 1 for before, after in zip(came, came[1:], strict=False) if after > before + 1]
-    assert 0.12 < 1 - len(came) / 2000 < 0.28 and 3 < mean(gaps) < 7
+    arrivals = [count for count, _ in sent(clock, cards, 2000)]
+    gaps = [after - before - 1 for before, after in zip(arrivals, arrivals[1:], strict=False) if after > before + 1]
+    assert 0.12 < 1 - len(arrivals) / 2000 < 0.28 and 3 < mean(gaps) < 7
 
 
 def test_held_frames_arrive_together(fabric, cards, clock):
@@ -136,12 +136,12 @@ def test_a_rate_limits_a_flood(fabric, cards, cluster):
 def test_one_kind_is_dropped_at_the_entry_and_counted_once(fabric, cards, clock):
     fabric.drop_packets("kind", [Drop(Packets("arp"), [("rs-01", "service"), ("rs-02", "service")])])
     assert fabric.has_rules("kind") and fabric.drop_counts("kind") == (0, 0)
-    heard = fabric.frames("service", ArpFrames())
+    frames = fabric.frames("service", ArpFrames())
     assert not fabric.answers_arp("rs-01", "service", 0.35)
     assert fabric.drop_counts("kind") == (4, 4), "its answers; what we asked is not a machine's"
     cards[1].say(body=b"\x08\x06")
     clock.sleep(1)
-    assert heard.read() is None, "who looks on sees what passed"
+    assert frames.read() is None, "who looks on sees what passed"
     watch = [Watch(fabric.tap("rs-02", "service"), fabric.mac("rs-01", "service"))]
     assert fabric.count_frames(watch, 1.0, cards[0].say) == [1], "another kind passes"
     fabric.remove_rules("kind")
@@ -157,8 +157,8 @@ def test_a_share_is_dropped_from_any_sender(fabric, cards, clock):
 
 def test_the_length_of_an_offloaded_packet_is_that_of_its_segments():
     header = HEADER.pack(1, 1, 54, 1448, 34, 16, 0)
-    whole, cut = Frame(bytes(9014)), Frame(bytes(9014), header)
-    assert whole.packet_length == 9000 and cut.packet_length == 1488
+    complete, cut = Frame(bytes(9014)), Frame(bytes(9014), header)
+    assert complete.packet_length == 9000 and cut.packet_length == 1488
     assert Frame(bytes(300), header).packet_length == 286
 
 
@@ -171,8 +171,8 @@ def test_an_external_host_answers_for_an_address_until_it_is_unplugged(fabric, c
     assert wire.read()[0][22:32] == bytes.fromhex(FOREIGN_MAC.replace(":", "")) + vip.packed
     cards[0].say(body=bytes.fromhex("08060001080006040001") + cards[0].mac + cards[0].ip + bytes(6) + vip.packed)
     clock.sleep(0.5)
-    stranger = bytes.fromhex(FOREIGN_MAC.replace(":", ""))
-    assert any(data[:6] == cards[0].mac and data[6:12] == stranger for data in cards[0].received)
+    foreign_mac = bytes.fromhex(FOREIGN_MAC.replace(":", ""))
+    assert any(data[:6] == cards[0].mac and data[6:12] == foreign_mac for data in cards[0].received)
     with pytest.raises(FaultError, match="still connected"):
         fault.confirm_healed(cluster)
     fault.heal(cluster)
@@ -182,8 +182,8 @@ def test_an_external_host_answers_for_an_address_until_it_is_unplugged(fabric, c
 
 def test_one_harness_address_can_reach_another(fabric, clock):
     host = fabric.hosts["management"]
-    ours, other = host.addresses[:2]
-    with fabric.udp_socket(other, 161) as unit, fabric.udp_socket(ours, 0) as sock:
+    first, other = host.addresses[:2]
+    with fabric.udp_socket(other, 161) as unit, fabric.udp_socket(first, 0) as sock:
         sock.settimeout(1)
         sock.sendto(b"state?", (other, 161))
         unit.settimeout(1)

@@ -38,9 +38,9 @@ ROOT = Path(__file__).parents[3]
 
 @pytest.fixture
 def clock():
-    made = VirtualClock(seed=5, make_poller=VirtualPoller)
-    yield made
-    made.end()
+    virtual_clock = VirtualClock(seed=5, make_poller=VirtualPoller)
+    yield virtual_clock
+    virtual_clock.end()
 
 
 class Card(Port):
@@ -54,13 +54,13 @@ class Card(Port):
         self.switch.plug_in(self)
         fabric.cards[node, network] = self
 
-    def say(self, target=b"\xff" * 6, body=b"\x88\xb5hello"):
+    def send(self, target=b"\xff" * 6, body=b"\x88\xb5hello"):
         self.switch.send(self, Frame((target + self.mac + body).ljust(60, b"\0")))
 
     def deliver(self, frame):
         self.received.append(frame.data)
         if self.answers and self.is_up and frame.ethertype == 0x0806 and frame.data[38:42] == self.ip:
-            self.say(frame.data[6:12], bytes.fromhex("08060001080006040002") + self.mac + self.ip + frame.data[22:32])
+            self.send(frame.data[6:12], bytes.fromhex("08060001080006040002") + self.mac + self.ip + frame.data[22:32])
 
 
 @pytest.fixture
@@ -76,9 +76,9 @@ def cards(fabric):
 def test_a_machine_answers_arp_where_its_cable_is_in(fabric, cards, clock):
     assert fabric.answers_arp("rs-01", "service", 2.0)
     cards[0].answers = False
-    begun = clock.now()
+    started_at = clock.now()
     assert not fabric.answers_arp("rs-01", "service", 2.0)
-    assert clock.now() - begun == pytest.approx(2, abs=0.01)
+    assert clock.now() - started_at == pytest.approx(2, abs=0.01)
 
 
 def test_lost_links_are_lost_one_way_and_counted_on_both_ends(fabric, cards, clock):
@@ -90,8 +90,8 @@ def test_lost_links_are_lost_one_way_and_counted_on_both_ends(fabric, cards, clo
 
     def talk():
         for _ in range(100):
-            cards[0].say()
-            cards[1].say()
+            cards[0].send()
+            cards[1].send()
 
     assert fabric.count_frames(watches, 1.0, talk) == [100, 100, 100]
     fabric.drop_frames("split", [("service", "rs-01", "rs-02")])
@@ -100,8 +100,8 @@ def test_lost_links_are_lost_one_way_and_counted_on_both_ends(fabric, cards, clo
     fabric.remove_rules("split")
     assert not fabric.has_rules("split")
     fabric.drop_frames("some", [("service", "rs-01", "rs-02")], percent=40)
-    sent, heard, _ = fabric.count_frames(watches, 1.0, talk)
-    assert sent == 100 and 40 < heard < 80
+    sent, received, _ = fabric.count_frames(watches, 1.0, talk)
+    assert sent == 100 and 40 < received < 80
 
 
 def test_arp_on_the_wire_is_seen_with_its_time_and_our_own_is_not(fabric, cards, clock):
@@ -109,9 +109,9 @@ def test_arp_on_the_wire_is_seen_with_its_time_and_our_own_is_not(fabric, cards,
     assert wire.read() is None and not wire.ready() & selectors.EVENT_READ
     wire.send(b"\xff" * 6 + wire.mac + bytes.fromhex("08060001"))
     clock.sleep(1)
-    cards[0].say(body=bytes.fromhex("08060001"))
-    cards[0].say()
-    cards[1].say(body=bytes.fromhex("08060002"))
+    cards[0].send(body=bytes.fromhex("08060001"))
+    cards[0].send()
+    cards[1].send(body=bytes.fromhex("08060002"))
     clock.sleep(1)
     frame, when = wire.read()
     assert frame[6:12] == cards[0].mac and when == 10**9
@@ -129,8 +129,8 @@ def test_frame_filters():
 
 
 def test_a_bmc_receives_datagrams_and_replies(fabric, clock):
-    own = str(bmc_address(fabric.topology, "rs-01"))
-    sock, poller = fabric.udp_socket(own, 623), clock.poller()
+    bmc_ip = str(bmc_address(fabric.topology, "rs-01"))
+    sock, poller = fabric.udp_socket(bmc_ip, 623), clock.poller()
     poller.add(sock, print, selectors.EVENT_READ)
     peer = Host(
         clock.calendar,
@@ -138,9 +138,9 @@ def test_a_bmc_receives_datagrams_and_replies(fabric, clock):
         "52:54:00:00:00:77",
         [str(address(fabric.topology, "rs-01", "management"))],
     )
-    heard = []
-    peer.listen(peer.addresses[0], 4000, lambda *what: heard.append(what))
-    peer.send_datagram(peer.addresses[0], 4000, own, 623, b"ping")
+    received = []
+    peer.listen(peer.addresses[0], 4000, lambda *what: received.append(what))
+    peer.send_datagram(peer.addresses[0], 4000, bmc_ip, 623, b"ping")
     assert poller.poll(5) == [(sock, print)]
     data, client = sock.recvfrom(100, socket.MSG_DONTWAIT)
     assert (data, client[1]) == (b"ping", 4000)
@@ -148,7 +148,7 @@ def test_a_bmc_receives_datagrams_and_replies(fabric, clock):
         sock.recvfrom(100, socket.MSG_DONTWAIT)
     sock.sendto(b"pong", client)
     clock.sleep(1)
-    assert heard == [(own, 623, b"pong")]
+    assert received == [(bmc_ip, 623, b"pong")]
     poller.close()
     with pytest.raises(HostError, match="no simulated network has the address 10.9.9.9"):
         fabric.udp_socket("10.9.9.9", 623)
@@ -157,10 +157,10 @@ def test_a_bmc_receives_datagrams_and_replies(fabric, clock):
 def test_a_connection_to_an_absent_host_times_out_in_virtual_time(fabric, clock):
     with fabric.tcp_socket() as sock:
         sock.settimeout(3)
-        begun = clock.now()
+        started_at = clock.now()
         with pytest.raises(TimeoutError):
             sock.connect((str(address(fabric.topology, "rs-01", "service")), 80))
-        assert clock.now() - begun == pytest.approx(3, abs=0.01)
+        assert clock.now() - started_at == pytest.approx(3, abs=0.01)
     sock = fabric.tcp_socket()
     assert sock.connect_ex(("203.0.113.1", 80)) == errno.ENETUNREACH
 
@@ -188,7 +188,7 @@ def test_a_capture_has_virtual_timestamps_and_rotates_when_full(fabric, cards, c
     )
     clock.sleep(1.5)
     for _ in range(4):
-        cards[0].say()
+        cards[0].send()
     capture.stop()
     capture.stop()
     data = (tmp_path / "made" / "s.pcap0").read_bytes()
@@ -200,12 +200,12 @@ class Line:
     """A fake guest end of a command channel."""
 
     def __init__(self, clock):
-        self.said = []
+        self.output = []
         self.line = CommandChannel(clock, "rs-01", self)
         self.session = ConsoleSession(self.line)
 
     def write(self, data):
-        self.said.append(json.loads(data))
+        self.output.append(json.loads(data))
 
     def answer(self, number, status=0, out=b"", err=b""):
         self.line.feed(
@@ -228,7 +228,7 @@ def test_a_command_waits_for_the_machine_and_returns_its_result(clock):
     clock.calendar.at(10**9, lambda: end.line.feed(b'garbage\n{"id": 0}\n'))
     clock.calendar.at(3 * 10**9, lambda: end.answer(1, 0, b"out", b"err"))
     result = end.session.run(["echo", "a b"], text="in")
-    assert end.said == [{"id": 1, "command": "echo 'a b'", "input": "in"}]
+    assert end.output == [{"id": 1, "command": "echo 'a b'", "input": "in"}]
     assert (result.status, result.out, result.err, result.seconds) == (0, "out", "err", 3)
 
 
@@ -276,8 +276,8 @@ def test_the_guest_shell_survives_a_failure_to_start_a_thread(monkeypatch):
         near.sendall(b'{"id": 1, "command": "true", "input": null}\n{"id": 2, "command": "true", "input": null}\n')
         near.shutdown(socket.SHUT_WR)
         shell.Shell(far.fileno()).run()
-        said = [json.loads(line) for line in near.recv(10000).splitlines()]
-    assert [(one["id"], one.get("status")) for one in said] == [(0, None), (1, 126), (2, 126)]
+        replies = [json.loads(line) for line in near.recv(10000).splitlines()]
+    assert [(reply["id"], reply.get("status")) for reply in replies] == [(0, None), (1, 126), (2, 126)]
 
 
 def test_the_guest_shell_runs_commands(tmp_path):
@@ -293,22 +293,22 @@ def test_the_guest_shell_runs_commands(tmp_path):
     try:
         with os.fdopen(ours, "rb+", buffering=0) as line:
 
-            def hear():
+            def read_output():
                 data = b""
                 while not data.endswith(b"\n"):
                     data += line.read(1)
                 return json.loads(data)
 
-            assert hear() == {"id": 0}
+            assert read_output() == {"id": 0}
             for number, command in ((1, "cat; echo err >&2; exit 3"), (2, "echo $LOGNAME")):
                 line.write((json.dumps({"id": number, "command": command, "input": "in"}) + "\n").encode())
-                said = hear()
+                replies = read_output()
                 expected = (1, 3, b"in", b"err\n") if number == 1 else (2, 0, b"root\n", b"")
                 assert (
-                    said["id"],
-                    said["status"],
-                    base64.b64decode(said["out"]),
-                    base64.b64decode(said["err"]),
+                    replies["id"],
+                    replies["status"],
+                    base64.b64decode(replies["out"]),
+                    base64.b64decode(replies["err"]),
                 ) == expected
     finally:
         process.kill()
@@ -321,14 +321,14 @@ def test_random_numbers_come_from_the_seed(tmp_path, monkeypatch):
     library = seeded_random.seeded_library()
     assert library == seeded_random.seeded_library() and library.parent.parent == tmp_path
 
-    def drawn(seed):
+    def random_output(seed):
         code = "import ctypes; b = ctypes.create_string_buffer(16); ctypes.CDLL(None).getrandom(b, 16, 0); print(b.raw)"
         environment = {"LD_PRELOAD": str(library), "FENCELINE_SEED": str(seed)}
         return subprocess.run(
             [sys.executable, "-c", code], env=environment, capture_output=True, text=True, check=True
         ).stdout
 
-    assert drawn(1) == drawn(1) != drawn(2)
+    assert random_output(1) == random_output(1) != random_output(2)
     assert (
         seeded_random.kernel_seed(1, "rs-01", 1)
         != seeded_random.kernel_seed(1, "rs-01", 2)
@@ -348,13 +348,13 @@ def test_a_simulation_stays_on_one_cpu_until_it_ends(fabric, clock):
 @pytest.mark.skipif(len(os.sched_getaffinity(0)) < 2, reason="one CPU")
 def test_a_simulation_chooses_an_unused_cpu(fabric, clock, monkeypatch):
     """Regression: three simulations with even pids shared one CPU while the other was idle."""
-    taken = sorted(os.sched_getaffinity(0))[os.getpid() % len(os.sched_getaffinity(0))]
+    busy_cpu = sorted(os.sched_getaffinity(0))[os.getpid() % len(os.sched_getaffinity(0))]
     other = subprocess.Popen(["sleep", "100"], process_group=0)
     try:
-        os.sched_setaffinity(other.pid, {taken})
+        os.sched_setaffinity(other.pid, {busy_cpu})
         monkeypatch.setattr(os, "listdir", lambda _: [str(other.pid)])
         clock.pin_cpus()
-        assert taken not in os.sched_getaffinity(0)
+        assert busy_cpu not in os.sched_getaffinity(0)
     finally:
         monkeypatch.undo()
         clock.end()
@@ -365,49 +365,49 @@ def test_a_simulation_chooses_an_unused_cpu(fabric, clock, monkeypatch):
 @pytest.mark.skipif(len(os.sched_getaffinity(0)) < 2, reason="one CPU")
 def test_zombies_of_an_earlier_simulation_do_not_occupy_a_cpu(fabric, clock, monkeypatch):
     """Regression: a simulation avoided its predecessor's CPU, whose processes had exited but were not yet reaped."""
-    free, taken = sorted(os.sched_getaffinity(0))[:2]
+    free, busy_cpu = sorted(os.sched_getaffinity(0))[:2]
     code = "import os, sys; os.sched_setaffinity(0, {int(sys.argv[1])}); print(flush=True); sys.stdin.read()"
     *ended, other = [
         subprocess.Popen([sys.executable, "-c", code, str(cpu)], stdin=subprocess.PIPE, stdout=subprocess.PIPE)
-        for cpu in (free, free, taken)
+        for cpu in (free, free, busy_cpu)
     ]
     try:
-        for one in (*ended, other):
-            one.stdout.readline()
-        for one in ended:
-            one.stdin.close()
-            os.waitid(os.P_PID, one.pid, os.WEXITED | os.WNOWAIT)
-        monkeypatch.setattr(os, "listdir", lambda _: [str(one.pid) for one in (*ended, other)])
+        for child in (*ended, other):
+            child.stdout.readline()
+        for child in ended:
+            child.stdin.close()
+            os.waitid(os.P_PID, child.pid, os.WEXITED | os.WNOWAIT)
+        monkeypatch.setattr(os, "listdir", lambda _: [str(child.pid) for child in (*ended, other)])
         clock.pin_cpus()
         assert os.sched_getaffinity(0) == {free}
     finally:
         monkeypatch.undo()
         clock.end()
         other.stdin.close()
-        for one in (*ended, other):
-            one.wait()
-            one.stdout.close()
+        for child in (*ended, other):
+            child.wait()
+            child.stdout.close()
 
 
 @pytest.mark.skipif(len(os.sched_getaffinity(0)) < 2, reason="one CPU")
 def test_simulations_that_begin_together_do_not_share_a_cpu():
     """Regression: two pytest workers each looked before the other had chosen, and a suite took twice as long."""
-    world = (
+    script = (
         "import os, sys; from fenceline.host.process import pin_to_one_cpu; worlds = sys.stdin.readline(); "
         "os.listdir = lambda _: worlds.split()  # nobody else's\n"
         "pin_to_one_cpu(); print(*os.sched_getaffinity(0), flush=True); sys.stdin.readline()"
     )
-    worlds = [
-        subprocess.Popen([sys.executable, "-c", world], stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True)
+    simulations = [
+        subprocess.Popen([sys.executable, "-c", script], stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True)
         for _ in range(2)
     ]
     try:
-        for one in worlds:
-            print(*(other.pid for other in worlds), file=one.stdin, flush=True)
-        assert len({one.stdout.readline() for one in worlds}) == 2
+        for child in simulations:
+            print(*(other.pid for other in simulations), file=child.stdin, flush=True)
+        assert len({child.stdout.readline() for child in simulations}) == 2
     finally:
-        for one in worlds:
-            one.communicate("end\n", timeout=60)
+        for child in simulations:
+            child.communicate("end\n", timeout=60)
 
 
 def test_a_missing_kernel_says_how_to_build_it(monkeypatch, tmp_path):
@@ -418,7 +418,7 @@ def test_a_missing_kernel_says_how_to_build_it(monkeypatch, tmp_path):
 
 @pytest.mark.skipif(len(os.sched_getaffinity(0)) < 2, reason="one CPU")
 @pytest.mark.parametrize(
-    ("name", "said", "others", "workers"),
+    ("name", "side_by_side", "others", "workers"),
     [
         ("web-iscsi", None, 0, None),
         ("web-iscsi", True, 0, True),
@@ -427,13 +427,13 @@ def test_a_missing_kernel_says_how_to_build_it(monkeypatch, tmp_path):
         ("web-16", None, 1, False),
     ],
 )
-def test_many_machines_run_in_parallel_on_the_spare_cpus(clock, monkeypatch, name, said, others, workers):
-    topology, told = load_topology(name).model_copy(update={"side_by_side": said}), []
+def test_many_machines_run_in_parallel_on_the_spare_cpus(clock, monkeypatch, name, side_by_side, others, workers):
+    topology, calls = load_topology(name).model_copy(update={"side_by_side": side_by_side}), []
     monkeypatch.setattr(process, "_pinned_counts", lambda ours: dict.fromkeys(sorted(ours), others))
-    monkeypatch.setattr(clock.calendar, "side_by_side", lambda tick, cpus: told.append(cpus))
+    monkeypatch.setattr(clock.calendar, "side_by_side", lambda tick, cpus: calls.append(cpus))
     try:
         VirtualFabric(clock, topology, 1).create()
-        assert [bool(cpus) for cpus in told] == ([] if workers is None else [workers])
-        assert not any(os.sched_getaffinity(0).intersection(cpus) for cpus in told)
+        assert [bool(cpus) for cpus in calls] == ([] if workers is None else [workers])
+        assert not any(os.sched_getaffinity(0).intersection(cpus) for cpus in calls)
     finally:
         clock.end()

@@ -41,7 +41,7 @@ def frame(source, target, body=bytes(86)):
     return Frame(target + source + b"\x88\xb5" + body)
 
 
-def heard(card):
+def payloads(card):
     return [data[14:] for _, data in card.received]
 
 
@@ -66,15 +66,15 @@ def test_a_frame_takes_its_latency_and_its_length(lan, calendar):
 
 def test_a_seed_has_its_own_jitter_and_no_frame_overtakes_another(calendar):
     def arrivals(seed):
-        switch, begun = Switch(calendar, "lan", seed, jitter=20_000), calendar.now
+        switch, started_at = Switch(calendar, "lan", seed, jitter=20_000), calendar.now
         a, b = Card(calendar, A), Card(calendar, B)
         switch.plug_in(a)
         switch.plug_in(b)
         for number in range(50):
             switch.send(a, frame(A, B, bytes([number])))
         calendar.run_until(calendar.now + 10**9)
-        assert heard(b) == [bytes([number]) for number in range(50)]
-        return [when - begun for when, _ in b.received]
+        assert payloads(b) == [bytes([number]) for number in range(50)]
+        return [when - started_at for when, _ in b.received]
 
     assert arrivals(1) == arrivals(1) != arrivals(2)
     assert min(arrivals(1)) > LATENCY
@@ -106,7 +106,7 @@ def test_a_rule_for_one_kind_of_packet_leaves_others_alone(lan, calendar):
     switch, a, b, _ = lan
     udp = bytes.fromhex("45000020000040004011000001020304050607081535153600080000") + bytes(40)
     packet = Frame(B + A + b"\x08\x00" + udp)
-    switch.add(Rule("totem", match=lambda one: one.data[34:38] == bytes.fromhex("15351536"), loss=1))
+    switch.add(Rule("totem", match=lambda frame: frame.data[34:38] == bytes.fromhex("15351536"), loss=1))
     switch.send(a, packet)
     switch.send(a, frame(A, B))
     calendar.run_until(10**6)
@@ -123,7 +123,7 @@ def test_loss_is_from_the_seed_and_near_its_share(calendar):
         for number in range(1000):
             switch.send(a, frame(A, B, number.to_bytes(4, "big")))
         calendar.run_until(calendar.now + 10**9)
-        return heard(b)
+        return payloads(b)
 
     assert lost(1) == lost(1) != lost(2)
     assert 640 < len(lost(1)) < 760
@@ -143,7 +143,7 @@ def test_delay_jitter_and_reordering(lan, calendar):
     for number in range(50):
         switch.send(a, frame(A, B, number.to_bytes(1, "big")))
     calendar.run_until(2 * 10**9)
-    assert len(heard(b)) == 50 and heard(b) != sorted(heard(b))
+    assert len(payloads(b)) == 50 and payloads(b) != sorted(payloads(b))
 
 
 def test_duplicates_and_corruption(lan, calendar):
@@ -151,14 +151,14 @@ def test_duplicates_and_corruption(lan, calendar):
     switch.add(Rule("twice", duplicate=1))
     switch.send(a, frame(A, B, b"x" * 50))
     calendar.run_until(10**6)
-    assert heard(b) == [b"x" * 50] * 2
+    assert payloads(b) == [b"x" * 50] * 2
     switch.remove("twice")
     switch.add(Rule("noise", corrupt=1))
     b.received.clear()
     switch.send(a, frame(A, B, b"x" * 50))
     calendar.run_until(2 * 10**6)
-    (got,) = heard(b)
-    assert sum(bin(one ^ ord("x")).count("1") for one in got) == 1
+    (payload,) = payloads(b)
+    assert sum(bin(byte ^ ord("x")).count("1") for byte in payload) == 1
 
 
 def test_a_rate_spreads_frames_and_drops_what_would_wait_too_long(lan, calendar):
@@ -181,7 +181,7 @@ def test_held_frames_are_delivered_late_and_in_order(lan, calendar):
     assert not b.received
     switch.release(rule)
     calendar.run_until(2 * 10**9)
-    assert heard(b) == [bytes([number]) for number in range(5)]
+    assert payloads(b) == [bytes([number]) for number in range(5)]
 
 
 def test_an_offloaded_checksum_is_filled_in():
@@ -217,7 +217,7 @@ def test_a_network_between_two_sites_has_its_configured_latency_and_bandwidth():
 
 
 @pytest.mark.parametrize(
-    ("line", "said"),
+    ("line", "expected"),
     [
         ({"latency": "0.05ms"}, "latency"),  # a machine that runs ahead would be overtaken
         ({"bandwidth": 1000}, "1000 is not a bandwidth"),
@@ -225,6 +225,6 @@ def test_a_network_between_two_sites_has_its_configured_latency_and_bandwidth():
         ({"bandwidth": "0Gbit"}, "not a bandwidth"),
     ],
 )
-def test_a_line_that_makes_no_sense_is_refused(line, said):
-    with pytest.raises(TopologyError, match=said):
+def test_a_line_that_makes_no_sense_is_refused(line, expected):
+    with pytest.raises(TopologyError, match=expected):
         load_with_overrides("web-iscsi", (), {"networks": {"heartbeat": {"line": line}}}, "the test")
