@@ -112,7 +112,7 @@ def triggered_defects(outcome: Outcome) -> set[str]:
 @cache
 def _generator(*faults: str) -> ScheduleGenerator:
     profile = _PROFILE.model_copy(update={"faults": dict.fromkeys(faults, 1)}) if faults else _PROFILE
-    return ScheduleGenerator(load_with_overrides(_TOPOLOGY, (), _OVERRIDES, "the benchmark"), profile, title="planted")
+    return ScheduleGenerator(load_with_overrides(_TOPOLOGY, (), _OVERRIDES, "the benchmark"), profile, title="seeded defects")
 
 
 @cache
@@ -268,7 +268,8 @@ def print_results(output: Path) -> int:
     for name, cells in rows.items():
         print(f"| {name} | {' | '.join(cells)} |")
     print(
-        f"\n{len(outcomes_by_strategy[_SINGLE])} single faults and {len(outcomes_by_strategy[_TARGETED])} targeted schedules were run",
+        f"\n{len(outcomes_by_strategy[_SINGLE])} single faults and {len(outcomes_by_strategy[_TARGETED])} targeted "
+        "schedules were run",
         *problems,
         sep="\n",
     )

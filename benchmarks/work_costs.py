@@ -85,7 +85,8 @@ def fit(measured_us: dict[str, float]) -> WorkCosts:
     """Return the costs that best reproduce ``measured_us``, the microseconds for each kind of work."""
     free_costs = PROFILES["free"]
     names = [field.name for field in fields(WorkCosts) if field.name not in ("clock", "block")]
-    raised = {name: getattr(free_costs, name) + 100_000 for name in names}  # by 100 microseconds; costs are in nanoseconds
+    # Raise each cost by 100 microseconds. Costs are in nanoseconds.
+    raised = {name: getattr(free_costs, name) + 100_000 for name in names}
 
     def times(work: WorkCosts) -> dict[str, float]:
         PROFILES["free"] = work

@@ -187,7 +187,7 @@ def _run_scenario(saved: SavedRun, project: Project, scratch: Path, watch: Calla
     origin, repetition = saved.facts["origin"], saved.facts.get("repetition", 1)
     # A repeated test has the repetition's number at the end of its id: test_x[2] or test_x[web-2].
     options = [f"--fenceline-repeat={repetition}"] if re.search(rf"[\[-]{repetition}\]$", origin) else []
-    if "point_ns" in saved.facts:  # the injection time that a sweep chose
+    if "point_ns" in saved.facts:  # the point in time at which a step was injected
         options.append(f"--fenceline-point={saved.facts['point_ns']}")
     file, _, test = origin.partition("::")
     feature = _trusted_feature(file, project, saved.folder)

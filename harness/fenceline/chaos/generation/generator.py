@@ -131,8 +131,7 @@ class ScheduleGenerator:
         self.names, self._weights = list(weights), list(weights.values())
 
     def generate(self, seed: int, length_s: float, driver: str = "auto", prefer: SituationWeight | None = None) -> Schedule:
-        """Return a schedule of ``length_s`` seconds. If ``prefer`` is given, its weights guide the choice of actions.
-        """
+        """Return a schedule of ``length_s`` seconds. The weights of ``prefer``, if given, guide the choices."""
         stream = RandomStream(seed, self._key, self.profile.key, "schedule")
         return self._schedule(seed, length_s, driver, self._fill(stream, [], 0.0, length_s, prefer))
 
@@ -143,20 +142,20 @@ class ScheduleGenerator:
         kept = base.actions[: stream.below(max(1, len(base.actions) - 1)) + 1]
         start_s = max((action.at for action in kept if action.at is not None), default=0.0)
         start_s = round(start_s + stream.between(*self.profile.rest), 1)
-        plan = self._fill(stream, self._plan_actions(kept, base.length), start_s, base.length, prefer)
-        return self._schedule(seed, base.length, base.driver, plan)
+        chosen = self._fill(stream, self._plan_actions(kept, base.length), start_s, base.length, prefer)
+        return self._schedule(seed, base.length, base.driver, chosen)
 
     def predicted_situations(self, schedule: Schedule) -> list[Situation]:
         """Predict the situation in which each action of ``schedule`` will be injected."""
         return [planned.situation for planned in self._plan_actions(schedule.actions, schedule.length)]
 
     def _plan_actions(self, actions: Sequence[Action], length_s: float) -> list[_PlannedAction]:
-        plan: list[_PlannedAction] = []
+        chosen: list[_PlannedAction] = []
         for action in actions:
-            plan.append(self._plan_action(action, length_s, plan))
-        return plan
+            chosen.append(self._plan_action(action, length_s, chosen))
+        return chosen
 
-    def _schedule(self, seed: int, length_s: float, driver: str, plan: Sequence[_PlannedAction]) -> Schedule:
+    def _schedule(self, seed: int, length_s: float, driver: str, chosen: Sequence[_PlannedAction]) -> Schedule:
         return Schedule(
             fenceline=self._version,
             topology=self.topology_name,
@@ -168,33 +167,33 @@ class ScheduleGenerator:
             profile=self.title or None,
             ground=self.profile.ground,
             length=length_s,
-            actions=_sorted_by_time([planned.action for planned in plan]),
+            actions=_sorted_by_time([planned.action for planned in chosen]),
         )
 
     # Choosing actions.
 
     def _fill(
-        self, stream: RandomStream, plan: list[_PlannedAction], start_s: float, length_s: float, prefer: SituationWeight | None
+        self, stream: RandomStream, chosen: list[_PlannedAction], start_s: float, length_s: float, prefer: SituationWeight | None
     ) -> list[_PlannedAction]:
-        """Return ``plan`` with further actions from ``start_s`` until ``length_s``."""
-        extended_plan = list(plan)
+        """Return ``chosen`` with further actions from ``start_s`` until ``length_s``."""
+        extended = list(chosen)
         now_s = start_s or stream.between(*self.profile.rest)
-        if not extended_plan and now_s >= length_s > self.profile.rest[0]:  # The schedule would be empty.
+        if not extended and now_s >= length_s > self.profile.rest[0]:  # The schedule would be empty.
             now_s = (self.profile.rest[0] + length_s) / 2
         while now_s < length_s:
-            planned = self._next_action(stream, extended_plan, now_s, length_s, prefer)
+            planned = self._next_action(stream, extended, now_s, length_s, prefer)
             if planned is not None:
-                extended_plan.append(planned)
+                extended.append(planned)
             now_s = round(now_s + stream.between(*self.profile.rest), 1)
-        return extended_plan
+        return extended
 
     def _next_action(
-        self, stream: RandomStream, plan: Sequence[_PlannedAction], now_s: float, length_s: float, prefer: SituationWeight | None
+        self, stream: RandomStream, chosen: Sequence[_PlannedAction], now_s: float, length_s: float, prefer: SituationWeight | None
     ) -> _PlannedAction | None:
         candidates: list[_PlannedAction] = []
         for _ in range(_MAX_ATTEMPTS if prefer is None else 2 * _GUIDED_CANDIDATES):
-            planned = self._candidate(stream, plan, now_s, length_s, prefer is not None)
-            if planned is not None and self._is_compatible(planned.footprint, [other.footprint for other in plan]):
+            planned = self._candidate(stream, chosen, now_s, length_s, prefer is not None)
+            if planned is not None and self._is_compatible(planned.footprint, [other.footprint for other in chosen]):
                 candidates.append(planned)
                 if prefer is None or len(candidates) == _GUIDED_CANDIDATES:
                     break
@@ -202,7 +201,7 @@ class ScheduleGenerator:
             return None
         if prefer is None:
             return candidates[0]
-        no_node_lost_yet = not any(planned.lost_nodes for planned in plan)
+        no_node_lost_yet = not any(planned.lost_nodes for planned in chosen)
         return stream.weighted_choice(
             candidates,
             [
@@ -212,14 +211,14 @@ class ScheduleGenerator:
         )
 
     def _choose_timing(
-        self, stream: RandomStream, plan: Sequence[_PlannedAction], now_s: float, length_s: float, guided: bool
+        self, stream: RandomStream, chosen: Sequence[_PlannedAction], now_s: float, length_s: float, guided: bool
     ) -> dict[str, Any]:
         """Return the timing fields of the next action: ``at``, or ``after`` and ``delay``.
 
-        Guided generation may also place the action inside a failover that one of ``drafts`` starts.
+        Guided generation may also place the action inside a failover that one of the ``chosen`` actions starts.
         """
         loss_times_s = (
-            [planned.action.at for planned in plan if planned.lost_nodes and planned.action.at is not None] if guided else []
+            [planned.action.at for planned in chosen if planned.lost_nodes and planned.action.at is not None] if guided else []
         )
         if loss_times_s and stream.happens(_IN_FAILOVER_SHARE):
             # Each phase of the failover is equally likely, however short it is.
@@ -237,27 +236,27 @@ class ScheduleGenerator:
                 return {"at": at_s}
         anchored_share = self.profile.anchored and (_ANCHORED_SHARE if guided else self.profile.anchored)
         # An action whose moment never comes would be wasted.
-        lost = frozenset().union(*(planned.lost_nodes for planned in plan))
+        lost = frozenset().union(*(planned.lost_nodes for planned in chosen))
         possible_moments = [
             moment for moment in self._moments if not (guided and moment.loss_of and lost.isdisjoint(moment.loss_of))
         ]
-        if plan and possible_moments and stream.happens(anchored_share):
+        if chosen and possible_moments and stream.happens(anchored_share):
             return {"after": stream.choice(possible_moments).text, "delay": stream.choice(DELAYS_S)}
         return {"at": now_s}
 
     def _candidate(
-        self, stream: RandomStream, plan: Sequence[_PlannedAction], now_s: float, length_s: float, guided: bool
+        self, stream: RandomStream, chosen: Sequence[_PlannedAction], now_s: float, length_s: float, guided: bool
     ) -> _PlannedAction | None:
         """Return a random next action, or None if the chosen fault does not apply."""
         name = stream.weighted_choice(self.names, self._weights)
         node_order = tuple(stream.shuffled(self.topology.preferred_nodes(self.service)))
         sample = stream.choice(chaos_samples(FAULTS[name]))
         fault = self._sample_fault(name, sample, node_order)
-        if fault is None or (not plan and self._is_ineffective_at_start(fault)):
+        if fault is None or (not chosen and self._is_ineffective_at_start(fault)):
             return None
         fault = self._varied(stream, fault)
         ends_by_itself = duration_of(fault) is not None
-        timing = self._choose_timing(stream, plan, now_s, length_s, guided)
+        timing = self._choose_timing(stream, chosen, now_s, length_s, guided)
         seconds = min(stream.between(*self.profile.lasts), round(max(1.0, length_s - timing.get("at", now_s)), 1))
         if ends_by_itself:
             fault = _with_parameter(fault, "seconds", seconds) or fault
@@ -271,7 +270,7 @@ class ScheduleGenerator:
             or (not self._has_step(name, parameters) and self._has_step(name, on_active_node))
         ):
             parameters = on_active_node
-        if guided and (survivor := self._surviving_target(parameters.get("node"), timing, plan)):
+        if guided and (survivor := self._surviving_target(parameters.get("node"), timing, chosen)):
             parameters = parameters | {"node": survivor}
             if getattr(fault, "on_serving_node", None) or not self._has_step(name, parameters):
                 return None
@@ -282,7 +281,7 @@ class ScheduleGenerator:
             is_retargeted = guided or ACTIVE_NODE_NOW in parameters.values()
             if is_retargeted and any(incompatibility(variant, self.topology) for variant in self._faults(action)):
                 return None
-            return self._plan_action(action, length_s, plan)
+            return self._plan_action(action, length_s, chosen)
         except FencelineError:
             return None  # The fault does not apply to one of the nodes that may be active then.
 
@@ -291,21 +290,21 @@ class ScheduleGenerator:
         initial_node = self.topology.preferred_nodes(self.service)[0]
         return getattr(fault, "on_serving_node", None) is False and initial_node in fault.targets
 
-    def _surviving_target(self, node: str | None, timing: dict[str, Any], plan: Sequence[_PlannedAction]) -> str | None:
+    def _surviving_target(self, node: str | None, timing: dict[str, Any], chosen: Sequence[_PlannedAction]) -> str | None:
         """Return the node that takes over, if ``node`` will probably be down at that time and the action be skipped."""
-        lost = next((planned.lost_nodes for planned in reversed(plan) if planned.lost_nodes), frozenset())
-        state = self._predict_state(timing.get("at"), timing.get("after"), plan)
+        lost = next((planned.lost_nodes for planned in reversed(chosen) if planned.lost_nodes), frozenset())
+        state = self._predict_state(timing.get("at"), timing.get("after"), chosen)
         if state not in (State.FENCING, State.TAKING_OVER) or node not in (ACTIVE_NODE_NOW, *lost):
             return None
         return next(
             (candidate for candidate in self.topology.preferred_nodes(self.service) if candidate not in lost), None
         )
 
-    def _plan_action(self, action: Action, length_s: float, plan: Sequence[_PlannedAction]) -> _PlannedAction:
+    def _plan_action(self, action: Action, length_s: float, chosen: Sequence[_PlannedAction]) -> _PlannedAction:
         footprint = self.footprint(action, length_s)
         impact = footprint.impacts[0]  # The impact if the service has not moved.
         lost_nodes = (impact.lost | self._survivability.victims(impact)) & set(self.topology.service_nodes)
-        return _PlannedAction(action, footprint, self._predict_situation(action, footprint, plan), lost_nodes)
+        return _PlannedAction(action, footprint, self._predict_situation(action, footprint, chosen), lost_nodes)
 
     def _has_step(self, name: str, parameters: dict[str, Any]) -> bool:
         return self._step_writer.injection_step(Action.model_construct(fault=name, parameters=parameters)) is not None
@@ -425,7 +424,7 @@ class ScheduleGenerator:
             return all(other.is_admin for other in overlapping)
         return True
 
-    def _predict_situation(self, action: Action, footprint: Footprint, plan: Sequence[_PlannedAction]) -> Situation:
+    def _predict_situation(self, action: Action, footprint: Footprint, chosen: Sequence[_PlannedAction]) -> Situation:
         """Predict the situation in which ``action`` will be injected."""
         key = f"{action.fault} {action.parameters}"
         if key not in self._role_of:
@@ -434,7 +433,7 @@ class ScheduleGenerator:
             sorted(
                 {
                     other.action.fault
-                    for other in plan
+                    for other in chosen
                     if other.action.at is not None
                     and action.at is not None
                     and other.footprint.begin_s <= action.at < other.footprint.end_s
@@ -442,19 +441,19 @@ class ScheduleGenerator:
             )
         )
         return Situation(
-            self._predict_state(action.at, action.after, plan),
+            self._predict_state(action.at, action.after, chosen),
             action.fault,
             self._role_of[key],
             concurrent_faults,
-            tuple((other.situation.fault, other.situation.role) for other in plan),
+            tuple((other.situation.fault, other.situation.role) for other in chosen),
         )
 
-    def _predict_state(self, at_s: float | None, after: str | None, plan: Sequence[_PlannedAction]) -> State:
+    def _predict_state(self, at_s: float | None, after: str | None, chosen: Sequence[_PlannedAction]) -> State:
         if at_s is None:
             return next((moment.state for moment in self._moments if moment.text == after), State.STEADY)
         losses = [
             planned
-            for planned in plan
+            for planned in chosen
             if planned.lost_nodes
             and planned.footprint.begin_s <= at_s < planned.footprint.recovered_s
             and planned.action.at is not None

@@ -58,7 +58,7 @@ def console_runner(
     driver: str,
     uri: str | None = None,
     history: Path | None = None,
-    reuse_worlds: bool = False,
+    reuse_simulations: bool = False,
 ) -> Iterator[EpisodeRunner]:
     """Yield an episode runner that prints its progress, and cleans up on SIGTERM and SIGHUP too."""
     from fenceline.chaos import local_runner
@@ -66,7 +66,7 @@ def console_runner(
     interrupt_on_termination()
     with (
         reporting_full_disk(folder),
-        local_runner.episode_runner(folder, project, driver, uri, history, log_progress, reuse_worlds) as runner,
+        local_runner.episode_runner(folder, project, driver, uri, history, log_progress, reuse_simulations) as runner,
     ):
         yield runner
 
@@ -123,7 +123,7 @@ def run(args: argparse.Namespace) -> int:
     outcomes: list[Outcome] = []
     start_s, status = HOST_CLOCK.now(), 0
     try:
-        with console_runner(folder, project, args.driver, args.libvirt_uri, history, reuse_worlds=args.keep) as runner:
+        with console_runner(folder, project, args.driver, args.libvirt_uri, history, reuse_simulations=args.keep) as runner:
             # A soak's duration is measured on the cluster's clock, which may be virtual.
             while not outcomes or (soak.elapsed_s if soak else HOST_CLOCK.now() - start_s) < args.time:
                 episode_seed = seed if not outcomes else seeds.below(2**32)

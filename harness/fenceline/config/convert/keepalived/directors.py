@@ -309,8 +309,8 @@ def _preference_order(draft: Draft, instances: list[_Instance], names: list[str]
         other = next(instance for instance in instances if instance.director.name == equal[0])
         draft.note(
             other.at(other.block.last("priority") or other.block),
-            f"{' and '.join([order[0], *equal])} have the same priority {priorities[order[0]]}: the higher address wins, "
-            f"and neither preempts the other; in the topology {order[0]} is the first, without failback",
+            f"{' and '.join([order[0], *equal])} have the same priority {priorities[order[0]]}: the higher address "
+            f"wins, and neither preempts the other; in the topology {order[0]} is the first, without failback",
         )
     for predecessor, successor in pairwise(order):
         if priorities[predecessor] == priorities[successor] != priorities[order[0]]:
@@ -351,7 +351,9 @@ def _import_preempt_delay(draft: Draft, instances: Sequence[_Instance]) -> None:
     preferred_delay = preferred.block.last("preempt_delay")
     for instance in instances:
         delay = instance.block.last("preempt_delay")
-        if delay is None or (instance is not preferred and preferred_delay is not None and preferred_delay.value == delay.value):
+        if delay is None:
+            continue
+        if instance is not preferred and preferred_delay is not None and preferred_delay.value == delay.value:
             continue
         setting = f"preempt_delay {delay.value}"
         if instance is not preferred:

@@ -78,7 +78,7 @@ def is_web_check(name: str, command: str) -> bool:
     return bool(_WEB_SERVER_NAME.search(f"{name} {command}".lower()))
 
 
-def _why_address_stays(ranks: Sequence[tuple[int, bool]], weight: str) -> str:
+def _reason_address_is_kept(ranks: Sequence[tuple[int, bool]], weight: str) -> str:
     """Return why the first director keeps its address when a check with ``weight`` fails, or "" if it does not."""
     if not re.fullmatch(r"[+-]?\d{1,3}", weight) or not int(weight):
         return ""
@@ -106,7 +106,7 @@ def _checked_proxy(
             f"weight {effective_weight}: "
             + (
                 f"a failed check moves no address in the source, {reason}; in the topology it does"
-                if (reason := _why_address_stays(ranks, effective_weight))
+                if (reason := _reason_address_is_kept(ranks, effective_weight))
                 else "the instance releases its address when the check fails"
             ),
         )
