@@ -38,7 +38,7 @@ def address_resources(cib: Cib) -> dict[str, list[Primitive]]:
 
 
 def colocated_units(cib: Cib, resource: Primitive) -> set[str]:
-    """Return the top-level resources that mandatory colocations keep with ``resource``, including its own."""
+    """Return the ids of the top-level resources that mandatory colocations keep with ``resource``, and its own."""
     neighbours: dict[str, set[str]] = {}
     for constraint in cib.constraints("rsc_colocation"):
         if score_or_zero(constraint.get("score", "INFINITY")) >= INFINITY:

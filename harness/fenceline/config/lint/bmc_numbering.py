@@ -1,4 +1,4 @@
-"""Detection of swapped BMC addresses.
+"""Detection of swapped addresses of BMCs (management controllers, such as IPMI or iLO).
 
 BMCs are usually numbered like their nodes. If two are swapped, fencing one node powers off the other.
 """
@@ -48,6 +48,10 @@ def _node_numberings(config: SourceConfig) -> Iterator[dict[str, int | None]]:
         yield dict(zip(names, map(trailing_number, ucast_addresses), strict=True))
 
 
+def _has_constant_offset(bmc_numbers: Mapping[str, int], node_numbers: Mapping[str, int]) -> bool:
+    return len({bmc_numbers[name] - node_numbers[name] for name in bmc_numbers}) == 1
+
+
 def swapped_nodes(config: SourceConfig, bmcs: Mapping[str, str]) -> tuple[str, str] | None:
     """Return the two nodes whose BMC addresses look swapped, or None.
 
@@ -67,10 +71,10 @@ def swapped_nodes(config: SourceConfig, bmcs: Mapping[str, str]) -> tuple[str, s
         node_numbers = {name: number for name, number in numbering.items() if number is not None}
         if len(bmc_numbers) < 2 or bmc_numbers.keys() != bmcs.keys() or not bmc_numbers.keys() <= node_numbers.keys():
             continue
-        if len({bmc_numbers[name] - node_numbers[name] for name in bmc_numbers}) == 1:
+        if _has_constant_offset(bmc_numbers, node_numbers):
             return None
         for first, second in combinations(bmc_numbers, 2):
             corrected = bmc_numbers | {first: bmc_numbers[second], second: bmc_numbers[first]}
-            if len({corrected[name] - node_numbers[name] for name in bmc_numbers}) == 1:
+            if _has_constant_offset(corrected, node_numbers):
                 swapped = swapped or (first, second)
     return swapped

@@ -20,9 +20,11 @@ from dataclasses import dataclass, replace
 from typing import Literal, cast
 
 from fenceline.config.source.source_config import CibConfig, SourceConfig
+from fenceline.core.aliases import LINT_RULES
 from fenceline.core.registry import Registry
 
-# Values for ``shown_by``. The generator of the acceptance suite picks scenarios by matching words in these texts.
+# Values for ``shown_by``, the scenario that demonstrates a problem on a running cluster. The generator of the
+# acceptance suite picks scenarios by matching words in these texts.
 SHOWN_BY_POWER_LOSS = "the active node loses its power"
 SHOWN_BY_HANG = "the active node loses its power, or hangs"
 SHOWN_BY_KILL = "the process of the service is killed"
@@ -83,7 +85,7 @@ class Diagnostic:
         return "note" if self.is_note else "error"
 
     def to_json(self) -> dict[str, object]:
-        """Return the diagnostic with the keys that an adopted project saves."""
+        """Return the diagnostic with the keys that ``fenceline adopt`` saves."""
         return {
             "places": self.locations,
             "text": self.message,
@@ -191,7 +193,7 @@ def run_rules(config: SourceConfig, budget: float, ignore: Collection[str] = ())
     """
     diagnostics = [
         diagnostic
-        for lint_rule in RULES.values()
+        for lint_rule in _rules_in_run_order()
         if lint_rule.id not in ignore
         for diagnostic in lint_rule(config, budget)
     ]
@@ -204,6 +206,12 @@ def run_rules(config: SourceConfig, budget: float, ignore: Collection[str] = ())
         return names.index(name) if name in names else len(names), line
 
     return sorted(diagnostics, key=position)
+
+
+def _rules_in_run_order() -> list[Rule]:
+    """Return the rules sorted by their original ids, so that renaming a rule does not reorder the diagnostics."""
+    former_ids = {current: former for former, current in LINT_RULES.items()}
+    return sorted(RULES.values(), key=lambda lint_rule: former_ids.get(lint_rule.id, lint_rule.id))
 
 
 def _file_names(diagnostic: Diagnostic) -> set[str]:

@@ -1,4 +1,4 @@
-"""Application of Pacemaker's rules for groups to the services of rgmanager and Heartbeat."""
+"""Reuse of the lint rules for Pacemaker groups on the services of rgmanager and Heartbeat."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ _GROUP_RULES = (
 def run_group_rules(config: SourceConfig, translated: SourceConfig, budget: float) -> Iterator[Diagnostic]:
     """Run the rules for groups on ``translated``, the Pacemaker equivalent of ``config``.
 
-    Skip the locations that folder-misspelt reports.
+    Lines with a misspelt directory are skipped, because another rule reports them.
     """
     misspelled = {
         location for diagnostic in RULES["folder-misspelt"](config, budget) for location in diagnostic.locations

@@ -87,11 +87,9 @@ def find_typos(
     """
     present = {directive.name for directive in block.body or ()}
     for directive in block.body or ():
-        intended = (
-            ""
-            if len(directive.name) < 4 or directive.name.startswith(("$", "@", "~"))
-            else intended_name(directive.name, known)
-        )
+        # Very short names resemble too many keywords. $, @ and ~ start keepalived's variables and conditions.
+        is_checked = len(directive.name) >= 4 and not directive.name.startswith(("$", "@", "~"))
+        intended = intended_name(directive.name, known) if is_checked else ""
         if intended and (directive.body is not None or intended not in present):
             yield file.at(directive), directive.name, intended
         elif directive.body is not None and (within is None or directive.name in within):

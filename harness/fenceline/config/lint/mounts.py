@@ -1,4 +1,4 @@
-"""The file systems that a cluster mounts, for every stack."""
+"""Helpers that list the file systems that a Pacemaker, Heartbeat or cman cluster mounts."""
 
 from __future__ import annotations
 
@@ -18,6 +18,7 @@ def mounted_devices(config: SourceConfig) -> Iterator[tuple[str, str, str]]:
             )
     for location, token in haresources_tokens(config):
         if token.startswith("Filesystem::"):
+            # The syntax is Filesystem::DEVICE::DIRECTORY::TYPE, and fields may be missing.
             _, device, _, fstype, *_ = [*token.split("::"), "", "", ""]
             yield device, fstype, location
 

@@ -12,7 +12,7 @@ from fenceline.config.source.input_files import InputFile
 from fenceline.config.source.line_files import LocatedValue
 from fenceline.config.source.source_config import CibConfig, SourceConfig
 
-_BY_TICKET_MOVE = "the ticket goes to the other site (which is not here)"
+_SHOWN_BY_TICKET_MOVE = "the ticket goes to the other site (which is not here)"
 
 
 def booth_files(
@@ -20,8 +20,7 @@ def booth_files(
 ) -> Iterator[tuple[InputFile, dict[str, list[LocatedValue]], dict[str, dict[str, LocatedValue]]]]:
     """Yield (file, members, tickets) for each booth.conf in the input.
 
-    ``booth_members`` maps "site" and "arbitrator" to their addresses. ``tickets`` maps each ticket name to its
-    settings,
+    ``members`` maps "site" and "arbitrator" to their addresses. ``tickets`` maps each ticket name to its settings,
     including the inherited defaults.
     """
     for file in config.service_files:
@@ -47,8 +46,8 @@ def booth_files(
             yield file, members, {name: defaults | ticket_settings for name, ticket_settings in tickets.items()}
 
 
-@cib_rule("ticket-policy", "Pacemaker Explained, rsc_ticket: loss-policy", _BY_TICKET_MOVE)
-def ticket_policy(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
+@cib_rule("ticket-policy", "Pacemaker Explained, rsc_ticket: loss-policy", _SHOWN_BY_TICKET_MOVE)
+def check_loss_policy(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     """loss-policy=freeze keeps a service running after its site has lost the ticket."""
     for constraint in config.cib.constraints("rsc_ticket"):
         if constraint.get("loss-policy").lower() == "freeze":
@@ -61,7 +60,7 @@ def ticket_policy(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
             )
 
 
-@cib_rule("ticket-of-a-part", "Pacemaker Explained, rsc_ticket: rsc; groups", _BY_TICKET_MOVE)
+@cib_rule("ticket-of-a-part", "Pacemaker Explained, rsc_ticket: rsc; groups", _SHOWN_BY_TICKET_MOVE)
 def check_partial_ticket_coverage(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     """A ticket constraint covers only a later member of a group, so the earlier members run at both sites."""
     cib = config.cib
@@ -80,8 +79,8 @@ def check_partial_ticket_coverage(config: CibConfig, _budget: float) -> Iterator
                 )
 
 
-@cib_rule("ticket-unknown", "boothd(8): ticket", _BY_TICKET_MOVE)
-def ticket_unknown(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
+@cib_rule("ticket-unknown", "boothd(8): ticket", _SHOWN_BY_TICKET_MOVE)
+def check_ticket_references(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     """A constraint names a ticket that booth does not define, or a booth handler names an unknown resource."""
     known = {name for _, _, tickets in booth_files(config) for name in tickets}
     for constraint in config.cib.constraints("rsc_ticket"):
@@ -111,8 +110,8 @@ def ticket_unknown(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
                 )
 
 
-@rule("booth-members", "boothd(8): sites and arbitrators: an odd number", _BY_TICKET_MOVE)
-def booth_members(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
+@rule("booth-members", "boothd(8): sites and arbitrators: an odd number", _SHOWN_BY_TICKET_MOVE)
+def check_members(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """booth has an even number of members, or lists a member twice."""
     for _, members_by_kind, _ in booth_files(config):
         seen: dict[str, str] = {}
@@ -149,8 +148,13 @@ def _renewal_times_s(values: Mapping[str, str]) -> tuple[float, float]:
     return timeout * (retries + 1), renewal or expire / 2
 
 
-@rule("booth-times", "boothd(8): expire, renewal-freq, timeout, retries", _BY_TICKET_MOVE)
-def booth_times(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
+def _retries_end_in_time(values: Mapping[str, str]) -> bool:
+    retry_s, renewal_s = _renewal_times_s(values)
+    return retry_s < renewal_s
+
+
+@rule("booth-times", "boothd(8): expire, renewal-freq, timeout, retries", _SHOWN_BY_TICKET_MOVE)
+def check_renewal_times(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A booth ticket expires before it is renewed, or its retries take longer than the renewal interval.
 
     Equal times, as in booth's own example, are only a note.
@@ -158,40 +162,34 @@ def booth_times(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     for _, _, tickets in booth_files(config):
         for name, settings in tickets.items():
             values = {key: settings[key].value if key in settings else default for key, default in _DEFAULTS.items()}
-            retry_s, renewal = _renewal_times_s(values)
-            expire = parse_seconds(values["expire"]) or 0.0
-            if renewal >= expire > 0:
+            retry_s, renewal_s = _renewal_times_s(values)
+            expire_s = parse_seconds(values["expire"]) or 0.0
+            if renewal_s >= expire_s > 0:
                 yield diagnostic_at(
                     settings.get("renewal-freq", settings["ticket"]).location,
                     message=(
-                        f"{name}: the ticket expires after {expire:g} s, but is renewed after {renewal:g} s: it is "
-                        "lost every time"
+                        f"{name}: the ticket expires after {expire_s:g} s, but is renewed after {renewal_s:g} s: it "
+                        "is lost every time"
                     ),
                 )
-            elif retry_s >= renewal:
+            elif retry_s >= renewal_s:
                 # Report the setting whose default would solve the problem.
                 key = next(
-                    (
-                        key
-                        for key in _DEFAULTS
-                        if key in settings
-                        and (pair := _renewal_times_s(values | {key: _DEFAULTS[key]}))
-                        and pair[0] < pair[1]
-                    ),
+                    (key for key in _DEFAULTS if key in settings and _retries_end_in_time(values | {key: _DEFAULTS[key]})),
                     "ticket",
                 )
                 yield diagnostic_at(
                     settings[key].location,
-                    is_note=retry_s == renewal,
+                    is_note=retry_s == renewal_s,
                     message=(
                         f"{name}: {values['retries']} retries of {values['timeout']} s each take longer than the "
-                        f"renewal interval of {renewal:g} s: booth does not start"
+                        f"renewal interval of {renewal_s:g} s: booth does not start"
                     ),
                 )
 
 
 @rule("booth-differs", "boothd(8): booth.conf is the same on all sites and arbitrators", SHOWN_BY_NOTHING)
-def booth_differs(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
+def check_identical_copies(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """The sites have different copies of booth.conf."""
     files = list(booth_files(config))
     for file, file_members, tickets in files[1:]:
@@ -222,38 +220,34 @@ def booth_differs(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
 
 
 @cib_rule(
-    "booth-by-its-ticket", "boothd(8): the booth resource needs no ticket and uses the site's address", _BY_TICKET_MOVE
+    "booth-by-its-ticket", "boothd(8): the booth resource needs no ticket and uses the site's address", _SHOWN_BY_TICKET_MOVE
 )
 def check_booth_resource(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     """The booth resource depends on its own ticket, or does not match booth.conf."""
     cib = config.cib
-    booths = {resource.top_level_id for resource in cib.resources if resource.type == "booth-site"}
-    for element in cib.constraints("rsc_ticket"):
-        if booths & {cib.top_level_id_of(name) for name in cib.location_targets(element)}:
+    booth_resource_ids = {resource.top_level_id for resource in cib.resources if resource.type == "booth-site"}
+    for constraint in cib.constraints("rsc_ticket"):
+        if booth_resource_ids & {cib.top_level_id_of(name) for name in cib.location_targets(constraint)}:
             yield diagnostic_at(
-                cib.at(element),
-                message=f"{element.get('id')}: booth needs the ticket that it must acquire: it never starts",
+                cib.at(constraint),
+                message=f"{constraint.get('id')}: booth needs the ticket that it must acquire: it never starts",
             )
     ticketed = {
-        cib.top_level_id_of(name) for element in cib.constraints("rsc_ticket") for name in cib.location_targets(element)
+        cib.top_level_id_of(name) for constraint in cib.constraints("rsc_ticket") for name in cib.location_targets(constraint)
     }
-    for element in cib.constraints("rsc_order"):
-        if element.get("kind", "Mandatory").lower() == "mandatory" and any(
-            then in booths and first in ticketed for then, first in cib.dependencies(element)
+    for constraint in cib.constraints("rsc_order"):
+        if constraint.get("kind", "Mandatory").lower() == "mandatory" and any(
+            then in booth_resource_ids and first in ticketed for then, first in cib.dependencies(constraint)
         ):
             yield diagnostic_at(
-                cib.at(element),
-                message=f"{element.get('id')}: booth starts after a resource that needs its ticket: neither starts",
+                cib.at(constraint),
+                message=f"{constraint.get('id')}: booth starts after a resource that needs its ticket: neither starts",
             )
     paths = [file.path_on_node or file.name for file, _, _ in booth_files(config)]
     for resource in cib.resources:
         config_name = resource.value("config").rpartition("/")[2].removesuffix(".conf")
-        if (
-            resource.type == "booth-site"
-            and config_name
-            and paths
-            and not any(name.rpartition("/")[2] == f"{config_name}.conf" for name in paths)
-        ):
+        has_other_name = paths and not any(path.rpartition("/")[2] == f"{config_name}.conf" for path in paths)
+        if resource.type == "booth-site" and config_name and has_other_name:
             yield diagnostic_at(
                 resource.parameters["config"][1],
                 message=(
@@ -264,15 +258,15 @@ def check_booth_resource(config: CibConfig, _budget: float) -> Iterator[Diagnost
     vips = {resource.value("ip").split("/")[0] for resource in cib.resources}
     sites = {site.value for _, site_members, _ in booth_files(config) for site in site_members["site"]}
     for _, site_members, _ in booth_files(config):
-        if booths and not vips & sites:
+        if booth_resource_ids and not vips & sites:
             yield diagnostic_at(
                 *(site.location for site in site_members["site"]),
                 message="no site address is a VIP of this cluster: booth does not start here",
             )
 
 
-@rule("booth-acquire-after", "boothd(8): acquire-after", _BY_TICKET_MOVE)
-def booth_acquire_after(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
+@rule("booth-acquire-after", "boothd(8): acquire-after", _SHOWN_BY_TICKET_MOVE)
+def check_acquire_after(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """acquire-after is missing or shorter than fencing, so the other site may start the service too early."""
     fencing_s, explanation = typical_fencing_s(config)
     for _, _, tickets in booth_files(config):

@@ -66,7 +66,8 @@ def check_keys_and_values(config: SourceConfig, _budget: float) -> Iterator[Diag
                     ),
                 )
             values = _VALID_VALUES.get(key, ())
-            if values and directive.body is None and directive.value and directive.value.lower() not in values:
+            is_invalid = values and directive.value and directive.value.lower() not in values
+            if directive.body is None and is_invalid:
                 yield diagnostic_at(
                     corosync.at(directive),
                     message=(
@@ -86,13 +87,11 @@ def check_link_numbers(config: SourceConfig, _budget: float) -> Iterator[Diagnos
     address_keys = {name for node in nodes_of(corosync) for name in ring_addresses(node)}
     for interface in links:
         link_number = interface.last("linknumber", "linknumber:", "ringnumber", "ringnumber:")
+        if link_number is None:
+            continue
+        is_unknown_link = address_keys and f"ring{link_number.value}_addr" not in address_keys
         # A surplus section is harmless.
-        if (
-            link_number is not None
-            and address_keys
-            and f"ring{link_number.value}_addr" not in address_keys
-            and len(links) <= len(address_keys)
-        ):
+        if is_unknown_link and len(links) <= len(address_keys):
             yield diagnostic_at(
                 corosync.at(link_number),
                 message=(
@@ -100,9 +99,8 @@ def check_link_numbers(config: SourceConfig, _budget: float) -> Iterator[Diagnos
                     "this section applies to no link"
                 ),
             )
-        if link_number is not None and (
-            first := seen.setdefault(link_number.value, corosync.at(link_number))
-        ) != corosync.at(link_number):
+        first = seen.setdefault(link_number.value, corosync.at(link_number))
+        if first != corosync.at(link_number):
             yield diagnostic_at(
                 corosync.at(link_number),
                 first,

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from fenceline.config.lint.corosync.quorum import total_votes
+from fenceline.config.lint.corosync.quorum import DEFAULT_TOKEN_MS, total_votes
 from fenceline.config.lint.diagnostic import SHOWN_BY_LINK_LOSS, SHOWN_BY_POWER_LOSS, Diagnostic, diagnostic_at, rule
 from fenceline.config.source.cib_view import natural_number, short_name
 from fenceline.config.source.source_config import SourceConfig, interfaces_of, nodes_of
@@ -24,15 +24,11 @@ def check_required_settings(config: SourceConfig, _budget: float) -> Iterator[Di
             message=f"crypto_cipher {cipher.value} and crypto_hash none: Corosync does "
             "not encrypt without a hash, and does not start",
         )
-    transport, secure = corosync.last("totem", "transport"), corosync.last("totem", "secauth")
-    if (
-        cipher
-        and cipher.value != "none"
-        and digest is None
-        and transport
-        and transport.value == "knet"
-        and not (secure and secure.value == "on")
-    ):
+    transport, secauth = corosync.last("totem", "transport"), corosync.last("totem", "secauth")
+    is_knet = transport and transport.value == "knet"
+    has_hash = digest is not None or (secauth and secauth.value == "on")
+    is_hash_missing = is_knet and not has_hash
+    if cipher and cipher.value != "none" and is_hash_missing:
         yield diagnostic_at(
             cipher.location,
             message=(
@@ -95,7 +91,7 @@ def check_knet_ping_timeout(config: SourceConfig, _budget: float) -> Iterator[Di
     if not nodes or not all(node.last("ring1_addr", "ring1_addr:") for node in nodes):
         return
     token_setting = corosync.last("totem", "token")
-    token_ms = natural_number(token_setting.value) if token_setting else 3000
+    token_ms = natural_number(token_setting.value) if token_setting else DEFAULT_TOKEN_MS
     for ping_timeout in (
         ping_timeout
         for link in interfaces_of(corosync)
@@ -120,7 +116,8 @@ def check_quorum_device_votes(config: SourceConfig, _budget: float) -> Iterator[
         return
     setting = corosync.last("quorum", "device", "votes")
     algorithm = corosync.last("quorum", "device", "net", "algorithm")
-    if setting is None and algorithm is not None and algorithm.value == "ffsplit" and len(nodes_of(corosync)) > 2:
+    needs_explicit_votes = setting is None and len(nodes_of(corosync)) > 2
+    if needs_explicit_votes and algorithm is not None and algorithm.value == "ffsplit":
         yield diagnostic_at(
             algorithm.location,
             message=(
@@ -153,10 +150,9 @@ def check_vote_distribution(config: SourceConfig, _budget: float) -> Iterator[Di
             (natural_number(element.get("votes", "1")), element) for element in elements if element.tag == "clusternode"
         ]
         total = sum(count for count, _ in cman_votes)
-        for count, element in (
-            cman_votes if len(cman_votes) > 2 and not any(element.tag == "quorumd" for element in elements) else ()
-        ):
-            if 2 * count >= total:
+        has_quorum_disk = any(element.tag == "quorumd" for element in elements)
+        for count, element in cman_votes:
+            if len(cman_votes) > 2 and not has_quorum_disk and 2 * count >= total:
                 yield diagnostic_at(
                     source.at(element.line),
                     message=f"{element.get('name')} has {count} of {total} votes: when it is lost, all "
@@ -186,21 +182,24 @@ def check_node_names(config: SourceConfig, _budget: float) -> Iterator[Diagnosti
     corosync, cib = config.corosync, config.cib
     nodes = nodes_of(corosync) if corosync else []
     if config.misspelled_node:
-        old, new, location = config.misspelled_node
+        typo, intended, location = config.misspelled_node
         yield diagnostic_at(
             location,
             message=(
-                f"this node is named {old} here, but all other files call it {new}: their settings for it apply to "
-                "no node"
+                f"this node is named {typo} here, but all other files call it {intended}: their settings for it "
+                "apply to no node"
             ),
         )
-    if cib is None or corosync is None or not cib.nodes or not nodes or not corosync.root.body:
+    if cib is None or corosync is None:
+        return
+    if not cib.nodes or not nodes or not corosync.root.body:
         return
     by_name = {directive.value: entry for entry in nodes if (directive := entry.last("name", "name:"))}
     short_names = {short_name(name) for name in cib.nodes}
     unknown = [name for name in by_name if short_name(name) not in short_names]
     missing = [name for name in cib.nodes if short_name(name) not in {short_name(listed) for listed in by_name}]
-    if unknown and missing and len(by_name) == len(nodes) and len(unknown) < len(by_name):
+    are_lists_comparable = len(by_name) == len(nodes) and len(unknown) < len(by_name)
+    if unknown and missing and are_lists_comparable:
         yield diagnostic_at(
             corosync.at_key(by_name[unknown[0]], "name"),
             cib.at(cib.nodes[missing[0]]),

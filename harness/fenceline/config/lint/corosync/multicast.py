@@ -22,6 +22,7 @@ from fenceline.config.source.source_config import CibConfig, SourceConfig, inter
 
 #: Name prefixes of cloud agents, such as awsvip and fence_gce.
 _CLOUD_AGENT = re.compile(r"(fence_)?(aws|azure|gce|gcp|aliyun|ec2)")
+_DEFAULT_MCASTPORT = "5405"
 
 
 def _links(config: SourceConfig) -> list[Directive]:
@@ -64,7 +65,7 @@ def check_multicast_address(config: SourceConfig, _budget: float) -> Iterator[Di
     "Azure, AWS, Google Cloud: virtual networks carry no multicast; corosync.conf(5), transport",
     SHOWN_BY_PARTITION,
 )
-def multicast_in_a_cloud(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
+def check_multicast_in_cloud(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     """Corosync uses multicast in a cloud, whose networks carry only unicast."""
     transport = config.corosync.last("totem", "transport") if config.corosync else None
     if (
@@ -88,21 +89,20 @@ def check_independent_rings(config: SourceConfig, _budget: float) -> Iterator[Di
     if corosync is None or nodes_of(corosync):  # other rules check the addresses of a nodelist
         return
     for first, second in combinations(links, 2):
-        networks = [_value(link, "bindnetaddr") for link in (first, second)]
-        groups = [
-            (_value(link, "mcastaddr"), natural_number(_value(link, "mcastport") or "5405")) for link in (first, second)
-        ]
+        network, other_network = (_value(link, "bindnetaddr") for link in (first, second))
+        group, other_group = (_value(link, "mcastaddr") for link in (first, second))
+        port, other_port = (natural_number(_value(link, "mcastport") or _DEFAULT_MCASTPORT) for link in (first, second))
         locations = corosync.at(second), corosync.at(first)
-        if networks[0] and networks[0] == networks[1]:
+        if network and network == other_network:
             yield diagnostic_at(
                 *locations,
-                message=f"both rings use the network {networks[0]}: the failure of one switch or one NIC breaks both",
+                message=f"both rings use the network {network}: the failure of one switch or one NIC breaks both",
             )
-        elif groups[0][0] and groups[0][0] == groups[1][0] and abs(groups[0][1] - groups[1][1]) < 2:
+        elif group and group == other_group and abs(port - other_port) < 2:
             yield diagnostic_at(
                 *locations,
                 message=(
-                    f"both rings use {groups[0][0]}, with the ports {groups[0][1]} and {groups[1][1]}: each ring "
+                    f"both rings use {group}, with the ports {port} and {other_port}: each ring "
                     "also uses the port below its mcastport, so the rings receive each other's messages"
                 ),
             )
@@ -119,7 +119,9 @@ def check_independent_rings(config: SourceConfig, _budget: float) -> Iterator[Di
 def check_missing_vote_count(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """corosync.conf has neither a nodelist nor expected_votes."""
     corosync = config.corosync
-    if corosync and _links(config) and not nodes_of(corosync) and not corosync.last("quorum", "expected_votes"):
+    if not corosync or not _links(config):
+        return
+    if not nodes_of(corosync) and not corosync.last("quorum", "expected_votes"):
         provider = corosync.last("quorum", "provider")
         if provider is not None and provider.value == "corosync_votequorum":
             yield diagnostic_at(

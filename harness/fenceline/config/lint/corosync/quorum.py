@@ -19,6 +19,9 @@ from fenceline.config.lint.diagnostic import (
 from fenceline.config.source.line_files import LocatedValue
 from fenceline.config.source.source_config import BlockFile, SourceConfig, nodes_of
 
+#: The default token timeout since Corosync 3.1.
+DEFAULT_TOKEN_MS = 3000
+
 
 def _integer(setting: LocatedValue | None) -> int | None:
     return int(setting.value) if setting is not None and setting.value.strip().isdigit() else None
@@ -34,19 +37,18 @@ def total_votes(corosync: BlockFile) -> int:
 
 
 @rule("wait-for-all", "votequorum(5), wait_for_all", SHOWN_BY_PARTITION)
-def wait_for_all(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
+def check_wait_for_all(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """wait_for_all is off in a two-node cluster, so a node that boots alone has quorum and fences its peer."""
     corosync = config.corosync
     if corosync is None:
         return
     setting = corosync.last("quorum", "wait_for_all")
-    # cman has no such option, so require it in the text.
-    if (
-        setting is not None
-        and "wait_for_all" in corosync.source.text
-        and setting.value == "0"
-        and _integer(corosync.last("quorum", "two_node")) == 1
-    ):
+    # A corosync.conf that was derived from cman's configuration does not contain this option in its text.
+    is_explicit = "wait_for_all" in corosync.source.text
+    is_two_node = _integer(corosync.last("quorum", "two_node")) == 1
+    if not is_explicit or not is_two_node:
+        return
+    if setting is not None and setting.value == "0":
         yield diagnostic_at(
             setting.location,
             message=(
@@ -57,21 +59,17 @@ def wait_for_all(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
 
 
 @rule("two-node", "votequorum(5), two_node", SHOWN_BY_POWER_LOSS)
-def two_node(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
+def check_two_node(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """two_node is missing from a two-node cluster, or is set where it does not belong."""
     corosync = config.corosync
     if corosync is None:
         return
     nodes = nodes_of(corosync)
     quorum_policy = config.option("no-quorum-policy")
-    if (
-        not nodes
-        and config.cib
-        and len(config.members) == 2
-        and not any(corosync.root.all("quorum"))
-        and any(corosync.root.all("service"))
-        and (quorum_policy is None or quorum_policy.value == "stop")
-    ):
+    is_corosync_1 = not nodes and not any(corosync.root.all("quorum")) and any(corosync.root.all("service"))
+    stops_without_quorum = quorum_policy is None or quorum_policy.value == "stop"
+    needs_both_nodes = len(config.members) == 2 and stops_without_quorum
+    if config.cib and is_corosync_1 and needs_both_nodes:
         yield diagnostic_at(
             quorum_policy.location if quorum_policy else config.cib.source.at(1),
             message=(
@@ -82,14 +80,18 @@ def two_node(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     if not nodes:
         return
     setting = corosync.last("quorum", "two_node")
-    if setting and _integer(setting) == 1 and (len(nodes) != 2 or config.has_quorum_device):
+    is_on = _integer(setting) == 1
+    is_plain_pair = len(nodes) == 2 and not config.has_quorum_device
+    ignore_policy = quorum_policy if quorum_policy is not None and quorum_policy.value.lower() == "ignore" else None
+    needs_two_node = is_plain_pair and total_votes(corosync) == 2 and corosync.last("quorum", "provider")
+    if setting and is_on and not is_plain_pair:
         conflict = "a quorum device" if config.has_quorum_device else f"{len(nodes)} nodes"
         yield diagnostic_at(
             setting.location, message=f"two_node is set with {conflict}: it is only for two nodes without a tie-breaker"
         )
-    elif setting and _integer(setting) == 1 and quorum_policy is not None and quorum_policy.value.lower() == "ignore":
+    elif setting and is_on and ignore_policy is not None:
         yield diagnostic_at(
-            quorum_policy.location,
+            ignore_policy.location,
             setting.location,
             is_note=True,
             message=(
@@ -97,15 +99,8 @@ def two_node(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
                 "has seen its peer. With ignore, that node fences the peer and starts the services"
             ),
         )
-    elif (
-        _integer(setting) != 1
-        and len(nodes) == 2
-        and not config.has_quorum_device
-        and total_votes(corosync) == 2
-        and corosync.last("quorum", "provider")
-    ):
+    elif not is_on and needs_two_node:
         block = next(corosync.root.all("quorum"))
-        ignore_policy = quorum_policy if quorum_policy is not None and quorum_policy.value.lower() == "ignore" else None
         tie_breaker, tie_breaker_node = (
             corosync.last("quorum", key) for key in ("auto_tie_breaker", "auto_tie_breaker_node")
         )
@@ -148,20 +143,16 @@ def two_node(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     "Red Hat, Configuring and managing high availability clusters: last_man_standing needs wait_for_all",
     SHOWN_BY_PARTITION,
 )
-def last_man_standing(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
+def check_last_man_standing(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """last_man_standing is on without wait_for_all, so two partitions can both have quorum."""
     corosync = config.corosync
     if corosync is None:
         return
     setting = corosync.last("quorum", "last_man_standing")
-    if (
-        setting
-        and _integer(setting) == 1
-        and not config.has_quorum_device
-        and not any(
-            _integer(corosync.last("quorum", key)) == 1 for key in ("wait_for_all", "auto_tie_breaker", "two_node")
-        )
-    ):
+    has_safeguard = config.has_quorum_device or any(
+        _integer(corosync.last("quorum", key)) == 1 for key in ("wait_for_all", "auto_tie_breaker", "two_node")
+    )
+    if setting and _integer(setting) == 1 and not has_safeguard:
         yield diagnostic_at(
             setting.location,
             message=(
@@ -172,25 +163,25 @@ def last_man_standing(config: SourceConfig, _budget: float) -> Iterator[Diagnost
 
 
 @rule("expected-votes", "votequorum(5), cman(5): expected_votes", "any node loses its power")
-def expected_votes(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
+def check_expected_votes(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """expected_votes differs from the sum of the votes."""
     corosync = config.corosync
     nodes = nodes_of(corosync) if corosync else []
     setting = corosync.last("quorum", "expected_votes") if corosync else None
     expected = _integer(setting)
-    device = corosync.last("quorum", "device", "votes") if corosync else None
-    actual = total_votes(corosync) + (_integer(device) or 0) if corosync and nodes else 0
+    device_votes = corosync.last("quorum", "device", "votes") if corosync else None
+    actual = total_votes(corosync) + (_integer(device_votes) or 0) if corosync and nodes else 0
     if setting is not None and expected is not None:
-        if device is not None and expected - (_integer(device) or 0) < 2:
+        if device_votes is not None and expected - (_integer(device_votes) or 0) < 2:
             yield diagnostic_at(
                 setting.location,
-                device.location,
+                device_votes.location,
                 message=(
-                    f"expected_votes is {expected}, including {device.value} for the quorum device: fewer than two "
+                    f"expected_votes is {expected}, including {device_votes.value} for the quorum device: fewer than two "
                     "votes are left for the nodes, so Corosync does not start"
                 ),
             )
-        elif nodes and (device or not config.has_quorum_device) and expected != actual:
+        elif nodes and (device_votes or not config.has_quorum_device) and expected != actual:
             yield diagnostic_at(setting.location, message=_expected_votes_message(expected, actual))
     if config.cluster_conf is not None:
         source, root = config.cluster_conf
@@ -212,22 +203,21 @@ def expected_votes(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]
 def _expected_votes_message(expected: int, votes: int) -> str:
     quorum = expected // 2 + 1
     spare = votes - quorum
-    consequence = f"quorum is {quorum}: " + (
-        "no partition ever has it"
-        if spare < 0
-        else "the loss of one node stops all services"
-        if spare == 0
-        else f"only {spare} of {votes} votes may be lost"
-        if expected > votes
-        else "two partitions may both have it"
-        if 2 * quorum <= votes
-        else "this is harmless until a node is added"
-    )
-    return f"expected_votes is {expected}, but there are {votes} votes: {consequence}"
+    if spare < 0:
+        consequence = "no partition ever has it"
+    elif spare == 0:
+        consequence = "the loss of one node stops all services"
+    elif expected > votes:
+        consequence = f"only {spare} of {votes} votes may be lost"
+    elif 2 * quorum <= votes:
+        consequence = "two partitions may both have it"
+    else:
+        consequence = "this is harmless until a node is added"
+    return f"expected_votes is {expected}, but there are {votes} votes: quorum is {quorum}: {consequence}"
 
 
 @rule("one-link", "corosync.conf(5), nodelist: ring1_addr", SHOWN_BY_LINK_LOSS, severity="note")
-def one_link(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
+def check_single_link(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """Corosync has only one link, so a single cable or switch failure partitions the cluster."""
     corosync = config.corosync
     if corosync is None:
@@ -246,7 +236,7 @@ def one_link(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
 
 
 @rule("corosync-differs", "corosync.conf(5): the same on all nodes", SHOWN_BY_NOTHING)
-def corosync_differs(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
+def check_identical_copies(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """The nodes have different copies of corosync.conf."""
     if config.corosync is None:
         return
@@ -271,7 +261,7 @@ def corosync_differs(config: SourceConfig, _budget: float) -> Iterator[Diagnosti
 
 
 @rule("setup-differs", "pcs(8), cluster setup: it writes corosync.conf", SHOWN_BY_NOTHING)
-def setup_differs(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
+def check_setup_script(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A pcs setup script and corosync.conf give a node different addresses."""
     if config.corosync is None:
         return
@@ -332,7 +322,7 @@ def _shared_settings(file: BlockFile) -> list[object]:
 
 
 @rule("consensus", "corosync.conf(5): token, consensus", SHOWN_BY_PARTITION)
-def consensus(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
+def check_consensus(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """The consensus timeout is shorter than 1.2 times the token timeout."""
     corosync = config.corosync
     setting = corosync.last("totem", "consensus") if corosync else None
@@ -351,10 +341,12 @@ def consensus(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
                     ),
                 )
         return
-    if setting and value is not None and value < 1.2 * (token or 3000):
+    token_or_default = token or DEFAULT_TOKEN_MS
+    if setting and value is not None and value < 1.2 * token_or_default:
         yield diagnostic_at(
             setting.location,
             message=(
-                f"consensus {value} ms is less than 1.2 x token ({token or 3000} ms): the membership may never settle"
+                f"consensus {value} ms is less than 1.2 x token ({token_or_default} ms): the membership may never "
+                "settle"
             ),
         )

@@ -61,7 +61,7 @@ def check_quorum_device_settings(config: SourceConfig, _budget: float) -> Iterat
     f"{_MANUAL}, model net algorithms: ffsplit is for an even number of nodes",
     SHOWN_BY_POWER_LOSS,
 )
-def quorum_device_uneven(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
+def check_ffsplit_node_count(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """The quorum device uses ffsplit with an odd number of nodes, which makes quorum harder to reach."""
     if config.corosync is None:
         return
@@ -131,7 +131,8 @@ def check_ineffective_heuristics(config: SourceConfig, _budget: float) -> Iterat
                     ),
                 )
         for command in commands:
-            program, targets = command.words[1] if len(command.words) > 1 else "", ADDRESS.findall(command.value)
+            program = command.words[1] if len(command.words) > 1 else ""
+            targets = ADDRESS.findall(command.value)
             if program.lstrip("\"'")[:1] != "/":
                 yield diagnostic_at(
                     corosync.at(command),

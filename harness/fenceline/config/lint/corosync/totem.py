@@ -79,8 +79,7 @@ def check_rejected_settings(config: SourceConfig, _budget: float) -> Iterator[Di
 
 
 def _node_id_problems(corosync: BlockFile, nodes: list[Directive]) -> Iterator[Diagnostic]:
-    """Yield a diagnostic for each node id that is duplicate, out of range or missing, and for an unknown tie
-    breaker."""
+    """Report node ids that are duplicate, out of range or missing, and a tie breaker that is not a node."""
     seen: dict[str, Directive] = {}
     is_knet = (transport := corosync.last("totem", "transport")) is not None and transport.value == "knet"
     for node in nodes:
@@ -108,12 +107,9 @@ def _node_id_problems(corosync: BlockFile, nodes: list[Directive]) -> Iterator[D
         corosync.last("quorum", "device", "net", "tie_breaker"),
         corosync.last("quorum", "auto_tie_breaker_node"),
     ):
-        if (
-            tie_breaker
-            and known
-            and not {"lowest", "highest"} & {tie_breaker.value}
-            and not set(tie_breaker.value.split()) <= known
-        ):
+        if not tie_breaker or tie_breaker.value in ("lowest", "highest"):
+            continue
+        if known and not set(tie_breaker.value.split()) <= known:
             yield diagnostic_at(
                 tie_breaker.location,
                 message=(
@@ -135,7 +131,7 @@ def _link_problems(corosync: BlockFile, nodes: list[Directive]) -> Iterator[Diag
     owners: dict[str, Directive] = {}
     for node in nodes:
         for name, address in ring_addresses(node).items():
-            # ha.cf names a node once for all links.
+            # If the nodelist was derived from Heartbeat's ha.cf, a node's name is its address on all links.
             is_node_name = address == _node_settings(node).get("name") and "nodelist" not in corosync.source.text
             if address in owners and not (is_node_name and owners[address] is node):
                 yield diagnostic_at(
@@ -153,12 +149,8 @@ def _link_problems(corosync: BlockFile, nodes: list[Directive]) -> Iterator[Diag
             family.location, message="ip_version is ipv6, but the nodes have IPv4 addresses: Corosync does not start"
         )
     transport_setting, rrp_mode = corosync.last("totem", "transport"), corosync.last("totem", "rrp_mode")
-    if (
-        transport_setting is not None
-        and transport_setting.value in ("udp", "udpu")
-        and max(counts, default=0) > 1
-        and (rrp_mode is None or rrp_mode.value not in ("active", "passive"))
-    ):
+    lacks_rrp_mode = max(counts, default=0) > 1 and (rrp_mode is None or rrp_mode.value not in ("active", "passive"))
+    if transport_setting is not None and transport_setting.value in ("udp", "udpu") and lacks_rrp_mode:
         yield diagnostic_at(
             *([rrp_mode.location] if rrp_mode else []),
             transport_setting.location,
@@ -186,12 +178,8 @@ def _quorum_option_conflicts(
     for key in ("auto_tie_breaker", "last_man_standing", "allow_downscale"):
         if has_quorum_device and (option := _enabled_option(corosync, key)):
             yield diagnostic_at(option.location, message=f"{key} with a quorum device: Corosync does not start")
-    if (
-        auto_tie_breaker
-        and not has_quorum_device
-        and total_votes(corosync) % 2
-        and not _enabled_option(corosync, "wait_for_all")
-    ):
+    has_odd_votes = not has_quorum_device and total_votes(corosync) % 2
+    if auto_tie_breaker and has_odd_votes and not _enabled_option(corosync, "wait_for_all"):
         outcome = "does not start" if _enabled_option(corosync, "last_man_standing") else "switches it off"
         yield diagnostic_at(
             auto_tie_breaker.location,
@@ -199,8 +187,8 @@ def _quorum_option_conflicts(
         )
     expected = corosync.last("quorum", "expected_votes")
     if has_quorum_device and corosync.last("quorum", "device", "votes") is None:
-        uneven = next((node for node in nodes if _node_settings(node).get("quorum_votes", "1") != "1"), None)
-        location = expected.location if expected else corosync.at(uneven) if uneven else None
+        weighted_node = next((node for node in nodes if _node_settings(node).get("quorum_votes", "1") != "1"), None)
+        location = expected.location if expected else corosync.at(weighted_node) if weighted_node else None
         if location is not None:
             yield diagnostic_at(
                 location,
@@ -216,15 +204,16 @@ def check_links_independent(config: SourceConfig, _budget: float) -> Iterator[Di
     if corosync is None:
         return
     nodes = [node for node in nodes_of(corosync) if len(ring_addresses(node)) > 1]
-    one_network, is_sure = shared_link_network(nodes)
-    if one_network:
+    shared_network_problem, is_certain = shared_link_network(nodes)
+    if shared_network_problem:
         yield diagnostic_at(
             *(corosync.at(node) for node in nodes),
-            is_note=not is_sure,
-            message=f"{one_network}: the failure of one switch or network card cuts all of them",
+            is_note=not is_certain,
+            message=f"{shared_network_problem}: the failure of one switch or network card cuts all of them",
         )
     for node in nodes[1:]:
         addresses, first = ring_addresses(node), ring_addresses(nodes[0])
+        # An address is in the network of another link of the first node, and not in that of the same link.
         if any(
             network_of(text) == network_of(first.get(other, "")) is not None
             and network_of(first.get(name, "")) != network_of(text)
@@ -259,18 +248,14 @@ def check_link_network(config: SourceConfig, _budget: float) -> Iterator[Diagnos
     uniform_links = {name for name, networks in links.items() if None not in networks and len(set(networks)) == 1}
     for name, networks in links.items() if uniform_links else ():
         outliers = [index for index, subnet in enumerate(networks) if networks.count(subnet) == 1]
-        if (
-            None not in networks
-            and len(set(networks)) == 2
-            and outliers
-            and not set(networks) & {links[link][0] for link in uniform_links}
-        ):
+        has_two_networks = None not in networks and len(set(networks)) == 2
+        overlaps_other_link = set(networks) & {links[link][0] for link in uniform_links}
+        if has_two_networks and outliers and not overlaps_other_link:
             node = nodes[outliers[-1]]
             yield diagnostic_at(
                 config.corosync.at_key(node, name),
                 message=f"{ring_addresses(node)[name]} is in a different network from {name} of the other nodes: the "
-                "link "
-                "is dead, unless it is routed",
+                "link is dead, unless it is routed",
             )
 
 

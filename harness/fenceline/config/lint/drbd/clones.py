@@ -15,7 +15,7 @@ from fenceline.config.source.source_config import CibConfig
 
 
 @cib_rule("drbd-clone", "ocf_linbit_drbd(7): notify, master-max and allow-two-primaries", SHOWN_BY_REJOIN)
-def drbd_clone(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
+def check_drbd_clone(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     """The clone of a DRBD resource has settings that the agent rejects or that do not match the DRBD configuration."""
     cib = config.cib
     for resource in cib.resources:
@@ -36,8 +36,8 @@ def drbd_clone(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
                 cib.at(resource.clone),
                 message=f"{resource.clone.get('id')} has no notify=true: the DRBD agent refuses to start",
             )
-        for attribute, required in (("clone-node-max", "1"), ("promoted-node-max", "1"), ("master-node-max", "1")):
-            if meta.get(attribute, (required, ""))[0] != required:
+        for attribute in ("clone-node-max", "promoted-node-max", "master-node-max"):
+            if attribute in meta and meta[attribute][0] != "1":
                 yield diagnostic_at(
                     meta[attribute][1],
                     message=(
@@ -47,23 +47,21 @@ def drbd_clone(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
                 )
         for drbd in drbd_resources(config):
             hosts = [host for section in drbd.block.all("on") if section.body is not None for host in section.words[1:]]
-            clone_max = meta.get("clone-max", ("", ""))
-            if (
-                drbd.block.words[1] == resource.value("drbd_resource")
-                and clone_max[0].isdigit()
-                and 1
-                < int(clone_max[0])
-                < len({short_name(name) for name in hosts} & {short_name(name) for name in config.members})
-            ):
+            clone_max, clone_max_location = meta.get("clone-max", ("", ""))
+            replica_nodes = {short_name(name) for name in hosts} & {short_name(name) for name in config.members}
+            is_same_resource = drbd.block.words[1] == resource.value("drbd_resource")
+            if is_same_resource and clone_max.isdigit() and 1 < int(clone_max) < len(replica_nodes):
                 yield diagnostic_at(
-                    clone_max[1],
+                    clone_max_location,
                     drbd.file.at(drbd.block),
                     message=(
-                        f"{resource.clone.get('id')} runs on {clone_max[0]} nodes, but {drbd.block.value} has "
+                        f"{resource.clone.get('id')} runs on {clone_max} nodes, but {drbd.block.value} has "
                         f"replicas on {len(hosts)}: one replica is never connected"
                     ),
                 )
-        promoted_max = meta.get("promoted-max") or meta.get("master-max") or ("1", "")
+        promoted_max, promoted_max_location = meta.get("promoted-max") or meta.get("master-max") or ("1", "")
+        if promoted_max in ("0", "1"):
+            continue
         fstypes = {
             mount.value("fstype").lower()
             for mount in cib.resources
@@ -71,25 +69,25 @@ def drbd_clone(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
             and re.match(r"/dev/drbd", mount.value("device"))
             and _is_on_drbd(cib, mount, resource)
         }
-        if promoted_max[0] not in ("0", "1") and fstypes and not fstypes & set(CLUSTER_FILESYSTEMS):
+        if fstypes and not fstypes & set(CLUSTER_FILESYSTEMS):
             yield diagnostic_at(
-                promoted_max[1],
+                promoted_max_location,
                 message=(
-                    f"{resource.clone.get('id')} is promoted on {promoted_max[0]} nodes, but holds "
+                    f"{resource.clone.get('id')} is promoted on {promoted_max} nodes, but holds "
                     f"{', '.join(sorted(fstypes))}, which is not a cluster file system"
                 ),
             )
-        elif promoted_max[0] not in ("0", "1"):
+        else:
             for drbd in drbd_resources(config):
                 setting = drbd.all(("net",), "allow-two-primaries")
                 if drbd.block.words[1] == resource.value("drbd_resource") and (
                     not setting or booleans.DRBD.is_false(setting[-1][1].value)
                 ):
                     yield diagnostic_at(
-                        promoted_max[1],
+                        promoted_max_location,
                         drbd.file.at(setting[-1][1] if setting else drbd.block),
                         message=(
-                            f"{resource.clone.get('id')} is promoted on {promoted_max[0]} nodes, but "
+                            f"{resource.clone.get('id')} is promoted on {promoted_max} nodes, but "
                             f"{drbd.block.value} has no allow-two-primaries: DRBD refuses the second promotion"
                         ),
                     )

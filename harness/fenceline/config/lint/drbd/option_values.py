@@ -52,7 +52,7 @@ _LIMITS = {
 @rule("drbd-words", "drbd.conf(5): on-io-error, disk-flushes, fencing, ko-count, quorum", _SHOWN_BY_LOSS_DURING_WRITES)
 def check_option_values(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A DRBD option has a value that is invalid, loses writes or blocks I/O."""
-    seen = set()
+    seen = set()  # Locations already reported: several resources may inherit one line.
     for resource in drbd_resources(config):
         for (section, option), consequences in _HARMFUL_VALUES.items():
             for file, directive in resource.all((section,), option)[-1:]:

@@ -26,18 +26,13 @@ from fenceline.config.source.source_config import SourceConfig
 
 def _uses_drbd(config: SourceConfig) -> bool:
     # DRBD 9 promotes a resource automatically when its device is mounted.
-    return (
-        (
-            any(
-                resource.type == "drbd" or resource.value("device").startswith("/dev/drbd")
-                for resource in config.cib.resources
-            )
-            if config.cib
-            else False
-        )
-        or any(token.startswith("drbddisk::") for _, token in haresources_tokens(config))
-        or (config.cluster_conf is not None and any(element.tag == "drbd" for element in config.cluster_conf[1].walk()))
+    by_pacemaker = any(
+        resource.type == "drbd" or resource.value("device").startswith("/dev/drbd")
+        for resource in (config.cib.resources if config.cib else ())
     )
+    by_heartbeat = any(token.startswith("drbddisk::") for _, token in haresources_tokens(config))
+    by_cman = config.cluster_conf is not None and any(element.tag == "drbd" for element in config.cluster_conf[1].walk())
+    return by_pacemaker or by_heartbeat or by_cman
 
 
 @rule(
@@ -45,18 +40,16 @@ def _uses_drbd(config: SourceConfig) -> bool:
     "drbd.conf(5), fencing and fence-peer; DRBD user's guide, Using resource-level fencing",
     SHOWN_BY_REPLICATION_LOSS,
 )
-def drbd_not_fenced(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
+def check_resource_fencing(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A DRBD resource has neither resource-level fencing nor quorum, so an outdated peer can be promoted."""
     for resource in drbd_resources(config) if _uses_drbd(config) else ():
         if resource.is_stacked:
             continue  # failover to a third site is manual
         policy = resource.value(("disk", "net"), "fencing")
         handlers = resource.all(("handlers",), "fence-peer", "outdate-peer")
-        if (handlers and policy not in ("", "dont-care")) or resource.value(("options",), "quorum") not in (
-            "",
-            "off",
-            "1",
-        ):  # a quorum of 1 is always met
+        has_policy = policy not in ("", "dont-care")
+        has_quorum = resource.value(("options",), "quorum") not in ("", "off", "1")  # A quorum of 1 is always met.
+        if (handlers and has_policy) or has_quorum:
             continue
         culprits = [(file, section) for file, common in resource.common for section in common.all("handlers")][:1]
         quorum = resource.all(("options",), "quorum")[-1:]
@@ -69,7 +62,7 @@ def drbd_not_fenced(config: SourceConfig, _budget: float) -> Iterator[Diagnostic
             problem
             for problem, is_present in (
                 ("no fence-peer handler", handlers),
-                ("no fencing policy (dont-care)", policy not in ("", "dont-care")),
+                ("no fencing policy (dont-care)", has_policy),
             )
             if not is_present
         )
@@ -84,7 +77,7 @@ def drbd_not_fenced(config: SourceConfig, _budget: float) -> Iterator[Diagnostic
 
 
 @rule("dopd-missing", "DRBD user's guide 8.3, Using dopd: respawn and apiauth in ha.cf", SHOWN_BY_REPLICATION_LOSS)
-def dopd_missing(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
+def check_dopd(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """DRBD's fence-peer handler needs dopd, which is not started."""
     handlers = list(
         dict.fromkeys(
@@ -109,13 +102,15 @@ def dopd_missing(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
 
 
 @rule("drbd-hosts", "drbd.conf(5): on HOST, as uname -n says; address", SHOWN_BY_POWER_LOSS)
-def drbd_hosts(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
+def check_hosts(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """The ``on`` sections of a DRBD resource have a wrong host name or an unusable address."""
     members = {short_name(name) for name in config.members}
     for resource in drbd_resources(config) if _uses_drbd(config) else ():
         sections = [section for section in resource.block.all("on") if section.body is not None]
         names = {short_name(name) for section in sections for name in section.words[1:]}
-        if len(members) == len(sections) > 1 and names & members and members - names and not misspelled_nodes(config):
+        has_one_section_per_node = len(members) == len(sections) > 1
+        covers_only_some_nodes = names & members and members - names
+        if has_one_section_per_node and covers_only_some_nodes and not misspelled_nodes(config):
             culprit = next((section for section in sections if short_name(section.value) not in members), sections[-1])
             problem = "is listed twice" if short_name(culprit.value) in members else "is not a cluster node"
             yield diagnostic_at(
@@ -165,7 +160,7 @@ def drbd_hosts(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
 
 
 @rule("drbd-unknown", "drbd.conf(5): resource, device", SHOWN_BY_POWER_LOSS)
-def drbd_unknown(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
+def check_undefined_resources(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """The cluster uses a DRBD resource or device that the DRBD configuration does not define.
 
     The input may lack some DRBD files, so an unknown name is reported only if a defined resource is unused.
@@ -206,7 +201,7 @@ def drbd_unknown(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     "DRBD user's guide, Using resource-level fencing: after-resync-target, unfence-peer",
     SHOWN_BY_REJOIN,
 )
-def drbd_not_unfenced(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
+def check_unfence_handler(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """crm-fence-peer has no matching unfence handler, so its ban stays after the peer has resynchronized."""
     names_by_location: dict[str, list[str]] = {}
     for resource in drbd_resources(config):
@@ -215,7 +210,8 @@ def drbd_not_unfenced(config: SourceConfig, _budget: float) -> Iterator[Diagnost
         ]
         unfence_handlers = resource.all(("handlers",), "unfence-peer", "after-resync-target")
         if handlers and not any("unfence" in handler.value for _, handler in unfence_handlers):
-            names_by_location.setdefault(handlers[-1][0].at(handlers[-1][1]), []).append(resource.block.value)
+            file, directive = handlers[-1]
+            names_by_location.setdefault(file.at(directive), []).append(resource.block.value)
     for location, names in names_by_location.items():
         yield diagnostic_at(
             location,
@@ -227,14 +223,16 @@ def drbd_not_unfenced(config: SourceConfig, _budget: float) -> Iterator[Diagnost
 
 
 @rule("drbd-protocol", "drbd.conf(5), protocol", SHOWN_BY_REPLICATION_LOSS)
-def drbd_protocol(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
+def check_protocol(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """DRBD uses protocol A or B, which acknowledges a write before it is on the peer's disk."""
     names_by_location: dict[str, list[str]] = {}
     for resource in drbd_resources(config):
         protocols = resource.all(("", "net"), "protocol")
-        # A third site is far away, and failover to it is manual.
-        if protocols and protocols[-1][1].value.upper() in ("A", "B") and not resource.is_stacked:
-            names_by_location.setdefault(protocols[-1][0].at(protocols[-1][1]), []).append(resource.block.value)
+        if not protocols or resource.is_stacked:  # A third site is far away, and failover to it is manual.
+            continue
+        file, directive = protocols[-1]
+        if directive.value.upper() in ("A", "B"):
+            names_by_location.setdefault(file.at(directive), []).append(resource.block.value)
     for location, names in names_by_location.items():
         yield diagnostic_at(
             location,
@@ -244,12 +242,15 @@ def drbd_protocol(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
 
 
 @rule("drbd-two-primaries", "drbd.conf(5), allow-two-primaries", SHOWN_BY_REPLICATION_LOSS)
-def drbd_two_primaries(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
+def check_two_primaries(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """allow-two-primaries is on without a cluster file system or live migration that needs it."""
     mounted = {device: fstype for device, fstype, _ in mounted_devices(config)}
     for resource in drbd_resources(config):
         settings = resource.all(("net",), "allow-two-primaries")
-        if not settings or booleans.DRBD.is_false(settings[-1][1].value):
+        if not settings:
+            continue
+        file, directive = settings[-1]
+        if booleans.DRBD.is_false(directive.value):
             continue
         fstypes = {mounted[device] for device in device_paths(resource.block) if device in mounted}
         primitives = config.cib.resources if config.cib else []
@@ -259,7 +260,7 @@ def drbd_two_primaries(config: SourceConfig, _budget: float) -> Iterator[Diagnos
             and not any(primitive.type in ("VirtualDomain", "Xen", "controld") for primitive in primitives)
         ):
             yield diagnostic_at(
-                settings[-1][0].at(settings[-1][1]),
+                file.at(directive),
                 message=(
                     f"allow-two-primaries is on, but nothing on {resource.block.value} needs it (a cluster file "
                     "system or live migration): two nodes may write to it"
@@ -267,7 +268,7 @@ def drbd_two_primaries(config: SourceConfig, _budget: float) -> Iterator[Diagnos
             )
         if fstypes and not fstypes & set(CLUSTER_FILESYSTEMS):
             yield diagnostic_at(
-                settings[-1][0].at(settings[-1][1]),
+                file.at(directive),
                 message=(
                     f"allow-two-primaries is on, but {resource.block.value} holds "
                     f"{', '.join(sorted(fstypes)) or 'a file system'}, which is not a cluster file system: two nodes "

@@ -30,22 +30,23 @@ _DISCARDING_POLICY = re.compile(
 
 
 def _per_host_values(block: Directive) -> Iterator[tuple[str, str, str, str, Directive]]:
-    """Yield ``(keyword, host, volume, value, directive)`` for each address, minor and disk, which must be unique per
-    host.
+    """Yield ``(keyword, host, volume, value, directive)`` for each address, device and disk of a resource.
+
+    Each of these values must be unique on its host.
     """
     hosts = [on for on in block.all("on") if on.body is not None]
     for host in hosts:
-        volumes = [host, *host.all("volume"), block, *block.all("volume")]
+        scopes = [host, *host.all("volume"), block, *block.all("volume")]
         for keyword in ("device", "disk"):
-            for outer in volumes:
-                for directive in outer.all(keyword):
+            for scope in scopes:
+                for directive in scope.all(keyword):
                     if directive.body is None and directive.value and directive.words[-1] not in ("none", "/dev/null"):
                         value = re.sub(r"^/dev/drbd|minor\s+", "", directive.words[-1])
-                        yield keyword, host.value, _volume_suffix(outer), value, directive
-        for outer in volumes:
-            for directive in outer.all("meta-disk"):
+                        yield keyword, host.value, _volume_suffix(scope), value, directive
+        for scope in scopes:
+            for directive in scope.all("meta-disk"):
                 if "internal" not in directive.words:
-                    yield "meta-disk", host.value, _volume_suffix(outer), "".join(directive.words[1:]), directive
+                    yield "meta-disk", host.value, _volume_suffix(scope), "".join(directive.words[1:]), directive
         for directive in host.all("address"):
             yield "address", host.value, "", directive.words[-1], directive
 
@@ -68,7 +69,7 @@ def _connection_hosts(connection: Directive) -> list[str]:
 def _defines(block: Directive, host: Directive, keyword: str) -> bool:
     """Return whether the resource ``block`` sets ``keyword`` for ``host``. A section of that name does not count."""
     scopes = (block, host, *block.all("volume"), *host.all("volume"))
-    return any(directive.body is None for outer in scopes for directive in outer.all(keyword))
+    return any(directive.body is None for scope in scopes for directive in scope.all(keyword))
 
 
 @rule("drbd-refuses", "drbdadm(8): conflicting use of an address, a device or a disk", SHOWN_BY_POWER_LOSS)
@@ -228,10 +229,9 @@ def _inconsistent_addresses(
             first_network, first_location = networks.setdefault(
                 (short_name(on.value), _ip_address(other)), (_network_prefix(address), resource.file.at(address))
             )
-            if host != short_name(on.value) or (first_network == _network_prefix(other) != _network_prefix(address)):
-                wrong.append(
-                    (resource.file.at(address), location if host != short_name(on.value) else first_location, address)
-                )
+            belongs_to_other_host = host != short_name(on.value)
+            if belongs_to_other_host or first_network == _network_prefix(other) != _network_prefix(address):
+                wrong.append((resource.file.at(address), location if belongs_to_other_host else first_location, address))
         if wrong:
             yield diagnostic_at(
                 *(location for location, _, _ in wrong),
@@ -291,7 +291,7 @@ def check_stacked_resource(config: SourceConfig, _budget: float) -> Iterator[Dia
     for resource in drbd_resources(config):
         for block in resource.block.all("stacked-on-top-of"):
             address = block.last("address")
-            ip = re.sub(r":\d+$", "", address.words[-1]) if address else ""
+            ip = _ip_address(address) if address else ""
             if block.value not in known:
                 yield diagnostic_at(
                     resource.file.at(block),
@@ -365,10 +365,10 @@ def check_connections(config: SourceConfig, _budget: float) -> Iterator[Diagnost
     # Stacked resources are connected through the hosts of their lower resources.
     for resource in (resource for resource in drbd_resources(config) if not resource.is_stacked):
         hosts = {
-            short_name(keyword): on
+            short_name(host_name): on
             for on in resource.block.all("on")
             if on.body is not None
-            for keyword in on.words[1:]
+            for host_name in on.words[1:]
         }
         seen: dict[str, Directive] = {}
         for on in hosts.values():

@@ -10,7 +10,11 @@ from fenceline.config.lint.drbd.resource_view import drbd_resources
 from fenceline.config.source.source_config import SourceConfig
 
 _MIN_RESYNC_BYTES_PER_S = 1024 * 1024  # at this rate a terabyte takes twelve days
+#: Bytes per unit suffix of a rate.
 _RATE_UNITS = {"": 1024, "k": 1024, "m": 1024**2, "g": 1024**3}
+#: DRBD's defaults. It measures ``timeout`` in tenths of a second, and ping-int and connect-int in seconds.
+_DEFAULT_TIMEOUT_TENTHS = 60
+_DEFAULT_INTERVAL_S = 10
 
 
 def _integer_or(text: str, default: int) -> int:
@@ -22,14 +26,15 @@ def _integer_or(text: str, default: int) -> int:
     "drbd.conf(5): timeout, lower than connect-int and ping-int; c-max-rate, resync-rate",
     SHOWN_BY_POWER_LOSS,
 )
-def drbd_times(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
+def check_timeouts_and_resync_rate(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """DRBD's network timeout is not shorter than ping-int and connect-int, or its resync rate is very low."""
     seen = set()
     for resource in drbd_resources(config):
         for file, directive in resource.all(("net",), "timeout")[-1:]:
             for keyword in ("ping-int", "connect-int"):
-                interval_s = _integer_or(resource.value(("net",), keyword), 10)
-                if _integer_or(directive.value, 60) >= 10 * interval_s and file.at(directive) not in seen:
+                interval_s = _integer_or(resource.value(("net",), keyword), _DEFAULT_INTERVAL_S)
+                timeout_tenths = _integer_or(directive.value, _DEFAULT_TIMEOUT_TENTHS)
+                if timeout_tenths >= 10 * interval_s and file.at(directive) not in seen:
                     seen.add(file.at(directive))
                     yield diagnostic_at(
                         file.at(directive),

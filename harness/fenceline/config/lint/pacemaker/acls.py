@@ -26,7 +26,8 @@ def _roles_and_assignments(cib: Cib) -> tuple[dict[str, str], list[tuple[str, st
         for target in block.all("acl_target", "acl_group")
         for role in target.all("role")
     ]
-    for number, line in logical_lines(cib.source) if not defined and cib.source.text.lstrip()[:1] != "<" else ():
+    is_script = cib.source.text.lstrip()[:1] != "<"
+    for number, line in logical_lines(cib.source) if is_script and not defined else ():
         defined |= dict.fromkeys(_ROLE.findall(line), cib.source.at(number))
         assignments += [
             (name, role.removeprefix("role:"), cib.source.at(number))

@@ -17,7 +17,6 @@ _ADDRESS_PARAMETERS = {
     "iSCSITarget": "portals",
     "pgsql": "master_ip",
     "SendArp": "ip",
-    "ldirectord": "",
     "nvmet-port": "addr",
     "Route": "source",
     "named": "monitor_ip",
@@ -62,12 +61,8 @@ def check_label_length(config: CibConfig, _budget: float) -> Iterator[Diagnostic
     """The label of an IPaddr2 resource, including the interface name, exceeds the kernel's limit."""
     for resource in config.cib.resources:
         label = f"{resource.value('nic')}:{resource.value('iflabel')}"
-        if (
-            resource.type == "IPaddr2"
-            and resource.value("iflabel")
-            and label.count(":") == 1
-            and len(label) > MAX_LABEL_LENGTH
-        ):
+        has_label = resource.type == "IPaddr2" and resource.value("iflabel")
+        if has_label and label.count(":") == 1 and len(label) > MAX_LABEL_LENGTH:
             yield diagnostic_at(
                 resource.parameters["iflabel"][1],
                 message=(

@@ -12,11 +12,11 @@ from fenceline.config.lint.diagnostic import SHOWN_BY_POWER_LOSS, Diagnostic, ci
 from fenceline.config.source.cib_view import Primitive
 from fenceline.config.source.source_config import CibConfig
 
-_MAX_REPLICAS = 4096
+_MAX_REPLICAS = 4096  # A limit on the input, because the check lists the address of every replica.
 
 
 def _bundles(config: CibConfig) -> Iterator[tuple[Element, Element | None, int]]:
-    """Yield each bundle, its ``check_bundle_network`` element and its number of containers."""
+    """Yield each bundle, its ``network`` element and its number of containers."""
     for bundle in (
         bundle for block in config.cib.as_written.all("resources") for bundle in block.walk() if bundle.tag == "bundle"
     ):

@@ -21,6 +21,7 @@ from fenceline.config.source.agent_catalog import GUEST_AGENTS
 from fenceline.config.source.custom_agents import minimum_timeout_s
 from fenceline.config.source.source_config import CibConfig
 
+#: Zero, with an optional unit.
 _ZERO = r"0+(\.0+)?\s*[a-z]*"
 #: {cluster property: (pattern of its harmful values, consequence)}
 _PROPERTIES = {
@@ -107,15 +108,15 @@ def check_harmful_values(config: CibConfig, _budget: float) -> Iterator[Diagnost
 def check_shutdown_escalation(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     """shutdown-escalation is shorter than a stop timeout, so Pacemaker may exit while a resource still runs."""
     setting = config.option("shutdown-escalation")
-    slowest = max(
+    longest_stop_s, slowest_id = max(
         ((op.timeout, resource.id) for resource in config.cib.resources for op in resource.ops("stop")),
         default=(0.0, ""),
     )
-    if setting is not None and 0 < (parse_seconds(setting.value) or 0.0) < slowest[0]:
+    if setting is not None and 0 < (parse_seconds(setting.value) or 0.0) < longest_stop_s:
         yield diagnostic_at(
             setting.location,
             message=(
-                f"shutdown-escalation is {setting.value}, but {slowest[1]} may take {slowest[0]:g} s to stop: "
+                f"shutdown-escalation is {setting.value}, but {slowest_id} may take {longest_stop_s:g} s to stop: "
                 "Pacemaker exits first and leaves it running"
             ),
         )

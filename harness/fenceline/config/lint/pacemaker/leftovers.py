@@ -124,7 +124,8 @@ def check_automatic_failback(config: CibConfig, _budget: float) -> Iterator[Diag
         score = score_or_zero(constraint.get("score"))
         # A stickiness of 1 per resource shows no intent: pcs sets it on every new cluster.
         outweighs = score >= INFINITY or score > stickiness > len(sticky_resources)
-        if sticky_resources and outweighs and constraint.get("node") and not constraint.get("id").startswith("cli-"):
+        prefers_node = constraint.get("node") and not constraint.get("id").startswith("cli-")
+        if sticky_resources and outweighs and prefers_node:
             comparison = (
                 "all other nodes"
                 if score >= INFINITY
@@ -154,17 +155,17 @@ def check_missing_stickiness(config: CibConfig, _budget: float) -> Iterator[Diag
         for resource in cib.resources
         if score_or_zero(resource.meta.get("resource-stickiness", ("0", ""))[0])
     }
-    free = [
+    movable_services = [
         members
         for unit, members in colocated_services(cib).items()
         if unit not in cib.clones.keys() | cib.constrained_ids | sticky
         and not placed & {unit, *(resource.id for resource in members)}
     ]
-    if len(free) > 1 and len(config.members) > 1:
+    if len(movable_services) > 1 and len(config.members) > 1:
         yield diagnostic_at(
-            *(members[0].location for members in free),
+            *(members[0].location for members in movable_services),
             message=(
-                f"{' and '.join(members[0].top_level_id for members in free)} have no resource-stickiness, so "
+                f"{' and '.join(members[0].top_level_id for members in movable_services)} have no resource-stickiness, so "
                 "Pacemaker spreads them evenly: when a lost node returns, one of them moves there, with a second "
                 "outage"
             ),

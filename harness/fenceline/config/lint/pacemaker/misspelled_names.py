@@ -14,7 +14,7 @@ from fenceline.config.source.agent_catalog import KNOWN_PORTS
 from fenceline.config.source.source_config import CibConfig, SourceConfig
 from fenceline.config.source.typos import intended_name
 
-_UNITS = {
+_SYSTEMD_UNITS = {
     *DAEMONS,
     *KNOWN_PORTS,
     "libvirtd",
@@ -31,7 +31,7 @@ _UNITS = {
     "iscsi",
     "varnish",
 }
-_AGENTS = {name.rpartition(":")[2] for name in ADVISED_TIMEOUTS_S}
+_OCF_AGENTS = {name.rpartition(":")[2] for name in ADVISED_TIMEOUTS_S}
 #: The known agents of each resource class.
 _AGENTS_BY_CLASS = {
     "stonith": {
@@ -49,7 +49,7 @@ _AGENTS_BY_CLASS = {
         "fence_zvm",
         "fence_rsb",
     },
-    **dict.fromkeys(("systemd", "lsb", "service"), _UNITS),
+    **dict.fromkeys(("systemd", "lsb", "service"), _SYSTEMD_UNITS),
 }
 _SCORE = re.compile(r"[+-]?(\d+(\.\d*)?|INF(INITY)?)", re.IGNORECASE)  # Pacemaker ignores the digits after a dot.
 _SCORE_OPTIONS = ("migration-threshold", "resource-stickiness", "priority")
@@ -67,7 +67,7 @@ _DURATION_OPTIONS = (
 def check_agent_names(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """The name of a resource agent or systemd unit is misspelt."""
     service_text = " ".join(file.source.text + file.name for file in config.service_files)
-    scripts = {*_UNITS, "Filesystem", "IPaddr", "IPaddr2", "drbddisk", "LVM", "MailTo"}
+    scripts = {*_SYSTEMD_UNITS, "Filesystem", "IPaddr", "IPaddr2", "drbddisk", "LVM", "MailTo"}
     for file in config.haresources:
         for line, tokens in file.lines:
             for name in (name.partition("::")[0] for name in tokens[1:]):
@@ -77,7 +77,7 @@ def check_agent_names(config: SourceConfig, _budget: float) -> Iterator[Diagnost
                         message=f"{name} does not exist (did you mean {intended}?): the resource never starts",
                     )
     for resource in config.cib.primitives if config.cib else ():
-        known = _AGENTS if resource.provider == "heartbeat" else _AGENTS_BY_CLASS.get(resource.kind, ())
+        known = _OCF_AGENTS if resource.provider == "heartbeat" else _AGENTS_BY_CLASS.get(resource.kind, ())
         intended = intended_name(resource.type.removesuffix(".service"), known)
         if intended and resource.type not in service_text:
             yield diagnostic_at(
@@ -99,12 +99,12 @@ def check_numeric_values(config: CibConfig, _budget: float) -> Iterator[Diagnost
         for option, (value, location) in settings.items()
     }
     for location, (option, value) in options.items():
-        if value and (
-            (option in _SCORE_OPTIONS and not _SCORE.fullmatch(value))
-            or (
-                option in _DURATION_OPTIONS and parse_seconds(value) is None and not re.fullmatch(r"-\d+\w*|P.*", value)
-            )
-        ):
+        is_bad_score = option in _SCORE_OPTIONS and not _SCORE.fullmatch(value)
+        # Pacemaker also accepts negative durations, and ISO 8601 durations such as PT5M.
+        is_bad_duration = (
+            option in _DURATION_OPTIONS and parse_seconds(value) is None and not re.fullmatch(r"-\d+\w*|P.*", value)
+        )
+        if value and (is_bad_score or is_bad_duration):
             yield diagnostic_at(
                 location,
                 message=(

@@ -91,11 +91,9 @@ def intended_option(name: str, known: list[str]) -> str:
 
     Agents accept a hyphen for an underscore. Pacemaker does not: 2.1.5 knows failure-timeout, but not failure_timeout.
     """
-    if (
-        name in known
-        or known not in (_KNOWN_NAMES["properties"], _KNOWN_NAMES["meta"])
-        and (name.replace("_", "-") in known or name.replace("-", "_") in known)
-    ):
+    is_agent_parameter = known not in (_KNOWN_NAMES["properties"], _KNOWN_NAMES["meta"])
+    differs_only_in_separator = name.replace("_", "-") in known or name.replace("-", "_") in known
+    if name in known or (is_agent_parameter and differs_only_in_separator):
         return ""
     normalized = {candidate.lower().replace("_", "-"): candidate for candidate in known}
     similar = get_close_matches(name.lower().replace("_", "-"), normalized, 1, 0.87)
@@ -173,7 +171,9 @@ def check_misspelled_options(config: CibConfig, _budget: float) -> Iterator[Diag
                 booleans.PACEMAKER.spellings if option in _KNOWN_NAMES["booleans"] else VALID_VALUES.get(option, ())
             )
             is_checked = known in (_KNOWN_NAMES["properties"], _KNOWN_NAMES["meta"], _KNOWN_NAMES["LVM-activate"])
-            if is_checked and valid_values and value and value[0] != "#" and value.lower() not in valid_values:
+            is_literal = value and not value.startswith("#")  # As opposed to "#default".
+            is_invalid = valid_values and value.lower() not in valid_values
+            if is_checked and is_literal and is_invalid:
                 yield diagnostic_at(
                     location,
                     message=(

@@ -14,7 +14,7 @@ from fenceline.config.source.source_config import CibConfig
     "Pacemaker Explained, cluster options: no-quorum-policy",
     f"{SHOWN_BY_PARTITION}, or most nodes lose their power",
 )
-def no_quorum_policy(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
+def check_no_quorum_policy(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     """no-quorum-policy is ignore although a majority exists, or is not freeze although the cluster uses DLM."""
     setting = config.option("no-quorum-policy")
     value = setting.value.lower() if setting else "stop"
@@ -27,12 +27,8 @@ def no_quorum_policy(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
             ),
         )
     lock_managers = [resource for resource in config.cib.resources if resource.type in ("controld", "o2cb")]
-    if (
-        setting is None
-        and "no-quorum-policy" in misspelled_options(config)
-        or setting
-        and value not in VALID_VALUES["no-quorum-policy"]
-    ):
+    is_name_misspelled = setting is None and "no-quorum-policy" in misspelled_options(config)
+    if is_name_misspelled or value not in VALID_VALUES["no-quorum-policy"]:
         return  # word-unknown reports the typo
     if value in ("stop", "suicide", "fence") and lock_managers:
         location = setting.location if setting else lock_managers[0].location

@@ -32,7 +32,7 @@ def unknown_nodes(config: SourceConfig, constraint: Element) -> list[str]:
     "Pacemaker Explained, constraints: a constraint on an unknown resource has no effect",
     SHOWN_BY_STANDBY,
 )
-def constraint_unknown(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
+def check_constraint_references(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     """A constraint names a resource or node that does not exist."""
     cib = config.cib
     known = {
@@ -42,6 +42,7 @@ def constraint_unknown(config: CibConfig, _budget: float) -> Iterator[Diagnostic
         if element.get("id")
     }
     lines = cib.source.text.splitlines()
+    # A line that the parser did not understand may define the resource.
     note_matches = (re.match(r"[^:]+:(\d+): ", note) for note in config.unread)
     unread = [lines[int(match[1]) - 1] for match in note_matches if match and int(match[1]) <= len(lines)]
     constraints_by_resource: dict[str, list[Element]] = {}
@@ -111,7 +112,7 @@ _REQUIRED_PARAMETERS = {
 
 
 @cib_rule("parameter-missing", "the agent's metadata: required parameters; resource templates", SHOWN_BY_POWER_LOSS)
-def parameter_missing(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
+def check_required_parameters(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     """A resource lacks a required parameter, or names a template that does not exist."""
     cib = config.cib
     templates = [primitive.get("id") for primitive in cib.as_written.walk() if primitive.tag == "template"]

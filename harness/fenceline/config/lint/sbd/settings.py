@@ -1,4 +1,4 @@
-"""Rules for SBD: its devices, its timeouts, and whether it runs."""
+"""Rules for SBD (fencing by watchdog and by poison pills on a shared disk): its devices, timeouts and status."""
 
 from __future__ import annotations
 
@@ -11,14 +11,16 @@ from fenceline.config.lint.diagnostic import SHOWN_BY_HANG, Diagnostic, cib_rule
 from fenceline.config.source.fence_devices import is_sbd
 from fenceline.config.source.source_config import CibConfig, SourceConfig
 
-_BY_ISOLATION = "all networks of the active node are cut, those to its disks too"
-_MIN_WATCHDOG_S = 3.0  # the default is 5 s
+_SHOWN_BY_ISOLATION = "all networks of the active node are cut, those to its disks too"
+_MIN_WATCHDOG_S = 3.0
+_DEFAULT_WATCHDOG_S = 5.0
+_DEFAULT_SYNC_TIMEOUT_S = 30.0  # corosync-qdevice(8)
 #: Separators that people put between devices. Only the semicolon is valid.
 _DEVICE_SEPARATORS = r"[;,\s]+"
 
 
-@rule("sbd-msgwait", "sbd(8): msgwait is at least 2 x the watchdog's timeout", _BY_ISOLATION)
-def sbd_msgwait(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
+@rule("sbd-msgwait", "sbd(8): msgwait is at least 2 x the watchdog's timeout", _SHOWN_BY_ISOLATION)
+def check_msgwait(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """SBD's msgwait is less than twice the watchdog timeout, so fencing may be confirmed too early."""
     short = [
         (disk, values)
@@ -38,8 +40,8 @@ def sbd_msgwait(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
         )
 
 
-@rule("sbd-watchdog-short", "sbd(8): the watchdog's timeout is longer than a path takes to fail", _BY_ISOLATION)
-def sbd_watchdog_short(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
+@rule("sbd-watchdog-short", "sbd(8): the watchdog's timeout is longer than a path takes to fail", _SHOWN_BY_ISOLATION)
+def check_short_watchdog_timeout(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """The SBD watchdog timeout is so short that a brief disk delay resets the node."""
     timeouts = [
         (values["watchdog"].value, values["watchdog"].location) for _, values in config.sbd_dump if "watchdog" in values
@@ -58,8 +60,8 @@ def sbd_watchdog_short(config: SourceConfig, _budget: float) -> Iterator[Diagnos
         )
 
 
-@rule("sbd-disks", "sbd(8): one disk or three", _BY_ISOLATION)
-def sbd_disks(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
+@rule("sbd-disks", "sbd(8): one disk or three", _SHOWN_BY_ISOLATION)
+def check_device_list(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """SBD has two devices, a repeated or malformed device, a device that holds data, or no device on two nodes."""
     sysconfig = config.sbd_settings
     if sysconfig is None:
@@ -117,16 +119,18 @@ def sbd_disks(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
 @cib_rule(
     "sbd-watchdog-timeout", "Pacemaker Explained, cluster options: stonith-watchdog-timeout; sbd(8)", SHOWN_BY_HANG
 )
-def sbd_watchdog_timeout(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
+def check_diskless_timeouts(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     """The timeouts of diskless SBD are missing or too short for the watchdog or the quorum device."""
     option, sysconfig = config.option("stonith-watchdog-timeout"), config.sbd_settings
     wait_s = (parse_seconds(option.value) if option else None) or 0.0
     lines = sysconfig.all("sbd_watchdog_timeout") if sysconfig else []
-    watchdog_s = (parse_seconds(lines[-1][1][0]) if lines and lines[-1][1] else None) or 5.0
+    watchdog_s = (parse_seconds(lines[-1][1][0]) if lines and lines[-1][1] else None) or _DEFAULT_WATCHDOG_S
     if sysconfig is None or any(sysconfig.all("sbd_device")) or config.cib.devices:
         return
     sync_timeout = config.corosync.last("quorum", "device", "sync_timeout") if config.corosync else None
-    sync_timeout_s = float(sync_timeout.value) / 1000 if sync_timeout and sync_timeout.value.isdigit() else 30.0
+    sync_timeout_s = (
+        float(sync_timeout.value) / 1000 if sync_timeout and sync_timeout.value.isdigit() else _DEFAULT_SYNC_TIMEOUT_S
+    )
     if config.has_quorum_device and watchdog_s <= sync_timeout_s and lines:
         yield diagnostic_at(
             sysconfig.at(lines[-1][0]),
@@ -158,7 +162,7 @@ def sbd_watchdog_timeout(config: CibConfig, _budget: float) -> Iterator[Diagnost
 @cib_rule(
     "sbd-not-running", "Pacemaker Explained, cluster options: have-watchdog is set by SBD when it runs", SHOWN_BY_HANG
 )
-def sbd_not_running(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
+def check_sbd_running(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     """The cluster relies on SBD, but have-watchdog shows that sbd does not run."""
     have_watchdog = config.option("have-watchdog")
     if have_watchdog is not None and not config.cib.is_on("have-watchdog", True):
@@ -184,17 +188,16 @@ def sbd_not_running(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
                 )
 
 
-@rule("sbd-settings", "sbd(8): SBD_DEVICE, SBD_PACEMAKER", _BY_ISOLATION)
-def sbd_settings(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
+@rule("sbd-settings", "sbd(8): SBD_DEVICE, SBD_PACEMAKER", _SHOWN_BY_ISOLATION)
+def check_devices_and_pacemaker_integration(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """An SBD device is uninitialized, unstably named or not the fence device's, or SBD_PACEMAKER is off."""
     sysconfig = config.sbd_settings
     if sysconfig is None:
         return
     initialized = {disk for disk, _ in config.sbd_dump}
     for line, values in sysconfig.all("sbd_device"):
-        uninitialized = [
-            path for path in re.split(_DEVICE_SEPARATORS, " ".join(values)) if path and path not in initialized
-        ]
+        paths = [path for path in re.split(_DEVICE_SEPARATORS, " ".join(values)) if path]
+        uninitialized = [path for path in paths if path not in initialized]
         # A disk may have several names, so report a name only if others match the dump.
         if uninitialized and len(uninitialized) < len(initialized):
             yield diagnostic_at(
@@ -204,11 +207,7 @@ def sbd_settings(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
                     f"{', '.join(sorted(initialized))}): sbd does not start, or runs with one disk fewer"
                 ),
             )
-        unstable = [
-            path
-            for path in re.split(_DEVICE_SEPARATORS, " ".join(values))
-            if re.fullmatch(r"/dev/(sd[a-z]+|vd[a-z]+|dm-)\d*", path)
-        ]
+        unstable = [path for path in paths if re.fullmatch(r"/dev/(sd[a-z]+|vd[a-z]+|dm-)\d*", path)]
         if unstable:
             yield diagnostic_at(
                 sysconfig.at(line),
@@ -217,12 +216,12 @@ def sbd_settings(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
                     "may be a different disk. Use a name in /dev/disk/by-id"
                 ),
             )
-        watched = {path for path in re.split(_DEVICE_SEPARATORS, " ".join(values)) if path}
+        watched = set(paths)
         for device in config.cib.devices if config.cib else ():
-            written = {
-                path for path in re.split(r"[;,\s]+", device.value("sbd_device") or device.value("devices")) if path
-            }
-            if is_sbd(device) and written and watched and written != watched:
+            device_list = device.value("sbd_device") or device.value("devices")
+            written = {path for path in re.split(_DEVICE_SEPARATORS, device_list) if path}
+            disks_differ = written and watched and written != watched
+            if is_sbd(device) and disks_differ:
                 yield diagnostic_at(
                     next(
                         device.parameters[parameter][1]

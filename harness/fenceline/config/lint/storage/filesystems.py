@@ -16,6 +16,7 @@ from fenceline.config.source.source_config import SourceConfig, has_cib
 
 #: Applications that write to their service's disk, by their names in Heartbeat and cman.
 _WRITING_APPLICATION = re.compile(r"mysqld?|mariadb|postgres\S*|postfix|dovecot|oracledb|orainstance|mongod")
+#: Captures the type (group 1 for ``mkfs.TYPE``, group 2 for ``-t TYPE``) and the device (group 3).
 _MKFS_COMMAND = re.compile(
     r"[^#]*\bmkfs(?:\.(\w+)|\s+(?:-t|--type)[ =]?(\w+))\s(?:[^;&|#]*\s)?[\"']?(/dev/[^\s\"';&|]+)"
 )
@@ -54,6 +55,7 @@ def _legacy_services(config: SourceConfig) -> Iterator[tuple[list[tuple[str, str
     """Yield ``([(mount options, location)], names of all resources)`` for each Heartbeat and cman service."""
     for file in config.haresources:
         for line, tokens in file.lines:
+            # Filesystem::DEVICE::DIRECTORY::TYPE::OPTIONS
             parts = [token.split("::") for token in tokens[1:]]
             yield (
                 [

@@ -15,7 +15,7 @@ from fenceline.config.source.source_config import SourceConfig
     "mount(8), nfs(5): soft; ext4(5), xfs(5): barrier",
     "the active node loses its power while records are written",
 )
-def mount_loses_writes(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
+def check_unsafe_mount_options(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A mount option (nobarrier or soft) can silently lose writes."""
     mounted = [
         (resource.parameters["options"][1], resource.value("fstype"), resource.value("options"))
@@ -57,10 +57,10 @@ def mount_loses_writes(config: SourceConfig, _budget: float) -> Iterator[Diagnos
 
 @rule(
     "mounted-from-itself",
-    "nfs(5); the kernel's NFS server: a mount from its own node may never end",
+    "nfs(5); the kernel's NFS server: a mount on the server's own node can deadlock",
     SHOWN_BY_POWER_LOSS,
 )
-def mounted_from_itself(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
+def check_mount_from_own_vip(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A cluster node mounts an NFS export from the cluster's own VIP, which can deadlock in a failover."""
     vips = floating_addresses(config)
     devices = [(location, device) for device, _, location in mounted_devices(config)]

@@ -15,7 +15,7 @@ from fenceline.config.source.source_config import BlockFile, CibConfig, SourceCo
 from fenceline.config.source.typos import intended_name
 from fenceline.core.errors import FencelineError
 
-_BY_STORAGE_LOSS = "the storage is cut off from the active node"
+_SHOWN_BY_STORAGE_LOSS = "the storage is cut off from the active node"
 _SECTION_START = re.compile(r"^\s*(defaults|devices|multipaths|blacklist)\s*\{", re.MULTILINE)
 
 
@@ -32,8 +32,8 @@ def _disk_sections(file: BlockFile) -> Iterator[Directive]:
     return (disk for block in file.root.all("multipaths") for disk in block.all("multipath") if disk.body is not None)
 
 
-@rule("paths-queue-for-ever", "multipath.conf(5): no_path_retry", _BY_STORAGE_LOSS, severity="note")
-def paths_queue_for_ever(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
+@rule("paths-queue-for-ever", "multipath.conf(5): no_path_retry", _SHOWN_BY_STORAGE_LOSS, severity="note")
+def check_endless_queueing(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """Multipath queues writes for ever when all paths are lost, which blocks the failover."""
     for source, number, line in numbered_lines(
         file for file in config.service_files if _SECTION_START.search(file.source.text)
@@ -64,7 +64,7 @@ def check_duplicate_multipath_entry(config: SourceConfig, _budget: float) -> Ite
                     )
 
 
-@rule("disk-left-out", "multipath.conf(5): blacklist, blacklist_exceptions", _BY_STORAGE_LOSS)
+@rule("disk-left-out", "multipath.conf(5): blacklist, blacklist_exceptions", _SHOWN_BY_STORAGE_LOSS)
 def check_blacklisted_disk(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A disk that has a multipath entry is on the blacklist."""
     for file in _multipath_files(config):
@@ -92,7 +92,7 @@ def check_blacklisted_disk(config: SourceConfig, _budget: float) -> Iterator[Dia
 
 
 @cib_rule("alias-unknown", "multipath.conf(5): alias, user_friendly_names", SHOWN_BY_POWER_LOSS)
-def alias_unknown(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
+def check_undefined_alias(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     """A resource uses a /dev/mapper name that multipath.conf does not define."""
     files = list(_multipath_files(config))
     aliases = {

@@ -162,15 +162,12 @@ def check_export_clients(config: SourceConfig, _budget: float) -> Iterator[Diagn
 def check_nfs_state_directory(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     """An NFS server fails over with its disk, but keeps its client state on the local node."""
     for resource in config.cib.resources:
-        if (
-            resource.type == "nfsserver"
-            and resource.clone is None
-            and not resource.value("nfs_shared_infodir")
-            and any(
-                other.type == "Filesystem" and other.top_level_id == resource.top_level_id
-                for other in config.cib.resources
-            )
-        ):
+        if resource.type != "nfsserver" or resource.clone is not None:
+            continue
+        has_disk = any(
+            other.type == "Filesystem" and other.top_level_id == resource.top_level_id for other in config.cib.resources
+        )
+        if has_disk and not resource.value("nfs_shared_infodir"):
             yield diagnostic_at(
                 resource.location,
                 message=(

@@ -37,30 +37,22 @@ def check_nfs_server_settings(config: SourceConfig, _budget: float) -> Iterator[
             if section == "nfsd" and re.match(r"vers[\d.]+$", key) and booleans.NFS.is_false(value)
         }
         for source, number, line in numbered_lines(config.files if disabled_versions else ()):
+            # An NFS mount with a version option, in fstab, in XML or on a command line.
             match = re.search(r"(?:^[^#]*\snfs4?\s.*|type=[\"']?nfs4?\b.*|-t nfs4?\b.*)\b(?:nfs)?vers=([\d.]+)", line)
             if match is None:
                 continue
             mounts_vip = any(re.search(rf"(?<![\d.]){re.escape(address)}:", line) for address in vips)
-            version = (
-                next(
-                    (
-                        candidate
-                        for candidate in (match[1], match[1].partition(".")[0])
-                        if candidate in disabled_versions
-                    ),
-                    "",
-                )
-                if mounts_vip
-                else ""
-            )
-            if version:
+            major_version = match[1].partition(".")[0]
+            version = next((candidate for candidate in (match[1], major_version) if candidate in disabled_versions), "")
+            if mounts_vip and version:
                 yield diagnostic_at(
                     disabled_versions[version],
                     source.at(number),
                     message=f"vers{version} is off, but clients mount with version {match[1]}: the server refuses them",
                 )
         value, location = settings.get(("nfsd", "host"), ("", ""))
-        if value and vips and value not in vips and re.match(r"127\.|localhost|[\d.]+$", value):
+        is_fixed_address = value not in vips and re.match(r"127\.|localhost|[\d.]+$", value)
+        if vips and is_fixed_address:
             yield diagnostic_at(
                 location,
                 message=(

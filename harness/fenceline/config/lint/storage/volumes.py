@@ -17,44 +17,27 @@ from fenceline.config.lint.diagnostic import (
 from fenceline.config.source.input_files import numbered_lines
 from fenceline.config.source.source_config import CibConfig, SourceConfig, nodes_of
 
+#: (pattern of a line in lvm.conf, the vg_access_mode that it breaks, consequence)
+_HARMFUL_LVM_SETTINGS = (
+    (r'system_id_source\s*=\s*"?none', "system_id", "no node has a system ID, so no node can own the volume group"),
+    (r"use_lvmlockd\s*=\s*0", "lvmlockd", "LVM does not use lvmlockd and refuses the shared volume group"),
+    (
+        r'extra_system_ids\s*=\s*\[\s*"',
+        "system_id",
+        "this node may take volume groups that another node owns, so two nodes can activate one at once",
+    ),
+)
+#: Matches ``filter = [ "r|.*|" ]``, with any delimiter.
+_REJECT_ALL_FILTER = r'(global_)?filter\s*=\s*\[\s*"r(.)\.\*\2"\s*,?\s*\]'
+
 
 @rule("lvm-settings", "lvm.conf(5): system_id_source, use_lvmlockd; ocf_heartbeat_LVM-activate(7)", SHOWN_BY_POWER_LOSS)
-def lvm_settings(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
+def check_lvm_conf(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """lvm.conf disables the locking or ownership method that the cluster's volume groups use."""
     modes = {resource.value("vg_access_mode") for resource in config.cib.resources} if config.cib else set()
-    harmful = (
-        [
-            (
-                r'system_id_source\s*=\s*"?none',
-                "system_id",
-                "no node has a system ID, so no node can own the volume group",
-            )
-        ]
-        if "system_id" in modes
-        else []
-    )
-    harmful += (
-        [(r"use_lvmlockd\s*=\s*0", "lvmlockd", "LVM does not use lvmlockd and refuses the shared volume group")]
-        if "lvmlockd" in modes
-        else []
-    )
-    harmful += (
-        [
-            (
-                r'extra_system_ids\s*=\s*\[\s*"',
-                "system_id",
-                "this node may take volume groups that another node owns, so two nodes can activate one at once",
-            )
-        ]
-        if "system_id" in modes
-        else []
-    )
+    harmful = [(pattern, mode, consequence) for pattern, mode, consequence in _HARMFUL_LVM_SETTINGS if mode in modes]
     harmful += [
-        (
-            r'(global_)?filter\s*=\s*\[\s*"r(.)\.\*\2"\s*,?\s*\]',
-            mode,
-            "LVM rejects every disk and does not find the volume group",
-        )
+        (_REJECT_ALL_FILTER, mode, "LVM rejects every disk and does not find the volume group")
         for mode in sorted(modes - {""})[:1]
     ]
     for source, number, line in numbered_lines(config.service_files):
@@ -70,7 +53,7 @@ def lvm_settings(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     "lvm.conf(5): auto_activation_volume_list, volume_list; Red Hat, Configuring HA LVM",
     SHOWN_BY_REJOIN,
 )
-def volume_group_at_boot(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
+def check_activation_at_boot(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     """Every node activates a clustered volume group at boot, or no node may activate it."""
     managed = [resource for resource in config.cib.resources if resource.type in ("LVM", "LVM-activate")]
     groups = {resource.value("vgname") or resource.value("volgrpname") for resource in managed} - {""}
@@ -96,8 +79,14 @@ def volume_group_at_boot(config: CibConfig, _budget: float) -> Iterator[Diagnost
             )
     for source, number, line in numbered_lines(config.service_files if groups else ()):
         match = re.match(r"\s*(?:activation/)?(auto_activation_volume_list|volume_list)\s*=\s*\[([^]]*)\]", line)
-        listed = set(re.findall(r'"([^"/]+)', match[2])) if match else set()
-        if match and match[1].startswith("auto") and groups & listed:
+        if not match:
+            continue
+        listed = set(re.findall(r'"([^"/]+)', match[2]))
+        is_volume_list = match[1] == "volume_list"
+        allows_by_tag = any(name.startswith("@") for name in listed) or any(
+            "tagging" in resource.value("vg_access_mode") for resource in config.cib.resources
+        )
+        if not is_volume_list and groups & listed:
             yield diagnostic_at(
                 source.at(number),
                 message=(
@@ -105,7 +94,7 @@ def volume_group_at_boot(config: CibConfig, _budget: float) -> Iterator[Diagnost
                     "activates it: it is active on two nodes at once"
                 ),
             )
-        elif match and match[1] == "volume_list" and tagged & listed:
+        elif is_volume_list and tagged & listed:
             yield diagnostic_at(
                 source.at(number),
                 message=(
@@ -113,13 +102,7 @@ def volume_group_at_boot(config: CibConfig, _budget: float) -> Iterator[Diagnost
                     "regardless of its tag, so it is active on two nodes at once"
                 ),
             )
-        elif (
-            match
-            and match[1] == "volume_list"
-            and not any(name.startswith("@") for name in listed)
-            and groups - listed
-            and not any("tagging" in resource.value("vg_access_mode") for resource in config.cib.resources)
-        ):
+        elif is_volume_list and groups - listed and not allows_by_tag:
             yield diagnostic_at(
                 source.at(number),
                 message=f"{' '.join(sorted(groups - listed))} is not in volume_list: no node can activate it",
@@ -155,7 +138,7 @@ def check_lvm_locking_type(config: SourceConfig, _budget: float) -> Iterator[Dia
 
 
 @rule("array-at-boot", "mdadm.conf(5): ARRAY, AUTO; ocf_heartbeat_mdraid(7): mdadm_conf", SHOWN_BY_REJOIN)
-def array_at_boot(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
+def check_raid_assembly_at_boot(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """Every node assembles a cluster-managed RAID array at boot."""
     arrays = {
         resource.value("md_dev") or resource.value("raiddev"): resource
@@ -199,8 +182,9 @@ def check_cluster_filesystem_creation(config: SourceConfig, _budget: float) -> I
                 ),
             )
         node_count = len(nodes_of(config.corosync)) if config.corosync else len(config.members)
-        # OCFS2 defaults to 4 to 8 slots
-        if command and node_count > int(journals[1] if journals else 1 if is_gfs else node_count):
+        # mkfs.gfs2 creates one journal by default. OCFS2's default of 4 to 8 slots is taken to be enough.
+        default_journals = 1 if is_gfs else node_count
+        if command and node_count > (int(journals[1]) if journals else default_journals):
             yield diagnostic_at(
                 source.at(number),
                 message=(

@@ -1,4 +1,7 @@
-"""Rules for resources that need both a colocation and an order constraint, with the right role and action."""
+"""Rules for resources that need both a colocation and an order constraint, with the right role and action.
+
+A *unit* is the id of a top-level resource: a group, a clone or a standalone primitive.
+"""
 
 from __future__ import annotations
 
@@ -7,7 +10,7 @@ from collections.abc import Iterable, Iterator
 from fenceline.config.formats.cib.values import score_or_zero
 from fenceline.config.formats.xml_tree import Element
 from fenceline.config.lint.diagnostic import SHOWN_BY_KILL, SHOWN_BY_TAKEOVER, Diagnostic, cib_rule, diagnostic_at, rule
-from fenceline.config.lint.pacemaker.constraints.prerequisites import HELPER_AGENTS
+from fenceline.config.lint.pacemaker.constraints.prerequisites import HELPER_AGENTS, is_mandatory_order
 from fenceline.config.source.agent_catalog import ADDRESS_AGENTS, STORAGE_AGENTS, WEB_SERVER
 from fenceline.config.source.cib_view import Cib
 from fenceline.config.source.source_config import CibConfig, SourceConfig
@@ -55,21 +58,21 @@ def _constraint_values(cib: Cib, constraint: Element, end: str, key: str) -> dic
     } or {cib.top_level_id_of(constraint.get(end)): constraint.get(f"{end}-{key}")}
 
 
-def _is_remote_service_address(cib: Cib, unit: str, together: dict[str, set[str]]) -> bool:
+def _is_remote_service_address(cib: Cib, unit: str, colocated_with: dict[str, set[str]]) -> bool:
     """Return whether ``unit`` is the address of another service, which is reached over the network."""
     return all(resource.type in ADDRESS_AGENTS for resource in cib.primitives_in[unit]) and any(
         resource.type not in (*STORAGE_AGENTS, *HELPER_AGENTS)
-        for other in together.get(unit, ())
+        for other in colocated_with.get(unit, ())
         for resource in cib.primitives_in.get(other, ())
     )
 
 
-def _uses_address_of(cib: Cib, web: str, other: str, together: dict[str, set[str]]) -> bool:
+def _uses_address_of(cib: Cib, web: str, other: str, colocated_with: dict[str, set[str]]) -> bool:
     """Return whether the web server ``web`` has no address of its own, so that clients use the address of ``other``."""
     web_has_address, other_has_address = (
         any(
             resource.type in ADDRESS_AGENTS
-            for name in (unit, *together.get(unit, ()))
+            for name in (unit, *colocated_with.get(unit, ()))
             for resource in cib.primitives_in.get(name, ())
         )
         for unit in (web, other)
@@ -90,7 +93,7 @@ def _uses_address_of(cib: Cib, web: str, other: str, together: dict[str, set[str
 def check_order_without_colocation(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     """A resource is ordered after one that it needs locally, but is not colocated with it."""
     cib = config.cib
-    together = _connected_components(
+    colocated_with = _connected_components(
         pair
         for constraint in cib.constraints("rsc_colocation")
         if score_or_zero(constraint.get("score", "INFINITY")) > 0
@@ -98,24 +101,20 @@ def check_order_without_colocation(config: CibConfig, _budget: float) -> Iterato
     )
     apart = _anti_colocated_pairs(cib)
     for constraint in cib.constraints("rsc_order"):
-        if constraint.get("kind", "Mandatory").lower() != "mandatory" or constraint.get("score", "INFINITY") == "0":
+        if not is_mandatory_order(constraint):
             continue
         for then, first in cib.dependencies(constraint):
             # A clone instance may have failed, or may not have mounted yet, on one of the nodes.
             may_be_absent = not _is_anonymous_clone(cib, first) or (
                 then not in cib.clones and any(resource.type == "Filesystem" for resource in cib.primitives_in[first])
             )
-            is_needed_locally = _uses_address_of(cib, then, first, together) or (
-                is_node_local(cib, first) and not _is_remote_service_address(cib, first, together)
+            is_needed_locally = _uses_address_of(cib, then, first, colocated_with) or (
+                is_node_local(cib, first) and not _is_remote_service_address(cib, first, colocated_with)
             )
-            if (
-                then != first
-                and is_needed_locally
-                and may_be_absent
-                and then in cib.primitives_in
-                and first not in together.get(then, ())
-                and frozenset((then, first)) not in apart
-            ):
+            is_other_unit = then != first and then in cib.primitives_in
+            has_colocation = first in colocated_with.get(then, ()) or frozenset((then, first)) in apart
+            needs_colocation = is_other_unit and is_needed_locally and may_be_absent
+            if needs_colocation and not has_colocation:
                 yield diagnostic_at(
                     cib.at(constraint),
                     message=(
@@ -132,7 +131,7 @@ def check_order_without_colocation(config: CibConfig, _budget: float) -> Iterato
 def check_address_without_colocation(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     """An address is ordered after a service, but is not colocated with it."""
     cib = config.cib
-    together = _connected_components(
+    colocated_with = _connected_components(
         pair
         for constraint in cib.constraints("rsc_colocation")
         if score_or_zero(constraint.get("score", "INFINITY")) >= 0
@@ -150,12 +149,10 @@ def check_address_without_colocation(config: CibConfig, _budget: float) -> Itera
                 and then_members
                 and all(resource.type in ADDRESS_AGENTS for resource in then_members)
             )
-            if (
-                is_address
-                and first in cib.clones
-                and first not in together.get(then, ())
-                and any(resource.type not in (*STORAGE_AGENTS, "ping", "pingd") for resource in first_members)
-            ):
+            is_cloned_service = first in cib.clones and any(
+                resource.type not in (*STORAGE_AGENTS, "ping", "pingd") for resource in first_members
+            )
+            if is_address and is_cloned_service and first not in colocated_with.get(then, ()):
                 instance = "the promoted instance" if cib.is_promotable(first) else "an instance"
                 yield diagnostic_at(
                     cib.at(constraint),
@@ -167,15 +164,14 @@ def check_address_without_colocation(config: CibConfig, _budget: float) -> Itera
                 continue
             colocated_types = [
                 resource.type
-                for name in (first, *together.get(first, ()))
+                for name in (first, *colocated_with.get(first, ()))
                 for resource in cib.primitives_in.get(name, ())
             ]
-            is_service_address = (
-                is_address and first_members and first not in cib.clones and not is_node_local(cib, first)
-            )
+            is_plain_service = first_members and first not in cib.clones and not is_node_local(cib, first)
+            is_service_address = is_address and is_plain_service
             if (
                 is_service_address
-                and then not in together
+                and then not in colocated_with
                 and not set(colocated_types) & {*ADDRESS_AGENTS, *HELPER_AGENTS}
             ):
                 yield diagnostic_at(
@@ -205,13 +201,13 @@ def check_unconstrained_address(config: CibConfig, _budget: float) -> Iterator[D
         for name in cib.location_targets(constraint)
         if any(element.get("attribute").startswith("master-") for element in constraint.walk())
     }
+    if len(databases) != 1 or databases[0] in colocated:
+        return
     for unit, members in cib.primitives_in.items():
         if (
-            len(databases) == 1
-            and unit == members[0].top_level_id
+            unit == members[0].top_level_id
             and unit not in cib.constrained_ids | cib.clones.keys() | bound
             and all(resource.type in ADDRESS_AGENTS for resource in members)
-            and databases[0] not in colocated
         ):
             yield diagnostic_at(
                 members[0].location,
@@ -315,13 +311,9 @@ def check_colocation_role(config: CibConfig, _budget: float) -> Iterator[Diagnos
                 or any(resource.type == "drbd" for resource in cib.primitives_in.get(clone, ()))
                 or any(resource.type in ADDRESS_AGENTS for resource in cib.primitives_in.get(unit, ()))
             )
-            if (
-                cib.is_promotable(clone)
-                and needs_promoted
-                and unit != clone
-                and score_or_zero(constraint.get("score", "INFINITY")) > 0
-                and roles.get(clone, "").lower() in ANY_ROLE
-            ):
+            is_colocated = unit != clone and score_or_zero(constraint.get("score", "INFINITY")) > 0
+            accepts_any_instance = cib.is_promotable(clone) and roles.get(clone, "").lower() in ANY_ROLE
+            if needs_promoted and is_colocated and accepts_any_instance:
                 yield diagnostic_at(
                     cib.at(constraint),
                     message=(
@@ -381,12 +373,10 @@ def check_order_after_promotion(config: SourceConfig, _budget: float) -> Iterato
                 ),
                 None,
             )
-            if (
-                cib.is_promotable(clone)
-                and consequence
-                and constraint.get("kind", "Mandatory").lower() == "mandatory"
-                and actions.get(clone, "").lower() in ("", "start")
-            ):
+            waits_only_for_start = (
+                constraint.get("kind", "Mandatory").lower() == "mandatory" and actions.get(clone, "").lower() in ("", "start")
+            )
+            if cib.is_promotable(clone) and consequence and waits_only_for_start:
                 yield diagnostic_at(
                     cib.at(constraint),
                     message=f"{constraint.get('then') or unit} waits for the start of "
@@ -402,22 +392,22 @@ def check_order_cycle(config: CibConfig, _budget: float) -> Iterator[Diagnostic]
     orders = [
         (then, first, constraint)
         for constraint in cib.constraints("rsc_order")
-        if constraint.get("kind", "Mandatory").lower() == "mandatory" and constraint.get("score", "INFINITY") != "0"
+        if is_mandatory_order(constraint)
         for then, first in cib.dependencies(constraint)
         if then != first
     ]
-    after: dict[str, set[str]] = {}
+    waits_for: dict[str, set[str]] = {}
     for then, first, constraint in orders:
         seen, queue = {first}, [first]
         for name in queue:  # The list grows during the iteration.
-            queue += after.get(name, set()) - seen
-            seen |= after.get(name, set())
+            queue += waits_for.get(name, set()) - seen
+            seen |= waits_for.get(name, set())
         if then in seen:
             yield diagnostic_at(
                 cib.at(constraint), message=f"{then} waits for {first}, which waits for {then}: neither starts"
             )
         else:
-            after.setdefault(then, set()).add(first)
+            waits_for.setdefault(then, set()).add(first)
 
 
 def _connected_components(pairs: Iterable[tuple[str, str]]) -> dict[str, set[str]]:

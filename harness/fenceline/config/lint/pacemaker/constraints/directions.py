@@ -1,4 +1,7 @@
-"""Rules for order and colocation constraints whose direction, score or action is not what was meant."""
+"""Rules for order and colocation constraints whose direction, score or action is not what was meant.
+
+A *unit* is the id of a top-level resource: a group, a clone or a standalone primitive.
+"""
 
 from __future__ import annotations
 
@@ -8,17 +11,19 @@ from collections.abc import Iterator
 from fenceline.config.formats.cib.values import INFINITY, is_true, score_or_zero
 from fenceline.config.lint.diagnostic import SHOWN_BY_MOVE, SHOWN_BY_TAKEOVER, Diagnostic, cib_rule, diagnostic_at
 from fenceline.config.lint.pacemaker.constraints.dependencies import ANY_ROLE, is_node_local, is_storage
-from fenceline.config.lint.pacemaker.constraints.prerequisites import dependencies
+from fenceline.config.lint.pacemaker.constraints.prerequisites import dependencies, is_mandatory_order
 from fenceline.config.source.source_config import CibConfig
 
 
 def _unit_dependencies(config: CibConfig) -> set[tuple[str, str]]:
-    """Return (unit, unit that it needs on the same node) pairs, from paths, devices and orders after local
-    resources."""
+    """Return (unit, unit that it needs on the same node) pairs.
+
+    They follow from paths and devices, and from orders after storage, addresses and exports.
+    """
     cib = config.cib
     pairs = {(resource.top_level_id, prerequisite.top_level_id) for resource, prerequisite in dependencies(cib)}
     for order in cib.constraints("rsc_order"):
-        if order.get("kind", "Mandatory").lower() == "mandatory" and order.get("score", "INFINITY") != "0":
+        if is_mandatory_order(order):
             pairs |= {(then, first) for then, first in cib.dependencies(order) if is_node_local(cib, first)}
     return {(unit, prerequisite) for unit, prerequisite in pairs if unit != prerequisite}
 
@@ -29,10 +34,8 @@ def check_negative_storage_colocation(config: CibConfig, _budget: float) -> Iter
     cib = config.cib
     needed = _unit_dependencies(config)
     for colocation in cib.constraints("rsc_colocation"):
-        if score_or_zero(colocation.get("score", "INFINITY")) < 0 and colocation.get("with-rsc-role").lower() not in (
-            "slave",
-            "unpromoted",
-        ):
+        is_negative = score_or_zero(colocation.get("score", "INFINITY")) < 0
+        if is_negative and colocation.get("with-rsc-role").lower() not in ("slave", "unpromoted"):
             for unit, other_unit in cib.dependencies(colocation):
                 if {(unit, other_unit), (other_unit, unit)} & needed:
                     yield diagnostic_at(
@@ -54,16 +57,14 @@ def check_reversed_colocation(config: CibConfig, _budget: float) -> Iterator[Dia
     pairs = {pair for colocation in cib.constraints("rsc_colocation") for pair in cib.dependencies(colocation)}
     for colocation in cib.constraints("rsc_colocation"):
         unit, with_unit = cib.top_level_id_of(colocation.get("rsc")), cib.top_level_id_of(colocation.get("with-rsc"))
-        if (
-            colocation.get("rsc-role").lower() in ("master", "promoted")
-            and cib.is_promotable(unit)
-            and with_unit in cib.primitives_in
-            and with_unit not in cib.clones
-            and score_or_zero(colocation.get("score", "INFINITY")) >= INFINITY
-            # All conntrackd instances know the same connections, so its promoted role may follow the VIP.
-            and (with_unit, unit) not in pairs
-            and not any(resource.type == "conntrackd" for resource in cib.primitives_in[unit])
-        ):
+        places_promoted_role = colocation.get("rsc-role").lower() in ("master", "promoted") and cib.is_promotable(unit)
+        follows_plain_resource = with_unit in cib.primitives_in and with_unit not in cib.clones
+        is_mandatory = score_or_zero(colocation.get("score", "INFINITY")) >= INFINITY
+        if not (places_promoted_role and follows_plain_resource and is_mandatory):
+            continue
+        # All conntrackd instances know the same connections, so its promoted role may follow the VIP.
+        is_conntrackd = any(resource.type == "conntrackd" for resource in cib.primitives_in.get(unit, ()))
+        if (with_unit, unit) not in pairs and not is_conntrackd:
             yield diagnostic_at(
                 cib.at(colocation),
                 message=(
@@ -132,13 +133,9 @@ def check_missing_then_action(config: CibConfig, _budget: float) -> Iterator[Dia
     cib = config.cib
     for order in cib.constraints("rsc_order"):
         action, then = order.get("first-action").lower(), cib.top_level_id_of(order.get("then"))
-        if (
-            action in ("promote", "demote")
-            and then in cib.primitives_in
-            and not order.get("then-action")
-            and not cib.is_promotable(then)
-            and order.get("kind", "Mandatory").lower() != "optional"
-        ):
+        inherits_role_action = action in ("promote", "demote") and not order.get("then-action")
+        has_no_roles = then in cib.primitives_in and not cib.is_promotable(then)
+        if inherits_role_action and has_no_roles and order.get("kind", "Mandatory").lower() != "optional":
             yield diagnostic_at(
                 cib.at(order),
                 message=(
@@ -152,7 +149,7 @@ def check_missing_then_action(config: CibConfig, _budget: float) -> Iterator[Dia
 @cib_rule(
     "order-against-colocation", "Pacemaker Explained, constraints: a dependent resource starts later", SHOWN_BY_TAKEOVER
 )
-def order_against_colocation(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
+def check_order_against_colocation(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     """A file system or other local resource starts after a resource that is colocated with it."""
     cib = config.cib
     colocated = {
@@ -166,18 +163,13 @@ def order_against_colocation(config: CibConfig, _budget: float) -> Iterator[Diag
         for then, first in cib.dependencies(order):
             if first in cib.clones and then not in cib.clones:
                 continue  # clone-follows-one reports this
-            if (
-                (first, then) in colocated
-                and (then, first) not in colocated
-                and is_node_local(cib, then)
-                and not is_node_local(cib, first)
-                and (first, then) not in needed
-                and not cib.is_promotable(first)
-                and not any(
-                    re.search("clvm|dlm|lock|multipath|iscsi", member.type)
-                    for member in cib.primitives_in.get(first, ())
-                )
-            ):
+            first_follows_then = (first, then) in colocated and (then, first) not in colocated
+            only_then_is_local = is_node_local(cib, then) and not is_node_local(cib, first)
+            provides_storage = cib.is_promotable(first) or any(
+                re.search("clvm|dlm|lock|multipath|iscsi", member.type) for member in cib.primitives_in.get(first, ())
+            )
+            is_exempt = provides_storage or (first, then) in needed
+            if first_follows_then and only_then_is_local and not is_exempt:
                 yield diagnostic_at(
                     cib.at(order),
                     message=(

@@ -1,4 +1,7 @@
-"""Rule for services that have no node to fail over to."""
+"""Rule for services that have no node to fail over to.
+
+A *unit* is the id of a top-level resource: a group, a clone or a standalone primitive.
+"""
 
 from __future__ import annotations
 
@@ -14,7 +17,7 @@ from fenceline.config.source.source_config import CibConfig
 
 
 @cib_rule("no-other-node", "Pacemaker Explained, location constraints", SHOWN_BY_POWER_LOSS)
-def no_other_node(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
+def check_failover_targets(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     """A service can run, or be promoted, on at most one node, so it cannot fail over.
 
     The rule accepts a layout in which each node has its own service of the same kind. Another rule reports bans left by
@@ -30,18 +33,19 @@ def no_other_node(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
         )
         return
     for name, clone in cib.clones.items():
-        clone_max = cib.meta_of(clone).get("clone-max", ("", ""))
+        clone_max, clone_max_location = cib.meta_of(clone).get("clone-max", ("", ""))
         # A stacked DRBD resource runs only where the lower one is promoted.
         is_stacked = any(
             dependent == name for entry in cib.constraints("rsc_colocation") for dependent, _ in cib.dependencies(entry)
         ) or any(
-            constraint.is_stacked
-            and constraint.block.value in {member.value("drbd_resource") for member in cib.primitives_in.get(name, ())}
-            for constraint in drbd_resources(config)
+            drbd.is_stacked
+            and drbd.block.value in {member.value("drbd_resource") for member in cib.primitives_in.get(name, ())}
+            for drbd in drbd_resources(config)
         )
-        if clone_max[0] == "1" and cib.is_promotable(name) and len(config.members) > 1 and not is_stacked:
+        needs_second_instance = cib.is_promotable(name) and len(config.members) > 1 and not is_stacked
+        if clone_max == "1" and needs_second_instance:
             yield diagnostic_at(
-                clone_max[1],
+                clone_max_location,
                 message=(
                     f"{name} has only one instance (clone-max=1): there is no other instance to promote when it is lost"
                 ),
@@ -53,18 +57,15 @@ def no_other_node(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
             if dependency == name != dependent
         }
         nodes = allowed_nodes(config, {name, *(member.id for member in cib.primitives_in.get(name, ()))})
+        is_cloned_storage = is_storage(cib, name) and not cib.is_promotable(name)
+        has_too_few_instances = clone_max.isdigit() and int(clone_max) < len(nodes)
         # A single instance with a single dependent behaves like a plain resource.
-        if (
-            is_storage(cib, name)
-            and not cib.is_promotable(name)
-            and clone_max[0].isdigit()
-            and int(clone_max[0]) < len(nodes)
-            and (len(dependents) > 1 or (dependents and clone_max[0] != "1"))
-        ):
+        restricts_dependents = len(dependents) > 1 or (dependents and clone_max != "1")
+        if is_cloned_storage and has_too_few_instances and restricts_dependents:
             yield diagnostic_at(
-                clone_max[1],
+                clone_max_location,
                 message=(
-                    f"{name} has clone-max={clone_max[0]}, but {len(nodes)} nodes may run it: "
+                    f"{name} has clone-max={clone_max}, but {len(nodes)} nodes may run it: "
                     f"{', '.join(sorted(dependents))} cannot move to the other nodes"
                 ),
             )
@@ -86,7 +87,9 @@ def no_other_node(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
         constraints = [
             constraint for constraint in cib.constraints("rsc_location") if cib.location_targets(constraint) & names
         ]
-        if not nodes and not cib.remotes and not any(map(is_leftover, constraints)):
+        if any(map(is_leftover, constraints)):
+            continue
+        if not nodes and not cib.remotes:
             yield diagnostic_at(
                 *(map(cib.at, constraints) if constraints else [cib.primitives_in[unit][0].location]),
                 message=f"no node may run {unit}: "
@@ -96,7 +99,7 @@ def no_other_node(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
                     else "symmetric-cluster is off, and no location constraint allows it"
                 ),
             )
-        elif len(nodes) == 1 and len(config.members) > 1 and constraints and not any(map(is_leftover, constraints)):
+        elif len(nodes) == 1 and len(config.members) > 1 and constraints:
             # An opt-in cluster has no bans, so report the constraints that allow it.
             pinned[unit] = nodes[0], [constraint for constraint in constraints if _is_ban(constraint)] or constraints
     for unit, (node, constraints) in pinned.items():

@@ -57,12 +57,10 @@ def check_constraints_within_group(config: CibConfig, _budget: float) -> Iterato
             ),
             None,
         )
-        if (
-            container
-            and is_order
-            and constraint.get("kind", "Mandatory") == "Mandatory"
-            and constraint.get("score") != "0"
-        ):
+        is_mandatory_order = (
+            is_order and constraint.get("kind", "Mandatory") == "Mandatory" and constraint.get("score") != "0"
+        )
+        if container and is_mandatory_order:
             yield diagnostic_at(
                 cib.at(constraint),
                 message=(
@@ -74,10 +72,8 @@ def check_constraints_within_group(config: CibConfig, _budget: float) -> Iterato
             continue
         names = [resource.id for resource in group]
         if (
-            is_order
+            is_mandatory_order
             and names.index(dependent) < names.index(primary)
-            and constraint.get("kind", "Mandatory") == "Mandatory"
-            and constraint.get("score", "INFINITY") != "0"
             and constraint.get("first-action") in ("", "start")
         ):
             yield diagnostic_at(

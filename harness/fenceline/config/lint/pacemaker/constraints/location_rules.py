@@ -37,7 +37,8 @@ _AGENTS_WITH_UNKNOWN_ATTRIBUTES = re.compile(
 def _is_set_elsewhere(config: CibConfig, name: str) -> bool:
     """Return whether an agent or an input script may set the attribute ``name`` at run time."""
     if name.startswith("runs_ers_"):  # SAP enqueue replication; the suffix is the system id.
-        return any(resource.value("InstanceName").startswith(f"{name[9:]}_") for resource in config.cib.resources)
+        system_id = name.removeprefix("runs_ers_")
+        return any(resource.value("InstanceName").startswith(f"{system_id}_") for resource in config.cib.resources)
     for resource in config.cib.resources:
         attribute = _attribute_set_by(resource) if resource.type in _ATTRIBUTE_AGENTS else ""
         if attribute and (name == attribute if resource.type == "ethmonitor" else name.startswith(attribute)):
@@ -83,14 +84,10 @@ def check_undefined_attribute(config: CibConfig, _budget: float) -> Iterator[Dia
         seen: set[str] = set()
         for expression in constraint.walk():
             name, value = expression.get("attribute"), expression.get("value")
-            # Pacemaker sets these itself: fail counts and promotion scores.
-            if (
-                expression.tag != "expression"
-                or not name
-                or not cib.nodes
-                or re.match(r"#|fail-count-|last-failure-|master-|promotion-", name)
-            ):
+            if expression.tag != "expression" or not name or not cib.nodes:
                 continue
+            if re.match(r"#|fail-count-|last-failure-|master-|promotion-", name):
+                continue  # Pacemaker sets these attributes itself.
             if expression.get("value-source") not in ("", "literal") or _is_set_elsewhere(config, name):
                 continue
             if name not in values and re.search(rf"(?<![\w-]){re.escape(name)}=", cib.source.text):
@@ -178,12 +175,13 @@ def check_ping_attribute(config: CibConfig, _budget: float) -> Iterator[Diagnost
         maximum = natural_number(resource.value("multiplier", "1")) * len(targets)
         for constraint, condition in uses:
             threshold, operation = natural_number(condition.get("value")), condition.get("operation")
-            if targets and (
-                (operation == "lt" and threshold > maximum)
-                or (operation == "lte" and threshold >= maximum > 0)
-                or (operation == "gt" and threshold >= maximum)
-                or (operation == "gte" and threshold > maximum)
-            ):
+            exceeds_maximum = {
+                "lt": threshold > maximum,
+                "lte": threshold >= maximum > 0,
+                "gt": threshold >= maximum,
+                "gte": threshold > maximum,
+            }.get(operation, False)
+            if targets and exceeds_maximum:
                 yield diagnostic_at(
                     cib.at(condition),
                     cib.at(constraint),
@@ -223,16 +221,14 @@ def check_unused_ping(config: CibConfig, _budget: float) -> Iterator[Diagnostic]
     referenced = " ".join(element.get(key) for element in cib.root.walk() for key in keys)
     for resource in cib.resources:
         name = resource.value("name", "pingd")
+        if resource.type not in ("ping", "pingd") or name in referenced:
+            continue
+        has_siblings = any(
+            other.top_level_id == resource.top_level_id and other is not resource for other in cib.resources
+        )
         # If failure_score is set or other resources depend on it, a failed monitor moves them.
-        if (
-            resource.type in ("ping", "pingd")
-            and name not in referenced
-            and resource.top_level_id not in cib.constrained_ids
-            and not resource.value("failure_score")
-            and not any(
-                other.top_level_id == resource.top_level_id and other is not resource for other in cib.resources
-            )
-        ):
+        has_effect = resource.top_level_id in cib.constrained_ids or resource.value("failure_score") or has_siblings
+        if not has_effect:
             yield diagnostic_at(
                 resource.location,
                 message=(

@@ -1,6 +1,7 @@
 """Dependencies between resources, and rules for constraints and groups that ignore them.
 
-The dependencies are derived from paths and devices, not from the constraints.
+The dependencies are derived from paths and devices, not from the constraints. A *unit* is a top-level resource: a
+group, a clone or a standalone primitive.
 """
 
 from __future__ import annotations
@@ -10,6 +11,7 @@ from collections.abc import Iterator
 
 from fenceline.config.formats.cib.values import INFINITY, score_or_zero
 from fenceline.config.formats.lvm_paths import parse_lvm_path
+from fenceline.config.formats.xml_tree import Element
 from fenceline.config.lint.diagnostic import SHOWN_BY_TAKEOVER, Diagnostic, cib_rule, diagnostic_at
 from fenceline.config.source.agent_catalog import ADDRESS_AGENTS, CLUSTER_FILESYSTEMS, STORAGE_AGENTS
 from fenceline.config.source.cib_view import Cib, Primitive
@@ -46,8 +48,13 @@ _PREREQUISITES = {
     "iSCSILogicalUnit": ("target_iqn", "iSCSITarget", "iqn"),
     "IPsrcaddr": ("ipaddress", "IPaddr2", "ip"),
     "Route": ("source", "IPaddr2", "ip"),
-    "named": ("monitor_ip", "IPaddr2", "ip"),
-}  # its start waits for an answer at that address
+    "named": ("monitor_ip", "IPaddr2", "ip"),  # Its start waits for an answer at that address.
+}
+
+
+def is_mandatory_order(order: Element) -> bool:
+    """Return whether an order constraint is mandatory. The old syntax makes it optional with a score of 0."""
+    return order.get("kind", "Mandatory").lower() == "mandatory" and order.get("score", "INFINITY") != "0"
 
 
 def mount_point(resource: Primitive) -> str:
@@ -68,26 +75,18 @@ def dependencies(cib: Cib) -> Iterator[tuple[Primitive, Primitive]]:
             yield from ((resource, prerequisite) for prerequisite in _device_providers(cib, resource))
         yield from ((resource, prerequisite) for prerequisite in _lock_managers(cib, resource))
         parameter, prerequisite_type, prerequisite_parameter = _PREREQUISITES.get(resource.type, ("", "", ""))
-        yield from (
-            (resource, prerequisite)
-            for prerequisite in cib.resources
-            if parameter
-            and prerequisite.type == prerequisite_type
-            and resource.value(parameter)
-            and resource.value(parameter) == prerequisite.value(prerequisite_parameter)
-        )
+        if parameter and (shared_value := resource.value(parameter)):
+            yield from (
+                (resource, prerequisite)
+                for prerequisite in cib.resources
+                if prerequisite.type == prerequisite_type and prerequisite.value(prerequisite_parameter) == shared_value
+            )
         values = [value for name, (value, _) in resource.parameters.items() if name != "device"]
         for prerequisite in mounts:
-            pattern = re.escape(mount_point(prerequisite))
-            if prerequisite is not resource and any(
-                re.search(
-                    rf"(?<![\w/.-]){pattern}/"
-                    if resource.type == "Filesystem"
-                    else rf"(?<![\w/.-]){pattern}(?![\w.-])",
-                    text,
-                )
-                for text in values
-            ):
+            # A file system depends only on a mount above its own directory. Other resources also use the mount itself.
+            path_end = "/" if resource.type == "Filesystem" else r"(?![\w.-])"
+            pattern = rf"(?<![\w/.-]){re.escape(mount_point(prerequisite))}{path_end}"
+            if prerequisite is not resource and any(re.search(pattern, text) for text in values):
                 yield resource, prerequisite
 
 
@@ -151,9 +150,7 @@ def is_constrained_to(cib: Cib, tag: str, start: str, target: str) -> bool:
     for constraint in cib.constraints(tag):
         if tag == "rsc_colocation" and score_or_zero(constraint.get("score", "INFINITY")) <= 0:
             continue
-        if tag == "rsc_order" and (
-            constraint.get("kind", "Mandatory").lower() != "mandatory" or constraint.get("score", "INFINITY") == "0"
-        ):
+        if tag == "rsc_order" and not is_mandatory_order(constraint):
             continue  # an optional order applies only when both start in the same transition
         for dependent, dependency in cib.dependencies(constraint):
             edges.setdefault(dependent, set()).add(dependency)
@@ -166,23 +163,25 @@ def is_constrained_to(cib: Cib, tag: str, start: str, target: str) -> bool:
     return target in seen
 
 
+def _needs_by_agent(resource: Primitive, prerequisite: Primitive) -> bool:
+    """Return whether the agents alone show that a group must start ``prerequisite`` before ``resource``."""
+    if prerequisite.type == "iscsi":
+        mounts_block_device = resource.type == "Filesystem" and resource.value("device").startswith("/dev/")
+        return mounts_block_device or resource.type in ("mdraid", "Raid1")
+    return prerequisite.type == "CTDB" and re.fullmatch(r"[sn]mbd?|samba|winbindd?", resource.type) is not None
+
+
 @cib_rule(
-    "group-out-of-order", "Pacemaker Explained, groups: started in the order in which they stand", SHOWN_BY_TAKEOVER
+    "group-out-of-order", "Pacemaker Explained, groups: members start in the listed order", SHOWN_BY_TAKEOVER
 )
-def group_out_of_order(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
+def check_group_order(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     """A group starts a resource before the storage or other resource that it needs."""
     cib = config.cib
     pairs = list(dependencies(cib)) + [
         (resource, prerequisite)
         for resource in cib.resources
         for prerequisite in cib.primitives_in.get(resource.top_level_id, ())
-        if (resource.type in ("mdraid", "Raid1") and prerequisite.type == "iscsi")
-        or (
-            resource.type == "Filesystem"
-            and prerequisite.type == "iscsi"
-            and resource.value("device").startswith("/dev/")
-        )
-        or (prerequisite.type == "CTDB" and re.fullmatch(r"[sn]mbd?|samba|winbindd?", resource.type))
+        if _needs_by_agent(resource, prerequisite)
     ]
     for members in {
         resource.top_level_id: cib.primitives_in[resource.top_level_id] for resource in cib.resources
@@ -227,12 +226,8 @@ def group_out_of_order(config: CibConfig, _budget: float) -> Iterator[Diagnostic
         services = [
             index for index, member in enumerate(members) if member.type not in (*STORAGE_AGENTS, *HELPER_AGENTS)
         ]
-        if (
-            mounts
-            and services
-            and services[-1] < mounts[0]
-            and not dependent_ids & {members[index].id for index in services}
-        ):
+        is_mounted_last = mounts and services and services[-1] < mounts[0]
+        if is_mounted_last and not dependent_ids & {members[index].id for index in services}:
             yield diagnostic_at(
                 *(members[index].location for index in services),
                 members[mounts[0]].location,
@@ -248,7 +243,7 @@ def group_out_of_order(config: CibConfig, _budget: float) -> Iterator[Diagnostic
     "Red Hat, Configuring an active/passive NFS server: the address starts after the exports",
     SHOWN_BY_TAKEOVER,
 )
-def address_before_exports(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
+def check_address_before_exports(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     """The address of an NFS server starts before its exports, so clients get stale file handles."""
     for name, members in config.cib.primitives_in.items():
         exports = [index for index, member in enumerate(members) if member.type == "exportfs"]
@@ -323,21 +318,17 @@ def check_missing_storage_constraint(config: CibConfig, _budget: float) -> Itera
     unconstrained: dict[str, list[Primitive]] = {}
     misspelled_pairs = [set(pair) for pair in misspelled_groups(cib).items()]
     for resource, prerequisite in dependencies(cib):
-        if (
-            resource.top_level_id == prerequisite.top_level_id
-            or (resource.top_level_id, prerequisite.top_level_id) in seen
-            or {resource.top_level_id, prerequisite.top_level_id} in misspelled_pairs
-        ):
+        unit, needed_unit = resource.top_level_id, prerequisite.top_level_id
+        if unit == needed_unit or (unit, needed_unit) in seen or {unit, needed_unit} in misspelled_pairs:
             continue
-        seen.add((resource.top_level_id, prerequisite.top_level_id))
-        if is_constrained_to(
-            cib, "rsc_order", prerequisite.top_level_id, resource.top_level_id
-        ) and not is_constrained_to(cib, "rsc_order", resource.top_level_id, prerequisite.top_level_id):
+        seen.add((unit, needed_unit))
+        is_reversed = is_constrained_to(cib, "rsc_order", needed_unit, unit)
+        if is_reversed and not is_constrained_to(cib, "rsc_order", unit, needed_unit):
             location = next(
                 (
                     cib.at(order)
                     for order in cib.constraints("rsc_order")
-                    if (prerequisite.top_level_id, resource.top_level_id) in cib.dependencies(order)
+                    if (needed_unit, unit) in cib.dependencies(order)
                 ),
                 resource.location,
             )
@@ -348,10 +339,7 @@ def check_missing_storage_constraint(config: CibConfig, _budget: float) -> Itera
                     f"round, so {resource.id} starts without it or fails"
                 ),
             )
-        elif not any(
-            is_constrained_to(cib, tag, resource.top_level_id, prerequisite.top_level_id)
-            for tag in ("rsc_order", "rsc_colocation")
-        ):
+        elif not any(is_constrained_to(cib, tag, unit, needed_unit) for tag in ("rsc_order", "rsc_colocation")):
             unconstrained.setdefault(prerequisite.id, [prerequisite]).append(resource)
     for prerequisite, *dependents in unconstrained.values():
         # If several resources need it, the prerequisite is the one that was forgotten: report it first.
@@ -368,7 +356,7 @@ def check_missing_storage_constraint(config: CibConfig, _budget: float) -> Itera
 
 
 @cib_rule("colocation-not-mandatory", "Pacemaker Explained, colocation: only INFINITY is mandatory", SHOWN_BY_TAKEOVER)
-def colocation_not_mandatory(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
+def check_advisory_colocation(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     """A colocation with required storage or with a promoted instance has a finite score, so it is only advisory."""
     cib = config.cib
     required = {(resource.top_level_id, prerequisite.top_level_id) for resource, prerequisite in dependencies(cib)}
@@ -382,31 +370,29 @@ def colocation_not_mandatory(config: CibConfig, _budget: float) -> Iterator[Diag
     for colocation in cib.constraints("rsc_colocation"):
         score = score_or_zero(colocation.get("score", "INFINITY"))
         for pair in cib.dependencies(colocation):
-            if 0 < score < INFINITY and (pair in required or pair[1] in drbd_units) and pair not in mandatory:
+            if not 0 < score < INFINITY or pair in mandatory:
+                continue
+            dependent, primary = pair
+            if pair in required or primary in drbd_units:
                 yield diagnostic_at(
                     cib.at(colocation),
                     message=(
-                        f"{pair[0]} needs {pair[1]}, but the colocation has the score {score}: a higher score can "
+                        f"{dependent} needs {primary}, but the colocation has the score {score}: a higher score can "
                         "place it on a node without its disk"
                     ),
                 )
                 continue
-            members = cib.primitives_in.get(pair[0], ())
+            members = cib.primitives_in.get(dependent, ())
             stickiness = sum(
                 score_or_zero(resource.meta.get("resource-stickiness", ("0", ""))[0]) for resource in members
             )
-            if (
-                0 < score < INFINITY
-                and score <= stickiness
-                and pair not in mandatory
-                and pair[0] not in cib.clones
-                and any(resource.type in ADDRESS_AGENTS for resource in members)
-                and colocation.get("with-rsc-role").lower() in ("master", "promoted")
-            ):
+            has_address = dependent not in cib.clones and any(resource.type in ADDRESS_AGENTS for resource in members)
+            follows_promoted = colocation.get("with-rsc-role").lower() in ("master", "promoted")
+            if has_address and follows_promoted and score <= stickiness:
                 yield diagnostic_at(
                     cib.at(colocation),
                     message=(
-                        f"{pair[0]} is colocated with the promoted {pair[1]} with a score of {score}, but its "
+                        f"{dependent} is colocated with the promoted {primary} with a score of {score}, but its "
                         f"stickiness is {min(stickiness, INFINITY)}: after a promotion on another node, the address "
                         "stays with a replica"
                     ),

@@ -19,20 +19,17 @@ def check_ineffective_set(config: CibConfig, _budget: float) -> Iterator[Diagnos
     for constraint in cib.constraints("rsc_colocation", "rsc_order"):
         sets = list(constraint.all("resource_set"))
         names = [ref.get("id") for block in sets for ref in block.all("resource_ref")]
-        if (
-            len(sets) != 1
-            or len(names) < 2
-            or constraint.get("kind").lower() == "serialize"
-            or is_true({"it": (sets[0].get("sequential"), "")}, "it", True)
-        ):
+        if len(sets) != 1 or len(names) < 2:
             continue
-        consequence = (
-            "they may start in any order"
-            if constraint.tag == "rsc_order"
-            else "they may run on different nodes"
-            if score_or_zero(constraint.get("score", "0")) > 0
-            else "they may run on the same node"
-        )
+        is_sequential = is_true({"sequential": (sets[0].get("sequential"), "")}, "sequential", True)
+        if is_sequential or constraint.get("kind").lower() == "serialize":
+            continue
+        if constraint.tag == "rsc_order":
+            consequence = "they may start in any order"
+        elif score_or_zero(constraint.get("score", "0")) > 0:
+            consequence = "they may run on different nodes"
+        else:
+            consequence = "they may run on the same node"
         yield diagnostic_at(
             cib.at(constraint),
             message=(

@@ -19,19 +19,25 @@ def _unconstrained_resources(cib: Cib) -> list[Primitive]:
     """Return the resources that are in no clone, share no group and occur in no constraint."""
     placed = {name for constraint in cib.constraints("rsc_location") for name in cib.location_targets(constraint)}
     misspelled = misspelled_groups(cib)  # Another rule reports these.
-    return [
+    standalone = [
         resource
         for resource in cib.resources
-        if resource.clone is None
-        and len(cib.primitives_in[resource.top_level_id]) == 1
-        and not resource.is_remote
-        and resource.top_level_id not in misspelled
+        if resource.clone is None and len(cib.primitives_in[resource.top_level_id]) == 1 and not resource.is_remote
+    ]
+    return [
+        resource
+        for resource in standalone
+        if resource.top_level_id not in misspelled
         and not {resource.id, resource.top_level_id} & (cib.constrained_ids | placed)
     ]
 
 
-def _missing_role(cib: Cib, resource: Primitive, group: list[Primitive], proxied: bool) -> str:
-    """Describe what ``group`` lacks that ``resource`` would provide. Return "" if it lacks nothing of the kind."""
+def _describe_missing_member(resource: Primitive, group: list[Primitive], proxied: bool) -> str:
+    """Describe what ``group`` lacks that ``resource`` would provide. Return "" if it lacks nothing of the kind.
+
+    Args:
+        proxied: Whether a web server forwards requests to a backend on its own node.
+    """
     services = [member for member in group if member.type not in (*STORAGE_AGENTS, *HELPER_AGENTS)]
     if resource.type in ADDRESS_AGENTS:
         has_address = any(member.type in (*ADDRESS_AGENTS, *HELPER_AGENTS) for member in group)
@@ -39,7 +45,9 @@ def _missing_role(cib: Cib, resource: Primitive, group: list[Primitive], proxied
             has_address and _ADMIN_ADDRESS_ID.search(resource.id)
         ):
             return ""  # The address is a duplicate, or is the cluster's administration address.
-        return "" if not services else "an address" if not has_address else "this address, although it has another"
+        if not services:
+            return ""
+        return "this address, although it has another" if has_address else "an address"
     if resource.type == "iscsi":
         disks = [
             member for member in group if member.value("device").startswith("/dev/") or member.type == "LVM-activate"
@@ -53,13 +61,9 @@ def _missing_role(cib: Cib, resource: Primitive, group: list[Primitive], proxied
         member.type == "Filesystem" for member in group
     )
     only_proxies = services and all(WEB_SERVER.match(member.type) for member in services)
-    return (
-        "a service"
-        if has_address_and_disk and not services
-        else "the backend of its proxy"
-        if proxied and only_proxies
-        else ""
-    )
+    if has_address_and_disk and not services:
+        return "a service"
+    return "the backend of its proxy" if proxied and only_proxies else ""
 
 
 @cib_rule(
@@ -79,12 +83,9 @@ def check_ungrouped_resource(config: CibConfig, _budget: float) -> Iterator[Diag
     proxied = any(
         re.search(r"proxy_pass\s+https?://(127\.|localhost)", file.source.text) for file in config.service_files
     )
-    if (
-        len(groups) == 1
-        and len(unconstrained) == 1
-        and not cib.clones
-        and (missing := _missing_role(cib, unconstrained[0], groups[0], proxied))
-    ):
+    if len(groups) != 1 or len(unconstrained) != 1 or cib.clones:
+        return
+    if missing := _describe_missing_member(unconstrained[0], groups[0], proxied):
         yield diagnostic_at(
             unconstrained[0].location,
             message=(

@@ -30,7 +30,7 @@ _NEEDS_ADDRESS = re.compile(
 )
 
 
-def _has(device: Primitive, setting: str) -> bool:
+def _has_setting(device: Primitive, setting: str) -> bool:
     return any(device.value(name) for name in _PARAMETER_ALIASES[setting])
 
 
@@ -43,11 +43,11 @@ def check_missing_parameters(config: CibConfig, _budget: float) -> Iterator[Diag
         missing = [
             setting
             for setting in _PARAMETER_ALIASES
-            if peers and not _has(device, setting) and all(_has(other, setting) for other in peers)
+            if peers and not _has_setting(device, setting) and all(_has_setting(other, setting) for other in peers)
         ]
         needs_address = device.type in BMC_AGENTS or _NEEDS_ADDRESS.fullmatch(device.type) is not None
         if (
-            not _has(device, "ip")
+            not _has_setting(device, "ip")
             and "ip" not in missing
             and (needs_address or any(setting in device.parameters for setting in _PARAMETER_ALIASES["ip"]))
         ):
@@ -99,12 +99,8 @@ def check_parameter_values(config: CibConfig, _budget: float) -> Iterator[Diagno
                     f"always waits {max_s:g} s, with no random part"
                 ),
             )
-        if (
-            device.value("pcmk_host_check") == "none"
-            and device.type in BMC_AGENTS
-            and len(fence_targets(device)) == 1
-            and len(config.members) > 1
-        ):
+        is_single_node_bmc = device.type in BMC_AGENTS and len(fence_targets(device)) == 1
+        if device.value("pcmk_host_check") == "none" and is_single_node_bmc and len(config.members) > 1:
             yield diagnostic_at(
                 device.parameters["pcmk_host_check"][1],
                 message=(

@@ -70,6 +70,11 @@ def _endpoint(device: Primitive) -> tuple[str, str, str]:
     return host, device.value("ipport"), device.value("port") or device.value("plug")
 
 
+def _is_asked_for_targets(device: Primitive) -> bool:
+    """Return whether Pacemaker sends status queries to a device without a host list, to learn which nodes it fences."""
+    return not device.type.startswith("external/") and device.value("pcmk_host_check") != "none"
+
+
 @cib_rule("one-bmc-for-all", "fence_ipmilan(8): ip; a BMC controls only its own machine", SHOWN_BY_HANG)
 def check_bmc_targets(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     """A BMC is used for several nodes, names no target, or has a node's own address."""
@@ -105,13 +110,7 @@ def check_bmc_targets(config: CibConfig, _budget: float) -> Iterator[Diagnostic]
                     "BMC always powers off its own machine, whichever node is the target"
                 ),
             )
-        elif (
-            not targets
-            and not fence_targets(device)
-            and len(members) > 1
-            and not device.type.startswith("external/")
-            and device.value("pcmk_host_check") != "none"
-        ):
+        elif not fence_targets(device) and len(members) > 1 and _is_asked_for_targets(device):
             yield diagnostic_at(
                 device.location,
                 message=(
@@ -273,12 +272,7 @@ def check_storage_only_fencing(config: CibConfig, _budget: float) -> Iterator[Di
     """Only storage is fenced, so a hung or isolated node keeps its floating addresses."""
     cib = config.cib
     by_address = address_resources(cib)
-    if (
-        has_fencing(cib)
-        and cib.devices
-        and all(device.type in RESERVATION_AGENTS for device in cib.devices)
-        and by_address
-    ):
+    if has_fencing(cib) and all(device.type in RESERVATION_AGENTS for device in cib.devices) and by_address:
         yield diagnostic_at(
             *(resource.location for resources in by_address.values() for resource in resources),
             message=(

@@ -21,13 +21,10 @@ def level_targets(cib: Cib, members: list[str], level: Element) -> tuple[str, li
         list is empty unless the level selects by attribute.
     """
     if name := level.get("target-attribute"):
-        value, attributes = (
-            level.get("target-value"),
-            {
-                node: cib.settings(element, "instance_attributes").get(name, ("", ""))
-                for node, element in cib.nodes.items()
-            },
-        )
+        value = level.get("target-value")
+        attributes = {
+            node: cib.settings(element, "instance_attributes").get(name, ("", "")) for node, element in cib.nodes.items()
+        }
         nodes = [node for node, (node_value, _) in attributes.items() if node_value == value]
         return f"nodes with {name}={value}", nodes, [attributes[node][1] for node in nodes]
     if pattern := level.get("target-pattern"):
@@ -51,16 +48,14 @@ def check_isolating_device(config: CibConfig, _budget: float) -> Iterator[Diagno
     for node in config.members if cib.is_on("stonith-enabled", True) else ():
         node_levels = [level for level in all_levels if node in level_targets(cib, config.members, level)[1]]
         names = {name for level in node_levels for name in level_devices(level)}
-        devices = [
-            device
-            for device in cib.devices
-            if (
-                device.id in names
-                if node_levels
-                else not fence_targets(device)
-                or short_name(node) in {short_name(host) for host in fence_targets(device)}
-            )
-        ]
+        if node_levels:
+            devices = [device for device in cib.devices if device.id in names]
+        else:
+            devices = [
+                device
+                for device in cib.devices
+                if not fence_targets(device) or short_name(node) in map(short_name, fence_targets(device))
+            ]
         if devices and all(device.type in NON_ISOLATING_AGENTS for device in devices):
             yield diagnostic_at(
                 *(map(cib.at, node_levels) if node_levels else [device.location for device in devices]),
@@ -88,12 +83,9 @@ def check_kdump_level(config: CibConfig, _budget: float) -> Iterator[Diagnostic]
             and level_targets(cib, config.members, other) == level_targets(cib, config.members, level)
         ]
         first = next((other for other in earlier if power_ids & set(level_devices(other))), None)
-        if (
-            names
-            and names <= kdump_ids
-            and first is not None
-            and not any(kdump_ids & set(level_devices(other)) for other in earlier)
-        ):
+        is_kdump_only = names and names <= kdump_ids
+        has_earlier_kdump = any(kdump_ids & set(level_devices(other)) for other in earlier)
+        if is_kdump_only and first is not None and not has_earlier_kdump:
             yield diagnostic_at(
                 cib.at(level),
                 cib.at(first),
@@ -138,6 +130,7 @@ def check_level_references(config: CibConfig, _budget: float) -> Iterator[Diagno
                     "uses only those"
                 ),
             )
+        # (device, index of a node that the device does not fence)
         wrong = [
             (name, index)
             for index, node in enumerate(nodes)

@@ -181,9 +181,9 @@ def check_delay_direction(config: CibConfig, budget: float) -> Iterator[Diagnost
         return
     if _swapped_device_locations(config, budget):
         return  # The devices' targets are swapped, which another rule reports.
-    home = next(iter(preferred))
-    other = next((name for name in delay_by_node if name != home), None)
-    if home in delay_by_node and other is not None and delay_by_node[other] > delay_by_node[home]:
+    preferred_node = next(iter(preferred))
+    other = next((name for name in delay_by_node if name != preferred_node), None)
+    if preferred_node in delay_by_node and other is not None and delay_by_node[other] > delay_by_node[preferred_node]:
         locations = next(
             (
                 (device.location, device.parameters.get("pcmk_delay_base", ("", device.location))[1])
@@ -195,7 +195,7 @@ def check_delay_direction(config: CibConfig, budget: float) -> Iterator[Diagnost
         yield diagnostic_at(
             *locations,
             message=(
-                f"the delay protects {other}, but the services prefer {home}: in a partition the active node is fenced"
+                f"the delay protects {other}, but the services prefer {preferred_node}: in a partition the active node is fenced"
             ),
         )
 
@@ -217,7 +217,7 @@ def check_device_on_target(config: CibConfig, _budget: float) -> Iterator[Diagno
     uncovered = set(config.members) - {host for candidate in cib.devices for host in fence_targets(candidate)}
     for device in cib.devices:
         targets = fence_targets(device)
-        usable_on = allowed_nodes(config, {device.id})
+        allowed_on = allowed_nodes(config, {device.id})
         if any(
             unknown_nodes(config, constraint)
             for constraint in cib.constraints("rsc_location")
@@ -230,7 +230,8 @@ def check_device_on_target(config: CibConfig, _budget: float) -> Iterator[Diagno
             continue  # The device contacts only the target itself, or a disk that all nodes share.
         if uncovered and (banned[device.id] == uncovered or len(cib.devices) == 1):
             continue  # The device is meant for a node that nothing fences, so its host list is what is wrong.
-        if len(targets) == 1 and targets[0] in config.members and targets[0] in usable_on and len(usable_on) > 1:
+        may_run_on_target = len(targets) == 1 and targets[0] in config.members and targets[0] in allowed_on
+        if may_run_on_target and len(allowed_on) > 1:
             # Bans from other nodes do not help, and are probably meant for the target.
             misplaced_bans = [
                 cib.at(constraint)
@@ -267,9 +268,11 @@ def check_device_usable(config: CibConfig, budget: float) -> Iterator[Diagnostic
             continue
         bans = [ban for ban in cib.constraints("rsc_location") if device.id in cib.location_targets(ban)]
         targets, usable_on = fence_targets(device), allowed_nodes(config, {device.id})
-        if not bans or len(usable_on) > 1 or (usable_on and usable_on[0] not in targets):
+        is_usable_by_other_node = len(usable_on) > 1 or (usable_on and usable_on[0] not in targets)
+        if not bans or is_usable_by_other_node:
             continue
-        if usable_on and (not covers_all_nodes or (len(targets) > 1 and device.type in BMC_AGENTS)):
+        has_wrong_host_list = not covers_all_nodes or (len(targets) > 1 and device.type in BMC_AGENTS)
+        if usable_on and has_wrong_host_list:
             continue  # Its host list is wrong, which another rule reports.
         others = [ban for ban in bans if ban.get("node") not in targets] or bans
         locations = [cib.at(ban) for ban in (*others, *(ban for ban in bans if ban not in others))]
@@ -302,6 +305,7 @@ def check_excessive_delay(config: CibConfig, _budget: float) -> Iterator[Diagnos
     if (priority_delay := config.option("priority-fencing-delay")) is not None:
         settings.append(("priority-fencing-delay", priority_delay.value, priority_delay.location))
     for option, value, location in settings if has_fencing(cib) else ():
+        # pcmk_delay_base may give one delay per node, as in "node1:0s;node2:30s".
         delay_s = max(
             (parse_seconds(part.rpartition(":")[2]) or 0.0 for part in re.split(r"[;\s]+", value)), default=0.0
         )
@@ -385,16 +389,13 @@ def check_fencing_timeout(config: CibConfig, _budget: float) -> Iterator[Diagnos
         )
         timeout_s = (parse_seconds(device.value(timeout_parameter)) or default_s) if timeout_parameter else default_s
         required_s, breakdown = minimum_fencing_s(config, device)
+        if timeout_parameter:
+            timeout_location = device.parameters[timeout_parameter][1]
+        else:
+            timeout_location = option.location if option else device.location
         if timeout_s < required_s:
-            location = (
-                device.parameters[timeout_parameter][1]
-                if timeout_parameter
-                else option.location
-                if option
-                else device.location
-            )
-            related = [device.parameters[name][1] for name in ("power_wait",) if name in device.parameters]
-            locations, messages = problems.setdefault(location, ([], []))
+            related = [device.parameters["power_wait"][1]] if "power_wait" in device.parameters else []
+            locations, messages = problems.setdefault(timeout_location, ([], []))
             locations += related
             messages.append(
                 f"{timeout_parameter or 'stonith-timeout'} is {timeout_s:g} s, but {device.id} ({device.type}) needs "
@@ -405,11 +406,7 @@ def check_fencing_timeout(config: CibConfig, _budget: float) -> Iterator[Diagnos
             dump_wait_s := parse_seconds(device.value("timeout", "60")) or 60.0
         ):
             yield diagnostic_at(
-                device.parameters[timeout_parameter][1]
-                if timeout_parameter
-                else option.location
-                if option
-                else device.location,
+                timeout_location,
                 device.location,
                 message=(
                     f"{timeout_parameter or 'stonith-timeout'} is {timeout_s:g} s, but {device.id} waits for up to "
@@ -423,11 +420,7 @@ def check_fencing_timeout(config: CibConfig, _budget: float) -> Iterator[Diagnos
             and device.type not in _NON_POWER_AGENTS
         ):
             yield diagnostic_at(
-                device.parameters[timeout_parameter][1]
-                if timeout_parameter
-                else option.location
-                if option
-                else device.location,
+                timeout_location,
                 message=(
                     f"{timeout_parameter or 'stonith-timeout'} is {timeout_s:g} s, but {device.id} ({device.type}) "
                     f"waits for up to {power_timeout_s(device):g} s until the node is off (power_timeout): the "

@@ -52,23 +52,19 @@ def check_swapped_targets(config: CibConfig, _budget: float) -> Iterator[Diagnos
         targets = {short_name(host) for host in fence_targets(device)} & set(members)
         named = _members_named_in(device.id, members)
         # A poison pill carries its target's name, so an SBD device may be named after the node that writes the pill.
-        if (
-            not is_sbd(device)
-            and len(targets) == len(named) == 1
-            and targets != named
-            and any(
-                _members_named_in(other.id, members) == targets
-                and named == {short_name(host) for host in fence_targets(other)}
-                for other in cib.devices
-            )
+        is_named_after_other_node = not is_sbd(device) and len(targets) == len(named) == 1 and targets != named
+        if is_named_after_other_node and any(
+            _members_named_in(other.id, members) == targets
+            and named == {short_name(host) for host in fence_targets(other)}
+            for other in cib.devices
         ):
             problems.setdefault(location, (device.id, f"it fences {targets.pop()}"))
     if problems:
-        summary = "; ".join(f"{name}: {summary}" for name, summary in problems.values())
+        summary = "; ".join(f"{name}: {problem}" for name, problem in problems.values())
         yield diagnostic_at(
             *problems, message=f"{summary}: a lost node keeps running, and a healthy node is powered off instead"
         )
-    if not problems:
+    else:
         yield from _swapped_bmc_addresses(config)
 
 

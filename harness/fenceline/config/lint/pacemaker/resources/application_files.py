@@ -73,7 +73,7 @@ def _normalized_path(value: str) -> str:
 
 
 @cib_rule("agent-and-file-differ", "the agent's metadata; the daemon's own file", SHOWN_BY_KILL)
-def agent_and_file_differ(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
+def check_agent_matches_application_config(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     """An agent's socket, port, PID file or data directory differs from the application's own configuration."""
     files = [read_ini(file) for file in config.service_files if not _UNRELATED_FILES.search(file.basename)]
     for agents, parameter, default, sections, key, consequence in _MATCHING_SETTINGS:
@@ -190,25 +190,19 @@ def _denying_location(source: Source, first_number: int, lines: list[str]) -> st
         for number, line in enumerate(lines, first_number)
         if re.match(r"\s*(Require|Allow\s+from|allow)\s", line, re.IGNORECASE)
     ]
-    return (
-        ""
-        if not access_rules or any(_ALLOWS_LOCALHOST.search(line) for _, line in access_rules)
-        else access_rules[0][0]
-    )
+    if not access_rules or any(_ALLOWS_LOCALHOST.search(line) for _, line in access_rules):
+        return ""
+    return access_rules[0][0]
 
 
 def _read_apache(config: SourceConfig) -> WebServer:
     """Read the ports, virtual hosts and status pages from the Apache files in the input."""
-    server = WebServer(
-        {},
-        [],
-        [],
-        any(
-            re.search(r"^\s*Listen\s", file.source.text, re.M)
-            and {file.basename, PurePosixPath(file.path_on_node or "").name} & set(_APACHE_MAIN_FILES)
-            for file in config.service_files
-        ),
+    has_main_file = any(
+        re.search(r"^\s*Listen\s", file.source.text, re.M)
+        and {file.basename, PurePosixPath(file.path_on_node or "").name} & set(_APACHE_MAIN_FILES)
+        for file in config.service_files
     )
+    server = WebServer(ports={}, virtual_hosts=[], pages=[], has_main_file=has_main_file)
     for file in config.service_files:
         host_port, page_path, page_start = 0, "", 0
         lines = [line.partition("#")[0] for line in file.source.text.splitlines()]
@@ -239,9 +233,8 @@ def _read_apache(config: SourceConfig) -> WebServer:
 
 def _read_nginx(config: SourceConfig) -> WebServer:
     """Read the ports and status pages from the nginx files in the input."""
-    server = WebServer(
-        {}, [], [], any(re.search(r"^\s*http\s*\{", file.source.text, re.M) for file in config.service_files)
-    )
+    has_main_file = any(re.search(r"^\s*http\s*\{", file.source.text, re.M) for file in config.service_files)
+    server = WebServer(ports={}, virtual_hosts=[], pages=[], has_main_file=has_main_file)
     for file in config.service_files:
         text = file.source.text
         if not re.search(r"^\s*server\s*\{", text, re.MULTILINE):
@@ -264,7 +257,7 @@ def _read_tomcat(config: SourceConfig) -> WebServer:
         for file in config.service_files
         for match in re.finditer(r"<Connector\s[^>]*\bport=\"(\d+)\"", file.source.text)
     ]
-    return WebServer(dict(ports), [], [], bool(ports))
+    return WebServer(ports=dict(ports), virtual_hosts=[], pages=[], has_main_file=bool(ports))
 
 
 def _read_squid(config: SourceConfig) -> WebServer:
@@ -274,7 +267,7 @@ def _read_squid(config: SourceConfig) -> WebServer:
         for source, number, line in numbered_lines(config.service_files)
         if (match := re.match(r"\s*https?_port\s+(?:\S+:)?(\d{1,5})\b", line))
     ]
-    return WebServer(dict(ports), [], [], bool(ports))
+    return WebServer(ports=dict(ports), virtual_hosts=[], pages=[], has_main_file=bool(ports))
 
 
 #: {agent: (reader of its files, default status URL)}
@@ -290,7 +283,7 @@ def _monitored_urls(resource: Primitive) -> Iterator[tuple[str, str, int, str]]:
     """Yield (parameter, host, port, path) for each URL that the resource's monitor requests."""
     defaults = {"statusurl": (_WEB_SERVERS[resource.type][1], "")}
     for parameter, (value, _) in (defaults | resource.parameters).items():
-        if match := _URL.match(value) if re.search("url$", parameter) else None:
+        if re.search("url$", parameter) and (match := _URL.match(value)):
             yield parameter, match[2], int(match[3] or (443 if match[1].lower() == "https" else 80)), match[4] or "/"
 
 
@@ -300,15 +293,12 @@ def check_monitor_url(config: CibConfig, _budget: float) -> Iterator[Diagnostic]
     for resource in config.cib.resources:
         if resource.type not in _WEB_SERVERS or resource.kind != "ocf":
             continue
-        server = _WEB_SERVERS[resource.type][0](config)
+        read_server, _ = _WEB_SERVERS[resource.type]
+        server = read_server(config)
+        knows_all_ports = server.has_main_file and server.ports
         port_list = " ".join(map(str, sorted(server.ports)))
         parameter = "squid_port" if resource.type == "Squid" else "port"
-        if (
-            resource.value(parameter).isdigit()
-            and server.has_main_file
-            and server.ports
-            and int(resource.value(parameter)) not in server.ports
-        ):
+        if knows_all_ports and resource.value(parameter).isdigit() and int(resource.value(parameter)) not in server.ports:
             yield diagnostic_at(
                 resource.parameters[parameter][1],
                 *server.ports.values(),
@@ -325,7 +315,7 @@ def check_monitor_url(config: CibConfig, _budget: float) -> Iterator[Diagnostic]
                     message=f"{resource.id}: {parameter} always points to {host}: on any other node the monitor fails",
                 )
                 continue
-            if server.ports and server.has_main_file and port not in server.ports:
+            if knows_all_ports and port not in server.ports:
                 yield diagnostic_at(
                     location,
                     *server.ports.values(),

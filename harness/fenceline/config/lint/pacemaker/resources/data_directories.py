@@ -30,7 +30,7 @@ _DATA_PARAMETERS = {
     "mysql": "datadir",
     "mariadb": "datadir",
 }
-#: {key in an application's own file that names a data directory: pattern of the agents that run the application}
+#: {pattern of a key in an application's own file that names a data directory: pattern of the application's agents}
 _DATA_KEYS = {
     **dict.fromkeys(
         (
@@ -58,13 +58,13 @@ _DATA_KEYS = {
     **dict.fromkeys(("private dir", "state directory"), re.compile(r"smbd?|samba")),
 }
 _WEB_AGENT = re.compile(r"apache2?|httpd|nginx|lighttpd")
+#: Lines of a web server's file that may name a directory without serving it.
 _NOT_CONTENT = re.compile(r"\s*(#|</?Directory|\w*Log\s|access_log|error_log)", re.IGNORECASE)
 _DOCUMENT_ROOT = re.compile(r"^\s*(?:DocumentRoot|root|server\.document-root\s*=)\s+[\"']?(/[^\"';\s]+)", re.MULTILINE)
 
 
 def _colocated_mount_points(cib: Cib, resource: Primitive) -> list[str]:
-    """Return the mount points of the file systems that always run with ``resource``, or [] if they are not all
-    known."""
+    """Return the mount points of the file systems that always run with ``resource``, or [] if some are unknown."""
     colocated_ids = colocated_units(cib, resource)
     colocated = [other for other in cib.resources if other.top_level_id in colocated_ids and other is not resource]
     if any(other.type in ("symlink", "ocf_heartbeat_symlink", "ZFS") for other in colocated):
@@ -84,6 +84,7 @@ def data_directories(config: CibConfig) -> Iterator[tuple[Primitive, str, str, s
         key = _DATA_PARAMETERS.get(resource.type, "datadir")  # the usual name in third-party agents
         if resource.value(key).startswith("/"):
             yield resource, key, resource.value(key), resource.parameters[key][1]
+        # The host directories that a container mounts, except system directories.
         volumes = re.findall(
             r"(?:-v|--volume)[= ](/(?!etc|usr|lib|dev|sys|proc|run|var/run|tmp)[^:\s]+):", resource.value("run_opts")
         )
@@ -92,25 +93,19 @@ def data_directories(config: CibConfig) -> Iterator[tuple[Primitive, str, str, s
         ):
             yield resource, "run_opts", volumes[0], resource.parameters["run_opts"][1]
     for source, number, line in numbered_lines(config.service_files):
-        match = next(
-            (
-                (key, key_match[1], agents)
-                for key, agents in _DATA_KEYS.items()
-                if (
-                    key_match := re.match(
-                        rf"\s*(?:<Host\b.*\s)?{key.replace('_', '[-_]')}\s*[=:]?\s*['\"]?(?:\w+:)?(/[^'\"\s#:]*)",
-                        line,
-                        re.I,
-                    )
-                )
-            ),
-            None,
-        )
-        owners = [
-            resource for resource in resources if match and match[2].fullmatch(resource.type.removesuffix(".service"))
-        ]
-        if match and len(owners) == 1:
-            yield owners[0], match[0].partition("\\")[0], match[1], source.at(number)
+        for key_pattern, agents in _DATA_KEYS.items():
+            match = re.match(
+                rf"\s*(?:<Host\b.*\s)?{key_pattern.replace('_', '[-_]')}\s*[=:]?\s*['\"]?(?:\w+:)?(/[^'\"\s#:]*)",
+                line,
+                re.I,
+            )
+            if match is None:
+                continue
+            owners = [resource for resource in resources if agents.fullmatch(resource.type.removesuffix(".service"))]
+            if len(owners) == 1:
+                # The key's name is its pattern up to the first backslash.
+                yield owners[0], key_pattern.partition("\\")[0], match[1], source.at(number)
+            break
 
 
 @cib_rule(
@@ -185,10 +180,10 @@ def _systemd_unit_paths(config: CibConfig) -> Iterator[tuple[Primitive, str, str
 
 @cib_rule(
     "starts-before-its-disk",
-    "Pacemaker Explained, groups: started in the order in which they stand",
+    "Pacemaker Explained, groups: members start in the listed order",
     SHOWN_BY_POWER_LOSS,
 )
-def starts_before_its_disk(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
+def check_service_before_mount(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     """A group starts a service before it mounts the file system that holds the service's files."""
     cib, reported = config.cib, set()
     known = {(resource.id, other.id) for resource, other in dependencies(cib)}  # group-out-of-order reports these
@@ -201,12 +196,10 @@ def starts_before_its_disk(config: CibConfig, _budget: float) -> Iterator[Diagno
             and len(other.value("directory")) > 1
             and is_under(directory, other.value("directory"))
         ]
-        if (
-            later
-            and location not in {parameter_location for _, parameter_location in resource.parameters.values()}
-            and resource.id not in reported
-            and (resource.id, later[0].id) not in known
-        ):
+        if not later or resource.id in reported:
+            continue
+        is_parameter = location in {parameter_location for _, parameter_location in resource.parameters.values()}
+        if not is_parameter and (resource.id, later[0].id) not in known:
             reported.add(resource.id)
             yield diagnostic_at(
                 *(cib.at(group) for group in resource.parents[:1]),
@@ -254,7 +247,7 @@ def check_document_root(config: CibConfig, _budget: float) -> Iterator[Diagnosti
 
 
 @cib_rule("listens-at-another", "the daemon's own manual: listen, bind, interfaces", SHOWN_BY_POWER_LOSS)
-def check_listen_address_of_other_service(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
+def check_listen_address_of_other_service(config: CibConfig, budget: float) -> Iterator[Diagnostic]:
     """An application keeps its files on the disk of one service, but listens on the VIP of another."""
     cib, vips = config.cib, address_resources(config.cib)
     mounts = [
@@ -263,7 +256,7 @@ def check_listen_address_of_other_service(config: CibConfig, _budget: float) -> 
     reported_files = {
         location.rpartition(":")[0]
         for rule in (check_document_root, check_data_on_local_disk)
-        for diagnostic in rule(config, _budget)
+        for diagnostic in rule(config, budget)
         for location in diagnostic.locations
     }
     for file in (
@@ -306,7 +299,7 @@ def may_share_node(cib: Cib, first: Primitive, second: Primitive) -> bool:
     "ocf_heartbeat_CTDB(7): ctdb_recovery_lock is on a file system that all nodes have",
     SHOWN_BY_POWER_LOSS,
 )
-def lock_not_shared(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
+def check_ctdb_recovery_lock(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     """CTDB's recovery lock is not on a file system that all nodes share."""
     shared = [
         resource.value("directory")
@@ -315,12 +308,8 @@ def lock_not_shared(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     ]
     for resource in config.cib.resources:
         lock = resource.value("ctdb_recovery_lock")
-        if (
-            resource.type == "CTDB"
-            and lock.startswith("/")
-            and shared
-            and not any(is_under(lock, directory) for directory in shared)
-        ):
+        is_lock_local = lock.startswith("/") and shared and not any(is_under(lock, directory) for directory in shared)
+        if resource.type == "CTDB" and is_lock_local:
             yield diagnostic_at(
                 resource.parameters["ctdb_recovery_lock"][1],
                 message=(
@@ -348,8 +337,8 @@ def check_duplicate_mount_point(config: CibConfig, _budget: float) -> Iterator[D
             # It is fine to export one directory to different clients, or to use one cluster file system in two
             # services.
             identity = "directory" if agent == "exportfs" else "device"
-            same = first.value(identity) == resource.value(identity)
-            if first is not resource and not same and may_share_node(config.cib, resource, first):
+            is_same_storage = first.value(identity) == resource.value(identity)
+            if first is not resource and not is_same_storage and may_share_node(config.cib, resource, first):
                 consequence = (
                     "the later one hides the first"
                     if agent == "Filesystem"
@@ -368,7 +357,7 @@ def _volume(resource: Primitive) -> tuple[str, str]:
 
 
 @cib_rule("volume-not-active", "ocf_heartbeat_LVM-activate(7): vgname, lvname", SHOWN_BY_POWER_LOSS)
-def volume_not_active(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
+def check_volume_activated(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     """The cluster does not activate the logical volume or volume group that a resource needs."""
     cib = config.cib
     activators = [resource for resource in cib.resources if resource.type == "LVM-activate"]
@@ -438,12 +427,8 @@ def check_wrong_volume_group(config: CibConfig, _budget: float) -> Iterator[Diag
             continue
         for resource in others:
             group = _volume(resource)[0]
-            if (
-                resource.type in ("Filesystem", "iSCSILogicalUnit")
-                and resource.top_level_id in colocated_ids
-                and group
-                and group not in groups
-            ):
+            is_colocated_user = resource.type in ("Filesystem", "iSCSILogicalUnit") and resource.top_level_id in colocated_ids
+            if is_colocated_user and group and group not in groups:
                 group_parameter = "vgname" if "vgname" in activator.parameters else "volgrpname"
                 device_parameter = "device" if "device" in resource.parameters else "path"
                 yield diagnostic_at(

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from fenceline.config.formats.cib.values import INFINITY, is_true, score_or_zero
+from fenceline.config.formats.xml_tree import Element
 from fenceline.config.lint.diagnostic import (
     SHOWN_BY_MOVE,
     SHOWN_BY_POWER_LOSS,
@@ -13,6 +14,7 @@ from fenceline.config.lint.diagnostic import (
     cib_rule,
     diagnostic_at,
 )
+from fenceline.config.lint.pacemaker.resources.data_directories import may_share_node
 from fenceline.config.source.agent_catalog import ADDRESS_AGENTS
 from fenceline.config.source.cib_view import Cib, Primitive
 from fenceline.config.source.source_config import CibConfig, nodes_of
@@ -22,6 +24,17 @@ _LOCAL_FILESYSTEMS = ("ext2", "ext3", "ext4", "xfs", "btrfs", "reiserfs", "jfs",
 #: Distributed storage that keeps its replicas on the nodes' local disks.
 _LOCAL_DISK_AGENTS = ("glusterd", "glusterfs-server", "glusterfsd", "minio", "ceph-osd")
 
+
+def _is_exclusive_mount(resource: Primitive) -> bool:
+    """Return whether ``resource`` mounts all of a non-cluster file system for writing."""
+    options = resource.value("options")
+    is_shareable = {"ro", "bind"} & set(options.split(",")) or "subvol" in options
+    return resource.type == "Filesystem" and resource.value("fstype").lower() in _LOCAL_FILESYSTEMS and not is_shareable
+
+
+def _runs_everywhere(cib: Cib, clone: Element) -> bool:
+    """Return whether ``clone`` has several instances, all in the same role."""
+    return cib.meta_of(clone).get("clone-max", ("", ""))[0] != "1" and not cib.is_promotable(clone.get("id"))
 
 def _may_run_apart(cib: Cib, first: Primitive, second: Primitive) -> bool:
     """Return whether two resources may run on different nodes at the same time."""
@@ -40,26 +53,13 @@ def _may_run_apart(cib: Cib, first: Primitive, second: Primitive) -> bool:
     "mount(8); Red Hat, Configuring GFS2: a local file system is mounted by one node",
     SHOWN_BY_REJOIN,
 )
-def disk_mounted_twice(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
+def check_double_mount(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     """A file system that is not cluster-aware can be mounted twice at the same time."""
     cib = config.cib
-    mounts = [
-        resource
-        for resource in cib.resources
-        if resource.type == "Filesystem"
-        and resource.value("fstype").lower() in _LOCAL_FILESYSTEMS
-        and not {"ro", "bind"} & set(resource.value("options").split(","))
-        and "subvol" not in resource.value("options")
-    ]
+    mounts = [resource for resource in cib.resources if _is_exclusive_mount(resource)]
     uses_local_disks = any(resource.type in _LOCAL_DISK_AGENTS for resource in cib.resources)
     for resource in mounts:
-        meta = cib.meta_of(resource.clone) if resource.clone is not None else {}
-        if (
-            resource.clone is not None
-            and meta.get("clone-max", ("", ""))[0] != "1"
-            and not uses_local_disks
-            and not cib.is_promotable(resource.clone.get("id"))
-        ):
+        if resource.clone is not None and _runs_everywhere(cib, resource.clone) and not uses_local_disks:
             yield diagnostic_at(
                 resource.location,
                 cib.at(resource.clone),
@@ -70,12 +70,8 @@ def disk_mounted_twice(config: CibConfig, _budget: float) -> Iterator[Diagnostic
                 ),
             )
     for resource in cib.resources:
-        if (
-            resource.type == "LVM-activate"
-            and resource.value("vg_access_mode") == "lvmlockd"
-            and resource.clone is not None
-            and (resource.value("activation_mode", "exclusive") != "shared")
-        ):
+        uses_lvmlockd = resource.type == "LVM-activate" and resource.value("vg_access_mode") == "lvmlockd"
+        if uses_lvmlockd and resource.clone is not None and resource.value("activation_mode", "exclusive") != "shared":
             yield diagnostic_at(
                 resource.parameters.get("activation_mode", resource.parameters["vg_access_mode"])[1],
                 cib.at(resource.clone),
@@ -114,7 +110,7 @@ def disk_mounted_twice(config: CibConfig, _budget: float) -> Iterator[Diagnostic
 
 
 @cib_rule("address-twice", "ocf_heartbeat_IPaddr2(7): ip", SHOWN_BY_POWER_LOSS)
-def address_twice(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
+def check_duplicate_address(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     """A VIP is also a node's fixed address, belongs to two resources, or is cloned to all nodes."""
     seen: dict[str, Primitive] = {}
     nodes_by_address = {
@@ -132,13 +128,12 @@ def address_twice(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
                     "the service runs elsewhere"
                 ),
             )
+        is_on_network = resource.type == "IPaddr2" and not resource.value("nic").startswith("lo")
         if (
-            resource.type == "IPaddr2"
+            is_on_network
             and resource.clone is not None
-            and resource.value("nic")[:2] != "lo"
+            and _runs_everywhere(config.cib, resource.clone)
             and not is_true(config.cib.meta_of(resource.clone), "globally-unique", False)
-            and not config.cib.is_promotable(resource.clone.get("id"))
-            and config.cib.meta_of(resource.clone).get("clone-max", ("", ""))[0] != "1"
         ):
             yield diagnostic_at(
                 config.cib.at(resource.clone),
@@ -148,7 +143,8 @@ def address_twice(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
                 ),
             )
         address = resource.value("ip").split("/")[0]
-        if resource.type in ADDRESS_AGENTS and address and resource.clone is None and resource.value("nic") != "lo":
+        is_vip = resource.type in ADDRESS_AGENTS and resource.clone is None and resource.value("nic") != "lo"
+        if is_vip and address:
             if address in seen and _may_run_apart(config.cib, resource, seen[address]):
                 yield diagnostic_at(
                     resource.parameters["ip"][1],
@@ -170,21 +166,15 @@ def address_twice(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
             seen.setdefault(address, resource)
 
 
-@cib_rule("unit-twice", "Pacemaker Explained, systemd resources: a unit runs once a node", SHOWN_BY_MOVE)
-def unit_twice(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
+@cib_rule("unit-twice", "Pacemaker Explained, systemd resources: a unit runs once per node", SHOWN_BY_MOVE)
+def check_duplicate_systemd_unit(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     """Two resources manage the same systemd unit or init script, so stopping one stops the other."""
     seen: dict[str, Primitive] = {}
     for resource in config.cib.resources:
         if resource.kind not in ("systemd", "service", "lsb", "upstart") or resource.clone is not None:
             continue
         first = seen.setdefault(resource.type.removesuffix(".service"), resource)
-        are_kept_apart = any(
-            {resource.top_level_id, first.top_level_id} == set(pair)
-            for colocation in config.cib.constraints("rsc_colocation")
-            if score_or_zero(colocation.get("score", "INFINITY")) <= -INFINITY
-            for pair in config.cib.dependencies(colocation)
-        )
-        if first is not resource and not are_kept_apart:
+        if first is not resource and may_share_node(config.cib, resource, first):
             yield diagnostic_at(
                 resource.location,
                 first.location,

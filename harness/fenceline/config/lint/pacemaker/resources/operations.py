@@ -26,6 +26,9 @@ from fenceline.config.source.typos import intended_name
 
 #: A migration-threshold this large is never reached in practice.
 _UNREACHABLE_THRESHOLD = 1000
+#: A start-delay up to this long is accepted, even if it exceeds the failover budget.
+_ACCEPTED_START_DELAY_S = 120.0
+#: Agents that need no recurring monitor.
 _AGENTS_WITHOUT_MONITOR = (
     "MailTo",
     "anything",
@@ -56,7 +59,7 @@ def _resources(config: SourceConfig) -> list[Primitive]:
 
 
 @cib_rule("no-monitor", "Pacemaker Explained, resource operations: monitor", SHOWN_BY_KILL)
-def no_monitor(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
+def check_missing_monitor(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     """A resource has no recurring monitor, so its failure goes unnoticed."""
     for resource in _resources(config):
         if resource.type in _AGENTS_WITHOUT_MONITOR:
@@ -70,17 +73,15 @@ def no_monitor(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
                 else None
             )
             role = next((op.role for op in monitors if op.interval > 0), "")
-            problem = (
-                f"its monitor is for the role {role}, which it never has"
-                if role
-                else "its monitor has no interval"
-                if monitors
-                else f"there is no operation {misspelled.name}"
-                if misspelled
-                else "it has no monitor"
-            )
+            if monitors:
+                location = monitors[0].location
+                problem = f"its monitor is for the role {role}, which it never has" if role else "its monitor has no interval"
+            elif misspelled:
+                location, problem = misspelled.location, f"there is no operation {misspelled.name}"
+            else:
+                location, problem = resource.location, "it has no monitor"
             yield diagnostic_at(
-                monitors[0].location if monitors else misspelled.location if misspelled else resource.location,
+                location,
                 message=f"{resource.id}: {problem}: a failure goes unnoticed",
             )
 
@@ -88,7 +89,7 @@ def no_monitor(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
 @cib_rule(
     "promoted-not-monitored", "Pacemaker Explained, Monitoring Resources: each role has its own monitor", SHOWN_BY_KILL
 )
-def promoted_not_monitored(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
+def check_promoted_monitor(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     """The promoted role has no monitor, or its monitor has the same interval as that of the other role."""
     for resource in _resources(config):
         if resource.clone is None or not config.cib.is_promotable(resource.clone.get("id")):
@@ -128,7 +129,7 @@ def promoted_not_monitored(config: CibConfig, _budget: float) -> Iterator[Diagno
 
 
 @rule("slow-monitor", "Pacemaker Explained, resource operations: interval", SHOWN_BY_KILL)
-def slow_monitor(config: SourceConfig, budget: float) -> Iterator[Diagnostic]:
+def check_monitor_interval(config: SourceConfig, budget: float) -> Iterator[Diagnostic]:
     """A monitor interval is longer than the failover budget."""
     for resource in _resources(config):
         monitors = [
@@ -150,7 +151,7 @@ def slow_monitor(config: SourceConfig, budget: float) -> Iterator[Diagnostic]:
 
 
 @rule("ignored-failure", "Pacemaker Explained, resource operations: on-fail", SHOWN_BY_KILL)
-def ignored_failure(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
+def check_on_fail(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """An operation's on-fail setting prevents recovery from a failure."""
     for resource in _resources(config):
         for op in resource.operations:
@@ -182,7 +183,7 @@ def ignored_failure(config: SourceConfig, _budget: float) -> Iterator[Diagnostic
     "Pacemaker Explained, resource operations: on-fail of stop is fence where fencing is on",
     SHOWN_BY_STANDBY,
 )
-def stop_blocks(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
+def check_stop_on_fail(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     """A stop operation has on-fail=block, so a failed stop blocks the failover instead of fencing the node."""
     for resource in _resources(config):
         for op in resource.ops("stop"):
@@ -197,21 +198,21 @@ def stop_blocks(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
 
 
 @cib_rule("short-timeout", "the agent's own metadata; systemd's DefaultTimeoutStopSec", SHOWN_BY_STANDBY)
-def short_timeout(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
+def check_short_timeout(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     """An operation's timeout is shorter than its agent advises.
 
     Monitors of systemd units are exempt, because systemd answers at once.
     """
     for resource in _resources(config):
-        short = [
-            (op, advised_s)
-            for op in resource.operations
-            if op.name not in ("meta-data", "validate-all")
-            and (resource.kind, op.name) != ("systemd", "monitor")
-            and (advised_s := minimum_timeout_s(config, resource, op.name))
-            and op.timeout < advised_s
-            and (op.has_explicit_timeout or not config.cib.by_pcs or "timeout" in config.cib.op_defaults)
-        ]
+        short = []
+        for op in resource.operations:
+            if op.name in ("meta-data", "validate-all") or (resource.kind, op.name) == ("systemd", "monitor"):
+                continue
+            advised_s = minimum_timeout_s(config, resource, op.name)
+            # pcs copies the agent's advice, unless the script sets a timeout.
+            is_timeout_known = op.has_explicit_timeout or not config.cib.by_pcs or "timeout" in config.cib.op_defaults
+            if advised_s and op.timeout < advised_s and is_timeout_known:
+                short.append((op, advised_s))
         if short:
             details = dict.fromkeys(
                 f"{op.name} has {op.timeout:g} s{'' if op.has_explicit_timeout else ' by default'} (the "
@@ -224,7 +225,7 @@ def short_timeout(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
 
 
 @cib_rule("missing-timeout", "Pacemaker Explained, resource operations: timeout is 20 s by default", SHOWN_BY_STANDBY)
-def missing_timeout(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
+def check_missing_timeout(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     """A resource has no start or stop operation, and the default timeout is shorter than its agent advises."""
     default_text, default_location = config.cib.op_defaults.get("timeout", ("20", ""))
     default_s = parse_seconds(default_text) or 20.0
@@ -259,11 +260,12 @@ def missing_timeout(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     "Pacemaker Explained, meta attributes: migration-threshold, failure-timeout",
     SHOWN_BY_KILL,
 )
-def threshold_without_expiry(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
+def check_missing_failure_timeout(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     """migration-threshold is set without failure-timeout, so failures add up until no node is left."""
     ids_by_location: dict[str, list[str]] = {}
     for resource in _resources(config):
         value, location = resource.meta.get("migration-threshold", ("", ""))
+        # Empty if the timeout is zero, in any unit.
         expiry = resource.meta.get("failure-timeout", ("0", ""))[0].strip("0smhin ")
         if (
             0 < score_or_zero(value) < _UNREACHABLE_THRESHOLD
@@ -282,7 +284,7 @@ def threshold_without_expiry(config: CibConfig, _budget: float) -> Iterator[Diag
 
 
 @rule("threshold-never-reached", "Pacemaker Explained, meta attributes: failure-timeout", SHOWN_BY_KILL)
-def threshold_never_reached(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
+def check_short_failure_timeout(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """failure-timeout is not longer than the monitor interval, so migration-threshold is never reached."""
     ids_by_location: dict[str, list[str]] = {}
     for resource in _resources(config):
@@ -305,14 +307,14 @@ def threshold_never_reached(config: SourceConfig, _budget: float) -> Iterator[Di
 
 
 @cib_rule("first-monitor-late", "Pacemaker Explained, resource operations: start-delay", SHOWN_BY_KILL)
-def first_monitor_late(config: CibConfig, budget: float) -> Iterator[Diagnostic]:
+def check_start_delay(config: CibConfig, budget: float) -> Iterator[Diagnostic]:
     """A long start-delay leaves a resource unmonitored after each start."""
     for resource in _resources(config):
         for op in (op for block in resource.element.all("operations") for op in block.all("op")):
             delay_s = parse_seconds(op.get("start-delay")) or 0.0
             if (
                 op.get("name") == "monitor"
-                and delay_s > max(budget, 120.0)
+                and delay_s > max(budget, _ACCEPTED_START_DELAY_S)
                 and resource.type not in _AGENTS_WITHOUT_MONITOR
             ):
                 yield diagnostic_at(
@@ -328,7 +330,7 @@ def first_monitor_late(config: CibConfig, budget: float) -> Iterator[Diagnostic]
     "Pacemaker Explained, cluster options: start-failure-is-fatal",
     "the service can't start any more where it is",
 )
-def start_tried_for_ever(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
+def check_endless_start_retries(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     """A failed start is retried on the same node for ever, and never on another node."""
     unlimited: dict[str, list[str]] = {}
     for resource in _resources(config):
@@ -363,7 +365,7 @@ def start_tried_for_ever(config: CibConfig, _budget: float) -> Iterator[Diagnost
 
 
 @cib_rule("clone-not-interleaved", "Pacemaker Explained, clones: interleave", SHOWN_BY_REJOIN)
-def clone_not_interleaved(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
+def check_interleave(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     """A clone that starts after another clone lacks interleave=true, so a returning node restarts it everywhere."""
     cib = config.cib
     ordered_pairs = dict.fromkeys(
@@ -400,7 +402,7 @@ def _cloned_resource_id(clone: Element) -> str:
 
 
 @rule("locks-not-fenced", "dlm_controld(8); Red Hat, Configuring GFS2: on-fail=fence", SHOWN_BY_KILL, severity="note")
-def locks_not_fenced(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
+def check_lock_manager_on_fail(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A lock manager's monitor does not use on-fail=fence, although only fencing recovers from its failure."""
     for resource in _resources(config):
         if resource.type in LOCK_MANAGER_AGENTS and resource.type != "lvmlockd":
@@ -420,7 +422,7 @@ def locks_not_fenced(config: SourceConfig, _budget: float) -> Iterator[Diagnosti
     "Pacemaker Explained, resource operations: name and interval must be unique together",
     SHOWN_BY_TAKEOVER,
 )
-def operation_twice(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
+def check_duplicate_operation(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     """A resource has two operations with the same name, interval and role, and only one of them runs.
 
     promoted-not-monitored reports monitors of different roles that have the same interval.

@@ -13,7 +13,7 @@ from fenceline.config.source.source_config import CibConfig
 
 
 @cib_rule("partners-differ", "the agents' metadata: InstanceNumber, START_PROFILE, target_iqn", SHOWN_BY_POWER_LOSS)
-def partners_differ(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
+def check_related_parameters(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     """Related SAP or iSCSI resources disagree about the instance, profile, directory or target."""
     hana = [
         resource for resource in config.cib.resources if re.match("SAPHana", resource.type) and resource.value("SID")
@@ -73,12 +73,9 @@ def partners_differ(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
             for member in config.cib.primitives_in.get(resource.top_level_id, ())
             if member is not resource and re.fullmatch(r"/usr/sap/\w{3}/\w+", member.value("directory").rstrip("/"))
         ]
-        if (
-            resource.type == "SAPInstance"
-            and instance_mounts
-            and name.count("_") > 1
-            and directory not in {member.value("directory").rstrip("/") for member in instance_mounts}
-        ):
+        is_sap_instance = resource.type == "SAPInstance" and name.count("_") > 1
+        mounted = {member.value("directory").rstrip("/") for member in instance_mounts}
+        if is_sap_instance and instance_mounts and directory not in mounted:
             yield diagnostic_at(
                 instance_mounts[0].parameters["directory"][1],
                 resource.location,
@@ -88,6 +85,7 @@ def partners_differ(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
                     "does not start"
                 ),
             )
+        # A name in /dev/disk/by-path contains the name of the iSCSI target.
         disk = (
             re.search(
                 r"-iscsi-(.+)-lun-\d",
@@ -123,7 +121,7 @@ def partners_differ(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
 
 
 @cib_rule("port-stays-blocked", "ocf_heartbeat_portblock(7): action, and the order in a group", SHOWN_BY_POWER_LOSS)
-def port_stays_blocked(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
+def check_portblock_pairs(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     """A portblock resource blocks a port that no later resource unblocks."""
     portblocks = [blocker for blocker in config.cib.resources if blocker.type == "portblock"]
     for index, blocker in enumerate(portblocks):
@@ -143,13 +141,12 @@ def port_stays_blocked(config: CibConfig, _budget: float) -> Iterator[Diagnostic
         if blocker.parents and not any(
             other in portblocks[index:] for other in matching if _starts_after(config, blocker, other)
         ):
-            problem = (
-                "is unblocked before it is blocked"
-                if matching
-                else "is never unblocked"
-                if not unblockers
-                else f"is not the port that {unblockers[0].id} unblocks"
-            )
+            if matching:
+                problem = "is unblocked before it is blocked"
+            elif unblockers:
+                problem = f"is not the port that {unblockers[0].id} unblocks"
+            else:
+                problem = "is never unblocked"
             yield diagnostic_at(
                 blocker.location,
                 *(other.location for other in matching or unblockers),
@@ -197,12 +194,8 @@ def check_cloud_vip_routing(config: CibConfig, _budget: float) -> Iterator[Diagn
         probed = set()  # probe-elsewhere reports a probe that is not with any VIP
     node_networks = {network_24(address) for address in node_addresses(config)} - {""}
     for resource in cib.resources:
-        if (
-            resource.type == "IPaddr2"
-            and probed
-            and resource.clone is None
-            and not colocated_units(cib, resource) & probed
-        ):
+        is_vip = resource.type == "IPaddr2" and resource.clone is None
+        if is_vip and probed and not colocated_units(cib, resource) & probed:
             yield diagnostic_at(
                 resource.location,
                 message=(
