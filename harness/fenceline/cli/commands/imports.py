@@ -54,7 +54,7 @@ def _select_sources(sources: Sequence[Source], paths: Sequence[str]) -> tuple[li
 
     files, superseded = select_files(classify_unpacked(sources, paths))
     skipped = [
-        (file.name, cast(NoText, file.source).why if file.kind == NO_TEXT else "not a cluster configuration file")
+        (file.name, cast(NoText, file.source).reason if file.kind == NO_TEXT else "not a cluster configuration file")
         for file in files
         if file.kind not in IMPORTERS
     ]

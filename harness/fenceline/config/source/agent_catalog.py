@@ -1,4 +1,7 @@
-"""Facts about common resource agents: typical start times, advised monitor intervals, and what kind of work they do."""
+"""Facts about common resource agents: typical start times, advised monitor intervals, and what kind of work they do.
+
+A stub is the dummy agent that the test cluster runs in place of an application that it does not have.
+"""
 
 from __future__ import annotations
 
@@ -10,14 +13,15 @@ LONG_MONITOR_INTERVALS_S: dict[str, float] = {
     "ocf:heartbeat:lvmlockd": 30,
     "ocf:heartbeat:nfsnotify": 30,
     "ocf:heartbeat:iscsi": 120,
-    # From the examples in their guides: the resources on top of them are monitored more often.
+    # From the examples in these agents' guides. The resources that depend on them are monitored more often.
     "ocf:pacemaker:controld": 60,
     "ocf:heartbeat:clvm": 60,
     "ocf:linbit:drbd": 60,
     "ocf:heartbeat:Filesystem": 200,
     "ocf:suse:SAPHanaFilesystem": 120,
 }
-#: Typical start times. The failover budget assumes them, and adoption.md says so.
+#: Typical start times. The failover budget assumes them, and the adoption.md of an adopted project lists that
+#: assumption.
 START_TIMES_S: dict[str, float] = {
     "ocf:heartbeat:IPaddr2": 1,
     "ocf:heartbeat:IPaddr": 1,
@@ -56,7 +60,7 @@ START_TIMES_S: dict[str, float] = {
 #: The shortest realistic time from power-on until a server's kernel runs. A virtual machine that is back within seconds
 #: of being fenced would get its services back before another node took them, which no real server does.
 BOOT_TIME_S = 30.0
-#: How long a server keeps running after its BMC accepts a power-off. It lets both nodes of a fence race die.
+#: How long a server keeps running after its BMC accepts a power-off. This delay lets both nodes of a fence race die.
 POWER_OFF_DELAY_S = 1.0
 #: For agents that are not in ``START_TIMES_S``.
 DEFAULT_START_TIME_S = 8.0

@@ -1,4 +1,4 @@
-"""What may be passed from input to pcs and crmsh, and which names may become file names.
+"""Allow lists for the commands in input files that are passed to pcs and crmsh, and for names that become file names.
 
 Both tools can run agents, start shells and read files. They are given only the commands that edit a CIB.
 """
@@ -15,9 +15,10 @@ from fenceline.core.errors import FencelineError
 _NAME = r"[A-Za-z0-9_][A-Za-z0-9_.@+-]{0,127}"
 #: A systemd instance may have colons; a cluster-glue plugin has one folder.
 _TYPE = rf"(?:(?:external|rhcs)/)?{_NAME}(?::{_NAME})*"
+#: [CLASS:[PROVIDER:]]TYPE
 _AGENT = re.compile(rf"(?:{_NAME}::?){{0,2}}{_TYPE}")
 _ID = r"[\w.:@+-]+"
-_ATTRIBUTES = {
+_ATTRIBUTE_PATTERNS = {
     "id": re.compile(_ID),
     "class": re.compile(_NAME),
     "provider": re.compile(_NAME),
@@ -59,6 +60,7 @@ _PCS_COMMANDS = {
     "acl": {"enable", "disable", "role", "user", "target", "group", "permission"},
     "tag": {"create", "update", "delete", "remove"},
 }
+#: The allowed options of pcs. The last alternative is a negative score, which also starts with a dash.
 _PCS_OPTION = re.compile(
     r"--(group|before|after|clone|master|promotable|promoted|disabled|no-default-ops|all|monitor|"
     r"autocorrect|expired|future|force|wait(=\d+\w*)?)|-(\d+|(?i:inf(inity)?))"
@@ -102,7 +104,7 @@ def check_names(source: Source, configuration: Element) -> None:
         FencelineError: With the location of the first name that is not allowed.
     """
     for element in configuration.walk():
-        for attribute, allowed in _ATTRIBUTES.items() if element.tag in ("primitive", "template") else ():
+        for attribute, allowed in _ATTRIBUTE_PATTERNS.items() if element.tag in ("primitive", "template") else ():
             value = element.get(attribute)
             if value and not allowed.fullmatch(value):
                 raise FencelineError(
@@ -111,7 +113,7 @@ def check_names(source: Source, configuration: Element) -> None:
                 )
 
 
-def pcs_objection(words: Sequence[str]) -> str:
+def pcs_rejection_reason(words: Sequence[str]) -> str:
     """Return why the arguments ``words`` may not be passed to pcs, or "" if they may."""
     if len(words) < 2 or words[1] not in _PCS_COMMANDS.get(words[0], ()):
         return f"the command {' '.join(words[:2])!r} is not on the allow list"
@@ -129,7 +131,7 @@ def pcs_objection(words: Sequence[str]) -> str:
     return ""
 
 
-def crm_objection(statement: str) -> str:
+def crm_rejection_reason(statement: str) -> str:
     """Return why ``statement``, one line of ``crm configure``, may not be passed to crmsh, or "" if it may."""
     keyword, *arguments = statement.split() or [""]
     if keyword not in _CRM_STATEMENTS:
@@ -137,21 +139,22 @@ def crm_objection(statement: str) -> str:
     if not statement.replace("\t", " ").isprintable() or statement.rstrip().endswith("\\"):
         return "it does not end with its line"
     if keyword == "xml":
-        return _xml_objection(statement.strip().removeprefix("xml"))
+        return _xml_rejection_reason(statement.strip().removeprefix("xml"))
     if keyword in ("primitive", "rsc_template"):
         name, agent = (re.sub(r"""^(["'])(.*)\1$""", r"\2", word) for word in [*arguments, "", ""][:2])
         if not re.fullmatch(_ID, name) or not _AGENT.fullmatch(agent.removeprefix("@")):
             return "its id or its agent is not a plain name"
     # A bundle may hold a primitive, and crmsh passes node names to other programs.
-    is_checked = keyword in ("bundle", "node")
-    if is_checked and _SHELL_SYNTAX.search(
-        re.sub(r'(?<=\w=)"[^"\\]*"', "", statement) if keyword == "bundle" else " ".join(arguments[:2])
-    ):
+    if keyword == "bundle":
+        names = re.sub(r'(?<=\w=)"[^"\\]*"', "", statement)  # Everything but the quoted values.
+    else:
+        names = " ".join(arguments[:2]) if keyword == "node" else ""
+    if _SHELL_SYNTAX.search(names):
         return "a name in it has shell syntax"
     return ""
 
 
-def _xml_objection(text: str) -> str:
+def _xml_rejection_reason(text: str) -> str:
     if _SHELL_SYNTAX.search(text):
         return "its XML has shell syntax"
     source = Source("xml", text)

@@ -37,6 +37,7 @@ _CLUSTER_FILE = re.compile(
 _REPORT_MARKERS = ("sos_commands", "analysis.txt", "sysinfo.txt", "basic-environment.txt")
 #: The header of a section in a supportconfig file. Its second line is a file's path or a command.
 _SUPPORTCONFIG_HEADER = re.compile(r"^#==\[ [\w -]+ \]=+#\n#\s*(.*)\n", re.MULTILINE)
+#: {pattern of a command in a supportconfig file: file name for its output}
 _COMMAND_OUTPUT_NAMES = {r"cibadmin -Q": "cib.xml", r"crm configure show": "crm.txt", r"sbd .*dump": "sbd-dump.txt"}
 #: For recognising a corosync.conf and resource definitions that were pasted into one text.
 _COROSYNC_BLOCK = re.compile(r"^(totem|nodelist|quorum|logging|service|aisexec)\s*\{.*?^\}", re.MULTILINE | re.DOTALL)
@@ -44,19 +45,23 @@ _RESOURCE_STATEMENT = re.compile(r"^\s*(primitive|group|property|pcs (resource|p
 _XML_DOCUMENT = re.compile(r"^<(\?xml|cib|cluster)\b.*</(cib|cluster)>", re.MULTILINE | re.DOTALL)
 _LOG = re.compile(r"(\blog|messages|journal)[^/]*$")
 #: Limits for all paths of one command together. A sosreport has tens of thousands of entries, most of them logs.
-_MAX_ENTRIES, _MAX_UNPACKED_BYTES, _MAX_KEPT_BYTES, _MAX_NESTING = 200_000, 2048 * MIB, 32 * MIB, 3
+_MAX_ENTRIES = 200_000
+_MAX_UNPACKED_BYTES = 2048 * MIB
+_MAX_KEPT_BYTES = 32 * MIB
+_MAX_NESTING = 3
 _MAX_FILES = 400
+#: How much of a file is read to recognise an archive or a binary file.
 _HEAD_BYTES = 8192
-_LINK = "a link, which is not followed: give a copy of the file"
-_SPECIAL = "not a regular file"
-_COMPRESSED = ((b"BZh", bz2.open), (b"\x1f\x8b", gzip.open), (b"\xfd7zXZ\0", lzma.open))
+_REASON_LINK = "a link, which is not followed: give a copy of the file"
+_REASON_SPECIAL = "not a regular file"
+_OPENERS_BY_MAGIC = ((b"BZh", bz2.open), (b"\x1f\x8b", gzip.open), (b"\xfd7zXZ\0", lzma.open))
 
 
 @dataclass(frozen=True, slots=True)
 class NoText(Source):
-    """An entry that is not read, such as a picture or a link; ``text`` is empty, and ``why`` is the reason."""
+    """An entry that is not read, such as a picture or a link. ``text`` is empty, and ``reason`` says why."""
 
-    why: str = "not a text file"
+    reason: str = "not a text file"
 
 
 @dataclass(frozen=True, slots=True)
@@ -78,16 +83,16 @@ class _Member:
 
 
 def read_sources(paths: Sequence[str]) -> list[Source]:
-    """Return the texts at ``paths``; of a report, only those of the cluster.
+    """Return the text files at ``paths``. From a support report, return only the cluster's configuration files.
 
     Raises:
-        FencelineError: If a file cannot be read, is a template, or was named and is not text.
+        FencelineError: If a file cannot be read, is a template, or is named in ``paths`` and is not text.
         InputLimitError: If the paths together exceed a limit on size, number or nesting.
     """
     reader = _Reader()
     folders = [Path(path).parent for path in paths]
     for path in map(Path, paths):
-        # The name may come from a shell pattern such as customer/*.
+        # A shell pattern such as customer/* may have matched a link: refuse it if it leads out of its folder.
         if folders.count(path.parent) > 1 and path.is_symlink():
             confined(path.parent, path.name)
     return [source for path in paths for source in reader.read(path)]
@@ -101,7 +106,10 @@ def open_tar_member(tar: tarfile.TarFile, entry: tarfile.TarInfo) -> IO[bytes]:
 
 
 class _MeteredStream:
-    """The unpacked stream of a tar archive. tarfile itself reads headers of any size, and skips any distance."""
+    """The decompressed stream of a tar archive, with a limit on how far it is read.
+
+    tarfile has no such limit: it reads headers of any size, and skips any distance.
+    """
 
     def __init__(self, stream: IO[bytes], unpacked: Allowance, name: str) -> None:
         self._stream, self._unpacked, self._name = stream, unpacked, name
@@ -112,15 +120,15 @@ class _MeteredStream:
         """Read at most ``size`` bytes."""
         if not 0 <= size <= 2 * _MAX_KEPT_BYTES:
             raise tarfile.ReadError("a header is too large")
-        self._reach(self.tell() + size)
+        self._count_up_to(self.tell() + size)
         return self._stream.read(size)
 
     def seek(self, position: int) -> int:
         """Go to ``position``."""
-        self._reach(position)
+        self._count_up_to(position)
         return self._stream.seek(position)
 
-    def _reach(self, position: int) -> None:
+    def _count_up_to(self, position: int) -> None:
         self._unpacked.spend(max(0, position - self._reached), self._name)
         self._reached = max(self._reached, position)
 
@@ -146,9 +154,9 @@ class _Reader:
             if Path(path).is_dir():
                 return list(self._read_members(list(self._folder_members(Path(path))), 0))
             with _open_regular(path) as file:
-                is_packed = _is_packed(path, file.read(_HEAD_BYTES))
+                is_archive = _is_archive(path, file.read(_HEAD_BYTES))
                 file.seek(0)
-                if is_packed:
+                if is_archive:
                     return list(self._read_archive(path, file, 1))
                 sources = list(self._decode(path, file.read(MAX_FILE_BYTES + 1)))
         except OSError as error:
@@ -166,10 +174,10 @@ class _Reader:
         for path in sorted(paths):
             relative = PurePosixPath(path.relative_to(folder))
             try:
-                content = partial(_open_regular, confined(folder, relative)) if path.is_file() else _SPECIAL
+                content = partial(_open_regular, confined(folder, relative)) if path.is_file() else _REASON_SPECIAL
             except UnsafePathError:
-                content = _LINK
-            yield _Member(path.as_posix(), relative, _LINK if content == _SPECIAL and path.is_symlink() else content)
+                content = _REASON_LINK
+            yield _Member(path.as_posix(), relative, _REASON_LINK if content == _REASON_SPECIAL and path.is_symlink() else content)
 
     def _read_archive(self, name: str, file: IO[bytes], depth: int) -> Iterator[Source]:
         if depth > _MAX_NESTING:
@@ -185,7 +193,7 @@ class _Reader:
                             _Member(
                                 entry.filename,
                                 PurePosixPath(entry.filename),
-                                _LINK if stat.S_ISLNK(entry.external_attr >> 16) else partial(archive.open, entry),
+                                _REASON_LINK if stat.S_ISLNK(entry.external_attr >> 16) else partial(archive.open, entry),
                             )
                             for entry in archive.infolist()
                             if not entry.filename.endswith("/")
@@ -194,7 +202,7 @@ class _Reader:
                     )
                 return
             stream = cast(
-                IO[bytes], next((opener(file) for start, opener in _COMPRESSED if magic.startswith(start)), file)
+                IO[bytes], next((opener(file) for start, opener in _OPENERS_BY_MAGIC if magic.startswith(start)), file)
             )
             # In this mode tarfile calls only read, seek and tell.
             metered = cast(IO[bytes], _MeteredStream(stream, self._unpacked, name))
@@ -223,7 +231,7 @@ class _Reader:
         for entry in tar:
             self._entries.spend(1, name)
             if not entry.isdir():
-                reason = _LINK if entry.issym() or entry.islnk() else _SPECIAL
+                reason = _REASON_LINK if entry.issym() or entry.islnk() else _REASON_SPECIAL
                 yield _Member(
                     entry.name,
                     PurePosixPath(entry.name),
@@ -246,7 +254,7 @@ class _Reader:
 
     def _read_file(self, name: str, file: IO[bytes], depth: int) -> Iterator[Source]:
         head = file.read(_HEAD_BYTES)
-        if _is_packed(name, head):
+        if _is_archive(name, head):
             if depth == 0:  # a file on disk can be read in place
                 file.seek(0)
             else:
@@ -267,21 +275,21 @@ class _Reader:
         source = decode_source(one_line(name), raw)
         self._kept.spend(len(raw), source.name)
         for index, part in enumerate(_split_source(source)):
-            self._files.spend(min(index, 1), source.name)
+            self._files.spend(min(index, 1), source.name)  # Count only the additional files.
             yield replace(part, name=one_line(part.name))
 
 
 def _open_regular(path: str | Path) -> IO[bytes]:
     """Open ``path`` for reading. A FIFO would block, and a device may never end."""
     if not stat.S_ISREG(os.stat(path).st_mode):
-        raise FencelineError(f"{path} is {_SPECIAL}: save its content in a file, and give that")
+        raise FencelineError(f"{path} is {_REASON_SPECIAL}: save its content in a file, and give that")
     return open(path, "rb")
 
 
-def _is_packed(name: str, head: bytes) -> bool:
+def _is_archive(name: str, head: bytes) -> bool:
     return (
-        head.startswith(tuple(magic for magic, _ in _COMPRESSED))
-        or head[257:262] == b"ustar"
+        head.startswith(tuple(magic for magic, _ in _OPENERS_BY_MAGIC))
+        or head[257:262] == b"ustar"  # The magic number in a tar header.
         or (head.startswith(b"PK\3\4") and name.lower().endswith(".zip"))
     )
 
@@ -322,7 +330,7 @@ def _strip_quoting(text: str) -> str:
 def _split_pasted_text(source: Source) -> Iterator[Source]:
     """Yield ``source``, or its corosync.conf and the rest as two files if it has both. Line positions are kept."""
     blocks = [] if source.text.startswith("#!") or "<<" in source.text else list(_COROSYNC_BLOCK.finditer(source.text))
-    rest = _COROSYNC_BLOCK.sub(_blank, source.text)
+    rest = _COROSYNC_BLOCK.sub(_blank_lines, source.text)
     if not blocks or not _RESOURCE_STATEMENT.search(rest):
         yield source
         return
@@ -339,5 +347,5 @@ def _split_pasted_text(source: Source) -> Iterator[Source]:
     yield Source(f"{source.name}.crm.txt", re.sub(r"^```.*$", "", rest, flags=re.MULTILINE))
 
 
-def _blank(match: re.Match[str]) -> str:
+def _blank_lines(match: re.Match[str]) -> str:
     return "\n" * match[0].count("\n")

@@ -7,20 +7,20 @@ from typing import Literal
 from fenceline.config.formats.xml_tree import Element
 
 #: Properties that became resource or operation defaults: {old name: (section, new name)}.
-_MOVED = {
+_MOVED_PROPERTIES = {
     "default-action-timeout": ("op_defaults", "timeout"),
     "default-resource-stickiness": ("rsc_defaults", "resource-stickiness"),
     "is-managed-default": ("rsc_defaults", "is-managed"),
 }
 #: Properties that Pacemaker no longer reads. Corosync counts the votes now, and the schema rejects them here.
-_REMOVED = (
+_REMOVED_PROPERTIES = (
     "default-migration-threshold",
     "default-resource-failure-stickiness",
     "notification-agent",
     "notification-recipient",
     "expected-quorum-votes",
 )
-_RENAMED = {"transition-idle-timeout": "cluster-delay"}
+_RENAMED_PROPERTIES = {"transition-idle-timeout": "cluster-delay"}
 _OLD_STACKS = ("heartbeat", "openais", "classic openais", "classic openais (with plugin)", "cman")
 
 
@@ -28,7 +28,7 @@ def upgrade_to_pacemaker_2(configuration: Element) -> list[tuple[Element, Litera
     """Upgrade ``configuration`` in place. Every element keeps its line number.
 
     Returns:
-        (nvpair, disposition, explanation) for each property that was moved or removed.
+        (nvpair, "translated" or "left out", explanation) for each property that was moved or removed.
     """
     changes: list[tuple[Element, Literal["translated", "left out"], str]] = []
     for block in (child for section in configuration.all("crm_config") for child in section.children):
@@ -36,16 +36,16 @@ def upgrade_to_pacemaker_2(configuration: Element) -> list[tuple[Element, Litera
         for pair in block.children:
             if pair.tag == "nvpair":
                 key = pair.get("name").replace("_", "-")
-                if key in _MOVED:
-                    section, name = _MOVED[key]
+                if key in _MOVED_PROPERTIES:
+                    section, name = _MOVED_PROPERTIES[key]
                     _add_default(configuration, section, name, pair)
                     changes.append((pair, "translated", f"{key} became {name} in {section} in Pacemaker 2"))
                     continue
-                if key in _REMOVED or (key == "cluster-infrastructure" and pair.get("value") in _OLD_STACKS):
+                if key in _REMOVED_PROPERTIES or (key == "cluster-infrastructure" and pair.get("value") in _OLD_STACKS):
                     changes.append((pair, "left out", f"{key}: Pacemaker 2 does not read it"))
                     continue
                 if pair.get("name"):
-                    pair.attributes["name"] = _RENAMED.get(key, key)
+                    pair.attributes["name"] = _RENAMED_PROPERTIES.get(key, key)
             kept.append(pair)
         block.children = kept
     for element in configuration.walk():

@@ -28,6 +28,8 @@ from fenceline.config.source.cib_upgrade import upgrade_to_pacemaker_2
 from fenceline.config.source.typos import intended_name
 
 _CLONES = ("clone", "master")
+#: Groups and clones are followed only this deep. A valid CIB has at most a group inside a clone.
+_MAX_NESTING = 4
 #: Pacemaker's timeout for an operation that sets none.
 DEFAULT_TIMEOUT_S = 20.0
 
@@ -351,7 +353,7 @@ class Cib:
         for element in elements:
             if element.tag == "primitive":
                 yield element, parents
-            elif element.tag in ("group", *_CLONES) and len(parents) < 4:
+            elif element.tag in ("group", *_CLONES) and len(parents) < _MAX_NESTING:
                 yield from self._walk(element.children, (element, *parents))
 
     def _primitive(self, element: Element, parents: tuple[Element, ...]) -> Primitive:
@@ -372,7 +374,9 @@ class Cib:
         )
 
     def _operations(self, primitive: Element) -> Iterator[Operation]:
-        default_timeout = parse_seconds(self.op_defaults.get("timeout", ("", ""))[0])
+        default_timeout_s = parse_seconds(self.op_defaults.get("timeout", ("", ""))[0])
+        if default_timeout_s is None:
+            default_timeout_s = DEFAULT_TIMEOUT_S
         for op in (op for block in primitive.all("operations") for op in block.all("op")):
             if booleans.PACEMAKER.is_false(op.get("enabled")):
                 continue
@@ -389,11 +393,7 @@ class Cib:
             yield Operation(
                 op.get("name"),
                 parse_seconds(settings.get("interval", "0")) or 0.0,
-                timeout
-                if timeout is not None
-                else default_timeout
-                if default_timeout is not None
-                else DEFAULT_TIMEOUT_S,
+                timeout if timeout is not None else default_timeout_s,
                 timeout is not None,
                 settings.get("role", ""),
                 on_fail.lower(),

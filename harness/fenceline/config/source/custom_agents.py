@@ -14,8 +14,8 @@ from fenceline.config.source.cib_view import Primitive
 from fenceline.config.source.input_files import InputFile
 from fenceline.config.source.source_config import SourceConfig
 
-_OCF = re.compile(r"resource\.d/([\w.-]+)/([\w.-]+)")
-_TAG = re.compile(r"<(parameter|action)\s([^>]*)>")
+_OCF_PATH = re.compile(r"resource\.d/([\w.-]+)/([\w.-]+)")
+_METADATA_TAG = re.compile(r"<(parameter|action)\s([^>]*)>")
 _ATTRIBUTE = re.compile(r"""([\w-]+)\s*=\s*\\?["']([^"'\\]*)""")
 _UNIT_TIMEOUT_KEYS = {"start": ("TimeoutStartSec", "TimeoutSec"), "stop": ("TimeoutStopSec", "TimeoutSec")}
 
@@ -47,8 +47,8 @@ def custom_agents(config: SourceConfig) -> Iterator[CustomAgent]:
         text = file.source.text
         if "<resource-agent" not in text or "<action" not in text:
             continue
-        path_match = _OCF.search(file.path_on_node or "") or _OCF.search(file.name)
-        tags = [(tag, dict(_ATTRIBUTE.findall(attribute_text))) for tag, attribute_text in _TAG.findall(text)]
+        path_match = _OCF_PATH.search(file.path_on_node or "") or _OCF_PATH.search(file.name)
+        tags = [(tag, dict(_ATTRIBUTE.findall(attribute_text))) for tag, attribute_text in _METADATA_TAG.findall(text)]
         yield CustomAgent(
             file,
             path_match[1] if path_match else "",

@@ -12,6 +12,7 @@ from fenceline.config.source.cib_view import Cib
 from fenceline.config.source.line_files import LineFile
 from fenceline.config.source.source_config import BlockFile, SourceConfig
 
+#: An address in haresources: [IPaddr::]ADDRESS[/PREFIX_LENGTH][/INTERFACE].
 _ADDRESS = re.compile(r"(?:IPaddr2?::)?(\d+\.\d+\.\d+\.\d+)(?:/(\d+))?(?:/([A-Za-z][\w.:-]*))?")
 
 

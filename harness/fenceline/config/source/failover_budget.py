@@ -22,8 +22,19 @@ _MIN_BUDGET_S = 10.0
 #: Corosync 3.1's default token timeout, and what it adds for each node beyond two.
 _DEFAULT_TOKEN_S = 3.0
 _TOKEN_COEFFICIENT_S = 0.65
+#: Slower monitors, and slower keepalived checks, do not extend the budget. Lint rules report them instead.
 _MAX_MONITOR_INTERVAL_S = 60.0
-_MAX_CHECK_TIME_S = 15.0  # For keepalived.
+_MAX_CHECK_TIME_S = 15.0
+#: Corosync's default consensus timeout, as a multiple of the token timeout.
+_CONSENSUS_FACTOR = 1.2
+_DEFAULT_NFS_GRACE_S = 90.0
+_DEFAULT_DEADTIME_S = 30.0
+_DEFAULT_CMAN_TOKEN_S = 10.0
+#: VRRP's skew time, (256 - priority) / 256 s, at the default priority of 100 (RFC 3768).
+_VRRP_SKEW_S = 0.6
+#: The assumed time to start one resource.
+_HEARTBEAT_START_S = 2.0
+_RGMANAGER_START_S = 5.0
 
 
 @dataclass(frozen=True, slots=True)
@@ -69,12 +80,12 @@ def failover_budget(config: SourceConfig, explicit: str | None = None) -> Budget
         FencelineError: If ``explicit`` is not a duration, or is 0.
     """
     terms = tuple(_terms(config))
-    total = max(_MIN_BUDGET_S, math.ceil(sum(term.seconds for term in terms) * _MARGIN / 5) * 5)
+    total = max(_MIN_BUDGET_S, _round_up_to_5(sum(term.seconds for term in terms) * _MARGIN))
     restart = _slowest_restart(config)
     if explicit is None:
         return Budget(
             terms,
-            float(max(total, math.ceil(restart.seconds / 5) * 5)),
+            float(max(total, _round_up_to_5(restart.seconds))),
             restart=restart if restart.seconds > total else None,
         )
     try:
@@ -84,6 +95,10 @@ def failover_budget(config: SourceConfig, explicit: str | None = None) -> Budget
     if explicit_s <= 0:
         raise FencelineError(f"--budget {explicit}: the budget must be longer than 0")
     return Budget(terms, explicit_s, is_explicit=True)
+
+
+def _round_up_to_5(seconds: float) -> int:
+    return math.ceil(seconds / 5) * 5
 
 
 def _slowest_restart(config: SourceConfig) -> BudgetTerm:
@@ -109,13 +124,13 @@ def _slowest_restart(config: SourceConfig) -> BudgetTerm:
     for resource in config.cib.resources:
         intervals = [op.interval for op in resource.ops("monitor") if 0 < op.interval <= _MAX_MONITOR_INTERVAL_S]
         if intervals and resource.type not in STORAGE_AGENTS:
-            start = typical_start_s(resource.agent)
-            restart = max(
-                start, chain_s(resource.top_level_id, frozenset({resource.top_level_id}))
-            ) + start * config.cib.is_promotable(resource.top_level_id)
+            top_level_id = resource.top_level_id
+            start_s = typical_start_s(resource.agent)
+            promote_s = start_s if config.cib.is_promotable(top_level_id) else 0.0
+            restart_s = max(start_s, chain_s(top_level_id, frozenset({top_level_id}))) + promote_s
             terms.append(
                 BudgetTerm(
-                    f"detecting the failure of {resource.id} and restarting it", min(intervals) + restart * _MARGIN
+                    f"detecting the failure of {resource.id} and restarting it", min(intervals) + restart_s * _MARGIN
                 )
             )
     return max(terms, key=lambda term: term.seconds, default=BudgetTerm("", 0.0))
@@ -134,45 +149,45 @@ def _terms(config: SourceConfig) -> list[BudgetTerm]:
 
 def _pacemaker_terms(config: CibConfig) -> list[BudgetTerm]:
     terms = _totem_terms(config)
-    longest = max(fencing_delays_s(config).values(), default=0.0)
-    priority = config.option("priority-fencing-delay")
+    longest_delay_s = max(fencing_delays_s(config).values(), default=0.0)
+    priority_delay = config.option("priority-fencing-delay")
     if config.cib.is_on("stonith-enabled", True) and config.cib.primitives:
-        fencing, explanation = typical_fencing_s(config)
-        terms.append(BudgetTerm(f"fencing ({explanation})", fencing))
-        terms.append(BudgetTerm("the longest fencing delay", longest))
-        if priority is not None:
-            terms.append(BudgetTerm("priority-fencing-delay", parse_seconds(priority.value) or 0.0, priority.location))
-    name, start = _slowest_start(config)
-    if start:
-        terms.append(BudgetTerm(f"starting {name} (assumed)", start))
-    grace = _nfs_grace_s(config)
-    if grace:
-        terms.append(BudgetTerm("the NFS server's grace time", grace))
+        fencing_s, explanation = typical_fencing_s(config)
+        terms.append(BudgetTerm(f"fencing ({explanation})", fencing_s))
+        terms.append(BudgetTerm("the longest fencing delay", longest_delay_s))
+        if priority_delay is not None:
+            terms.append(BudgetTerm("priority-fencing-delay", parse_seconds(priority_delay.value) or 0.0, priority_delay.location))
+    name, start_s = _slowest_start(config)
+    if start_s:
+        terms.append(BudgetTerm(f"starting {name} (assumed)", start_s))
+    grace_s = _nfs_grace_s(config)
+    if grace_s:
+        terms.append(BudgetTerm("the NFS server's grace time", grace_s))
     return terms
 
 
 def _totem_terms(config: SourceConfig) -> list[BudgetTerm]:
     corosync = config.corosync
     token_setting = corosync.last("totem", "token") if corosync else None
-    token = (
+    token_s = (
         int(token_setting.value) / 1000
         if token_setting and re.fullmatch(r"\d{1,9}", token_setting.value)
         else _DEFAULT_TOKEN_S
     )
     extra_nodes = max(0, len(nodes_of(corosync)) - 2) if corosync else 0
-    effective_token = token + _TOKEN_COEFFICIENT_S * extra_nodes
+    effective_token_s = token_s + _TOKEN_COEFFICIENT_S * extra_nodes
     consensus = corosync.last("totem", "consensus") if corosync else None
     if consensus and not re.fullmatch(r"\d{1,9}", consensus.value):
         consensus = None
     return [
         BudgetTerm(
             "token" if not extra_nodes else f"token with {_TOKEN_COEFFICIENT_S:g} s for each node beyond two",
-            round(effective_token, 2),
+            round(effective_token_s, 2),
             token_setting.location if token_setting else "",
         ),
         BudgetTerm(
             "consensus",
-            int(consensus.value) / 1000 if consensus else round(1.2 * effective_token, 2),
+            int(consensus.value) / 1000 if consensus else round(_CONSENSUS_FACTOR * effective_token_s, 2),
             consensus.location if consensus else "",
         ),
     ]
@@ -224,13 +239,13 @@ def _slowest_start(config: CibConfig) -> tuple[str, float]:
 
 
 def _nfs_grace_s(config: SourceConfig) -> float:
-    if not config.cib or not any(file.type == "nfsserver" for file in config.cib.resources):
+    if not config.cib or not any(resource.type == "nfsserver" for resource in config.cib.resources):
         return 0.0
     for file in config.service_files:
         match = re.search(r"^\s*grace-time\s*=\s*(\d{1,4})", file.source.text, re.MULTILINE)
         if match:
             return float(match[1])
-    return 90.0
+    return _DEFAULT_NFS_GRACE_S
 
 
 def _heartbeat_terms(config: SourceConfig) -> list[BudgetTerm]:
@@ -241,21 +256,19 @@ def _heartbeat_terms(config: SourceConfig) -> list[BudgetTerm]:
             keyword, default if value is None else value, config.ha_cf[0].at(lines[-1][0]) if lines else ""
         )
 
-    fences = config.ha_cf[0].all("stonith") or config.ha_cf[0].all("stonith_host")
-    starts = max((2.0 * (len(tokens) - 1) for _, tokens in config.haresources[0].lines), default=0.0)
+    has_stonith = config.ha_cf[0].all("stonith") or config.ha_cf[0].all("stonith_host")
+    resource_count = max((len(tokens) - 1 for _, tokens in config.haresources[0].lines), default=0)
     return [
-        duration_term("deadtime", 30.0),
-        BudgetTerm("STONITH, and a power cycle", 10.0 if fences else 0.0),
-        BudgetTerm("starting the resources (assumed)", starts),
+        duration_term("deadtime", _DEFAULT_DEADTIME_S),
+        BudgetTerm("STONITH, and a power cycle", 10.0 if has_stonith else 0.0),
+        BudgetTerm("starting the resources (assumed)", _HEARTBEAT_START_S * resource_count),
     ]
 
 
 def _vrrp_terms(config: SourceConfig) -> list[BudgetTerm]:
     blocks = [block for file in config.keepalived for block in file.root.all("vrrp_instance") if block.body]
-    adverts = [parse_seconds(interval.value) or 1.0 for block in blocks if (interval := block.last("advert_int"))] or [
-        1.0
-    ]
-    checks = [
+    adverts_s = [parse_seconds(interval.value) or 1.0 for block in blocks if (interval := block.last("advert_int"))]
+    checks_s = [
         (parse_seconds(interval.value) or 1.0)
         * (int(fall.value) if (fall := script.last("fall")) and fall.value.isdigit() else 1)
         for file in config.keepalived
@@ -263,26 +276,26 @@ def _vrrp_terms(config: SourceConfig) -> list[BudgetTerm]:
         if (interval := script.last("interval"))
     ]
     return [
-        BudgetTerm("three adverts", 3 * max(adverts)),
-        BudgetTerm("skew", 0.6),
-        # A lint rule reports checks that take longer.
-        BudgetTerm("the slowest check, times its fall count", min(_MAX_CHECK_TIME_S, max(checks, default=0.0))),
+        BudgetTerm("three adverts", 3 * max(adverts_s, default=1.0)),
+        BudgetTerm("skew", _VRRP_SKEW_S),
+        BudgetTerm("the slowest check, times its fall count", min(_MAX_CHECK_TIME_S, max(checks_s, default=0.0))),
     ]
 
 
 def _cman_terms(root: Element) -> list[BudgetTerm]:
     totem = next(root.all("totem"), None)
 
-    def milliseconds(attribute: str, default: float) -> float:
+    def totem_timeout_s(attribute: str, default_s: float) -> float:
         text = totem.get(attribute) if totem else ""
-        return int(text) / 1000 if re.fullmatch(r"\d{1,9}", text) else default
+        return int(text) / 1000 if re.fullmatch(r"\d{1,9}", text) else default_s
 
-    token = milliseconds("token", 10.0)
+    token_s = totem_timeout_s("token", _DEFAULT_CMAN_TOKEN_S)
     services = [element for element in root.walk() if element.tag == "service"]
-    starts = max((5.0 * sum(1 for _ in element.walk()) - 5 for element in services), default=0.0)
+    # walk() yields the service itself, too.
+    resource_count = max((len(list(service.walk())) - 1 for service in services), default=0)
     return [
-        BudgetTerm("token", token),
-        BudgetTerm("consensus", milliseconds("consensus", 1.2 * token)),
+        BudgetTerm("token", token_s),
+        BudgetTerm("consensus", totem_timeout_s("consensus", _CONSENSUS_FACTOR * token_s)),
         BudgetTerm("fencing", 15.0),
-        BudgetTerm("starting the slowest service (assumed)", starts),
+        BudgetTerm("starting the slowest service (assumed)", _RGMANAGER_START_S * resource_count),
     ]

@@ -36,8 +36,8 @@ _POWER_TIMEOUTS_S = {
     "fence_ibm_powervs": 30.0,
 }
 #: How long a server board takes to power off and on after the command.
-_POWER_CYCLE_TIMES_S = {"ipmi": 8.0, "pdu": 8.0}
-#: Agents that a virtual BMC can serve, and their parameter names for its address.
+_POWER_CYCLE_TIME_S = 8.0
+#: Agents that work with the test cluster's virtual BMCs, and the names of their parameter for the BMC's address.
 IPMI_AGENTS = (*IPMI, "fence_ilo_ssh")
 ADDRESS_PARAMETERS = ("ip", "ipaddr", "hostname")
 #: Agents of power distribution units.
@@ -65,7 +65,7 @@ def fence_targets(device: Primitive) -> list[str]:
 
 
 def single_member(config: SourceConfig, names: list[str]) -> str:
-    """Return the machine name of the only member among ``names``, or "" if there are none or several."""
+    """Return the topology's name for the only member among ``names``, or "" if there are none or several."""
     short = {name.split(".")[0] for name in names} & {name.split(".")[0] for name in config.members}
     return identifier(short.pop(), "node") if len(short) == 1 else ""
 
@@ -137,4 +137,4 @@ def typical_fencing_s(config: SourceConfig) -> tuple[float, str]:
     explanation = (
         "the kdump timeout, then the slowest device" if kdump_timeout else "the slowest device, and a power cycle"
     )
-    return kdump_timeout + slowest + _POWER_CYCLE_TIMES_S["ipmi"], explanation
+    return kdump_timeout + slowest + _POWER_CYCLE_TIME_S, explanation

@@ -51,12 +51,12 @@ def select_files(inputs: Sequence[InputFile]) -> tuple[list[InputFile], list[tup
         ]
         files = [file for file in files if not any(file is other for other in superseded)]
     files = _keep_newest_cluster_conf(files, dropped)
-    directors = [file for file in files if file.kind == "keepalived.conf"]
-    expanded = {source.name: source for source in expand_includes([source.source for source in directors])}
+    keepalived_files = [file for file in files if file.kind == "keepalived.conf"]
+    expanded = {source.name: source for source in expand_includes([file.source for file in keepalived_files])}
     files = [
-        replace(file, source=expanded[file.name]) if file in directors else file
+        replace(file, source=expanded[file.name]) if file in keepalived_files else file
         for file in files
-        if file not in directors or file.name in expanded
+        if file not in keepalived_files or file.name in expanded
     ]
     shell_sources = [file.source for file in files if file.kind in ("crm", "pcs")]
     scripts, read_by = inline_sourced_files(shell_sources, [file.source for file in files if file.kind == SERVICE_FILE])
@@ -87,25 +87,25 @@ _PATH_COMMENT = re.compile(r"(#!.*\n)?\s*#\s*/\w\S*/\S")
 
 
 def _reclassify_helper_scripts(inputs: Sequence[InputFile]) -> list[InputFile]:
-    """Reclassify as service files the scripts that only stop, move or start resources, as for a backup or an update."""
+    """Reclassify as SERVICE_FILE the scripts that only stop, move or start resources, as for a backup or an update."""
     pacemaker_files = [file for file in inputs if file.kind in CIB_KINDS]
-    helpers = [
+    candidates = [
         file
         for file in pacemaker_files
         if file.kind in ("crm", "pcs")
         and is_script(file.source)
         and not _CONFIGURING_COMMAND.search(re.sub(r"^\s*#.*", "", file.source.text, flags=re.MULTILINE))
     ]
-    rest = [file for file in pacemaker_files if file not in helpers]
+    configuring_files = [file for file in pacemaker_files if file not in candidates]
 
     def is_helper(file: InputFile) -> bool:
-        # A second script for the same tool may continue the first, unless it starts with its own path.
-        return file in helpers and (
+        # A second script for the same tool may continue the first, unless it begins with a comment that gives its path.
+        return file in candidates and (
             bool(_PATH_COMMENT.match(file.source.text))
-            or any(other.kind != file.kind or (file.kind == "crm" and not is_script(other.source)) for other in rest)
+            or any(other.kind != file.kind or (file.kind == "crm" and not is_script(other.source)) for other in configuring_files)
         )
 
-    return [replace(file, kind=SERVICE_FILE) if rest and is_helper(file) else file for file in inputs]
+    return [replace(file, kind=SERVICE_FILE) if configuring_files and is_helper(file) else file for file in inputs]
 
 
 def _keep_newest_cluster_conf(files: list[InputFile], dropped: list[tuple[str, str]]) -> list[InputFile]:

@@ -25,7 +25,10 @@ HOW_TO_GET_CIB = (
     "the CIB (cibadmin --query > cib.xml on one node, or /var/lib/pacemaker/cib/cib.xml from a stopped node), or crm "
     "configure show > crm.txt, or the pcs commands (pcs cluster cib cib.xml)"
 )
-SBD_DUMP, SBD_SETTINGS, SERVICE_FILE = "sbd dump", "sbd settings", "service's own"
+# The kinds of input file that do not define a cluster. See ``InputFile.kind``.
+SBD_DUMP = "sbd dump"
+SBD_SETTINGS = "sbd settings"
+SERVICE_FILE = "service's own"
 NO_TEXT = "no text"
 
 
@@ -96,7 +99,7 @@ def missing_services_message(names: Sequence[str]) -> str:
 
 def unread_messages(sources: Iterable[Source]) -> list[str]:
     """Return a message for each entry that was not read, since the user may have counted on it."""
-    return [f"{source.name}: not read: {source.why}" for source in sources if isinstance(source, NoText)]
+    return [f"{source.name}: not read: {source.reason}" for source in sources if isinstance(source, NoText)]
 
 
 def classify_sources(sources: Sequence[Source]) -> list[InputFile]:
@@ -115,9 +118,8 @@ def classify_sources(sources: Sequence[Source]) -> list[InputFile]:
         try:
             kind = _detect_kind(source)
         except FencelineError as error:
-            if "it is a template" in error.message or (
-                source.text.lstrip().startswith("<") and not isinstance(error, UnrecognisedError)
-            ):
+            is_malformed_xml = source.text.lstrip().startswith("<") and not isinstance(error, UnrecognisedError)
+            if "it is a template" in error.message or is_malformed_xml:
                 raise
             first_error = first_error or error
         classified.append((source, kind))

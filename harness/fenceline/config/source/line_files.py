@@ -46,16 +46,16 @@ class LineFile:
         return [(line, tokens[1:]) for line, tokens in self.lines if tokens[0].lower() == keyword]
 
 
-def read_line_file(file: InputFile, continues: bool) -> LineFile:
-    """Split a file into tokens. If ``continues`` is set, a trailing backslash continues a line."""
+def read_line_file(file: InputFile, has_continuations: bool) -> LineFile:
+    """Split a file into tokens. With ``has_continuations``, a trailing backslash continues a line."""
     statements: list[tuple[int, tuple[str, ...]]] = []
     tokens: list[str] = []
     first_line = 0
     for number, line in enumerate([*file.source.text.splitlines(), ""], 1):
         text = line.partition("#")[0].rstrip()
         first_line = first_line if tokens else number
-        tokens += text.rstrip("\\").split() if continues else text.split()
-        if tokens and not (continues and text.endswith("\\")):
+        tokens += text.rstrip("\\").split() if has_continuations else text.split()
+        if tokens and not (has_continuations and text.endswith("\\")):
             statements.append((first_line, tuple(tokens)))
             tokens = []
     return LineFile(file.source, file.node, tuple(statements))
@@ -72,8 +72,7 @@ def read_sysconfig(file: InputFile) -> LineFile:
 
 
 def sbd_settings_from_pcs(source: Source) -> LineFile | None:
-    """Return the SBD settings that ``pcs stonith sbd enable`` in ``source`` writes, or None if it has no such
-    command."""
+    """Return the SBD settings that ``pcs stonith sbd enable`` in ``source`` writes, or None without that command."""
     assignments = []
     for first_line, text in logical_lines(source):
         if command := re.search(r"\bpcs\s.*\bsbd\s+enable\b([^;&|#]*)", text):

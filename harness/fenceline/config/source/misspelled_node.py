@@ -15,9 +15,11 @@ from fenceline.config.source.typos import intended_name
 
 
 def correct_misspelled_node(
-    cib: Cib, members: Sequence[str], corosync: Directive | None, at: Callable[[Directive], str]
+    cib: Cib, members: Sequence[str], corosync: Directive | None, corosync_location: Callable[[Directive], str]
 ) -> tuple[str, str, str] | None:
     """Give a misspelled member its intended name, in ``cib`` and in ``corosync``.
+
+    ``corosync_location`` returns the location of a directive of ``corosync``.
 
     Returns:
         (name in the node list, intended name, location of the typo), or None if no member is misspelled.
@@ -40,36 +42,23 @@ def correct_misspelled_node(
         ]
     unknown = [name for name in dict.fromkeys(used) if name not in (*members, *cib.remotes)]
     unused = [name for name in members if name not in used]
-    if (
-        len(unknown) != 1
-        or len(unused) != 1
-        or used.count(unknown[0]) < 2
-        or intended_name(unknown[0], members) != unused[0]
-    ):
+    if len(unknown) != 1 or len(unused) != 1:
         return None
-    old, new = unused[0], unknown[0]
-    location = cib.at(listed[old]) if old in listed else ""
+    misspelled, intended = unused[0], unknown[0]
+    if used.count(intended) < 2 or intended_name(intended, members) != misspelled:
+        return None
+    location = cib.at(listed[misspelled]) if misspelled in listed else ""
     for root in (cib.as_written, cib.root):
-        for child in (child for block in root.all("nodes") for child in block.children if child.get("uname") == old):
-            child.attributes["uname"] = new
+        for child in (child for block in root.all("nodes") for child in block.children if child.get("uname") == misspelled):
+            child.attributes["uname"] = intended
     cib.__dict__.pop("nodes", None)  # Clear the cached property.
     for node in (node for block in (corosync.all("nodelist") if corosync else ()) for node in block.all("node")):
         for directive in node.body or ():
-            if directive.name.rstrip(":") in ("name", "ring0_addr") and directive.value == old:
-                directive.words = (directive.name, new)
-                location = location or at(directive)
-    return (
-        old,
-        new,
-        location
-        or cib.source.at(
-            next(
-                (
-                    number
-                    for number, line in enumerate(cib.source.text.splitlines(), 1)
-                    if re.search(rf"\b{re.escape(old)}\b", line)
-                ),
-                1,
-            )
-        ),
-    )
+            if directive.name.rstrip(":") in ("name", "ring0_addr") and directive.value == misspelled:
+                directive.words = (directive.name, intended)
+                location = location or corosync_location(directive)
+    if not location:
+        lines = enumerate(cib.source.text.splitlines(), 1)
+        mentions = (number for number, line in lines if re.search(rf"\b{re.escape(misspelled)}\b", line))
+        location = cib.source.at(next(mentions, 1))
+    return misspelled, intended, location

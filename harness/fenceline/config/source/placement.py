@@ -18,29 +18,29 @@ def colocated_services(cib: Cib) -> dict[str, list[Primitive]]:
     Returns:
         The primitives of each service in start order, by the top-level id that is used to move the service.
     """
-    units: dict[str, list[Primitive]] = {}
+    primitives_by_id: dict[str, list[Primitive]] = {}
     for resource in cib.resources:
         if not resource.is_remote:
-            units.setdefault(resource.top_level_id, []).append(resource)
-    service_of = {name: name for name in units}
+            primitives_by_id.setdefault(resource.top_level_id, []).append(resource)
+    service_of = {name: name for name in primitives_by_id}
     colocations = [
         (dependent, target)
         for constraint in cib.constraints("rsc_colocation")
         if score_or_zero(constraint.get("score", "INFINITY")) >= INFINITY
         for dependent, target in cib.dependencies(constraint)
-        if dependent != target and {dependent, target} <= units.keys() - cib.clones.keys()
+        if dependent != target and {dependent, target} <= primitives_by_id.keys() - cib.clones.keys()
     ]
     for dependent, target in colocations:
         kept, merged = service_of[dependent], service_of[target]
-        groups = [name for name in units if service_of[name] in (kept, merged) and units[name][0].parents]
+        groups = [name for name in primitives_by_id if service_of[name] in (kept, merged) and primitives_by_id[name][0].parents]
         if kept != merged and len(groups) < 2:
-            service_of |= {name: kept for name in units if service_of[name] == merged}
+            service_of |= {name: kept for name in primitives_by_id if service_of[name] == merged}
     orders = [
         (first, then) for constraint in cib.constraints("rsc_order") for then, first in cib.dependencies(constraint)
     ]
     services: dict[str, list[Primitive]] = {}
     for name in dict.fromkeys(service_of.values()):
-        pending = [unit for unit in units if service_of[unit] == name]
+        pending = [unit for unit in primitives_by_id if service_of[unit] == name]
         # Moving the resource that depends on the others takes them along.
         needed = {target for dependent, target in colocations if dependent in pending}
         leader = next((unit for unit in pending if unit not in needed), pending[0])
@@ -54,7 +54,7 @@ def colocated_services(cib: Cib) -> dict[str, list[Primitive]]:
                 ),
                 pending[0],
             )
-            primitives += units[ready]
+            primitives += primitives_by_id[ready]
             pending.remove(ready)
     return services
 
@@ -79,18 +79,15 @@ def _rule_matches(cib: Cib, rule: Element, name: str, node: Element) -> bool:
         attributes = {key: value for key, (value, _) in cib.settings(node, "instance_attributes").items()}
         actual = {"#uname": name, "#id": node.get("id"), **attributes}.get(expression.get("attribute"))
         operation, value = expression.get("operation"), expression.get("value")
-        results.append(
-            expression.tag == "expression"
-            and (
-                (operation == "defined" and actual is not None)
-                or (operation == "eq" and actual == value)
-                or (
-                    operation in ("not_defined", "ne")
-                    and expression.get("attribute") in ("#uname", "#id", *_permanent_attributes(cib))
-                    and (actual is None if operation == "not_defined" else actual != value)
-                )
-            )
-        )
+        # A transient attribute is absent from the CIB, but may be set while the cluster runs.
+        is_permanent = expression.get("attribute") in ("#uname", "#id", *_permanent_attributes(cib))
+        result_by_operation = {
+            "defined": actual is not None,
+            "eq": actual == value,
+            "not_defined": is_permanent and actual is None,
+            "ne": is_permanent and actual != value,
+        }
+        results.append(expression.tag == "expression" and result_by_operation.get(operation, False))
     return bool(results) and (any(results) if rule.get("boolean-op") == "or" else all(results))
 
 
@@ -130,9 +127,7 @@ def location_scores(
 
 
 def is_leftover(location: Element) -> bool:
-    """Return whether a move, a ban or DRBD's fence-peer handler created the constraint. These are meant to be
-    temporary.
-    """
+    """Return whether a move, a ban or DRBD's fence-peer handler created the constraint as a temporary one."""
     return location.get("id").startswith(("cli-", "drbd-fence-by-handler-"))
 
 

@@ -100,6 +100,7 @@ class SourceConfig:
     #: Where the member names were inferred from, if no file lists the members.
     members_inferred_from: str = ""
     corosync: BlockFile | None = None
+    #: The other nodes' copies of corosync.conf.
     other_corosync: list[BlockFile] = field(default_factory=list)
     drbd: list[BlockFile] = field(default_factory=list)
     keepalived: list[BlockFile] = field(default_factory=list)
@@ -108,7 +109,9 @@ class SourceConfig:
     authkeys: list[LineFile] = field(default_factory=list)
     cluster_conf: tuple[Source, Element] | None = None
     sbd_settings: LineFile | None = None
+    #: (disk, its timeouts by name) for each SBD disk header.
     sbd_dump: list[tuple[str, dict[str, LocatedValue]]] = field(default_factory=list)
+    #: All other text files: the configuration of applications and of the nodes, and scripts.
     service_files: list[InputFile] = field(default_factory=list)
     #: (name in the node list, name used everywhere else, location). The configuration here uses the second name.
     misspelled_node: tuple[str, str, str] | None = None
@@ -219,7 +222,7 @@ def read_source_config(files: Sequence[InputFile], tools: Tools | None = None) -
         FencelineError: If a file cannot be parsed, the files belong to two clusters, or none defines the services.
     """
     config = SourceConfig([file for file in files if file.kind != NO_TEXT])
-    config.skipped_files += [(file.name, file.source.why) for file in files if isinstance(file.source, NoText)]
+    config.skipped_files += [(file.name, file.source.reason) for file in files if isinstance(file.source, NoText)]
     files, superseded = select_files(config.files)
     config.skipped_files += superseded
     kinds = {file.kind for file in files}
@@ -236,7 +239,8 @@ def read_source_config(files: Sequence[InputFile], tools: Tools | None = None) -
         )
     # Read the CIB last: unless a pcs script sets the cluster up, the nodes come from corosync.conf.
     for file in sorted(files, key=lambda file: file.kind in CIB_KINDS):
-        _read_file(config, file, tools, [other.kind for other in files].count(file.kind) == 1)
+        is_only_of_its_kind = [other.kind for other in files].count(file.kind) == 1
+        _read_file(config, file, tools, is_only_of_its_kind)
     if config.cib is not None and config.ha_cf:
         _use_heartbeat_membership(config)
     if config.cib is not None and config.cluster_conf is not None:
@@ -255,7 +259,7 @@ def read_source_config(files: Sequence[InputFile], tools: Tools | None = None) -
     return config
 
 
-def _read_file(config: SourceConfig, file: InputFile, tools: Tools | None, is_alone: bool) -> None:
+def _read_file(config: SourceConfig, file: InputFile, tools: Tools | None, is_only_of_its_kind: bool) -> None:
     source = file.source
     if file.kind in ("crm", "pcs", SERVICE_FILE):
         config.sbd_dump += sbd_headers_from_commands(source)
@@ -277,7 +281,7 @@ def _read_file(config: SourceConfig, file: InputFile, tools: Tools | None, is_al
     elif file.kind == "keepalived.conf":
         config.keepalived += [
             BlockFile(director, parse_blocks(director, "#!", by_line=True), name or file.node)
-            for name, director in split_by_director(source, is_alone)
+            for name, director in split_by_director(source, is_only_of_its_kind)
         ]
     elif file.kind in ("ha.cf", "haresources", "authkeys"):
         getattr(config, file.kind.replace(".", "_")).append(read_line_file(file, file.kind == "haresources"))
@@ -314,7 +318,7 @@ def _read_cib(config: SourceConfig, file: InputFile, tools: Tools | None) -> Cib
         configuration = root if root.tag == "configuration" else root.first("configuration")
         if configuration is None:
             raise FencelineError(f"{file.name} has no <configuration> element: give a complete CIB")
-        # pcs writes such ids. It also fills in each agent's default timeouts.
+        # Ids of this form show that pcs generated the CIB. pcs also fills in each agent's default timeouts.
         return Cib(
             file.source, configuration, by_pcs=re.search(r'id="[\w.-]+-monitor-interval-', file.source.text) is not None
         )
@@ -324,18 +328,18 @@ def _read_cib(config: SourceConfig, file: InputFile, tools: Tools | None) -> Cib
         raise FencelineError(f"{last}: the text ends in the middle of a statement: the file is truncated")
     collector = NoteCollector()
     if file.kind == "pcs config":
-        root, votes = parse_pcs_config(collector, file.source)
-        if votes is not None and config.corosync is None:
-            config.corosync = BlockFile(file.source, votes)
+        root, printed_corosync = parse_pcs_config(collector, file.source)
+        if printed_corosync is not None and config.corosync is None:
+            config.corosync = BlockFile(file.source, printed_corosync)
         config.unread += collector.notes
         return Cib(file.source, root, by_pcs=True)
     if file.kind == "crm":
-        root, setup = parse_crm(collector, file.source, config.members), None
+        root, setup_corosync = parse_crm(collector, file.source, config.members), None
     else:
-        root, setup = parse_pcs(collector, file.source, members=config.members)
-        if setup is not None and config.corosync is None:
-            config.corosync = BlockFile(file.source, setup)
-    # That command is read separately, as SBD's sysconfig settings.
+        root, setup_corosync = parse_pcs(collector, file.source, members=config.members)
+        if setup_corosync is not None and config.corosync is None:
+            config.corosync = BlockFile(file.source, setup_corosync)
+    # `pcs stonith sbd enable` is read separately, as SBD's sysconfig settings.
     notes = [note for note in collector.notes if "pcs stonith sbd enable" not in note]
     check_names(file.source, root)
     tool = "crmsh" if file.kind == "crm" else "pcs"
@@ -389,13 +393,13 @@ def _read_with_tool(
         if location not in unread:  # The built-in parser understood it, so the tool's CIB would be incomplete.
             raise ToolsError(f"{location}: {message}")
     config.tool_warnings += reading.warnings
-    lost = [(location, message) for location, message in reading.refused if file.kind == "crm" or location in unread]
-    if len(lost) < len(reading.refused):
+    unreadable = [(location, message) for location, message in reading.refused if file.kind == "crm" or location in unread]
+    if len(unreadable) < len(reading.refused):
         # An older release accepted these commands, and so does the built-in parser.
-        config.outdated += [refusal for refusal in reading.refused if refusal not in lost]
+        config.outdated += [refusal for refusal in reading.refused if refusal not in unreadable]
         return builtin_root, notes
     kept = [note for note in notes if not any(note.startswith(f"{file.source.at(line)}: ") for line in submitted_lines)]
-    return reading.root, [*kept, *(f"{location}: {message}" for location, message in (*lost, *reading.withheld))]
+    return reading.root, [*kept, *(f"{location}: {message}" for location, message in (*unreadable, *reading.withheld))]
 
 
 def _count_unnamed_members(config: SourceConfig) -> int:
@@ -456,8 +460,8 @@ def _check_cib_complete(config: SourceConfig, cib: Cib) -> None:
     if not cib.primitives:
         message = f"{cib.source.name} defines no resources. Give {HOW_TO_GET_CIB}"
         raise FencelineError("\n  - ".join((message, *config.unread)))
-    addresses = _count_unnamed_members(config)
-    if not config.members or addresses:
+    unnamed_count = _count_unnamed_members(config)
+    if not config.members or unnamed_count:
         hosts = [
             host
             for file in config.drbd
@@ -465,7 +469,7 @@ def _check_cib_complete(config: SourceConfig, cib: Cib) -> None:
             for on in block.all("on")
             for host in on.words[1:]
         ]
-        config.members_inferred_from, names = infer_members(cib.root, dict.fromkeys(hosts), addresses)
+        config.members_inferred_from, names = infer_members(cib.root, dict.fromkeys(hosts), unnamed_count)
         if names:
             cib.set_nodes(names)
     if not config.members:

@@ -14,7 +14,7 @@ from fenceline.config.formats.crm.statements import add_node_statements, extract
 from fenceline.config.formats.pcs.script import PcsCall
 from fenceline.config.formats.source import Source
 from fenceline.config.formats.xml_tree import Element, parse_xml
-from fenceline.config.source.allow_lists import crm_objection, pcs_objection
+from fenceline.config.source.allow_lists import crm_rejection_reason, pcs_rejection_reason
 from fenceline.config.source.tools import Tools, ToolsError
 from fenceline.core.errors import FencelineError
 
@@ -34,6 +34,7 @@ _REMOVED_PROPERTY = re.compile(
     r"""\s(expected-quorum-votes=("[^"]*"|\S*)|cluster-infrastructure=("""
     r""""[^"]*(openais|cman|heartbeat)[^"]*"|(openais|cman|heartbeat)(?=\s|$)))"""
 )
+#: The CIB sections whose line numbers are taken from the built-in parser.
 _SECTIONS_WITH_OPTIONS = ("crm_config", "resources", "rsc_defaults", "op_defaults")
 
 _CRM_SCRIPT = """\
@@ -47,6 +48,7 @@ cibadmin --empty | sed "s|<nodes/>|<nodes>$(cat nodes)</nodes>|" >/tmp/cib.xml
 python3 calls.py
 cp /tmp/cib.xml cib.xml
 """
+#: Runs in the sandbox. For each pcs call it records [exit status, output, (id, value) of each new or changed element].
 _PCS_DRIVER = '''\
 """Each call of pcs in a process of its own, forked from one that has it all imported."""
 import json, os, sys, xml.etree.ElementTree as ET
@@ -119,11 +121,11 @@ def read_with_crmsh(tools: Tools, source: Source, builtin_root: Element, members
         for number, text in merge_statements(add_node_statements(extract_statements(source), members))
     ]
     withheld = [
-        (source.at(number), f"not passed to crmsh, which would reject it or might execute it: {objection}")
+        (source.at(number), f"not passed to crmsh, which would reject it or might execute it: {reason}")
         for number, text in submitted
-        if (objection := crm_objection(text))
+        if (reason := crm_rejection_reason(text))
     ]
-    submitted = [(number, text) for number, text in submitted if not crm_objection(text)]
+    submitted = [(number, text) for number, text in submitted if not crm_rejection_reason(text)]
     refused: list[tuple[str, str]] = []
     for _ in range(_MAX_ATTEMPTS):
         outputs = tools.run(_CRM_SCRIPT, {"crm.txt": "".join(f"{text}\n" for _, text in submitted)})
@@ -136,17 +138,12 @@ def read_with_crmsh(tools: Tools, source: Source, builtin_root: Element, members
         refused += [
             (source.at(number), f"crmsh refuses it: {_ERROR_PREFIX.sub('', line)}") for number, line in rejected.items()
         ]
-        root = _configuration(outputs.get("cib.xml", ""))
-        if (
-            root is not None
-            and next(root.walk())
-            and any(True for element in root.all("resources") for _ in element.children)
-        ):
+        root = _parse_configuration(outputs.get("cib.xml", ""))
+        if root is not None and any(section.children for section in root.all("resources")):
             for pair in builtin_root.walk():  # Put removed properties back, so that the CIB view reports them.
                 if pair.tag == "nvpair" and _REMOVED_PROPERTY.match(f' {pair.get("name")}="{pair.get("value")}"'):
-                    next(element for section in root.all("crm_config") for element in section.children).children.append(
-                        pair
-                    )
+                    property_set = next(element for section in root.all("crm_config") for element in section.children)
+                    property_set.children.append(pair)
             _copy_line_numbers(root, builtin_root)
             accepted = {
                 source.at(number)
@@ -202,16 +199,16 @@ def read_with_pcs(
     )
     cib_calls = [call for call in calls if not call.is_setup_or_query]
     withheld = [
-        (source.at(call.line), f"not passed to pcs: {objection}")
+        (source.at(call.line), f"not passed to pcs: {reason}")
         for call in cib_calls
-        if (objection := pcs_objection(call.words))
+        if (reason := pcs_rejection_reason(call.words))
     ]
-    submitted = [call for call in cib_calls if not pcs_objection(call.words)]
+    submitted = [call for call in cib_calls if not pcs_rejection_reason(call.words)]
     outputs = tools.run(
         _PCS_SCRIPT,
         {"nodes": nodes, "calls.py": _PCS_DRIVER, "calls.json": json.dumps([list(call.words) for call in submitted])},
     )
-    root = _configuration(outputs.get("cib.xml", ""))
+    root = _parse_configuration(outputs.get("cib.xml", ""))
     if root is None or "call_results.json" not in outputs:
         raise ToolsError("pcs: " + (outputs["said"].strip()[-300:] or "it produced no configuration"))
     lines: dict[str, int] = {}
@@ -237,43 +234,32 @@ def read_with_pcs(
     set_lines(root, 1)
     # A command may span several lines. Constraints are skipped, because the two parsers give them different ids.
     builtin_ids = {element.get("id") for element in builtin_root.walk()}
-    _copy_line_numbers(
+    option_sections = [
         Element(
-            "configuration",
+            section.tag,
             {},
-            1,
-            [
-                Element(
-                    section.tag,
-                    {},
-                    section.line,
-                    [
-                        child
-                        for child in section.children
-                        if section.tag != "resources" or child.get("id") in builtin_ids
-                    ],
-                )
-                for section in root.children
-                if section.tag in _SECTIONS_WITH_OPTIONS
-            ],
-        ),
-        builtin_root,
-        lines,
-    )
+            section.line,
+            [child for child in section.children if section.tag != "resources" or child.get("id") in builtin_ids],
+        )
+        for section in root.children
+        if section.tag in _SECTIONS_WITH_OPTIONS
+    ]
+    _copy_line_numbers(Element("configuration", {}, 1, option_sections), builtin_root, lines)
     for element in root.walk():
         if element.tag == "node":
             element.line = next((line for (tag, _), line in known.items() if tag == "node"), 1)
     return ToolReading(root, refused, withheld=withheld)
 
 
-def _configuration(text: str) -> Element | None:
+def _parse_configuration(text: str) -> Element | None:
     try:
         return parse_xml(Source("cib.xml", text)).first("configuration") if text else None
     except FencelineError:
         return None
 
 
-def _key(element: Element) -> tuple[str, str]:
+def _matching_key(element: Element) -> tuple[str, str]:
+    """Return (tag, name), by which an element is matched with its counterpart from the other parser."""
     # The tools give ids to a rule's expressions, but the input text has none.
     name = (
         element.get("attribute")
@@ -299,7 +285,7 @@ def _copy_line_numbers(root: Element, builtin_root: Element, known_by_id: Collec
         pending = list(reversed(element.children))
         while pending:
             candidate = pending.pop()
-            lines.setdefault(_key(candidate), []).append(candidate.line)
+            lines.setdefault(_matching_key(candidate), []).append(candidate.line)
             if candidate.get("id") not in by_id or candidate.tag in ("resource_ref", "recipient"):
                 pending += reversed(candidate.children)
         return lines
@@ -316,12 +302,11 @@ def _copy_line_numbers(root: Element, builtin_root: Element, known_by_id: Collec
         if counterpart is not None and element.tag not in ("resource_ref", "nvpair"):
             element.line, known = counterpart.line, lines_by_key(counterpart)
         else:
-            lines = known.get(_key(element), [])
-            element.line = (
-                (lines.pop(0) if len(lines) > 1 else lines[0])
-                if lines
-                else (element.line if element.get("id") in known_by_id else line)
-            )
+            lines = known.get(_matching_key(element), [])
+            if lines:  # Use the lines in order, and the last one for all remaining elements.
+                element.line = lines.pop(0) if len(lines) > 1 else lines[0]
+            elif element.get("id") not in known_by_id:
+                element.line = line
         for child in element.children:
             set_lines(child, element.line, known)
 
@@ -333,6 +318,7 @@ def _copy_line_numbers(root: Element, builtin_root: Element, known_by_id: Collec
             set_lines(child, section.line, known)
 
 
+#: handed.xml is the CIB from the input, and made.xml the generated one. corosync.said is Corosync's output.
 _VERIFY_SCRIPT = """\
 for name in handed made; do
     [ -e $name.xml ] || continue
@@ -372,7 +358,7 @@ def verification_errors(
     if "<cib" in source.text and (source_schema := _schema(source.text)) <= _schema(generated_cib):
         files |= {"handed.xml": source.text.strip(), "handed.schema": source_schema}
     if corosync:
-        files["corosync.conf"] = re.sub(r"@[^@\n]+@", "10.0.0.1", corosync)
+        files["corosync.conf"] = re.sub(r"@[^@\n]+@", "10.0.0.1", corosync)  # Fill in the address placeholders.
     outputs = tools.run(_VERIFY_SCRIPT, files)
     lines = {element.get("id"): element.line for element in root.walk() if element.get("id")}
     errors: dict[str, str] = {}

@@ -70,7 +70,7 @@ class Tools:
             files: Text by file name.
 
         Returns:
-            Text by file name, of the regular files that are new or changed. ``said`` has all that the script printed.
+            The text of each new or changed regular file, by name. The file ``said`` has the script's output.
 
         Raises:
             ToolsError: If the image or the sandbox cannot be used, or the script does not end in time.

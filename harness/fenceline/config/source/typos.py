@@ -28,8 +28,8 @@ def intended_name(name: str, known: Collection[str]) -> str:
         for candidate in sorted(known)
         if _is_typo(name, candidate) and (len(name) > 3 or sorted(name) == sorted(candidate))
     ]
+    if not candidates or name in known:
+        return ""
     # web-c could be a typo of either web-a or web-b.
-    is_unambiguous = (
-        [len(candidate) for candidate in candidates].count(len(candidates[0])) == 1 if candidates else False
-    )
-    return candidates[0] if is_unambiguous and name not in known else ""
+    is_ambiguous = any(len(other) == len(candidates[0]) for other in candidates[1:])
+    return "" if is_ambiguous else candidates[0]

@@ -80,12 +80,8 @@ def check_required_attributes(config: SourceConfig, _budget: float) -> Iterator[
                     "work"
                 ),
             )
-        if (
-            element.tag == "fs"
-            and element.get("force_unmount")
-            and not is_flag_set(element, "force_unmount")
-            and not is_flag_set(element, "self_fence")
-        ):
+        disables_force_unmount = element.get("force_unmount") and not is_flag_set(element, "force_unmount")
+        if element.tag == "fs" and disables_force_unmount and not is_flag_set(element, "self_fence"):
             yield diagnostic_at(
                 source.at(element.line),
                 is_note=True,
@@ -104,9 +100,8 @@ def check_cman_attributes(config: SourceConfig, _budget: float) -> Iterator[Diag
     source, root = config.cluster_conf
     for element in root.walk():
         for attribute in element.attributes if element.tag in _ATTRIBUTES_BY_TAG else ():
-            if (
-                intended := intended_name(attribute, _ATTRIBUTES_BY_TAG[element.tag])
-            ) and intended not in element.attributes:
+            intended = intended_name(attribute, _ATTRIBUTES_BY_TAG[element.tag])
+            if intended and intended not in element.attributes:
                 yield diagnostic_at(
                     source.at(element.line),
                     message=(

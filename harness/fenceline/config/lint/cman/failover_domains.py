@@ -39,7 +39,7 @@ def cman_unknown_domain(config: SourceConfig, _budget: float) -> Iterator[Diagno
 
 
 @rule("cman-one-node", "Red Hat, Cluster Administration (RHEL 6), failover domains: restricted", SHOWN_BY_POWER_LOSS)
-def cman_one_node(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
+def check_restricted_domains(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A restricted failover domain allows a service on only one node.
 
     The rule accepts a layout in which each node has its own service of the same kind.
@@ -52,10 +52,11 @@ def cman_one_node(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
         for element in root.walk()
         if element.tag == "failoverdomain" and element.get("restricted") == "1"
     }
+    single_node_domains = {name for name, nodes in eligible_nodes.items() if len(nodes) < 2}
     pinned = [
         service
         for service in root.walk()
-        if service.tag in ("service", "vm") and len(eligible_nodes.get(service.get("domain"), "??")) < 2
+        if service.tag in ("service", "vm") and service.get("domain") in single_node_domains
     ]
     kinds = {id(service): sorted(resource.tag for resource in service.walk()) for service in pinned}
     for service in pinned:

@@ -20,6 +20,8 @@ from fenceline.config.source.source_config import SourceConfig
 
 #: The attributes by which fence agents select an outlet or a machine.
 _OUTLET_ATTRIBUTES = ("port", "plug", "blade", "domain", "nodename")
+#: A post_join_delay below this leaves no time for a node that boots slightly later.
+_MIN_POST_JOIN_DELAY_S = 3
 
 
 @rule(
@@ -64,7 +66,7 @@ def cman_not_fenced(config: SourceConfig, _budget: float) -> Iterator[Diagnostic
     "Red Hat, Cluster Administration (RHEL 6), two-node clusters: delay of a fence device",
     SHOWN_BY_PARTITION,
 )
-def cman_no_delay(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
+def check_fencing_delay(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """The fence devices of a two-node cman cluster have no delay or equal delays, so the nodes fence each other."""
     if config.cluster_conf is None:
         return
@@ -76,12 +78,9 @@ def cman_no_delay(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
         for element in root.walk()
         if element.tag in ("device", "fencedevice") and element.get("name") not in manual_devices
     ]
-    if (
-        len(members) == 2
-        and any(element.get("two_node") == "1" for element in root.all("cman"))
-        and not any(element.tag == "quorumd" for element in root.walk())
-        and any(element.tag == "device" for element in devices)
-    ):
+    is_two_node = len(members) == 2 and any(element.get("two_node") == "1" for element in root.all("cman"))
+    has_quorum_disk = any(element.tag == "quorumd" for element in root.walk())
+    if is_two_node and not has_quorum_disk and any(element.tag == "device" for element in devices):
         definition_delays = {
             element.get("name"): element.get("delay") for element in devices if element.tag == "fencedevice"
         }
@@ -179,6 +178,7 @@ def cman_wrong_bmc(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]
         return
     source, root = config.cluster_conf
     devices = {element.get("name"): element for element in root.walk() if element.tag == "fencedevice"}
+    # {(address, outlet): (node name, its <device>, the <fencedevice> that it refers to)}
     seen: dict[tuple[str, str], tuple[str, Element, Element]] = {}
     reported: set[tuple[str, str, str]] = set()
     for node in (element for element in root.walk() if element.tag == "clusternode"):
@@ -218,7 +218,7 @@ def cman_wrong_bmc(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]
 
 
 @rule("cman-incomplete", "cluster.conf(5): fencedevice, altname", SHOWN_BY_POWER_LOSS)
-def cman_incomplete(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
+def check_fence_devices_and_links(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A fence device is undefined or lacks its agent or outlet, or a node lacks the second link."""
     if config.cluster_conf is None:
         return
@@ -257,12 +257,12 @@ def cman_incomplete(config: SourceConfig, _budget: float) -> Iterator[Diagnostic
                 source.at(definition.line), message=f"{definition.get('name')} has no agent: it cannot fence any node"
             )
     linked = [element for element in nodes if any(True for _ in element.all("altname"))]
-    for device in nodes if linked else ():
-        if device not in linked:
+    for node in nodes if linked else ():
+        if node not in linked:
             yield diagnostic_at(
-                source.at(device.line),
+                source.at(node.line),
                 message=(
-                    f"{device.get('name')} has no altname, but other nodes do: all nodes need the second link, or "
+                    f"{node.get('name')} has no altname, but other nodes do: all nodes need the second link, or "
                     "cman does not start"
                 ),
             )
@@ -276,7 +276,7 @@ def cman_fences_at_boot(config: SourceConfig, _budget: float) -> Iterator[Diagno
     source, root = config.cluster_conf
     for element in root.walk():
         delay = element.get("post_join_delay")
-        if element.tag == "fence_daemon" and delay.isdigit() and int(delay) < 3:
+        if element.tag == "fence_daemon" and delay.isdigit() and int(delay) < _MIN_POST_JOIN_DELAY_S:
             yield diagnostic_at(
                 source.at(element.line),
                 message=(

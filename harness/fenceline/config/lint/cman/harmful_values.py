@@ -17,6 +17,7 @@ _CMAN_ATTRIBUTES = {
         for tag in ("device", "fencedevice")
         for attribute in ("action", "option")
     },
+    # 200,000 ms or more.
     ("totem", "token"): (r"\d{7,}|[2-9]\d{5}", "the unit is milliseconds, so it takes minutes to detect a lost node"),
     ("ip", "monitor_link"): (
         booleans.RGMANAGER_AGENT.false_pattern,

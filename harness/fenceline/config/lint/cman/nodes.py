@@ -8,7 +8,7 @@ from fenceline.config.formats.xml_tree import Element
 from fenceline.config.lint.diagnostic import SHOWN_BY_NOTHING, SHOWN_BY_PARTITION, Diagnostic, diagnostic_at, rule
 from fenceline.config.source.source_config import SourceConfig
 
-_MAX_NAME_LENGTH = 15  # of a cluster name
+_MAX_CLUSTER_NAME_LENGTH = 15
 
 
 @rule("cman-refuses", "cluster.conf(5): name, nodeid", SHOWN_BY_NOTHING)
@@ -17,10 +17,10 @@ def check_cman_node_list(config: SourceConfig, _budget: float) -> Iterator[Diagn
     if config.cluster_conf is None:
         return
     source, root = config.cluster_conf
-    if len(root.get("name")) > _MAX_NAME_LENGTH:
+    if len(root.get("name")) > _MAX_CLUSTER_NAME_LENGTH:
         yield diagnostic_at(
             source.at(root.line),
-            message=f"the name {root.get('name')} is longer than {_MAX_NAME_LENGTH} characters: cman does not start",
+            message=f"the name {root.get('name')} is longer than {_MAX_CLUSTER_NAME_LENGTH} characters: cman does not start",
         )
     nodes = [element for element in root.walk() if element.tag == "clusternode"]
     for element in nodes:
@@ -52,19 +52,14 @@ def check_cman_node_list(config: SourceConfig, _budget: float) -> Iterator[Diagn
 
 
 @rule("cman-no-multicast", "cluster.conf(5), multicast: addr", SHOWN_BY_PARTITION)
-def cman_no_multicast(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
+def check_multicast_address(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """cman's multicast address is not a multicast group."""
     if config.cluster_conf is None:
         return
     source, root = config.cluster_conf
     for element in root.walk():
-        address = (
-            element.get("addr")
-            if element.tag == "multicast"
-            else element.get("mcast")
-            if element.tag == "altname"
-            else ""
-        )
+        attribute = {"multicast": "addr", "altname": "mcast"}.get(element.tag)
+        address = element.get(attribute) if attribute else ""
         first_octet = address.partition(".")[0]
         if first_octet.isdigit() and not 224 <= int(first_octet) <= 239:
             yield diagnostic_at(

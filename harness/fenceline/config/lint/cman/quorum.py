@@ -7,6 +7,8 @@ from collections.abc import Iterator
 from fenceline.config.lint.diagnostic import SHOWN_BY_PARTITION, SHOWN_BY_POWER_LOSS, Diagnostic, diagnostic_at, rule
 from fenceline.config.source.source_config import SourceConfig
 
+_DEFAULT_TOKEN_MS = 10_000
+
 
 @rule("cman-two-node", "cman(5), two_node", SHOWN_BY_POWER_LOSS)
 def cman_two_node(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
@@ -17,7 +19,8 @@ def cman_two_node(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     members = [element for element in root.walk() if element.tag == "clusternode"]
     cman = next(root.all("cman"), None)
     is_two_node = cman is not None and cman.get("two_node") == "1"
-    if len(members) == 2 and not is_two_node and not any(element.tag == "quorumd" for element in root.walk()):
+    has_quorum_disk = any(element.tag == "quorumd" for element in root.walk())
+    if len(members) == 2 and not is_two_node and not has_quorum_disk:
         yield diagnostic_at(
             source.at((cman or root).line),
             message=(
@@ -25,7 +28,7 @@ def cman_two_node(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
                 "other has no quorum"
             ),
         )
-    elif cman and is_two_node and (len(members) > 2 or any(element.tag == "quorumd" for element in root.walk())):
+    elif cman and is_two_node and (len(members) > 2 or has_quorum_disk):
         conflict = f"{len(members)} nodes" if len(members) > 2 else "a quorum disk"
         yield diagnostic_at(
             source.at(cman.line), message=f"two_node is set with {conflict}: any single node has quorum"
@@ -40,7 +43,7 @@ def cman_two_node(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
 
 
 @rule("quorum-disk-never-votes", "qdisk(5): min_score, heuristic", SHOWN_BY_PARTITION)
-def quorum_disk_never_votes(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
+def check_min_score(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """The heuristics of a quorum disk cannot reach min_score."""
     if config.cluster_conf is None:
         return
@@ -48,7 +51,8 @@ def quorum_disk_never_votes(config: SourceConfig, _budget: float) -> Iterator[Di
     for quorumd in root.all("quorumd"):
         scores = [heuristic.get("score", "1") for heuristic in quorumd.all("heuristic")]
         min_score = quorumd.get("min_score")
-        if min_score.isdigit() and all(map(str.isdigit, scores)) and scores and int(min_score) > sum(map(int, scores)):
+        are_numbers = all(text.isdigit() for text in (min_score, *scores))
+        if scores and are_numbers and int(min_score) > sum(map(int, scores)):
             yield diagnostic_at(
                 source.at(quorumd.line),
                 message=(
@@ -59,14 +63,14 @@ def quorum_disk_never_votes(config: SourceConfig, _budget: float) -> Iterator[Di
 
 
 @rule("quorum-disk-slower", "qdisk(5), Quorum Disk Timings", SHOWN_BY_PARTITION)
-def quorum_disk_slower(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
+def check_token_timeout(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """The token timeout is shorter than the time that the quorum disk needs to decide."""
     if config.cluster_conf is None:
         return
     source, root = config.cluster_conf
     totem = next(root.all("totem"), None)
     token = totem.get("token") if totem else ""
-    token_s = (int(token) if token.isdigit() else 10_000) / 1000
+    token_s = (int(token) if token.isdigit() else _DEFAULT_TOKEN_MS) / 1000
     for quorumd in root.all("quorumd"):
         timings = [
             quorumd.get(attribute, default)

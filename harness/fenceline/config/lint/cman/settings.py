@@ -206,7 +206,7 @@ def _ports(node: Element, tag: str) -> dict[tuple[str, str], Element]:
     }
 
 
-#: Resources that read files, and resources that provide them.
+#: Resources that run an application, and resources that provide its storage.
 _APPLICATION_TAGS = frozenset(
     {
         "script",
@@ -259,11 +259,8 @@ def check_resource_nesting(config: SourceConfig, _budget: float) -> Iterator[Dia
     tags_in_services = {element.tag for service in elements if service.tag == "service" for element in service.walk()}
     for element in (element for block in elements if block.tag == "resources" for element in block.children):
         name = element.get("name") or element.get("address")
-        if (
-            name
-            and (element.tag, name) not in used
-            and element.tag in _APPLICATION_TAGS | _STORAGE_TAGS - {"lvm"} | {"ip"}
-        ):
+        must_be_used = element.tag in _APPLICATION_TAGS | (_STORAGE_TAGS - {"lvm"}) | {"ip"}
+        if name and must_be_used and (element.tag, name) not in used:
             # If a service has a similar resource, this one may be a leftover.
             similar_tags = next(
                 (tags for tags in (_APPLICATION_TAGS, _STORAGE_TAGS) if element.tag in tags), {element.tag}
@@ -348,7 +345,7 @@ def check_service_storage(config: SourceConfig, _budget: float) -> Iterator[Diag
             name: {resource.get("mountpoint").rstrip("/") for _, resource in resources if resource.tag == "fs"} - {""}
             for name, resources in resources_by_service.items()
         }
-        groups = {
+        volume_groups = {
             resource.get("vg_name"): resource
             for block in rm.all("resources")
             for resource in block.all("lvm")
@@ -359,7 +356,7 @@ def check_service_storage(config: SourceConfig, _budget: float) -> Iterator[Diag
                 for attribute, value in (
                     resource.attributes.items() if resource.tag not in ("fs", "netfs", "clusterfs") else ()
                 ):
-                    other = next(
+                    other_service = next(
                         (
                             other
                             for other, folders in mounts.items()
@@ -368,12 +365,12 @@ def check_service_storage(config: SourceConfig, _budget: float) -> Iterator[Diag
                         ),
                         None,
                     )
-                    if other:
+                    if other_service:
                         yield diagnostic_at(
                             source.at(resource.line),
                             source.at(reference.line),
                             message=(
-                                f"{name}: {attribute}={value} is on the disk of {other}: the service does not start "
+                                f"{name}: {attribute}={value} is on the disk of {other_service}: the service does not start "
                                 "when the two are on different nodes"
                             ),
                         )
@@ -388,13 +385,13 @@ def check_service_storage(config: SourceConfig, _budget: float) -> Iterator[Diag
                             f"{active[0].get('lv_name')}: the mount fails"
                         ),
                     )
-                elif group in groups and not active:
+                elif group in volume_groups and not active:
                     yield diagnostic_at(
                         source.at(reference.line),
-                        source.at(groups[group].line),
+                        source.at(volume_groups[group].line),
                         message=(
                             f"{name} mounts {resource.get('device')}, but has no <lvm "
-                            f'ref="{groups[group].get("name")}"/>: nothing activates the volume group for it'
+                            f'ref="{volume_groups[group].get("name")}"/>: nothing activates the volume group for it'
                         ),
                     )
 

@@ -18,7 +18,7 @@ from fenceline.config.source.source_config import SourceConfig
 )
 def database_not_durable(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A database or NFS export acknowledges writes before they are on disk."""
-    lossy = {
+    unsafe_values = {
         "fsync": booleans.POSTGRESQL.false,
         "full_page_writes": booleans.POSTGRESQL.false,
         "innodb_doublewrite": booleans.MYSQL.false,
@@ -39,7 +39,7 @@ def database_not_durable(config: SourceConfig, _budget: float) -> Iterator[Diagn
             )
     if config.cib and any(resource.type == "galera" for resource in config.cib.resources):
         # With Galera the other nodes have the write.
-        lossy = {key: values for key, values in lossy.items() if not key.startswith("innodb")}
+        unsafe_values = {key: values for key, values in unsafe_values.items() if not key.startswith("innodb")}
     for source, number, line in numbered_lines(config.service_files):
         match = re.match(r"\s*([\w-]+)\s*=?\s*'?([\w.-]+)'?\s*(#.*)?$", line)
         if re.match(r"\s*skip[-_]innodb[-_]doublewrite\b", line):
@@ -49,7 +49,7 @@ def database_not_durable(config: SourceConfig, _budget: float) -> Iterator[Diagn
                     "the doublewrite buffer is off: a page that is half written at a power cut corrupts the database"
                 ),
             )
-        if match and match[2].lower() in lossy.get(match[1].lower().replace("-", "_"), ()):
+        if match and match[2].lower() in unsafe_values.get(match[1].lower().replace("-", "_"), ()):
             yield diagnostic_at(
                 source.at(number),
                 message=(

@@ -13,7 +13,7 @@ from fenceline.config.source.source_config import CibConfig
 
 _HOOK_REFERENCE = "SAPHanaSR(7), SAPHanaSR.py(7): global.ini, sudoers"
 #: The SUSE and Red Hat hooks that report to Pacemaker whether the secondary site is in sync.
-_HOOK = re.compile(r"(sap|sus)hanasr|srmultitarget", re.IGNORECASE)
+_REPLICATION_HOOK = re.compile(r"(sap|sus)hanasr|srmultitarget", re.IGNORECASE)
 
 
 @cib_rule("hana-without-hook", _HOOK_REFERENCE, SHOWN_BY_REPLICATION_LOSS)
@@ -30,7 +30,7 @@ def check_replication_hook(config: CibConfig, _budget: float) -> Iterator[Diagno
             for (section, key), (value, _) in ini.options.items()
             if section.startswith("ha_dr_provider") and key == "provider"
         ]
-        if not any(_HOOK.search(hook) for hook in hooks):
+        if not any(_REPLICATION_HOOK.search(hook) for hook in hooks):
             yield diagnostic_at(
                 ini.sections.get("system_replication", file.source.at(1)),
                 message=(
@@ -47,6 +47,7 @@ def check_hook_sudoers(config: CibConfig, _budget: float) -> Iterator[Diagnostic
         resource.value("SID").lower() for resource in config.cib.resources if resource.type.startswith("SAPHana")
     } - {""}
     for source, number, line in numbered_lines(config.service_files if systems else ()):
+        # For example: ha1adm ALL=(ALL) NOPASSWD: /usr/sbin/crm_attribute -n hana_ha1_site_srHook_*
         match = re.match(r"\s*(?!#)(?:(\w{3})adm\s)?.*crm_attribute.*\bhana_(\w{3})_", line)
         unknown = (
             [system_id for system_id in match.groups() if system_id and system_id.lower() not in systems]
@@ -72,8 +73,8 @@ def check_topology_order(config: CibConfig, _budget: float) -> Iterator[Diagnost
     """A symmetrical mandatory order stops the database when the read-only SAPHanaTopology agent fails."""
     cib = config.cib
 
-    def has_agent(unit: str, *types: str) -> bool:
-        return any(resource.type in types for resource in cib.primitives_in.get(unit, ()))
+    def has_agent(resource_id: str, *types: str) -> bool:
+        return any(resource.type in types for resource in cib.primitives_in.get(resource_id, ()))
 
     for constraint in cib.constraints("rsc_order"):
         is_binding = (

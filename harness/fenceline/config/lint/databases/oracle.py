@@ -39,13 +39,14 @@ def check_oracle_listener(config: CibConfig, _budget: float) -> Iterator[Diagnos
                 and resource.top_level_id in colocated_units(cib, listener)
                 and (directory := f"{resource.value('directory').rstrip('/')}/") != "/"
             ]
-            home_moves = [
+            listener_home_moves, database_home_moves = (
                 any(f"{resource.value('home')}/".startswith(directory) for directory in mount_points)
                 for resource in (listener, database)
-            ]
+            )
             both_have_homes = listener.value("home") and database.value("home")
-            if listener.value("sid") == database.value("sid") and both_have_homes and len(set(home_moves)) == 2:
-                left_behind = listener if home_moves[1] else database
+            is_same_sid = listener.value("sid") == database.value("sid")
+            if is_same_sid and both_have_homes and listener_home_moves != database_home_moves:
+                left_behind = listener if database_home_moves else database
                 yield diagnostic_at(
                     left_behind.parameters["home"][1],
                     message=(
@@ -53,9 +54,10 @@ def check_oracle_listener(config: CibConfig, _budget: float) -> Iterator[Diagnos
                         "service, unlike the other Oracle home: on the other node it is different or missing"
                     ),
                 )
-        for file in (
+        listener_files = (
             file for file in config.service_files if re.search(r"^SID_LIST_|\(DESCRIPTION", file.source.text, re.M)
-        ):
+        )
+        for file in listener_files:
             lines = list(enumerate(file.source.text.splitlines(), 1))
             listener_names = [match[1] for _, line in lines if (match := re.match(r"(\w+)\s*=", line))]
             listener_name = listener.value("listener", "LISTENER")

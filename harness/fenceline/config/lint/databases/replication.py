@@ -69,7 +69,7 @@ def check_promotable_database_settings(config: CibConfig, _budget: float) -> Ite
 
 
 @cib_rule("promoted-twice", "the agent's metadata: one instance is promoted, the others follow it", SHOWN_BY_POWER_LOSS)
-def promoted_twice(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
+def check_single_primary(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     """A database that supports only one primary is promoted on several nodes."""
     cib = config.cib
     for resource in cib.resources:
@@ -190,12 +190,8 @@ def check_replication_source(config: CibConfig, _budget: float) -> Iterator[Diag
         for number, line in enumerate(text.splitlines(), 1):
             conninfo, location = _primary_conninfo(line), file.source.at(number)
             host = conninfo.get("host", "")
-            if (
-                host
-                and vips
-                and host not in vips
-                and (host in fixed_addresses or network_24(host) in map(network_24, vips))
-            ):
+            is_cluster_address = host in fixed_addresses or network_24(host) in map(network_24, vips)
+            if host and vips and is_cluster_address and host not in vips:
                 description = (
                     "the fixed address of one node"
                     if host in fixed_addresses
@@ -227,9 +223,9 @@ def check_replication_source(config: CibConfig, _budget: float) -> Iterator[Diag
                 )
 
 
-@cib_rule("replica-called-otherwise", "PAF, Quick start: application_name is the node's name", SHOWN_BY_POWER_LOSS)
+@cib_rule("replica-called-otherwise", "PAF (PostgreSQL Automatic Failover), Quick start: application_name is the node's name", SHOWN_BY_POWER_LOSS)
 def check_replica_application_name(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
-    """A replica's application_name is not its node name, so PAF cannot give it a promotion score."""
+    """A replica's application_name is not its node name, so the pgsqlms agent gives it no promotion score."""
     if not any(resource.type == "pgsqlms" for resource in promotable_postgresql(config)):
         return
     seen: dict[str, str] = {}
@@ -245,16 +241,16 @@ def check_replica_application_name(config: CibConfig, _budget: float) -> Iterato
                 ),
             )
         if name and (name not in config.members or name in seen):
+            problem = (
+                "which another replica also uses" if name in seen else f"but the nodes are {' '.join(config.members)}"
+            )
             yield diagnostic_at(
                 location,
                 *([seen[name]] if name in seen else []),
-                message=f"application_name is {name}, "
-                + (
-                    "which another replica also uses"
-                    if name in seen
-                    else f"but the nodes are {' '.join(config.members)}"
-                )
-                + ": PAF finds replicas by node name and never promotes a node that it does not find",
+                message=(
+                    f"application_name is {name}, {problem}: PAF finds replicas by node name and never promotes a "
+                    "node that it does not find"
+                ),
             )
         elif name:
             seen[name] = location
@@ -263,7 +259,7 @@ def check_replica_application_name(config: CibConfig, _budget: float) -> Iterato
 @cib_rule("replica-allows-less", "PostgreSQL, Hot Standby, Administrator's Overview", SHOWN_BY_POWER_LOSS)
 def check_replica_limits(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     """A PostgreSQL limit such as max_connections differs between nodes, so one node cannot start as a replica."""
-    seen: dict[str, dict[int, str]] = {}
+    limits: dict[str, dict[int, str]] = {}
     for source, number, line in numbered_lines(
         file for file in config.service_files if file.node and promotable_postgresql(config)
     ):
@@ -273,8 +269,8 @@ def check_replica_limits(config: CibConfig, _budget: float) -> Iterator[Diagnost
             line,
         )
         if match:
-            seen.setdefault(match[1], {}).setdefault(int(match[2]), source.at(number))
-    for key, locations in seen.items():
+            limits.setdefault(match[1], {}).setdefault(int(match[2]), source.at(number))
+    for key, locations in limits.items():
         if len(locations) > 1:
             yield diagnostic_at(
                 locations[min(locations)],
@@ -306,7 +302,7 @@ def check_galera_cluster_name(config: SourceConfig, _budget: float) -> Iterator[
     "MariaDB, Galera Cluster: wsrep_cluster_address",
     "all nodes lose their power, and one starts alone",
 )
-def galera_starts_alone(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
+def check_galera_cluster_address(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """wsrep_cluster_address is empty or lists the wrong server, so a starting node may not join the others."""
     uses_agent = config.cib is not None and any(resource.type == "galera" for resource in config.cib.resources)
     proxied_servers = {
@@ -329,6 +325,7 @@ def galera_starts_alone(config: SourceConfig, _budget: float) -> Iterator[Diagno
                     "separate cluster"
                 ),
             )
+        # Exactly one name differs from the proxy's list of three or more servers.
         elif len(names ^ proxied_servers) == 2 and len(names) == len(proxied_servers) > 2:
             yield diagnostic_at(
                 location,
@@ -387,15 +384,10 @@ def check_mysql_replica_identity(config: SourceConfig, _budget: float) -> Iterat
     is_cloned = config.cib is not None and any(
         resource.type in ("mysql", "mariadb") and resource.clone is not None for resource in config.cib.resources
     )
+    has_offset = any("auto_increment_offset" in file.source.text.replace("-", "_") for file in server_files.values())
+    any_may_be_primary = is_cloned or has_offset
     for name, has_log in has_log_by_node.items():
-        if (
-            not has_log
-            and any(has_log_by_node.values())
-            and (
-                is_cloned
-                or any("auto_increment_offset" in file.source.text.replace("-", "_") for file in server_files.values())
-            )
-        ):
+        if not has_log and any(has_log_by_node.values()) and any_may_be_primary:
             number = next(
                 number
                 for number, line in enumerate(server_files[name].source.text.splitlines(), 1)
@@ -430,13 +422,9 @@ def check_auto_increment_collision(config: SourceConfig, _budget: float) -> Iter
     # A read-only server generates no values. Galera, group replication and agents avoid collisions themselves.
     is_coordinated = any(re.match("(super_)?read_only|wsrep_|group_replication", key) for key in keys)
     server_ids = {settings["server_id"][0] for settings in servers.values()}
-    if (
-        len(server_ids) < 2
-        or is_coordinated
-        or config.cib is not None
-        or _has_shared_datadir(config)
-        or len({"log_bin" in settings for settings in servers.values()}) > 1
-    ):
+    all_replicate_alike = len({"log_bin" in settings for settings in servers.values()}) == 1
+    has_several_writers = len(server_ids) > 1 and all_replicate_alike and not _has_shared_datadir(config)
+    if not has_several_writers or is_coordinated or config.cib is not None:
         return
     increments = {
         node: settings.get("auto_increment_increment", ("1", settings["server_id"][1]))

@@ -88,11 +88,12 @@ def _server_ports(
 
 
 @rule("check-asks-other-port", "the client's manual: the port; the daemon's own file", SHOWN_BY_KILL)
-def check_asks_other_port(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
+def check_health_check_port(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A health check connects to a port on which the database does not listen."""
     for client, port_option, file_name, port_setting, default_port in _CLIENTS if config.cib is None else ():
         server_files, ports = _server_ports(config, file_name, port_setting, default_port)
         for source, number, line in numbered_lines(config.files if server_files else ()):
+            # A client without -h connects to the local server.
             is_local = line.lstrip()[:1] != "#" and re.search(r"127\.0\.0\.1|localhost|^(?!.*\s-h)", line)
             match = re.search(rf"{client}[^;&|]*?{port_option}", line) if is_local else None
             if match and match[1] not in (*ports, *_PROXY_PORTS):

@@ -99,22 +99,20 @@ def check_postgresql_replication(config: CibConfig, _budget: float) -> Iterator[
             for location, fields in hosts
             if fields[0] != "local" and "replication" in fields[1].split(",")
         ]
-        if databases and len(hosts) > 1 and not replication_entries:
+        if databases and len(hba_entries) > 1 and not replication_entries:
             yield diagnostic_at(
-                hosts[-1][0],
+                hba_entries[-1][0],
                 message=(
                     "no host may connect for replication (the database name all does not include it): no replica of "
                     f"{databases[0].id} can connect"
                 ),
             )
         networks = [net for _, fields in replication_entries if (net := ipv4_network(fields[3]))]
-        if (
-            databases
-            and addresses
-            and replication_entries
-            and len(networks) == len(replication_entries)
-            and not any(ipaddress.IPv4Address(address) in net for address in addresses for net in networks)
-        ):
+        allows_only_networks = replication_entries and len(networks) == len(replication_entries)
+        excludes_all_nodes = addresses and not any(
+            ipaddress.IPv4Address(address) in net for address in addresses for net in networks
+        )
+        if databases and allows_only_networks and excludes_all_nodes:
             yield diagnostic_at(
                 *(location for location, _ in replication_entries),
                 message=(
@@ -123,12 +121,10 @@ def check_postgresql_replication(config: CibConfig, _budget: float) -> Iterator[
                 ),
             )
         for (_, option), (value, location) in read_ini(file).options.items():
-            if (
-                option == "max_wal_senders"
-                and databases
-                and value.isdigit()
-                and 0 < int(value) < len(config.members) - 1
-            ):
+            has_too_few_senders = (
+                option == "max_wal_senders" and value.isdigit() and 0 < int(value) < len(config.members) - 1
+            )
+            if databases and has_too_few_senders:
                 yield diagnostic_at(
                     location,
                     message=(
@@ -138,12 +134,13 @@ def check_postgresql_replication(config: CibConfig, _budget: float) -> Iterator[
                 )
             if option == "synchronous_standby_names" and value:
                 names = set(re.findall(r"[A-Za-z_][\w.-]*", re.sub(r"\b(FIRST|ANY)\b", "", value)))
-                awaited = names & set(config.members) if not databases else names
-                if (
-                    names
-                    and (awaited and not databases or databases and not names & set(config.members))
-                    and any(resource.type.startswith(("pgsql", "postgresql")) for resource in config.cib.resources)
-                ):
+                names_a_node = bool(names & set(config.members))
+                # The replicas of a promotable clone have node names. Without such a clone, no node runs a replica.
+                never_connects = not names_a_node if databases else names_a_node
+                runs_postgresql = any(
+                    resource.type.startswith(("pgsql", "postgresql")) for resource in config.cib.resources
+                )
+                if names and never_connects and runs_postgresql:
                     yield diagnostic_at(
                         location,
                         message=(
@@ -166,7 +163,10 @@ def check_redis_settings(config: CibConfig, _budget: float) -> Iterator[Diagnost
             r"(.+?)\s*$",
             line,
         )
-        if match and match[1] == "requirepass" and not re.search(r"^\s*masterauth\s", source.text, re.MULTILINE):
+        if match is None:
+            continue
+        setting, keyword, value = match[0].strip(), match[1], match[2]
+        if keyword == "requirepass" and not re.search(r"^\s*masterauth\s", source.text, re.MULTILINE):
             yield diagnostic_at(
                 source.at(number),
                 message=(
@@ -174,15 +174,15 @@ def check_redis_settings(config: CibConfig, _budget: float) -> Iterator[Diagnost
                     "data"
                 ),
             )
-        elif match and match[1].endswith("to-write") and match[2].isdigit() and int(match[2]) > len(config.members) - 2:
+        elif keyword.endswith("to-write") and value.isdigit() and int(value) > len(config.members) - 2:
             yield diagnostic_at(
                 source.at(number),
                 message=(
-                    f"{match[0].strip()}, but fewer replicas remain when one of the {len(config.members)} nodes is "
+                    f"{setting}, but fewer replicas remain when one of the {len(config.members)} nodes is "
                     "lost: clients cannot write after a failover"
                 ),
             )
-        elif match and match[0].strip() == 'save ""' and not re.search(r"^\s*appendonly\s+yes", source.text, re.M):
+        elif setting == 'save ""' and not re.search(r"^\s*appendonly\s+yes", source.text, re.M):
             yield diagnostic_at(
                 source.at(number),
                 message=(
@@ -190,24 +190,24 @@ def check_redis_settings(config: CibConfig, _budget: float) -> Iterator[Diagnost
                     "are its replicas"
                 ),
             )
-        elif match and match[1] in ("replicaof", "slaveof"):
+        elif keyword in ("replicaof", "slaveof"):
             yield diagnostic_at(
                 source.at(number),
                 message=(
-                    f"{match[0].strip()}: {resource.id} must choose the primary; after a failover this line may name "
+                    f"{setting}: {resource.id} must choose the primary; after a failover this line may name "
                     "a lost node"
                 ),
             )
-        elif match and match[1] == "bind" and not re.sub(r"-?(127\.[\d.]+|::1|localhost)", "", match[2]).strip():
+        elif keyword == "bind" and not re.sub(r"-?(127\.[\d.]+|::1|localhost)", "", value).strip():
             yield diagnostic_at(
-                source.at(number), message=f"bind {match[2]}: neither replicas nor clients reach {resource.id}"
+                source.at(number), message=f"bind {value}: neither replicas nor clients reach {resource.id}"
             )
-        elif match and match[1] == "port" and match[2] != resource.value("port", "6379"):
+        elif keyword == "port" and value != resource.value("port", "6379"):
             yield diagnostic_at(
                 source.at(number),
                 resource.location,
                 message=(
-                    f"port is {match[2]}, but {resource.id} connects to port {resource.value('port', '6379')}: its "
+                    f"port is {value}, but {resource.id} connects to port {resource.value('port', '6379')}: its "
                     "monitor fails"
                 ),
             )

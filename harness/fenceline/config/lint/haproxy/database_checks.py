@@ -11,6 +11,7 @@ from fenceline.config.source.source_config import SourceConfig
 
 #: Patroni endpoints that return 200 only on the primary. ``/`` is one of them.
 _PRIMARY_PATH = re.compile(r"^/(?:primary|master|leader|read-write)?(?:\?|$)")
+_PATRONI_API_PORT = "8008"
 #: Options that replace an httpchk inherited from the defaults section.
 _OTHER_CHECK_OPTIONS = (
     "tcp-check",
@@ -21,12 +22,13 @@ _OTHER_CHECK_OPTIONS = (
     "smtpchk",
     "ssl-hello-chk",
 )
+#: Patroni endpoints that select replicas.
 _REPLICA_PATH = re.compile(r"^/(?:replica|read-only|a?sync|quorum|standby)")
 
 
 def _check_paths(section: Section) -> list[tuple[str, str]]:
     """Return (location, path) of each HTTP check of a section."""
-    checks = [*section.inherits("option", "httpchk"), *section.all("http-check", "send")]
+    checks = [*section.all_or_defaults("option", "httpchk"), *section.all("http-check", "send")]
     return [
         (location, next((argument for argument in arguments if argument.startswith("/")), "/"))
         for location, arguments in checks
@@ -39,14 +41,14 @@ def _check_paths(section: Section) -> list[tuple[str, str]]:
 def check_http_check_on_database_port(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """HAProxy sends an HTTP check to a database port, so it marks all servers as down."""
     for section in (section for file in sections(config) for section in file):
-        server_defaults = {token for _, arguments in section.inherits("default-server") for token in arguments}
-        if (
-            section.mode != "tcp"
-            or not section.inherits("option", "httpchk")
-            or "port" in server_defaults
-            or any("port" in arguments for _, arguments in section.all("http-check", "connect"))
-            or any(section.all("option", token) for token in _OTHER_CHECK_OPTIONS)
-        ):
+        server_defaults = {token for _, arguments in section.all_or_defaults("default-server") for token in arguments}
+        uses_http_check = section.all_or_defaults("option", "httpchk") and not any(
+            section.all("option", token) for token in _OTHER_CHECK_OPTIONS
+        )
+        has_check_port = "port" in server_defaults or any(
+            "port" in arguments for _, arguments in section.all("http-check", "connect")
+        )
+        if section.mode != "tcp" or not uses_http_check or has_check_port:
             continue
         database_ports = [
             (location, port)
@@ -74,9 +76,9 @@ def proxy_writes_to_replicas(config: SourceConfig, _budget: float) -> Iterator[D
             (section, location, path)
             for section in file
             if any(
-                "8008" in arguments
+                _PATRONI_API_PORT in arguments
                 for keyword in ("server", "default-server")
-                for _, arguments in section.inherits(keyword)
+                for _, arguments in section.all_or_defaults(keyword)
             )
             for location, path in _check_paths(section)
         ]

@@ -22,6 +22,11 @@ from fenceline.config.source.input_files import numbered_lines
 from fenceline.config.source.source_config import SourceConfig
 
 _MIN_TIMEOUT_MS = 200  # A shorter timeout is probably a number of seconds that lacks its unit.
+#: A check that detects a failure within this time is accepted, however small the failover budget is.
+_ACCEPTED_DETECTION_S = 60.0
+_DEFAULT_FALL = 3  # The number of failed checks after which HAProxy marks a server as down.
+#: Bind options that supply a certificate, or make one unnecessary.
+_CERTIFICATE_OPTIONS = frozenset({"crt", "crt-list", "default-crt", "strict-sni", "generate-certificates"})
 NON_HTTP_PORTS = {
     "3306": "MySQL",
     "5432": "PostgreSQL",
@@ -65,11 +70,14 @@ def check_nonlocal_bind(config: SourceConfig, _budget: float) -> Iterator[Diagno
     """
     floating = floating_addresses(config)
 
-    def fails_over(server: str) -> bool:
+    def fails_over(agent_pattern: str) -> bool:
+        """Return whether the cluster runs the proxy on only one node."""
         started = [token for file in config.haresources for _, tokens in file.lines for token in tokens[1:]]
-        return any(re.search(server, token) for token in started) or (
+        return any(re.search(agent_pattern, token) for token in started) or (
             config.cib is not None
-            and any(re.search(server, resource.type) and resource.clone is None for resource in config.cib.resources)
+            and any(
+                re.search(agent_pattern, resource.type) and resource.clone is None for resource in config.cib.resources
+            )
         )
 
     sysctl_values = [
@@ -77,9 +85,9 @@ def check_nonlocal_bind(config: SourceConfig, _budget: float) -> Iterator[Diagno
         for source, number, line in numbered_lines(config.service_files)
         if (match := re.match(r"\s*net\.ipv4\.ip_nonlocal_bind\s*=\s*(\d)", line))
     ]
-    if any(value != "0" for _, value in sysctl_values) or (
-        not sysctl_values and any("ip_nonlocal_bind" in file.source.text for file in config.files)
-    ):
+    is_enabled = any(value != "0" for _, value in sysctl_values)
+    is_set_by_script = not sysctl_values and any("ip_nonlocal_bind" in file.source.text for file in config.files)
+    if is_enabled or is_set_by_script:
         return
     for file in config.service_files:
         binds = [
@@ -114,22 +122,22 @@ class Section:
     #: The ``defaults`` section that applies to this one.
     defaults: Section | None = None
 
-    def all(self, *first: str) -> list[tuple[str, tuple[str, ...]]]:
-        """Return the location and tokens of each line that starts with ``first`` and has more than one token."""
+    def all(self, *prefix: str) -> list[tuple[str, tuple[str, ...]]]:
+        """Return the location and tokens of each line that starts with ``prefix`` and has more than one token."""
         return [
             (self.source.at(number), tokens)
             for number, tokens in self.lines
-            if tokens[: len(first)] == first and len(tokens) > 1
+            if tokens[: len(prefix)] == prefix and len(tokens) > 1
         ]
 
-    def inherits(self, *first: str) -> list[tuple[str, tuple[str, ...]]]:
+    def all_or_defaults(self, *prefix: str) -> list[tuple[str, tuple[str, ...]]]:
         """Like ``all``, but fall back to the ``defaults`` section if no line matches."""
-        return self.all(*first) or (self.defaults.all(*first) if self.defaults is not None else [])
+        return self.all(*prefix) or (self.defaults.all(*prefix) if self.defaults is not None else [])
 
     @property
     def mode(self) -> str:
         """``tcp`` or ``http``."""
-        return next((tokens[1] for _, tokens in reversed(self.inherits("mode")) if len(tokens) > 1), "tcp")
+        return next((tokens[1] for _, tokens in reversed(self.all_or_defaults("mode")) if len(tokens) > 1), "tcp")
 
 
 def sections(config: SourceConfig) -> Iterator[list[Section]]:
@@ -160,7 +168,7 @@ def _all_sections(config: SourceConfig) -> Iterator[Section]:
 def check_servers_checked(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A server in a backend with several servers has no health check."""
     for section in _all_sections(config):
-        if any("check" in tokens for _, tokens in section.inherits("default-server")):
+        if any("check" in tokens for _, tokens in section.all_or_defaults("default-server")):
             continue
         servers = section.all("server")
         for location, tokens in servers if len(servers) > 1 else ():
@@ -259,11 +267,9 @@ def check_references(config: SourceConfig, _budget: float) -> Iterator[Diagnosti
                         location,
                         message=f"{section.name}: acl {' '.join(undefined)} is not defined: HAProxy does not start",
                     )
+            default_options = {token for _, options in file[0].all("ssl-default-bind-options") for token in options}
             for location, tokens in section.all("bind"):
-                if "ssl" in tokens and not {"crt", "crt-list", "default-crt", "strict-sni", "generate-certificates"} & {
-                    *tokens,
-                    *(token for _, options in file[0].all("ssl-default-bind-options") for token in options),
-                }:
+                if "ssl" in tokens and not _CERTIFICATE_OPTIONS & {*tokens, *default_options}:
                     yield diagnostic_at(
                         location, message=f"{section.name}: ssl without a certificate (crt): HAProxy does not start"
                     )
@@ -289,7 +295,7 @@ def _acls_used(tokens: tuple[str, ...]) -> list[str]:
         "use-server",
     ):
         return []
-    text = re.sub(r"\{.*?\s\}", " ", " ".join(tokens[index + 1 :]))
+    text = re.sub(r"\{.*?\s\}", " ", " ".join(tokens[index + 1 :]))  # Remove anonymous ACLs: { ... }.
     return [name.lstrip("!") for name in text.split() if name not in ("or", "||", "!", "and") and '"' not in text]
 
 
@@ -331,7 +337,7 @@ def check_modes_and_timeouts(config: SourceConfig, _budget: float) -> Iterator[D
                         ),
                     )
             for location, tokens in section.all("http-check", "expect"):
-                if re.search(r"(?<!! )\br?status \^?5", " ".join(tokens)):
+                if re.search(r"(?<!! )\br?status \^?5", " ".join(tokens)):  # It expects a 5xx status.
                     yield diagnostic_at(
                         location,
                         message=(
@@ -418,17 +424,14 @@ def check_proxy_loop(config: SourceConfig, _budget: float) -> Iterator[Diagnosti
         loopback_binds = {
             location: address for location, address in client_binds if re.match(r"127\.|localhost:|\[?::1\]?:", address)
         }
-        if (
-            loopback_binds
-            and floating
-            and all(location in loopback_binds for location, _ in client_binds)
-            and not any(
-                address in input_file.source.text
-                for address in loopback_binds.values()
-                for input_file in config.service_files
-                if input_file.source is not file[0].source
-            )
-        ):
+        is_loopback_only = loopback_binds and all(location in loopback_binds for location, _ in client_binds)
+        has_local_client = any(
+            address in input_file.source.text
+            for address in loopback_binds.values()
+            for input_file in config.service_files
+            if input_file.source is not file[0].source
+        )
+        if floating and is_loopback_only and not has_local_client:
             yield diagnostic_at(
                 *loopback_binds,
                 message=(
@@ -442,13 +445,13 @@ def check_proxy_loop(config: SourceConfig, _budget: float) -> Iterator[Diagnosti
 def check_server_protocol(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """HAProxy speaks HTTP to a non-HTTP server, or plain text to a TLS port."""
     for section in _all_sections(config):
-        default_options = {token for _, tokens in section.inherits("default-server") for token in tokens}
+        default_options = {token for _, tokens in section.all_or_defaults("default-server") for token in tokens}
         for location, tokens in section.all("server") if section.mode == "http" else ():
             port = "".join(tokens[2:3]).rpartition(":")[2]
             if port in NON_HTTP_PORTS:
                 yield diagnostic_at(
                     location,
-                    *(mode_location for mode_location, _ in section.inherits("mode")),
+                    *(mode_location for mode_location, _ in section.all_or_defaults("mode")),
                     message=(
                         f"{section.name}: mode is http, but port {port} is {NON_HTTP_PORTS[port]}: no client gets "
                         "through"
@@ -490,10 +493,9 @@ def check_detection_time(config: SourceConfig, budget: float) -> Iterator[Diagno
     for section in _all_sections(config):
         for location, tokens in (*section.all("default-server"), *section.all("server")):
             options = {token: tokens[tokens.index(token) + 1] for token in ("inter", "fall") if token in tokens[:-1]}
-            detection_s = _seconds(options.get("inter", "")) * (
-                int(fall) if (fall := options.get("fall", "3")).isdigit() else 3
-            )
-            if detection_s > max(budget, 60.0):
+            fall = options.get("fall", "")
+            detection_s = _seconds(options.get("inter", "")) * (int(fall) if fall.isdigit() else _DEFAULT_FALL)
+            if detection_s > max(budget, _ACCEPTED_DETECTION_S):
                 yield diagnostic_at(
                     location,
                     message=(
@@ -505,7 +507,9 @@ def check_detection_time(config: SourceConfig, budget: float) -> Iterator[Diagno
 
 def _seconds(text: str) -> float:
     """Convert an HAProxy time, whose default unit is milliseconds, to seconds."""
-    return 0.0 if not text else (parse_seconds(text if not text.isdigit() else f"{text}ms") or 0.0)
+    if not text:
+        return 0.0
+    return parse_seconds(f"{text}ms" if text.isdigit() else text) or 0.0
 
 
 @rule(
@@ -525,7 +529,7 @@ def check_single_writer(config: SourceConfig, _budget: float) -> Iterator[Diagno
         is_writer = re.search(r"writ|master|primary|(^|[-_])rw($|[-_])", section.name, re.IGNORECASE)
         is_reader = re.search(r"read|slave|replica|secondar|(^|[-_])ro($|[-_])", section.name, re.IGNORECASE)
         # The HTTP checks of Patroni and similar tools pass only on the primary. Galera's passes on every synced node.
-        check_selects_primary = (not is_galera and bool(section.inherits("option", "httpchk"))) or any(
+        check_selects_primary = (not is_galera and bool(section.all_or_defaults("option", "httpchk"))) or any(
             re.search(r"/(master|primary|leader|read-write|writ)", " ".join(tokens))
             for token in ("option", "http-check")
             for _, tokens in section.all(token)
@@ -533,12 +537,9 @@ def check_single_writer(config: SourceConfig, _budget: float) -> Iterator[Diagno
         is_sticky = any(tokens[:1] == ("stick",) for _, tokens in section.all("stick")) or any(
             tokens[1:2] == ("first",) for _, tokens in section.all("balance")
         )
-        if (
-            len(active) > 1
-            and (is_writer or (is_galera and not is_reader))
-            and not check_selects_primary
-            and not is_sticky
-        ):
+        receives_writes = is_writer or (is_galera and not is_reader)
+        uses_one_server = len(active) <= 1 or check_selects_primary or is_sticky
+        if receives_writes and not uses_one_server:
             yield diagnostic_at(
                 *(location for location, _ in active[1:]),
                 active[0][0],
@@ -558,7 +559,7 @@ def check_clustercheck_port(config: SourceConfig, _budget: float) -> Iterator[Di
             for location, tokens in (*section.all("default-server"), *section.all("server"))
             if "9200" in tokens and tokens[tokens.index("9200") - 1] == "port"
         ]
-        if checked and not section.inherits("option", "httpchk") and not section.all("http-check"):
+        if checked and not section.all_or_defaults("option", "httpchk") and not section.all("http-check"):
             yield diagnostic_at(
                 checked[0][0],
                 message=(

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterator
+from typing import NamedTuple
 
 from fenceline.config.formats.cib.fencing import TEST_ONLY_AGENTS
 from fenceline.config.formats.cib.values import parse_seconds
@@ -29,11 +30,19 @@ _PER_NODE_DIRECTIVES = ("ucast", "bcast", "mcast", "serial", "stonith", "stonith
 _IMPLAUSIBLE_DEADTIME_S = 600.0  # a value this large was meant as milliseconds
 
 
-def _time_setting(settings: LineFile, directive: str) -> tuple[float, str] | None:
-    """Return (seconds, location) of a time directive in ha.cf, or None if it is missing or invalid."""
+class _Time(NamedTuple):
+    seconds: float
+    location: str
+
+
+def _time_setting(settings: LineFile, directive: str) -> _Time | None:
+    """Return the last value of a time directive in ha.cf, or None if it is missing or invalid."""
     entries = settings.all(directive)
-    value = parse_seconds(entries[-1][1][0]) if entries and entries[-1][1] else None
-    return (value, settings.at(entries[-1][0])) if value is not None else None
+    if not entries:
+        return None
+    line, arguments = entries[-1]
+    seconds = parse_seconds(arguments[0]) if arguments else None
+    return _Time(seconds, settings.at(line)) if seconds is not None else None
 
 
 @rule("haresources-differ", "heartbeat's documentation: haresources is the same on all nodes", SHOWN_BY_NOTHING)
@@ -61,10 +70,10 @@ def haresources_differ(config: SourceConfig, _budget: float) -> Iterator[Diagnos
                     {token for tokens in first_lines for token in tokens}
                     ^ {token for tokens in other_lines for token in tokens}
                 )
-                # Never print the keys in authkeys.
-                detail = (
-                    "" if file_name == "authkeys" else f": {', '.join(differing)}" if differing else " in their order"
-                )
+                if file_name == "authkeys":  # Never print its keys.
+                    detail = ""
+                else:
+                    detail = f": {', '.join(differing)}" if differing else " in their order"
                 yield diagnostic_at(
                     other_location,
                     first_location,
@@ -113,33 +122,34 @@ def _first_difference(first: LineFile, other: LineFile) -> tuple[str, str]:
 
 
 @rule("deadtime", "ha.cf(5): warntime is less than deadtime", _SHOWN_BY_PAUSE)
-def deadtime(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
+def check_deadtime(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """deadtime is not longer than warntime, is shorter than three heartbeats, or lacks its unit."""
     locations, text = [], ""
     for file in config.ha_cf:
         dead, warn, beat = (_time_setting(file, directive) for directive in ("deadtime", "warntime", "keepalive"))
-        if dead and warn and dead[0] <= warn[0]:
-            locations += [dead[1], warn[1]]
-            text = f"deadtime {dead[0]:g} s is not longer than warntime {warn[0]:g} s: no late heartbeat is ever logged"
-        if dead and beat and dead[0] < 3 * beat[0] and "three beats" not in text:
-            locations += [dead[1], beat[1]]
-            text += f"{'; ' if text else ''}deadtime is less than three beats of {beat[0]:g} s"
+        if dead and warn and dead.seconds <= warn.seconds:
+            locations += [dead.location, warn.location]
+            text = (
+                f"deadtime {dead.seconds:g} s is not longer than warntime {warn.seconds:g} s: no late heartbeat is "
+                "ever logged"
+            )
+        if dead and beat and dead.seconds < 3 * beat.seconds and "three beats" not in text:
+            locations += [dead.location, beat.location]
+            text += f"{'; ' if text else ''}deadtime is less than three beats of {beat.seconds:g} s"
         elif text and dead and beat:
-            text += f" before the peer is fenced, after {dead[0] / beat[0]:g} beats of {beat[0]:g} s"
+            text += f" before the peer is fenced, after {dead.seconds / beat.seconds:g} beats of {beat.seconds:g} s"
             break
-        if dead and dead[0] >= _IMPLAUSIBLE_DEADTIME_S and not text:
-            locations, text = (
-                [dead[1]],
-                (
-                    f"deadtime is {dead[0]:g} s (a number without a unit means seconds): it takes that long to "
-                    "detect a lost node"
-                ),
+        if dead and dead.seconds >= _IMPLAUSIBLE_DEADTIME_S and not text:
+            locations = [dead.location]
+            text = (
+                f"deadtime is {dead.seconds:g} s (a number without a unit means seconds): it takes that long to "
+                "detect a lost node"
             )
             break
     if locations:
         # Also report the same lines in the other nodes' files.
         times = {
-            directive: [setting[1] for file in config.ha_cf if (setting := _time_setting(file, directive))]
+            directive: [setting.location for file in config.ha_cf if (setting := _time_setting(file, directive))]
             for directive in ("deadtime", "warntime", "keepalive")
         }
         yield diagnostic_at(
@@ -150,67 +160,68 @@ def deadtime(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
 
 
 @rule("deadping", "heartbeat's source, config.c: deadping is more than two keepalives", SHOWN_BY_POWER_LOSS)
-def deadping(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
+def check_deadping(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """deadping is not longer than two heartbeats, so Heartbeat rejects ha.cf."""
     too_short = [
         (ping, beat)
         for file in config.ha_cf
         if (ping := _time_setting(file, "deadping"))
         and (beat := _time_setting(file, "keepalive"))
-        and ping[0] <= 2 * beat[0]
+        and ping.seconds <= 2 * beat.seconds
     ]
     if too_short:
+        first_ping, first_beat = too_short[0]
         yield diagnostic_at(
             *(location for pair in too_short for _, location in pair),
             message=(
-                f"deadping {too_short[0][0][0]:g} s is not longer than two beats of {too_short[0][1][0]:g} s: "
+                f"deadping {first_ping.seconds:g} s is not longer than two beats of {first_beat.seconds:g} s: "
                 "Heartbeat does not start"
             ),
         )
 
 
 @rule("deadtime-short", "ha.cf(5), deadtime: choose it from the warntime messages logged under load", _SHOWN_BY_PAUSE)
-def deadtime_short(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
+def check_short_deadtime(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """deadtime is below one second, so a briefly overloaded node is declared dead."""
-    too_short = [dead for file in config.ha_cf if (dead := _time_setting(file, "deadtime")) and dead[0] < 1]
+    too_short = [dead for file in config.ha_cf if (dead := _time_setting(file, "deadtime")) and dead.seconds < 1]
     if too_short:
         yield diagnostic_at(
             *(location for _, location in too_short),
             message=(
-                f"deadtime is {too_short[0][0]:g} s: a node that is busy for that long is declared dead, and both "
-                "nodes run the services"
+                f"deadtime is {too_short[0].seconds:g} s: a node that is busy for that long is declared dead, and both nodes run the services"
             ),
         )
 
 
 @rule("initdead", "ha.cf(5): initdead is at least twice deadtime", SHOWN_BY_COLD_START)
-def initdead(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
+def check_initdead(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """initdead is less than twice deadtime, so a slowly booting peer is declared dead."""
     too_short = [
         (initial, dead)
         for file in config.ha_cf
         if (initial := _time_setting(file, "initdead"))
         and (dead := _time_setting(file, "deadtime"))
-        and initial[0] < 2 * dead[0]
+        and initial.seconds < 2 * dead.seconds
     ]
-    if too_short and too_short[0][0][0] >= too_short[0][1][0]:
-        initial, dead = too_short[0]
+    if not too_short:
+        return
+    initial, dead = too_short[0]
+    if initial.seconds >= dead.seconds:
         yield diagnostic_at(
-            initial[1],
-            dead[1],
+            initial.location,
+            dead.location,
             is_note=True,
             message=(
-                f"initdead {initial[0]:g} s is less than twice deadtime {dead[0]:g} s: the network and the peer need "
-                "more time when the whole cluster starts"
+                f"initdead {initial.seconds:g} s is less than twice deadtime {dead.seconds:g} s: the network and the "
+                "peer need more time when the whole cluster starts"
             ),
         )
-    elif too_short:
-        initial, dead = too_short[0]
+    else:
         yield diagnostic_at(
             *(location for pair in too_short for _, location in pair),
             message=(
-                f"initdead {initial[0]:g} s is shorter than deadtime {dead[0]:g} s: at startup the peer is declared "
-                "dead too early"
+                f"initdead {initial.seconds:g} s is shorter than deadtime {dead.seconds:g} s: at startup the peer is "
+                "declared dead too early"
             ),
         )
 
@@ -218,7 +229,7 @@ def initdead(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
 @rule("heartbeat-not-fenced", "ha.cf(5): stonith, stonith_host", SHOWN_BY_PARTITION)
 def heartbeat_not_fenced(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """Heartbeat has no STONITH configuration, or no other node can fence one of the nodes."""
-    shared = [
+    storage_lines = [
         tokens
         for file in config.haresources
         for _, tokens in file.lines
@@ -226,14 +237,11 @@ def heartbeat_not_fenced(config: SourceConfig, _budget: float) -> Iterator[Diagn
     ]
     for file in config.ha_cf[:1]:
         if not file.all("stonith") and not file.all("stonith_host"):
-            uses_drbd = any(token.startswith("drbddisk::") for tokens in shared for token in tokens)
-            damage = (
-                ", and each writes to its own DRBD replica"
-                if uses_drbd
-                else ", and mount the same disk"
-                if shared
-                else ""
-            )
+            uses_drbd = any(token.startswith("drbddisk::") for tokens in storage_lines for token in tokens)
+            if uses_drbd:
+                damage = ", and each writes to its own DRBD replica"
+            else:
+                damage = ", and mount the same disk" if storage_lines else ""
             yield diagnostic_at(
                 file.source.at(1),
                 message=f"no stonith is configured: in a split brain both nodes run the services{damage}",
@@ -280,11 +288,11 @@ def _fence_targets(config: SourceConfig, name: str) -> set[str] | None:
         for _, arguments in file.all("stonith_host")
         if arguments and arguments[0].lower() in (name.lower(), "*")
     ]
-    if (
-        any(file.all("stonith") for file in config.ha_cf)
-        or (not entries and own_file is None)
-        or any(len(arguments) < 3 or not arguments[1].startswith("external/") for arguments in entries)
-    ):
+    # The arguments of stonith_host are the host that fences, the plugin, and the plugin's parameters.
+    has_unknown_targets = any(file.all("stonith") for file in config.ha_cf) or any(
+        len(arguments) < 3 or not arguments[1].startswith("external/") for arguments in entries
+    )
+    if has_unknown_targets or (not entries and own_file is None):
         return None
     targets = {name.split(".")[0] for arguments in entries for name in arguments[2].split(",")}
     # For plugins other than IPMI, the first argument may be a list or something else.
@@ -300,31 +308,32 @@ def check_heartbeat_links(config: SourceConfig, _budget: float) -> Iterator[Diag
             yield diagnostic_at(
                 file.at(file.lines[0][0]), message="there is no ucast, bcast or mcast link: Heartbeat does not start"
             )
-    ends_by_device: dict[str, list[tuple[str, set[str]]]] = {}
+    # {interface: (location of the ucast line, destination addresses) for each node}
+    ends_by_interface: dict[str, list[tuple[str, set[str]]]] = {}
     for file in config.ha_cf if len(config.ha_cf) == len(config.members) > 1 else ():
         lines = [(line, arguments) for line, arguments in file.all("ucast") if len(arguments) > 1]
-        for device in sorted({arguments[0] for _, arguments in lines}):
-            ends_by_device.setdefault(device, []).append(
+        for interface in sorted({arguments[0] for _, arguments in lines}):
+            ends_by_interface.setdefault(interface, []).append(
                 (
-                    next(file.at(line) for line, arguments in lines if arguments[0] == device),
-                    {arguments[1] for _, arguments in lines if arguments[0] == device},
+                    next(file.at(line) for line, arguments in lines if arguments[0] == interface),
+                    {arguments[1] for _, arguments in lines if arguments[0] == interface},
                 )
             )
-    for device, ends in ends_by_device.items():
+    for interface, ends in ends_by_interface.items():
         if len(ends) == len(config.ha_cf) and all(
             addresses == ends[0][1] and len(addresses) == 1 for _, addresses in ends
         ):
             yield diagnostic_at(
                 *(location for location, _ in ends),
                 message=(
-                    f"ucast {device}: both nodes send to {next(iter(ends[0][1]))}, which is one of them: the other "
+                    f"ucast {interface}: both nodes send to {next(iter(ends[0][1]))}, which is one of them: the other "
                     "node receives nothing on this link"
                 ),
             )
 
 
 @rule("heartbeat-other-group", "ha.cf(5), mcast: group and port are the same on all nodes", SHOWN_BY_LINK_LOSS)
-def heartbeat_other_group(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
+def check_multicast_groups(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """The nodes use different multicast groups or ports."""
     groups = [(file.at(line), arguments[1:3]) for file in config.ha_cf for line, arguments in file.all("mcast")]
     unmatched = [(location, group) for location, group in groups if sum(other == group for _, other in groups) == 1]

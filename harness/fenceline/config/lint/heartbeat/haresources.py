@@ -51,7 +51,7 @@ def misspelled_nodes(config: SourceConfig) -> dict[str, str]:
     known, others = _node_names(config)
     intended = {}
     for name in known - set().union(*others):
-        similar = {match for names in others for match in get_close_matches(name, names - known, 1, 0.6)}
+        similar = {match for names in others for match in get_close_matches(name, names - known, n=1, cutoff=0.6)}
         if len(similar) == 1 and sum(similar <= names for names in others) > 1:
             intended[name] = similar.pop()
     return intended
@@ -73,9 +73,8 @@ def check_node_names(config: SourceConfig, _budget: float) -> Iterator[Diagnosti
         )
     known, others = _node_names(config)
     locations = [file.at(line) for file in config.ha_cf for line, _ in file.all("node")]
-    for name in (
-        sorted(set().union(*others) - known - set(misspelled_nodes(config).values())) if len(known) == 1 else ()
-    ):
+    omitted = set().union(*others) - known - set(misspelled_nodes(config).values())
+    for name in sorted(omitted) if len(known) == 1 else ():
         if sum(name in names for names in others) > 1:
             yield diagnostic_at(
                 *locations,
@@ -125,22 +124,7 @@ def check_start_order(config: SourceConfig, _budget: float) -> Iterator[Diagnost
     for file, line, tokens in _resource_lines(config):
         for index, token in enumerate(tokens):
             device = token.split("::")[1] if token.startswith("Filesystem::") else ""
-            later_provider = (
-                next(
-                    (
-                        other
-                        for other in tokens[index:]
-                        if (
-                            other.startswith("drbddisk")
-                            if device.startswith("/dev/drbd")
-                            else other.startswith("LVM::") and other[5:] in device.split("/")
-                        )
-                    ),
-                    None,
-                )
-                if device
-                else None
-            )
+            later_provider = next((other for other in tokens[index:] if device and _provides(other, device)), None)
             is_promoted = any(other.startswith("drbddisk") for other in tokens[:index])
             if later_provider is not None and not is_promoted:
                 yield diagnostic_at(
@@ -151,16 +135,11 @@ def check_start_order(config: SourceConfig, _budget: float) -> Iterator[Diagnost
                     file.at_word(line, token),
                     message=f"{device} is mounted, and no drbddisk promotes it: the mount fails",
                 )
-            elif (
-                device.startswith("/dev/drbd")
-                and (owner := _drbd_resource_of(config, device))
-                and not {"drbddisk", f"drbddisk::{owner}"} & set(tokens[:index])
-                and all(
-                    other.partition("::")[2] in _drbd_resources(config)
-                    for other in tokens
-                    if other.startswith("drbddisk::")
-                )
-            ):  # Another rule reports an undefined resource.
+            elif device.startswith("/dev/drbd") and (owner := _drbd_resource_of(config, device)):
+                promotes_owner = {"drbddisk", f"drbddisk::{owner}"} & set(tokens[:index])
+                promoted = {other.partition("::")[2] for other in tokens if other.startswith("drbddisk::")}
+                if promotes_owner or not promoted <= _drbd_resources(config):
+                    continue  # Another rule reports an undefined resource.
                 yield diagnostic_at(
                     file.at_word(line, token),
                     message=(
@@ -178,6 +157,13 @@ def check_start_order(config: SourceConfig, _budget: float) -> Iterator[Diagnost
                     f"{tokens[mounts[0]].split('::')[1]} is mounted, and no application starts after the mount"
                 ),
             )
+
+
+def _provides(token: str, device: str) -> bool:
+    """Return whether the haresources entry ``token`` makes ``device`` available."""
+    if device.startswith("/dev/drbd"):
+        return token.startswith("drbddisk")
+    return token.startswith("LVM::") and token.removeprefix("LVM::") in device.split("/")
 
 
 def _drbd_resources(config: SourceConfig) -> set[str]:
@@ -279,9 +265,9 @@ def check_volume_group(config: SourceConfig, _budget: float) -> Iterator[Diagnos
     The rule applies only if some line activates a volume group.
     """
     lines = list(_resource_lines(config))
-    for file, line, tokens in (
-        lines if any(token.startswith("LVM::") for _, _, other_tokens in lines for token in other_tokens) else ()
-    ):
+    if not any(token.startswith("LVM::") for _, _, tokens in lines for token in tokens):
+        return
+    for file, line, tokens in lines:
         groups = {token.split("::")[1] for token in tokens if token.startswith("LVM::")}
         for token in tokens:
             device = token.split("::")[1] if token.startswith("Filesystem::") else ""

@@ -49,6 +49,7 @@ def virtual_servers(config: SourceConfig) -> Iterator[VirtualServer]:
         global_settings: dict[str, list[tuple[str, str]]] = {}
         current: VirtualServer | None = None
         for number, line in enumerate(file.source.text.splitlines(), 1):
+            # Indentation, key and value. An indented line belongs to the virtual server above it.
             match = re.match(r"(\s*)(\w+)\s*=\s*(.*?)\s*$", line.partition("#")[0])
             if match and re.match(r"virtual\s*=", line):
                 if current is not None:
@@ -80,7 +81,7 @@ def check_virtual_address(config: SourceConfig, _budget: float) -> Iterator[Diag
         for line, tokens in file.lines:
             for token in tokens:
                 file_name = token.partition("ldirectord::")[2].rpartition("/")[2]
-                if file_name and file_name not in names and get_close_matches(file_name, names, 1, 0.8):
+                if file_name and file_name not in names and get_close_matches(file_name, names, n=1, cutoff=0.8):
                     yield diagnostic_at(
                         file.at_word(line, token),
                         message=(
@@ -102,7 +103,8 @@ def check_real_servers(config: SourceConfig, _budget: float) -> Iterator[Diagnos
                     location, first, message=f"real={address} is listed twice: there is one server fewer than it seems"
                 )
             port, virtual_port = (endpoint.rpartition(":")[2] for endpoint in (address, server.address))
-            if method in ("gate", "ipip") and ":" in server.address and ":" in address and port != virtual_port:
+            both_have_ports = ":" in server.address and ":" in address
+            if method in ("gate", "ipip") and both_have_ports and port != virtual_port:
                 yield diagnostic_at(
                     location,
                     message=(
@@ -121,7 +123,8 @@ def check_real_servers(config: SourceConfig, _budget: float) -> Iterator[Diagnos
             )
         port = server.last("checkport")[0] or server.address.rpartition(":")[2]
         protocol, protocol_location = server.last("service")
-        if {protocol: port} in ({"http": "443"}, {"https": "80"}) and server.last("checktype")[0] in ("", "negotiate"):
+        is_negotiated = server.last("checktype")[0] in ("", "negotiate")
+        if is_negotiated and (protocol, port) in (("http", "443"), ("https", "80")):
             yield diagnostic_at(
                 protocol_location,
                 message=(

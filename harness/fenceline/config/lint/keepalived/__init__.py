@@ -1,1 +1,1 @@
-"""Lint rules for keepalived."""
+"""Lint rules for keepalived. As in LVS, a node that runs keepalived is called a director."""

@@ -10,8 +10,8 @@ from fenceline.config.lint.diagnostic import SHOWN_BY_POWER_LOSS, Diagnostic, di
 from fenceline.config.source.input_files import numbered_lines
 from fenceline.config.source.source_config import SourceConfig
 
-#: For each application: patterns for its file, for a listen directive and for IPv6 in that directive, and the suggested
-#: fix.
+#: For HAProxy, nginx, Postfix, BIND and Unbound: (pattern that identifies its file, pattern of a listen directive,
+#: pattern of IPv6 in that directive, suggested fix).
 _LISTEN_PATTERNS = (
     (
         r"^(?:frontend|listen)\s",

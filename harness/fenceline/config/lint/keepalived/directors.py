@@ -1,4 +1,7 @@
-"""Rules for keepalived's interfaces, sync groups, check commands and virtual servers."""
+"""Rules for keepalived's interfaces, sync groups, check commands and virtual servers.
+
+A director is a node that runs keepalived.
+"""
 
 from __future__ import annotations
 
@@ -59,12 +62,9 @@ def check_same_network(config: SourceConfig, _budget: float) -> Iterator[Diagnos
             network = _instance_network(first)
             sources = _source_address(first), _source_address(other)
             # Different hardware may name the same interface by another scheme.
-            if (
-                interface != first_interface
-                and interface
-                and first_interface
-                and _interface_prefix(interface) == _interface_prefix(first_interface)
-            ):
+            is_same_scheme = _interface_prefix(interface) == _interface_prefix(first_interface)
+            both_have_interface = interface and first_interface
+            if both_have_interface and is_same_scheme and interface != first_interface:
                 yield diagnostic_at(
                     other.at("interface"),
                     first.at("interface"),
@@ -88,7 +88,7 @@ def check_same_network(config: SourceConfig, _budget: float) -> Iterator[Diagnos
     "tracks-no-card", "keepalived.conf(5), track_interface: an interface that is down is a fault", SHOWN_BY_POWER_LOSS
 )
 def check_tracked_interface(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
-    """An instance tracks an interface with another naming scheme than its own, such as eth0 next to ens3."""
+    """An instance tracks an interface whose naming scheme differs from that of its own, such as eth0 and ens3."""
     for instance in (instance for peers in instances(config).values() for instance in peers):
         prefix = _interface_prefix(instance.option("interface"))
         for tracked in instance.block.inside("track_interface"):
@@ -110,15 +110,15 @@ def check_duplicate_address(config: SourceConfig, _budget: float) -> Iterator[Di
     for name, peers in instances(config).items():
         for instance in peers:
             for address, location in _addresses(instance):
-                first, first_location = seen.setdefault(
+                first_name, first_location = seen.setdefault(
                     (id(instance.file), address.partition("/")[0]), (name, location)
                 )
-                if first_location != location and first != name:
+                if first_location != location and first_name != name:
                     yield diagnostic_at(
                         location,
                         first_location,
                         message=(
-                            f"{address.partition('/')[0]} is in both {first} and {name}: when one of them moves, the "
+                            f"{address.partition('/')[0]} is in both {first_name} and {name}: when one of them moves, the "
                             "address disappears or is held twice"
                         ),
                     )
@@ -217,6 +217,8 @@ _DISRUPTIVE_COMMAND = re.compile(
     r"(?:\S*/)?(?:killall|pkill)\s(?!(?:.*\s)?-(?:0|s\s?0)\b)|"
     r"(?:\S*/)?(?:systemctl\s(?:\S+\s)*(?:restart|stop)\b|service\s\S+\s(?:restart|stop)\b)"
 )
+#: Commands with which a script can fail, or stop keepalived, before it reaches its last line.
+_MAY_FAIL_EARLY = re.compile(r"\bexit\s+([1-9]|\$|\"\$)|\bset\s+-\w*e|\bexec\b|\bkill\b|\bsystemctl\s+stop")
 
 
 def _commands(config: SourceConfig) -> Iterator[tuple[str, str]]:
@@ -255,7 +257,7 @@ def check_script_commands(config: SourceConfig, _budget: float) -> Iterator[Diag
                 + (": it sends a signal other than 0" if "kill" in command else ""),
             )
     checks = list(_check_scripts(config))
-    used = {
+    mentioned_files = {
         PurePosixPath(token).name
         for input_file in config.files
         for token in re.findall(r"/[\w./-]+", input_file.source.text)
@@ -270,9 +272,9 @@ def check_script_commands(config: SourceConfig, _budget: float) -> Iterator[Diag
         if file is None:
             similar = get_close_matches(
                 name,
-                [input_file.basename for input_file in config.service_files if input_file.basename not in used],
-                1,
-                0.75,
+                [input_file.basename for input_file in config.service_files if input_file.basename not in mentioned_files],
+                n=1,
+                cutoff=0.75,
             )
             if similar and name:
                 yield diagnostic_at(
@@ -288,13 +290,7 @@ def check_script_commands(config: SourceConfig, _budget: float) -> Iterator[Diag
             for number, line in enumerate(file.source.text.splitlines(), 1)
             if line.strip() and not line.lstrip().startswith("#")
         ]
-        if (
-            lines
-            and lines[-1][1] == "exit 0"
-            and not re.search(
-                r"\bexit\s+([1-9]|\$|\"\$)|\bset\s+-\w*e|\bexec\b|\bkill\b|\bsystemctl\s+stop", file.source.text
-            )
-        ):
+        if lines and lines[-1][1] == "exit 0" and not _MAY_FAIL_EARLY.search(file.source.text):
             command_locations = [other_location for _, other_location, other in checks if other is file]
             if location == command_locations[0]:  # Report the script once for all directors that run it.
                 yield diagnostic_at(

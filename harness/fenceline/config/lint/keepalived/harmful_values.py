@@ -1,4 +1,7 @@
-"""Rules for keepalived settings whose value disables a feature or does harm."""
+"""Rules for keepalived settings whose value disables a feature or does harm.
+
+A director is a node that runs keepalived.
+"""
 
 from __future__ import annotations
 
@@ -20,7 +23,7 @@ _SLOW_ADVERT_S = 10.0  # the default is 1 s
     SHOWN_BY_POWER_LOSS,
     severity="note",
 )
-def not_announced(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
+def check_gratuitous_arp(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """garp_master_repeat is 0, so keepalived before 2.0.7 sends no gratuitous ARP after a failover.
 
     Since 2.0.7, keepalived treats 0 as 1.

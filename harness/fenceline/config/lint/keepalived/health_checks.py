@@ -1,4 +1,7 @@
-"""Rules for keepalived's health checks and their interaction with its notify scripts."""
+"""Rules for keepalived's health checks and their interaction with its notify scripts.
+
+A director is a node that runs keepalived.
+"""
 
 from __future__ import annotations
 
@@ -47,6 +50,7 @@ DAEMONS = (
     "dnsdist",
     "kube-apiserver",
 )
+#: Matches a command that tests whether a process or unit runs, and captures its name.
 _PROCESS_LOOKUP = re.compile(
     r"(?:killall\s+-0|pidof|pgrep(?:\s+-\S+)*|systemctl\s+(?:-\S+\s+)*(?:is-active|status)"
     r"(?:\s+-\S+)*)\s+([\w.@-]+)"
@@ -62,10 +66,13 @@ _CLIENT_COMMAND = re.compile(
     r"\b(?:curl|wget|n(?:et)?cat|nc|telnet|mysql|mysqladmin|psql|pg_isready|redis-cli)\s[^\n;|&]*?"
     r"(?<![\d.])(\d+\.\d+\.\d+\.\d+)(?![\d.])"
 )
+#: Matches a command that stops a service. Exactly one group captures the service's name.
 _STOP_COMMAND = re.compile(
     r"(?:systemctl|service|rc-service)\s+(?:(?:-\S+\s+)*stop\s+([\w@.-]+)|([\w@.-]+)\s+stop)|"
     r"init\.d/([\w-]+)\s+stop"
 )
+#: A check that detects a failure within this time is accepted, however small the failover budget is.
+_ACCEPTED_DETECTION_S = 30.0
 
 
 def _check_commands(config: SourceConfig) -> Iterator[tuple[BlockFile, Directive, str, str]]:
@@ -92,18 +99,11 @@ def check_probe_target(config: SourceConfig, _budget: float) -> Iterator[Diagnos
     for _, block, location, text in _check_commands(config):
         targets = ADDRESS.findall(text) if _PING_COMMAND.search(text) else []
         if targets and all(address in floating | fixed or address.startswith("127.") for address in targets):
-            description = (
-                "the floating address"
-                if set(targets) & floating
-                else "the director's loopback address"
-                if targets[0].startswith("127.")
-                else "a director"
-            )
-            consequence = (
-                "that director answers itself, and its peer's check fails when it is down"
-                if description == "a director"
-                else "the node that holds the address always gets a reply, so this does not test the network"
-            )
+            description = "the floating address" if set(targets) & floating else "the director's loopback address"
+            consequence = "the node that holds the address always gets a reply, so this does not test the network"
+            if not set(targets) & floating and not targets[0].startswith("127."):
+                description = "a director"
+                consequence = "that director answers itself, and its peer's check fails when it is down"
             yield diagnostic_at(
                 location,
                 message=(
@@ -178,13 +178,9 @@ def check_stopped_on_master(config: SourceConfig, _budget: float) -> Iterator[Di
             for directive in block.all("notify_master")
         ):
             script = find_script(config, directive.value)
-            text = (
-                script.source.text
-                if script and not re.search(r"\bcase\b|\$\{?[1-9]", script.source.text)
-                else ""
-                if script
-                else directive.value
-            )
+            text = script.source.text if script else directive.value
+            if script and re.search(r"\bcase\b|\$\{?[1-9]", text):
+                continue  # The script branches on its arguments, so it may stop the service only in another state.
             for match in _STOP_COMMAND.finditer(text):
                 name = next(filter(None, match.groups())).removesuffix(".service")
                 if name in DAEMONS and not re.search(rf"\bstart\s+{re.escape(name)}|{re.escape(name)}\s+start", text):
@@ -198,9 +194,7 @@ def check_stopped_on_master(config: SourceConfig, _budget: float) -> Iterator[Di
 
 
 def _demotion_scripts(config: SourceConfig, instance: Instance) -> Iterator[tuple[InputFile | None, str, str]]:
-    """Yield ``(script, location of the directive, commands)`` for each script that runs when ``instance`` leaves
-    MASTER.
-    """
+    """Yield ``(script, location of the directive, commands)`` for each script that runs on leaving MASTER."""
     blocks = [instance.block, *([instance.sync_group] if instance.sync_group else [])]
     for directive in (
         directive for block in blocks for directive in block.all("notify", "notify_backup", "notify_fault")
@@ -211,15 +205,16 @@ def _demotion_scripts(config: SourceConfig, instance: Instance) -> Iterator[tupl
 
 def _unweighted_checks(config: SourceConfig, instance: Instance) -> Iterator[Directive]:
     """Yield the checks whose failure puts ``instance`` in the FAULT state."""
-    for keyword, tag in (("track_script", "vrrp_script"), ("track_process", "vrrp_track_process")):
+    for keyword, definition_keyword in (("track_script", "vrrp_script"), ("track_process", "vrrp_track_process")):
         for tracked in instance.block.inside(keyword):
-            definition = find_definition(config, instance.file, tag, tracked.name)
+            definition = find_definition(config, instance.file, definition_keyword, tracked.name)
             weight = definition[1].last("weight") if definition else None
             if definition and "weight" not in tracked.words and (weight is None or weight.value == "0"):
                 yield definition[1]
 
 
 def _check_text(config: SourceConfig, check: Directive) -> str:
+    """Return a check's command, followed by the text of its script."""
     command = check.last("script", "process")
     script = find_script(config, command.value) if command else None
     return f"{command.value if command else ''} {script.source.text if script else ''}"
@@ -286,7 +281,7 @@ def check_detection_time(config: SourceConfig, budget: float) -> Iterator[Diagno
             detection_s = (parse_seconds(interval.value) or 0.0) * (
                 int(fall.value) if fall and fall.value.isdigit() else 1
             )
-            if detection_s > max(budget, 30.0):
+            if detection_s > max(budget, _ACCEPTED_DETECTION_S):
                 yield diagnostic_at(
                     file.at(interval),
                     *fall_locations,

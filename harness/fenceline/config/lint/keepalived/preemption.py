@@ -1,4 +1,4 @@
-"""Rule for nopreempt on the wrong director."""
+"""Rule for nopreempt on the wrong director (node that runs keepalived)."""
 
 from __future__ import annotations
 
@@ -16,17 +16,14 @@ from fenceline.config.source.source_config import SourceConfig
 )
 def check_ineffective_nopreempt(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """nopreempt is set only on directors of lower priority, where it has no effect."""
-    for name, copies in instances(config).items():
-        highest = max(copies, key=lambda instance: instance.priority)
-        non_preempting = [instance for instance in copies if instance.block.last("nopreempt")]
-        if any("weight" in instance.file.source.text for instance in copies):
+    for name, peers in instances(config).items():
+        highest = max(peers, key=lambda instance: instance.priority)
+        non_preempting = [instance for instance in peers if instance.block.last("nopreempt")]
+        if any("weight" in instance.file.source.text for instance in peers):
             continue  # another rule covers nopreempt together with weights
-        if (
-            non_preempting
-            and highest not in non_preempting
-            and not highest.is_master
-            and len({instance.priority for instance in copies}) == len(copies)
-        ):
+        only_lower_have_it = non_preempting and highest not in non_preempting
+        priorities_differ = len({instance.priority for instance in peers}) == len(peers)
+        if only_lower_have_it and priorities_differ and not highest.is_master:
             yield diagnostic_at(
                 highest.at("state"),
                 *(instance.at("nopreempt") for instance in non_preempting),

@@ -1,4 +1,4 @@
-"""Rules for keepalived directors that act as routers: forwarding, connection tracking and routes."""
+"""Rules for keepalived nodes (directors) that act as routers: forwarding, connection tracking and routes."""
 
 from __future__ import annotations
 
@@ -33,7 +33,7 @@ def check_ip_forwarding(config: SourceConfig, _budget: float) -> Iterator[Diagno
 @rule("connections-not-copied", "conntrackd.conf(5), UDP: IPv4_address, IPv4_Destination_Address", SHOWN_BY_POWER_LOSS)
 def check_conntrackd_peer(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """conntrackd sends its connection table to its own address, or to an address that is not the peer's."""
-    all_settings: list[dict[str, tuple[str, str]]] = []
+    all_settings: list[dict[str, tuple[str, str]]] = []  # For each conntrackd.conf: {keyword: (value, location)}.
     for file in config.service_files:
         file_settings: dict[str, tuple[str, str]] = {}
         for source, number, line in numbered_lines([file]):
@@ -49,7 +49,9 @@ def check_conntrackd_peer(config: SourceConfig, _budget: float) -> Iterator[Diag
                 for other in all_settings
                 if other is not settings and f"{family}_address" in other
             ]
-            if destination and local and destination[0] == local[0]:
+            if destination is None:
+                continue
+            if local and destination[0] == local[0]:
                 yield diagnostic_at(
                     destination[1],
                     local[1],
@@ -58,9 +60,7 @@ def check_conntrackd_peer(config: SourceConfig, _budget: float) -> Iterator[Diag
                         "no connections, so all of them break in a failover"
                     ),
                 )
-            elif (
-                destination and peers and all(other[0] != destination[0] for other in peers) and len(all_settings) == 2
-            ):
+            elif len(all_settings) == 2 and peers and all(other[0] != destination[0] for other in peers):
                 yield diagnostic_at(
                     destination[1],
                     peers[0][1],
@@ -110,16 +110,16 @@ def routes_differ(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
 
     Only the destinations are compared, because each director may have its own gateway.
     """
-    for name, copies in instances(config).items():
-        routes_by_copy = [
+    for name, peers in instances(config).items():
+        routes_by_director = [
             {_destination(route): instance.file.at(route) for route in instance.block.inside("virtual_routes")}
-            for instance in copies
+            for instance in peers
         ]
-        for instance, routes in zip(copies, routes_by_copy, strict=True):
-            if missing := set().union(*routes_by_copy) - routes.keys():
+        for instance, routes in zip(peers, routes_by_director, strict=True):
+            if missing := set().union(*routes_by_director) - routes.keys():
                 locations = [
                     location
-                    for other in routes_by_copy
+                    for other in routes_by_director
                     for destination, location in other.items()
                     if destination in missing
                 ]

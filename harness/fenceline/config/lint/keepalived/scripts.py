@@ -75,7 +75,7 @@ def _minimum_duration_s(script: str) -> float:
 
 
 @rule("check-never-ends", "keepalived.conf(5), vrrp_script: timeout; MISC_CHECK: misc_timeout", SHOWN_BY_POWER_LOSS)
-def check_never_ends(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
+def check_script_timeout(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """The timeout of a check is shorter than a successful run of its script."""
     for file in config.keepalived:
         checks = [(block, "script", "timeout") for block in file.root.all("vrrp_script")]
@@ -108,9 +108,9 @@ def _tracked(block: Directive, *keywords: str) -> set[str]:
 
 
 @rule("nothing-tracked", "keepalived.conf(5): track_script, track_process", SHOWN_BY_KILL)
-def nothing_tracked(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
+def check_untracked_scripts(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A VRRP instance does not track a check that its sibling tracks, or no instance tracks any check."""
-    all_instances = [instance for copies in instances(config).values() for instance in copies]
+    all_instances = [instance for peers in instances(config).values() for instance in peers]
     tracked = {
         name
         for instance in all_instances
@@ -124,7 +124,8 @@ def nothing_tracked(config: SourceConfig, _budget: float) -> Iterator[Diagnostic
             if other.file is instance.file and other.option("interface") == instance.option("interface")
         ]
         tracking = [other for other in siblings if any(any(other.block.all(keyword)) for keyword in _TRACK_KEYWORDS)]
-        # Keep the siblings that track the same and also a process. A different check may belong to a different service.
+        # If the instance has checks, keep only the siblings that track all of them and also another process. A sibling
+        # with different checks may belong to a different service.
         tracking = [
             other
             for other in tracking

@@ -1,4 +1,7 @@
-"""Rules for keepalived's virtual servers, their real servers and their health checks."""
+"""Rules for keepalived's LVS virtual servers, their real servers and their health checks.
+
+A director is a node that runs keepalived.
+"""
 
 from __future__ import annotations
 
@@ -31,13 +34,13 @@ def _weight(real: Directive) -> int:
 
 
 @rule(
-    "pool-never-up", "keepalived.conf(5), virtual_server: quorum is of the servers' weights", SHOWN_BY_REAL_SERVER_LOSS
+    "pool-never-up", "keepalived.conf(5), virtual_server: quorum is a sum of the servers' weights", SHOWN_BY_REAL_SERVER_LOSS
 )
-def pool_never_up(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
+def check_quorum_and_sorry_server(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A virtual server's quorum exceeds its total weight, or its sorry_server is one of its real servers."""
     for file, server in _virtual_servers(config):
-        reals = list(server.all("real_server"))
-        quorum, total_weight = server.last("quorum"), sum(map(_weight, reals))
+        real_servers = list(server.all("real_server"))
+        quorum, total_weight = server.last("quorum"), sum(map(_weight, real_servers))
         if quorum is not None and quorum.value.isdigit() and int(quorum.value) > total_weight:
             yield diagnostic_at(
                 file.at(quorum),
@@ -47,7 +50,7 @@ def pool_never_up(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
                 ),
             )
         sorry = server.last("sorry_server")
-        if sorry is not None and any(real.words[1:] == sorry.words[1:] for real in reals):
+        if sorry is not None and any(real.words[1:] == sorry.words[1:] for real in real_servers):
             yield diagnostic_at(
                 file.at(sorry),
                 message=(
@@ -71,12 +74,9 @@ def check_virtual_server_protocol(config: SourceConfig, _budget: float) -> Itera
     for file, server in _virtual_servers(config):
         protocol = server.last("protocol")
         checks = {check.name for check in server.inside("real_server")}
-        if (
-            protocol
-            and protocol.value.upper() == "UDP"
-            and server.words not in tcp_servers
-            and checks & {"HTTP_GET", "SSL_GET", "SMTP_CHECK"}
-        ):
+        if not protocol or protocol.value.upper() != "UDP" or server.words in tcp_servers:
+            continue
+        if checks & {"HTTP_GET", "SSL_GET", "SMTP_CHECK"}:
             yield diagnostic_at(
                 file.at(protocol),
                 message=(
@@ -90,9 +90,9 @@ def check_virtual_server_protocol(config: SourceConfig, _budget: float) -> Itera
 def check_zero_weight(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A real server has weight 0 and gets no clients."""
     for file, server in _virtual_servers(config):
-        reals = list(server.all("real_server"))
-        for real in reals:
-            if _weight(real) == 0 and any(map(_weight, reals)):
+        real_servers = list(server.all("real_server"))
+        for real in real_servers:
+            if _weight(real) == 0 and any(map(_weight, real_servers)):
                 yield diagnostic_at(
                     file.at(real.last("weight") or real),
                     message=(
@@ -106,30 +106,20 @@ def check_zero_weight(config: SourceConfig, _budget: float) -> Iterator[Diagnost
 def check_health_check_port(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """One real server is checked on a different port than all the others."""
     for file, server in _virtual_servers(config):
-        check_ports = {
-            id(real): (
-                port.value
-                if (
-                    port := next(
-                        (connect_port for check in real.body or () if (connect_port := check.last("connect_port"))),
-                        None,
-                    )
-                )
-                else "",
-                port,
-            )
+        ports = [
+            next(filter(None, (check.last("connect_port") for check in real.body or ())), None)
             for real in server.all("real_server")
             if real.body is not None
-        }
-        counts = Counter(value for value, _ in check_ports.values())
-        if len(check_ports) > 2 and len(counts) == 2 and min(counts.values()) == 1:
-            for value, directive in check_ports.values():
-                if directive is not None and counts[value] == 1:
+        ]
+        counts = Counter(port.value if port else "" for port in ports)
+        if len(ports) > 2 and len(counts) == 2 and min(counts.values()) == 1:
+            for directive in ports:
+                if directive is not None and counts[directive.value] == 1:
                     yield diagnostic_at(
                         file.at(directive),
                         message=(
-                            f"connect_port is {value}, but the other servers of {' '.join(server.words)} are checked "
-                            "on another port: this server is out of the pool, or stays in it when it is down"
+                            f"connect_port is {directive.value}, but the other servers of {' '.join(server.words)} are "
+                            "checked on another port: this server is out of the pool, or stays in it when it is down"
                         ),
                     )
 
@@ -138,7 +128,7 @@ def check_health_check_port(config: SourceConfig, _budget: float) -> Iterator[Di
 def check_health_check_target(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """The health check of a real server tests a different real server."""
     for file, server in _virtual_servers(config):
-        reals = {real.words[1] for real in server.all("real_server") if len(real.words) > 1}
+        real_servers = {real.words[1] for real in server.all("real_server") if len(real.words) > 1}
         for real in server.all("real_server"):
             for directive in (
                 directive
@@ -147,11 +137,11 @@ def check_health_check_target(config: SourceConfig, _budget: float) -> Iterator[
                 for directive in check.all("misc_path", "connect_ip")
             ):
                 checked = set(re.findall(r"(?<![\d.])\d+(?:\.\d+){3}(?![\d.])", " ".join(directive.words)))
-                if checked & reals and real.words[1] not in checked:
+                if checked & real_servers and real.words[1] not in checked:
                     yield diagnostic_at(
                         file.at(directive),
                         message=(
-                            f"{' '.join(real.words)}: its check tests {' '.join(checked & reals)}: it gets clients "
+                            f"{' '.join(real.words)}: its check tests {' '.join(checked & real_servers)}: it gets clients "
                             "when it is down, and none when the other server is down"
                         ),
                     )
@@ -240,35 +230,32 @@ def real_server_answers_arp(config: SourceConfig, _budget: float) -> Iterator[Di
         "ip_forward": kinds & {"NAT"},
     }
     for file in config.service_files if kinds else ():
-        lines = [
-            (number, match)
+        settings = [
+            (number, match[1], match[2])
             for number, line in enumerate(file.source.text.splitlines(), 1)
             if (
                 match := re.match(
-                    r"\s*net\.ipv4\.(?:conf\.([\w-]+)\.)?(arp_ignore|arp_announce|ip_forward)\s*=\s*(\d)", line
+                    r"\s*net\.ipv4\.(?:conf\.[\w-]+\.)?(arp_ignore|arp_announce|ip_forward)\s*=\s*(\d)", line
                 )
             )
         ]
-        for number, match in lines:
-            # The kernel uses the larger of the values for "all" and for the interface.
-            if (
-                match[3] == "0"
-                and needed_by[match[2]]
-                and not any(other[2] == match[2] and other[3] != "0" for _, other in lines)
-            ):
+        # The kernel uses the larger of the values for "all" and for the interface.
+        enabled = {name for _, name, value in settings if value != "0"}
+        for number, name, _ in settings:
+            if name not in enabled and needed_by[name]:
                 consequence = (
                     "the director forwards nothing to its real servers"
-                    if match[2] == "ip_forward"
+                    if name == "ip_forward"
                     else "a real server answers ARP requests for the VIP, so clients bypass the director"
                 )
                 yield diagnostic_at(
                     file.source.at(number),
-                    message=f"{match[2]} is 0 with {' '.join(sorted(needed_by[match[2]]))}: {consequence}",
+                    message=f"{name} is 0 with {' '.join(sorted(needed_by[name]))}: {consequence}",
                 )
 
 
 @rule("sync-daemon-unknown", "keepalived.conf(5), lvs_sync_daemon: interface, vrrp_instance", SHOWN_BY_POWER_LOSS)
-def sync_daemon_unknown(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
+def check_sync_daemon_instance(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """lvs_sync_daemon names a VRRP instance that does not exist."""
     for file in config.keepalived:
         known = [block.value for block in file.root.all("vrrp_instance")]
@@ -287,7 +274,7 @@ def sync_daemon_unknown(config: SourceConfig, _budget: float) -> Iterator[Diagno
 
 
 @rule("server-not-checked", "keepalived.conf(5), real_server: its checkers", SHOWN_BY_REAL_SERVER_LOSS)
-def server_not_checked(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
+def check_real_server_check_and_port(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A real server has no health check, or has a port that direct routing or tunneling cannot map to."""
     for file, server in _virtual_servers(config):
         kind = server.last("lb_kind", "lvs_method")
@@ -298,14 +285,10 @@ def server_not_checked(config: SourceConfig, _budget: float) -> Iterator[Diagnos
                 yield diagnostic_at(
                     file.at(real), message=f"{' '.join(real.words)} has no check: it gets clients even when it is down"
                 )
-            if (
-                kind is not None
-                and kind.value.upper() in ("DR", "TUN")
-                and len(real.words) > 2
-                and len(server.words) > 2
-                and server.words[1] not in ("group", "fwmark")
-                and real.words[2] not in ("0", server.words[2])
-            ):
+            if kind is None or kind.value.upper() not in ("DR", "TUN"):
+                continue
+            has_port = len(server.words) > 2 and server.words[1] not in ("group", "fwmark")
+            if has_port and len(real.words) > 2 and real.words[2] not in ("0", server.words[2]):
                 yield diagnostic_at(
                     file.at(real),
                     message=(

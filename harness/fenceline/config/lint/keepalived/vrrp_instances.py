@@ -1,6 +1,7 @@
-"""Helpers that collect the directors' VRRP instances, and rules for priorities, weights and adverts.
+"""Helpers that collect the VRRP instances of all directors, and rules for priorities, weights and adverts.
 
-The behaviour of each keyword was taken from the source code of keepalived 2.2.7.
+A director is a node that runs keepalived. The "peers" of an instance are its definitions on all directors. The
+behaviour of each keyword was taken from the source code of keepalived 2.2.7.
 """
 
 from __future__ import annotations
@@ -97,16 +98,22 @@ def instances(config: SourceConfig) -> dict[str, list[Instance]]:
     return by_name
 
 
-def find_definition(config: SourceConfig, home: BlockFile, tag: str, name: str) -> tuple[BlockFile, Directive] | None:
-    """Return the file and block that define ``tag name``, from the director's file ``home`` or from an included
-    file."""
+def find_definition(
+    config: SourceConfig, director_file: BlockFile, keyword: str, name: str
+) -> tuple[BlockFile, Directive] | None:
+    """Return the file and block that define ``keyword name``, preferring ``director_file`` to an included file."""
     candidates = [
         (file, block)
         for file in config.keepalived
-        for block in file.root.all(tag)
-        if block.words[1:2] == (name,) and (file is home or not any(True for _ in file.root.all("vrrp_instance")))
+        for block in file.root.all(keyword)
+        if block.words[1:2] == (name,) and (file is director_file or _is_included_file(file))
     ]
-    return next((pair for pair in candidates if pair[0] is home), candidates[0] if candidates else None)
+    return next((pair for pair in candidates if pair[0] is director_file), candidates[0] if candidates else None)
+
+
+def _is_included_file(file: BlockFile) -> bool:
+    """Return whether ``file`` has no vrrp_instance, and so can only be part of a director's configuration."""
+    return not any(True for _ in file.root.all("vrrp_instance"))
 
 
 def find_script(config: SourceConfig, command: str) -> InputFile | None:
@@ -127,31 +134,26 @@ def _weighted_checks(config: SourceConfig, instance: Instance) -> Iterator[tuple
 
     A check that stops keepalived is left out, because it moves the addresses whatever its weight.
     """
-    for keyword, tag in _TRACK_DEFINITIONS.items():
+    for keyword, definition_keyword in _TRACK_DEFINITIONS.items():
+        # The weight of a tracked file depends on its content, which is unknown. In a sync group an interface has no
+        # weight, and causes FAULT when it goes down.
+        if keyword == "track_file" or (keyword == "track_interface" and _ignores_weights(instance.sync_group)):
+            continue
         for tracked in instance.block.inside(keyword):
-            inline_weight = tracked.words[tracked.words.index("weight") + 1 :][:1] if "weight" in tracked.words else ()
-            definition = find_definition(config, instance.file, tag, tracked.name) if tag else None
-            defined_weight = definition[1].last("weight") if definition else None
-            text = inline_weight[0] if inline_weight else defined_weight.value if defined_weight is not None else "0"
-            command = definition[1].last("script") if definition else None
-            script = find_script(config, command.value) if command else None
-            if _STOPS_KEEPALIVED.search(script.source.text if script else command.value if command else ""):
-                continue
-            # The weight of a tracked file depends on its content, which is unknown. In a sync group an interface has no
-            # weight, and causes FAULT when it goes down.
-            if (
-                text.lstrip("+-").isdigit()
-                and int(text)
-                and keyword != "track_file"
-                and not (keyword == "track_interface" and _ignores_weights(instance.sync_group))
-            ):
-                yield (
-                    tracked.name,
-                    int(text),
-                    definition[0].at(defined_weight)
-                    if definition and defined_weight is not None and not inline_weight
-                    else instance.file.at(tracked),
-                )
+            definition = (
+                find_definition(config, instance.file, definition_keyword, tracked.name) if definition_keyword else None
+            )
+            if command := (definition[1].last("script") if definition else None):
+                script = find_script(config, command.value)
+                if _STOPS_KEEPALIVED.search(script.source.text if script else command.value):
+                    continue
+            weight, location = "0", instance.file.at(tracked)
+            if "weight" in tracked.words[:-1]:
+                weight = tracked.words[tracked.words.index("weight") + 1]
+            elif definition and (defined_weight := definition[1].last("weight")) is not None:
+                weight, location = defined_weight.value, definition[0].at(defined_weight)
+            if weight.lstrip("+-").isdigit() and int(weight):
+                yield tracked.name, int(weight), location
 
 
 def proxy_weight(config: SourceConfig) -> int:
@@ -162,7 +164,8 @@ def proxy_weight(config: SourceConfig) -> int:
             script = find_definition(config, best.file, "vrrp_script", name)
             command = script[1].last("script") if script else None
             if command is not None and is_web_check(name, command.value):
-                # A weight that is too small to matter.
+                # A sync group may ignore the weight. -1 stands for that: a weight that is too small to cause a
+                # failover.
                 return -1 if _ignores_weights(best.sync_group) else check_weight
     return 0
 
@@ -235,24 +238,21 @@ def check_priorities(config: SourceConfig, _budget: float) -> Iterator[Diagnosti
 
 
 def _outranked_master(peers: list[Instance]) -> tuple[Instance, Instance] | None:
-    """Return the only MASTER and the preempting instance that has a higher priority, if there are such."""
-    masters, best = (
-        [instance for instance in peers if instance.is_master],
-        max(peers, key=lambda instance: instance.priority),
-    )
-    return (
-        (masters[0], best)
-        if len(masters) == 1 and masters[0].priority < best.priority and not best.effective_nopreempt
-        else None
-    )
+    """Return the only MASTER and the preempting instance that has a higher priority, or None."""
+    masters = [instance for instance in peers if instance.is_master]
+    best = max(peers, key=lambda instance: instance.priority)
+    if len(masters) == 1 and masters[0].priority < best.priority and not best.effective_nopreempt:
+        return masters[0], best
+    return None
 
 
 @rule("sync-group-torn", "keepalived.conf(5), vrrp_sync_group", SHOWN_BY_REJOIN)
 def check_sync_groups_match(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """The directors have different sync groups, or a group's members prefer different directors."""
+    # For each director's file: {names of a sync group's instances: (location of the group, its instances)}.
     groups: dict[int, dict[frozenset[str], tuple[str, list[Instance]]]] = {}
-    for name, grouped in instances(config).items():
-        for instance in grouped:
+    for name, peers in instances(config).items():
+        for instance in peers:
             file_groups = groups.setdefault(id(instance.file), {})
             if (group := instance.sync_group) is not None:
                 key = next(
@@ -265,9 +265,9 @@ def check_sync_groups_match(config: SourceConfig, _budget: float) -> Iterator[Di
     first, *others = [
         {names: entry for names, entry in file_groups.items() if len(names) > 1} for file_groups in groups.values()
     ] or [{}]
-    is_reported = next(RULES["sync-group-alone"](config, _budget), None) is not None
+    has_single_member_group = next(RULES["sync-group-alone"](config, _budget), None) is not None
     for other in others:
-        if first.keys() != other.keys() and not is_reported:
+        if first.keys() != other.keys() and not has_single_member_group:
             unmatched = [
                 pair[0]
                 for left, right in ((other, first), (first, other))
@@ -283,12 +283,12 @@ def check_sync_groups_match(config: SourceConfig, _budget: float) -> Iterator[Di
             )
     for names, (_, members) in first.items():
         synced = [candidates for name, candidates in instances(config).items() if name in names]
-        best = {
+        preferred_directors = {
             id(max(candidates, key=lambda instance: instance.priority).file)
             for candidates in synced
             if len({instance.priority for instance in candidates}) > 1
         }
-        if len(best) > 1 and not any(map(_outranked_master, synced)):
+        if len(preferred_directors) > 1 and not any(map(_outranked_master, synced)):
             yield diagnostic_at(
                 *(instance.at("priority") for instance in members),
                 message=(
@@ -305,8 +305,9 @@ def check_sync_groups_match(config: SourceConfig, _budget: float) -> Iterator[Di
 )
 def check_weight_effective(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A health check has a weight that cannot trigger a failover."""
+    # {location of a weight: (its description, location of the cause, locations of the same weight on other directors)}
     details: dict[str, tuple[str, ...]] = {}
-    causes: dict[str, list[str]] = {}
+    causes: dict[str, list[str]] = {}  # {why weights have no effect: their locations}
     for peers in instances(config).values():
         ranked = sorted(peers, key=lambda instance: -instance.priority)
         if len(config.keepalived) == 1:
@@ -367,9 +368,8 @@ def check_weight_effective(config: SourceConfig, _budget: float) -> Iterator[Dia
             if _ignores_weights(group) and any(_weighted_checks(config, instance))
         ]
         # The loop above reports the preferred director.
-        if ignoring and max(peers, key=lambda instance: instance.priority) not in [
-            instance for instance, _ in ignoring
-        ]:
+        preferred = max(peers, key=lambda instance: instance.priority)
+        if ignoring and preferred not in [instance for instance, _ in ignoring]:
             yield diagnostic_at(
                 *(instance.file.at(group) for instance, group in ignoring),
                 *(instance.file.at(group) for instance, group in groups),
@@ -402,7 +402,7 @@ def check_directors_match(config: SourceConfig, _budget: float) -> Iterator[Diag
     for name, peers in instances(config).items():
         first, *others = peers
         mismatches = [mismatch for other in others for mismatch in _advert_mismatches(first, other)]
-        for locations, reason in (*mismatches, *(() if mismatches else _unlisted_unicast_sources(peers))):
+        for locations, reason in mismatches or _unlisted_unicast_sources(peers):
             yield diagnostic_at(
                 *locations,
                 message=f"{name}: {reason}: the directors ignore each other's adverts, and both hold the addresses",
@@ -456,21 +456,17 @@ def _advert_mismatches(first: Instance, other: Instance) -> Iterator[tuple[tuple
         return
     peers = [{peer.name for peer in instance.block.inside("unicast_peer")} for instance in (first, other)]
     if len(peers[0]) == 1 and peers[0] == peers[1]:
-        wrong = first if first.option("unicast_src_ip") in peers[0] else other
-        peer, other_peer = (
-            next(instance.block.inside("unicast_peer")) for instance in (wrong, first if wrong is other else other)
-        )
+        wrong, right = (first, other) if first.option("unicast_src_ip") in peers[0] else (other, first)
+        wrong_peer, right_peer = (next(instance.block.inside("unicast_peer")) for instance in (wrong, right))
         yield (
-            (wrong.file.at(peer), (first if wrong is other else other).file.at(other_peer)),
+            (wrong.file.at(wrong_peer), right.file.at(right_peer)),
             f"both send only to {next(iter(peers[0]))}, which is one of them",
         )
-        return
-    if first.option("unicast_src_ip") and first.option("unicast_src_ip") == other.option("unicast_src_ip"):
+    elif first.option("unicast_src_ip") and first.option("unicast_src_ip") == other.option("unicast_src_ip"):
         yield (
             (other.at("unicast_src_ip"), first.at("unicast_src_ip")),
             f"both send from {first.option('unicast_src_ip')}, which is one of them",
         )
-        return
 
 
 def _unlisted_unicast_sources(peers: list[Instance]) -> Iterator[tuple[list[str], str]]:
@@ -541,15 +537,11 @@ def check_vrrp_strict(config: SourceConfig, _budget: float) -> Iterator[Diagnost
             instance.at("strict_mode"),
         )
         if any(True for _ in instance.block.all("unicast_peer")):
-            locations, reason = (
-                [*locations, location],
-                "it does not allow unicast peers, so the instance is not created",
-            )
+            locations.append(location)
+            reason = "it does not allow unicast peers, so the instance is not created"
         elif instance.priority != OWNER_PRIORITY and not (instance.block.last("accept") and instance.version == "3"):
-            locations, reason = (
-                [*locations, location],
-                f"client traffic to the addresses is dropped, except on a director with priority {OWNER_PRIORITY}",
-            )
+            locations.append(location)
+            reason = f"client traffic to the addresses is dropped, except on a director with priority {OWNER_PRIORITY}"
     if locations:
         yield diagnostic_at(*locations, message=f"vrrp_strict: {reason}")
 
@@ -557,12 +549,10 @@ def check_vrrp_strict(config: SourceConfig, _budget: float) -> Iterator[Diagnost
 @rule("unknown-check", "keepalived.conf(5), track_script", SHOWN_BY_KILL)
 def check_tracked_defined(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """An instance tracks a script or process that is not defined."""
-    included_files = {
-        file.source.name for file in config.keepalived if not any(True for _ in file.root.all("vrrp_instance"))
-    }
+    has_included_files = any(map(_is_included_file, config.keepalived))
     for instance in (instance for peers in instances(config).values() for instance in peers):
-        if not included_files and any(True for _ in instance.file.root.all(*INCLUDES)):
-            continue
+        if not has_included_files and any(True for _ in instance.file.root.all(*INCLUDES)):
+            continue  # The definition may be in an included file that is not among the input files.
         for keyword in ("track_script", "track_process"):
             for tracked in instance.block.inside(keyword):
                 if find_definition(config, instance.file, _TRACK_DEFINITIONS[keyword], tracked.name) is None:

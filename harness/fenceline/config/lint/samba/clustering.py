@@ -28,6 +28,7 @@ _MANUAL = "ctdb(7), ctdb.conf(5)"
 #: Paths that hold no shared data: system directories, and paths with Samba variables.
 _LOCAL_PATH = re.compile(r"/(?:var/(?:lib|spool|tmp|cache)|usr|tmp|etc)(?:/|$)|.*%")
 _ADDRESS = re.compile(r"\d{1,3}(?:\.\d{1,3}){3}")
+#: A line of CTDB's public_addresses: ADDRESS/PREFIX_LENGTH [INTERFACE].
 _PUBLIC_ADDRESS = re.compile(r"(\d{1,3}(?:\.\d{1,3}){3})/(\d{1,2})(?:\s+(\S+))?")
 
 
@@ -40,7 +41,7 @@ def _content_lines(file: InputFile) -> list[tuple[str, str]]:
     ]
 
 
-def _list_files(config: SourceConfig, pattern: re.Pattern[str]) -> Iterator[list[tuple[str, str]]]:
+def _address_lists(config: SourceConfig, pattern: re.Pattern[str]) -> Iterator[list[tuple[str, str]]]:
     """Yield the lines of each file in which all lines match ``pattern``."""
     for file in config.service_files:
         lines = _content_lines(file)
@@ -100,12 +101,7 @@ def samba_not_clustered(config: SourceConfig, _budget: float) -> Iterator[Diagno
                     "two clients can write to one file"
                 ),
             )
-        elif (
-            is_on
-            and not uses_ctdb
-            and resources
-            and any(re.search(r"smb|samba", resource.type) for resource in resources)
-        ):
+        elif is_on and not uses_ctdb and any(re.search(r"smb|samba", resource.type) for resource in resources):
             yield diagnostic_at(
                 location, message="clustering is on, but no resource runs CTDB: smbd does not start without it"
             )
@@ -135,7 +131,7 @@ def check_samba_interfaces(config: SourceConfig, _budget: float) -> Iterator[Dia
 @cib_rule("samba-started-twice", "ocf_heartbeat_CTDB(7): ctdb_manages_samba", SHOWN_BY_MOVE)
 def samba_started_twice(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     """Both CTDB and a cluster resource start Samba."""
-    units = [
+    samba_resources = [
         resource
         for resource in config.cib.resources
         if re.fullmatch(r"smbd?|samba|nmbd?", resource.type.removesuffix(".service")) and resource.kind != "ocf"
@@ -151,11 +147,11 @@ def samba_started_twice(config: CibConfig, _budget: float) -> Iterator[Diagnosti
         for (_, key), (value, location) in ctdb_conf.options.items()
         if key == "ctdb_manages_samba" and booleans.CTDB_VARIABLES.is_true(value)
     ]
-    if units and locations:
+    if samba_resources and locations:
         yield diagnostic_at(
             *locations,
-            *(resource.location for resource in units),
-            message=f"both CTDB and {units[0].id} start Samba: when one of them stops it, the other sees a failure",
+            *(resource.location for resource in samba_resources),
+            message=f"both CTDB and {samba_resources[0].id} start Samba: when one of them stops it, the other sees a failure",
         )
 
 
@@ -198,7 +194,7 @@ def ctdb_lock_missing(config: SourceConfig, _budget: float) -> Iterator[Diagnost
 def ctdb_nodes(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """CTDB's nodes file repeats an address, lists a wrong one, or omits a node."""
     fixed_addresses = node_addresses(config)
-    for lines in _list_files(config, _ADDRESS):
+    for lines in _address_lists(config, _ADDRESS):
         seen: dict[str, str] = {}
         unknown = [(text, location) for text, location in lines if text not in fixed_addresses]
         for text, location in lines:
@@ -222,11 +218,11 @@ def ctdb_nodes(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
             )
 
 
-@rule("ctdb-addresses", f"{_MANUAL}: public addresses are on no card before CTDB brings them", SHOWN_BY_POWER_LOSS)
+@rule("ctdb-addresses", f"{_MANUAL}: only CTDB may assign a public address to an interface", SHOWN_BY_POWER_LOSS)
 def ctdb_addresses(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A CTDB public address is repeated, is already in use, or is in the wrong network."""
     fixed_addresses, vips = node_addresses(config), floating_addresses(config)
-    for lines in _list_files(config, _PUBLIC_ADDRESS):
+    for lines in _address_lists(config, _PUBLIC_ADDRESS):
         entries = [
             (*match.groups(), location) for text, location in lines if (match := _PUBLIC_ADDRESS.fullmatch(text))
         ]
@@ -254,7 +250,7 @@ def ctdb_addresses(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]
             by_interface.setdefault(interface or "", []).append((address, network, location))
         for interface, interface_entries in by_interface.items():
             networks = [network for _, network, _ in interface_entries]
-            known = {
+            node_networks = {
                 network
                 for network in networks
                 if any(
@@ -264,12 +260,10 @@ def ctdb_addresses(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]
                 )
             }
             for address, network, location in interface_entries:
-                if (
-                    networks.count(network) == 1
-                    and len(set(networks)) == 2
-                    and (known or len(interface_entries) > 2)
-                    and network not in known
-                ):
+                is_outlier = networks.count(network) == 1 and len(set(networks)) == 2
+                # Of only two addresses either may be wrong, unless one is in the nodes' network.
+                can_tell_which = node_networks or len(interface_entries) > 2
+                if is_outlier and can_tell_which and network not in node_networks:
                     yield diagnostic_at(
                         location,
                         message=(
@@ -280,7 +274,7 @@ def ctdb_addresses(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]
 
 
 @rule("share-not-shared", "smb.conf(5), path; Samba wiki, CTDB and Clustered Samba", SHOWN_BY_POWER_LOSS)
-def share_not_shared(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
+def check_share_storage(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A Samba share is on the node's local disk, not on a file system of the cluster."""
     resources = config.cib.resources if config.cib else []
     mounts = [
@@ -290,13 +284,9 @@ def share_not_shared(config: SourceConfig, _budget: float) -> Iterator[Diagnosti
     ]
     for smb_conf in _smb_confs(config) if mounts else ():
         for (section, key), (path, location) in smb_conf.options.items():
-            if (
-                key in ("path", "directory")
-                and section != "global"
-                and path.startswith("/")
-                and not any(f"{path}/".startswith(f"{mount}/") for mount in mounts)
-                and not _LOCAL_PATH.match(path)
-            ):
+            is_share_path = key in ("path", "directory") and section != "global" and path.startswith("/")
+            is_on_cluster_storage = any(f"{path}/".startswith(f"{mount}/") for mount in mounts)
+            if is_share_path and not is_on_cluster_storage and not _LOCAL_PATH.match(path):
                 yield diagnostic_at(
                     location,
                     message=(

@@ -19,7 +19,7 @@ _DOTTED_QUAD = re.compile(r"(?<![\w.:-])\d{1,3}(?:\.\d{1,3}){3}(?![\w.-])")
 
 
 @rule("address-wrong", "ocf_heartbeat_IPaddr2(7): ip; cluster.conf(5): ip address", SHOWN_BY_POWER_LOSS)
-def address_wrong(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
+def check_address_values(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """An address or netmask is invalid, or a VIP is the network or broadcast address."""
     vips = [
         (resource.value("ip"), resource.parameters["ip"][1])

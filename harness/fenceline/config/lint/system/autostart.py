@@ -20,6 +20,7 @@ _UNITS_BY_AGENT = {
     "nfsserver": ("nfs-server", "nfs", "nfs-kernel-server"),
     "drbd": ("drbd",),
 }
+#: Captures systemctl's verb, if any, and the remaining arguments of a command that enables or disables a service.
 _ENABLE_OR_DISABLE = re.compile(
     r"\b(?:systemctl\s+(?:--\S+\s+)*(enable|reenable|disable|mask)|update-rc\.d|chkconfig)\s+"
     r"([^;|&\n\"'#]+)"
@@ -45,7 +46,7 @@ def _resources_by_unit(resources: Iterable[Primitive]) -> dict[str, str]:
 
 @cib_rule(
     "enabled-at-boot",
-    "Pacemaker Explained: what the cluster manages must not be started by the system",
+    "Pacemaker Explained: the system must not start a service that the cluster manages",
     SHOWN_BY_REJOIN,
 )
 def check_enabled_at_boot(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
@@ -70,7 +71,7 @@ def check_enabled_at_boot(config: CibConfig, _budget: float) -> Iterator[Diagnos
         )
 
 
-@cib_rule("started-beside", "logrotate(8), cron(8), monit(1): restart starts what was stopped", SHOWN_BY_MOVE)
+@cib_rule("started-beside", "logrotate(8), cron(8), monit(1): a restart also starts a stopped service", SHOWN_BY_MOVE)
 def check_started_outside_cluster(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     """cron, logrotate, monit or rc.local starts a cluster service on a node that must not run it."""
     units = _resources_by_unit(resource for resource in config.cib.resources if resource.clone is None)
@@ -96,6 +97,7 @@ def check_address_at_boot(config: SourceConfig, _budget: float) -> Iterator[Diag
     for source, number, line in numbered_lines(
         file for file in config.service_files if _NETWORK_FILE.search(file.path_on_node or file.name)
     ):
+        # An address line of ifcfg, interfaces, systemd-networkd, NetworkManager or netplan, or `ip address add`.
         match = re.match(
             r"\s*(?:(?:IPADDR|Address)\d*[=\s]+\"?([\d.]+)|addresses:|-\s|ip\s+a\w*\s+add\s)(.*)", line, re.IGNORECASE
         )
@@ -135,15 +137,12 @@ def check_mounted_at_boot(config: CibConfig, _budget: float) -> Iterator[Diagnos
         if candidate.type == "Filesystem" and candidate.clone is None and len(candidate.value("directory")) > 1
     }
     for source, number, line in numbered_lines(config.files):
+        if "fstab" not in f"{line} {source.name}" or line.lstrip().startswith("#"):
+            continue
+        # DEVICE MOUNT_POINT TYPE OPTIONS, in fstab itself or in a command that writes to it.
         match = re.search(r"(?:^|[\"'\s])[\w=/.:-]+\s+(/\S+)\s+[a-z]\w+\s+([\w=,.-]+)(?:\s+\d)?", line)
         resource = match and mounts.get(match[1].rstrip("/"))
-        if (
-            match
-            and resource
-            and ("fstab" in line or "fstab" in source.name)
-            and not line.lstrip().startswith("#")
-            and "noauto" not in match[2].split(",")
-        ):
+        if match and resource and "noauto" not in match[2].split(","):
             yield diagnostic_at(
                 source.at(number),
                 message=(

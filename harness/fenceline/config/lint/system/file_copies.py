@@ -12,7 +12,7 @@ from fenceline.config.source.source_config import SourceConfig
 
 #: SBD settings that may differ between nodes.
 _PER_NODE_SBD_SETTING = re.compile(r"SBD_(WATCHDOG_DEV|OPTS|SYNC_RESOURCE_STARTUP)=")
-#: For each file, the lines that must match on all nodes. Other lines may differ.
+#: For each file name, the pattern of the lines that must match on all nodes. An empty pattern selects all lines.
 _SHARED_LINES = {
     "haproxy.cfg": re.compile(r"(server|default_backend|use_backend|balance|option httpchk)\s"),
     "ldirectord.cf": re.compile(""),
@@ -45,8 +45,7 @@ def _first_difference(
     other_lines: list[tuple[int, str]],
     other_counts: Counter[str],
 ) -> str:
-    """Return the location of the first line that the other copy lacks, or else the place of the other copy's extra
-    line.
+    """Return the location of the first line that the other copy lacks, or else of the first line that this one lacks.
     """
     line_number = next((number for number, text in own_lines if other_counts[text] < own_counts[text]), None)
     if line_number is None:

@@ -9,6 +9,7 @@ from fenceline.config.lint.diagnostic import Diagnostic, diagnostic_at, rule
 from fenceline.config.source.input_files import InputFile, numbered_lines
 from fenceline.config.source.source_config import SourceConfig
 
+#: An iptables or nftables line that drops all incoming traffic that no rule accepts.
 _DEFAULT_DROP = re.compile(
     r":INPUT DROP\b|-P INPUT DROP\b|-A INPUT -j (DROP|REJECT)\b|.*hook input .*policy drop", re.IGNORECASE
 )
@@ -67,7 +68,7 @@ def check_cluster_ports(config: SourceConfig, _budget: float) -> Iterator[Diagno
             source.at(number) for source, number, line in numbered_lines([file]) if _DEFAULT_DROP.match(line.strip())
         ]
         for product, protocol, port in dict.fromkeys(_cluster_traffic(config)) if drops else ():
-            names = ("vrrp", "112") if protocol == "vrrp" else (protocol,)
+            names = ("vrrp", "112") if protocol == "vrrp" else (protocol,)  # 112 is VRRP's IP protocol number.
             if not any(_accepts(file, name, port) for name in names):
                 yield diagnostic_at(
                     drops[0],

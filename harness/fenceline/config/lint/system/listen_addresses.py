@@ -42,7 +42,7 @@ _DATABASE_LOOPBACK_ONLY = re.compile(
     r"\s*(#.*)?$",
     re.IGNORECASE,
 )
-#: Loopback-only bind directives of name servers, Redis and MongoDB. The next pattern matches any such directive.
+#: Loopback-only bind directives of name servers, Redis and MongoDB.
 _BIND_LOOPBACK_ONLY = re.compile(
     r"\s*(interface:|bind|bindIp:|listen-on)\s+(\{\s*)?"
     r"(-?(127\.0\.0\.1|::1|localhost)[\s;}]*)+(#.*)?$"
@@ -87,12 +87,10 @@ def check_listen_address(config: SourceConfig, _budget: float) -> Iterator[Diagn
                 and address not in floating
                 and any(sorted(address) == sorted(candidate) for candidate in floating)
             ]
-            if (
-                suspect
-                and not floating & set(configured)
-                and not (is_proxy and suspect[0] in fixed)
-                and not ("localhost" in line and suspect[0] in fixed)
-            ):
+            if not suspect or floating & set(configured):
+                continue
+            may_be_intended = suspect[0] in fixed and (is_proxy or "localhost" in line)
+            if not may_be_intended:
                 description = (
                     "a node's fixed address" if suspect[0] in fixed else "an address that no resource provides"
                 )
@@ -214,12 +212,10 @@ def check_application_loopback_only(config: SourceConfig, _budget: float) -> Ite
             for source, number, line in numbered_lines(config.service_files)
             if _WEB_LISTEN_DIRECTIVE.match(line)
         ]
-        if (
-            any(other.type in ADDRESS_AGENTS for other in colocated)
-            and directives
-            and all(other.type in (*HELPER_AGENTS, *STORAGE_AGENTS) for other in colocated)
-            and all(_WEB_LOOPBACK_ONLY.match(line) for _, line in directives)
-        ):
+        has_address = any(other.type in ADDRESS_AGENTS for other in colocated)
+        is_only_application = all(other.type in (*HELPER_AGENTS, *STORAGE_AGENTS) for other in colocated)
+        is_loopback_only = directives and all(_WEB_LOOPBACK_ONLY.match(line) for _, line in directives)
+        if has_address and is_only_application and is_loopback_only:
             yield diagnostic_at(
                 *(location for location, _ in directives),
                 message=f"{resource.id} listens only on loopback: it is unreachable at its floating address",

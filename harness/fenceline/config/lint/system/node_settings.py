@@ -31,16 +31,17 @@ def _stays_read_only(config: SourceConfig) -> bool:
     """Return whether all MySQL servers are read-only, should take writes, and nothing makes the active one writable."""
     texts = [file.source.text for file in config.files]
     servers = [text for text in texts if re.search(r"^\s*\[(mysqld|mariadb|server)", text, re.MULTILINE)]
-    scripts = {
+    notify_scripts = {
         name.rpartition("/")[2]
         for text in texts
         for name in re.findall(r"^\s*notify\w*\s+[\"']?([^\s\"']+)", text, re.MULTILINE)
     }
-    if (
-        not all(re.search(rf"^\s*{_READ_ONLY}", text, re.MULTILINE) for text in servers)
-        or scripts - {file.basename for file in config.files}
-        or any(re.search(rf"read_only\s*=\s*{booleans.MYSQL.false_pattern}", text, re.IGNORECASE) for text in texts)
-    ):
+    all_read_only = all(re.search(rf"^\s*{_READ_ONLY}", text, re.MULTILINE) for text in servers)
+    has_unknown_script = notify_scripts - {file.basename for file in config.files}
+    is_made_writable = any(
+        re.search(rf"read_only\s*=\s*{booleans.MYSQL.false_pattern}", text, re.IGNORECASE) for text in texts
+    )
+    if not all_read_only or has_unknown_script or is_made_writable:
         return False
     if config.cib is None:  # auto_increment_increment shows that both servers are meant to take writes
         return len(servers) > 1 and all(re.search(r"auto.increment.increment", text) for text in servers)

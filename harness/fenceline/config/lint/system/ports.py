@@ -20,7 +20,8 @@ from fenceline.config.source.line_files import read_ini
 from fenceline.config.source.source_config import CibConfig, SourceConfig
 
 _ADDRESS = r"(?:([\w.*-]*|\[\S*\]):)?"
-#: Patterns for (agent, file name, required content of the file, line that gives the address and the port).
+#: Patterns for (agent, file name, required content of the file, listen line). The last captures the address and the
+#: port; ``()`` captures an empty address where the line has none.
 _LISTENERS = (
     (r"nginx", r".*", r"(?m)^\s*server\s*\{", rf"\s*listen\s+{_ADDRESS}(\d+)\b(?!.*\b(?:udp|quic)\b)"),
     (r"apache2?|httpd", r".*", r"", rf"\s*Listen\s+{_ADDRESS}(\d+)\b"),
@@ -36,7 +37,7 @@ _WILDCARD_ADDRESSES = ("", "*", "0.0.0.0", None)
 
 
 @cib_rule("port-twice", "bind(2): EADDRINUSE", SHOWN_BY_POWER_LOSS)
-def port_twice(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
+def check_port_conflicts(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     """Two services that can share a node listen on the same port, or one service uses a port twice."""
     sockets = []
     for agent, file_name, required_content, listen_line in _LISTENERS:
@@ -54,30 +55,23 @@ def port_twice(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
                     for number, line in enumerate(text.splitlines(), 1)
                     if (match := re.match(listen_line, line)) and match[2] != "0"
                 ]
-    for (first, first_address, first_port, first_location), (
-        second,
-        second_address,
-        second_port,
-        second_location,
-    ) in combinations(sockets, 2):
+    for first_socket, second_socket in combinations(sockets, 2):
+        first, first_address, first_port, first_location = first_socket
+        second, second_address, second_port, second_location = second_socket
         addresses_overlap = (
             first_address == second_address
             or first_address in _WILDCARD_ADDRESSES
             or second_address in _WILDCARD_ADDRESSES
         )
-        # The virtual hosts of one server share a port, and each node has its own copy of a file.
-        if (
-            first_port == second_port
-            and addresses_overlap
-            and (
-                may_share_node(config.cib, first, second)
-                if first is not second
-                else (
-                    first.type.startswith("tomcat")
-                    and first_location.rpartition(":")[0] == second_location.rpartition(":")[0]
-                )
-            )
-        ):
+        if first_port != second_port or not addresses_overlap:
+            continue
+        if first is second:
+            # The virtual hosts of a web server share a port, and each node has its own copy of a file.
+            is_same_file = first_location.rpartition(":")[0] == second_location.rpartition(":")[0]
+            is_conflict = first.type.startswith("tomcat") and is_same_file
+        else:
+            is_conflict = may_share_node(config.cib, first, second)
+        if is_conflict:
             yield diagnostic_at(
                 second_location,
                 first_location,
@@ -97,12 +91,8 @@ def check_unusable_listener(config: SourceConfig, _budget: float) -> Iterator[Di
         settings = read_ini(file).options
         for (section, key), (value, location) in settings.items():
             maximum, maximum_location = settings.get((section, key.replace("min", "max", 1)), ("", ""))
-            if (
-                re.search("min.*port|port.*min", key)
-                and value.isdigit()
-                and maximum.isdigit()
-                and 0 < int(maximum) < int(value)
-            ):
+            is_port_range = re.search("min.*port|port.*min", key) and value.isdigit() and maximum.isdigit()
+            if is_port_range and 0 < int(maximum) < int(value):
                 yield diagnostic_at(
                     location,
                     maximum_location,
@@ -110,12 +100,8 @@ def check_unusable_listener(config: SourceConfig, _budget: float) -> Iterator[Di
                 )
         value, location = settings.get(("", "listen"), ("", ""))
         listens_on_ipv6 = booleans.VSFTPD.is_true(settings.get(("", "listen_ipv6"), ("", ""))[0])
-        if (
-            "vsftpd" in file.basename
-            and booleans.VSFTPD.is_false(value)
-            and not listens_on_ipv6
-            and not any("inetd" in other_file.name for other_file in config.service_files)
-        ):
+        expects_inetd = "vsftpd" in file.basename and booleans.VSFTPD.is_false(value) and not listens_on_ipv6
+        if expects_inetd and not any("inetd" in other_file.name for other_file in config.service_files):
             yield diagnostic_at(
                 location,
                 message="listen and listen_ipv6 are both off: vsftpd expects to be started by inetd and exits at once",

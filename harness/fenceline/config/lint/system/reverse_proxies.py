@@ -68,13 +68,13 @@ def _backends(config: CibConfig) -> list[Primitive]:
 
 
 @cib_rule("proxied-to-one-node", "nginx: proxy_pass, upstream; Apache HTTP Server: ProxyPass", SHOWN_BY_POWER_LOSS)
-def proxied_to_one_node(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
+def check_proxy_backend_address(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     """A proxy points to one node's fixed address, although its backend moves with the proxy."""
     fixed_addresses, backends = node_addresses(config), _backends(config)
     proxies = [
         resource for resource in config.cib.resources if _PROXY_AGENT.fullmatch(resource.type.removesuffix(".service"))
     ]
-    moving_units = {
+    colocated_with_proxy = {
         unit for resource in proxies if resource.clone is None for unit in colocated_units(config.cib, resource)
     }
     targets = [
@@ -87,7 +87,7 @@ def proxied_to_one_node(config: CibConfig, _budget: float) -> Iterator[Diagnosti
     if (
         len({address for address, _ in targets}) == 1
         and backends
-        and all(resource.top_level_id in moving_units for resource in backends)
+        and all(resource.top_level_id in colocated_with_proxy for resource in backends)
     ):
         yield diagnostic_at(
             *(location for _, location in targets),
@@ -102,7 +102,7 @@ def proxied_to_one_node(config: CibConfig, _budget: float) -> Iterator[Diagnosti
 def check_proxy_backend_port(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     """A proxy points to a local port on which its backend does not listen."""
     proxied_ports: dict[int, str] = {}
-    listening: dict[int, tuple[str, str]] = {}
+    listening: dict[int, tuple[str, str]] = {}  # {port: (location, file name)}
     for source, number, line in numbered_lines(config.service_files):
         text = "" if line.lstrip()[:1] in ("#", ";") else line
         if match := _LOCAL_BACKEND.match(text):
@@ -111,24 +111,22 @@ def check_proxy_backend_port(config: CibConfig, _budget: float) -> Iterator[Diag
         for port in _LISTEN_PORT.findall(text):
             listening.setdefault(int(port), (source.at(number), source.name))
     backends = _backends(config)
-    dead_ports = {port: location for port, location in proxied_ports.items() if port not in listening}
-    if len(dead_ports) != 1 or len(backends) != 1:
+    unserved_ports = {port: location for port, location in proxied_ports.items() if port not in listening}
+    if len(unserved_ports) != 1 or len(backends) != 1:
         return  # the intended backend is ambiguous
-    ((port, location),) = dead_ports.items()
+    ((port, location),) = unserved_ports.items()
     name = backends[0].type.removesuffix(".service")
     proxy_files = {proxy_location.rpartition(":")[0] for proxy_location in proxied_ports.values()}
+    application = re.sub(r"[\d.]+$", "", name)  # Without its version: tomcat9 is tomcat.
+
+    def belongs_to_backend(file_name: str) -> bool:
+        paths = [file.path_on_node or "" for file in config.service_files if file.name == file_name]
+        return application in file_name + "".join(paths)
+
     backend_ports = {
         listen_port: listen_location
-        for listen_port, (listen_location, file) in listening.items()
-        if listen_port not in proxied_ports
-        and file not in proxy_files
-        and re.search(
-            re.escape(re.sub(r"[\d.]+$", "", name)),
-            file
-            + "".join(
-                service_file.path_on_node or "" for service_file in config.service_files if service_file.name == file
-            ),
-        )
+        for listen_port, (listen_location, file_name) in listening.items()
+        if listen_port not in proxied_ports and file_name not in proxy_files and belongs_to_backend(file_name)
     }
     default_port = _DEFAULT_PORTS.get(name, port)
     if backend_ports:

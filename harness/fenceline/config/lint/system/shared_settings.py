@@ -55,14 +55,14 @@ def check_settings_match(config: SourceConfig, _budget: float) -> Iterator[Diagn
             match = re.match(r"\s*([a-z][\w -]*?)\s*=\s*(.*?)\s*(?:[#;].*)?$", line, re.IGNORECASE)
             if match:
                 value = match[2].strip("'\"").lower()
-                settings.setdefault((input_file.basename, re.sub("[ -]", "_", match[1].lower())), {}).setdefault(
-                    node, []
-                ).append((booleans.MYSQL.normalize(value), source.at(number)))
+                key = input_file.basename, re.sub("[ -]", "_", match[1].lower())
+                node_values = settings.setdefault(key, {}).setdefault(node, [])
+                node_values.append((booleans.MYSQL.normalize(value), source.at(number)))
     for file_pattern, option, default, consequence in _SHARED_SETTINGS:
-        for (base, name), nodes in settings.items():
-            if name != option or not re.fullmatch(file_pattern, base):
+        for (file_name, name), nodes in settings.items():
+            if name != option or not re.fullmatch(file_pattern, file_name):
                 continue
-            all_nodes = [node for file, node in first_lines if file == base and (node in nodes or default != "?")]
+            all_nodes = [node for file, node in first_lines if file == file_name and (node in nodes or default != "?")]
             values_by_node = {
                 node: sorted(value for value, _ in nodes.get(node, [(default, "")])) for node in all_nodes
             }
