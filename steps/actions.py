@@ -75,7 +75,7 @@ def all_healed(context: ScenarioContext) -> None:
 @when("failed actions are cleaned up")
 def cleaned_up(context: ScenarioContext) -> None:
     """Run the cluster's cleanup command. A fence device that has failed too often stays stopped until then."""
-    context.cluster.waits.cleaned_up()
+    context.cluster.waits.clean_up_failed_actions()
 
 
 @when(phrase(r"<other> has lost sight of <node> within <seconds>"))

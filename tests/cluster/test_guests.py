@@ -27,9 +27,9 @@ def guests(tmp_path, release=None):
 def test_versions_of_two_releases_are_both_listed(tmp_path):
     cluster_guests = guests(tmp_path, "trixie")
     assert [image.key for image in cluster_guests.all_images()] == ["bookworm", "trixie"]
-    assert cluster_guests.are_as_built and cluster_guests.versions("uml")["pacemaker"] == "bookworm"
+    assert cluster_guests.have_initial_images and cluster_guests.versions("uml")["pacemaker"] == "bookworm"
     cluster_guests.images["rs-02"] = cluster_guests.upgrade_image("rs-02")
-    assert not cluster_guests.are_as_built
+    assert not cluster_guests.have_initial_images
     assert cluster_guests.versions("uml") | {"user-mode-linux": ""} == {
         "image": "bookworm and trixie",
         "kernel": "7.2.7",

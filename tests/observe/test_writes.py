@@ -15,14 +15,14 @@ from fenceline.machines.virtual.clock import VirtualClock
 from fenceline.model.load import load_topology
 from fenceline.observe.log import EventLog
 from fenceline.observe.writes import WriteBatcher, WriteObserver
-from fenceline.storage.iscsi.wire import HEADER, Stream
+from fenceline.storage.iscsi.wire import HEADER_BYTES, Stream
 from tests.clocks import FakeClock
 
 MS = 1_000_000
 
 
 def pdu(opcode: int = 0x01, data: int = 0, cdb: int = 0x2A, lun: int = 0, ahs: int = 0) -> bytes:
-    head = bytearray(HEADER)
+    head = bytearray(HEADER_BYTES)
     head[0], head[4], head[9], head[32] = opcode, ahs, lun, cdb
     head[5:8] = data.to_bytes(3)
     return bytes(head) + bytes(ahs * 4) + b"\x01" * (-(-data // 4) * 4)
@@ -63,9 +63,9 @@ def test_a_retransmission_counts_once():
 
 def test_data_that_looks_like_a_command_is_ignored():
     body = pdu(lun=7) * 4
-    head = pdu(0x05, data=len(body))[:HEADER]
+    head = pdu(0x05, data=len(body))[:HEADER_BYTES]
     assert writes(
-        Stream(), segment(head), segment(body, 1000 + HEADER), segment(pdu(lun=1), 1000 + HEADER + len(body))
+        Stream(), segment(head), segment(body, 1000 + HEADER_BYTES), segment(pdu(lun=1), 1000 + HEADER_BYTES + len(body))
     ) == [1]
 
 

@@ -57,13 +57,13 @@ def test_notify_script_keeps_the_last_state(tmp_path):
         'INSTANCE "web" BACKUP 200\nINSTANCE "web" BACKUP_PRIORITY 190\n'
     )
     script = tmp_path / "notify"
-    script.write_text(config.NOTIFY_SCRIPT.replace(config.RUN, str(tmp_path)))
+    script.write_text(config.NOTIFY_SCRIPT.replace(config.RUN_DIRECTORY, str(tmp_path)))
     subprocess.run(["sh", script, tmp_path / "fifo"], check=True, timeout=WAIT_TIMEOUT_S)
     actual = {path.name: path.read_text() for path in tmp_path.glob("vrrp-*")}
     assert actual == {"vrrp-web": "BACKUP\n", "vrrp-mail": "FAULT\n"}
     for node in ("lb1", "lb2"):
         actual = block(blocks(config.keepalived_conf(changed(), node)), "global_defs")
-        assert f"vrrp_notify_fifo_script {config.NOTIFY}" in actual
+        assert f"vrrp_notify_fifo_script {config.NOTIFY_SCRIPT_PATH}" in actual
 
 
 @pytest.mark.parametrize("failback", [True, False])

@@ -1,7 +1,7 @@
 """Files in a cluster's folder that give any host tool access to the running cluster.
 
-``enter`` runs a command inside the fabric. ``ssh_config`` lets OpenSSH reach the machines by name. ``hosts`` maps their
-names to addresses, and ``known_hosts`` has their host key under both.
+``enter`` runs a command inside the fabric, the cluster's isolated network. ``ssh_config`` lets OpenSSH reach the
+machines by name. ``hosts`` maps their names to addresses, and ``known_hosts`` has their host key under both.
 """
 
 from __future__ import annotations
@@ -31,7 +31,7 @@ _OPTIONS = {
     "ControlMaster": "auto",
     "ControlPersist": "30",
 }
-# bash makes the TCP connection, because every host has it
+# The ProxyCommand, which connects to host $0 and port $1. It uses bash, because not every host has netcat.
 _PROXY_SCRIPT = "exec 3<>/dev/tcp/$0/$1; cat <&3 & cat >&3; kill $!"
 
 

@@ -1,4 +1,7 @@
-"""The latest state that the guest agents of a cluster have reported."""
+"""The latest state that the guest agents have reported.
+
+The agent is Fenceline's program in each machine. It reports mounts, addresses, ports, quorum and DRBD's state.
+"""
 
 from __future__ import annotations
 
@@ -31,7 +34,7 @@ class Agents:
     def drbd_of(self, node: str, resource: str) -> dict:
         """Return the last DRBD state of ``resource`` on ``node``, or {} if there is none.
 
-        The keys are role, connection, peer_role, disk, peer_disk, replication and kib.
+        The keys are role, connection, peer_role, disk, peer_disk, replication and kib (KiB out of sync).
         """
         state: dict = {}
         for kind in ("drbd.role", "drbd.connection", "drbd.disk", "drbd.oos"):
@@ -39,8 +42,9 @@ class Agents:
         return state
 
     def locked_out_nodes(self, host: str) -> list[tuple[str, str]]:
-        """Return (node, disk) for each node that may not write to a disk of ``host``, because its key is not
-        registered.
+        """Return (node, LUN) for each node that may not write to a LUN of the storage ``host``.
+
+        Such a node has no registered SCSI reservation key, because it was fenced.
         """
         return [
             (data["node"], data["lun"])

@@ -1,4 +1,7 @@
-"""Preparations before a cluster's machines start: secrets, folder, sessions, and the machines' seeds and disks."""
+"""Preparations before a cluster's machines start: secrets, folder, sessions, and the machines' seeds and disks.
+
+A seed holds the files and boot commands of one machine. The fabric is the virtual network between the machines.
+"""
 
 from __future__ import annotations
 
@@ -76,8 +79,10 @@ def make_folder(topology: Topology, identity: str, journal: Journal, secrets: Se
 
 
 def open_journal(identity: str, undo: ExitStack) -> Journal:
-    """Open the undo journal of the cluster ``identity``. ``undo`` closes it, and removes it if nothing is left to
-    undo."""
+    """Open the undo journal of the cluster ``identity``, which lists what the run has created on the host.
+
+    ``undo`` closes the journal, and removes it if nothing is left to undo.
+    """
     journal = Journal(state_dir() / "journal" / f"{identity}.jsonl")
 
     def close() -> None:
@@ -188,10 +193,10 @@ class MachinePlan:
             self.stack.seed_member(node, seed)
         else:
             self.stack.seed_helper(node, seed)
-        devices = bmc_settings(topology, self.secrets.bmc_password)
-        if node in devices:
+        bmcs = bmc_settings(topology, self.secrets.bmc_password)
+        if node in bmcs:
             seed.add("/usr/sbin/fence_fenceline", _FENCE_AGENT.read_text(), 0o755)
-            seed.add("/etc/fenceline/bmcs.json", json.dumps(devices), 0o600)
+            seed.add("/etc/fenceline/bmcs.json", json.dumps(bmcs), 0o600)
         if self.images[node].boots_itself:
             seed_foreign(topology, node, seed)
         seed_rc_local(seed, settings.rc_local)

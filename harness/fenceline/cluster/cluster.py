@@ -1,4 +1,8 @@
-"""A running cluster: fabric, machines, storage, stack, BMCs and observers, built from a topology."""
+"""A running cluster, built from a topology.
+
+It consists of the machines, their virtual network (the fabric), storage, the cluster software (the stack), virtual
+fence devices, and the observers that write the event log.
+"""
 
 from __future__ import annotations
 
@@ -130,6 +134,7 @@ class Cluster:
             self._undo.enter_context(using_image(image))
         self.guests.check(topology, self.options.driver)
         ensure_driver_kernel(self.options.driver, self.options.uri, self.progress)
+        # The driver boots with the kernel of one of Fenceline's own images. Prefer that of a cluster node.
         images = [self.guests.images[node] for node in topology.cluster_nodes or topology.nodes]
         image = next(
             (candidate for candidate in (*images, *self.guests.all_images()) if not candidate.boots_itself), images[0]
@@ -198,7 +203,7 @@ class Cluster:
         )
         for spec in plan.specs():
             machine = self.machines[spec.name] = self.driver.create(spec)
-            if (slowness := self.topology.nodes[spec.name].slowness) != 1:
+            if (slowness := self.topology.nodes[spec.name].cpu_slowdown) != 1:
                 machine.slow_down(slowness)
 
     # -- power ---------------------------------------------------------------------------------------------
@@ -208,10 +213,11 @@ class Cluster:
         with contextlib.suppress(MachineError):  # the connection may close before the command returns
             self._sessions[node].run("systemctl poweroff --no-block", within=10, check=False)
 
-    def _on_power(self, node: str, kind: str, stamp: int, data: dict) -> None:
+    def _on_power(self, node: str, kind: str, time_ns: int, data: dict) -> None:
+        """Log a power or link event from the driver. A shutdown that the node's BMC asked for counts as fencing."""
         if kind == "power.off" and data.get("why") in ("crash", "poweroff") and self.bmcs.has_pressed(node):
             data = {**data, "why": "fence", "how": "it shut itself down, as its fencing device told it to"}
-        self.log.record("fabric" if kind.startswith("link") else "machine", node, kind, data, t_ns=stamp)
+        self.log.record("fabric" if kind.startswith("link") else "machine", node, kind, data, t_ns=time_ns)
         if kind == "power.on":
             stream = self.machines[node].agent_stream()
             if stream is not None:
@@ -224,10 +230,10 @@ class Cluster:
         return self.machines[node].power() is Power.ON
 
     def power_on(self, node: str) -> None:
-        """Power ``node`` on, unless its BMC does.
+        """Power ``node`` on, unless its BMC does so first.
 
-        A fencing in progress is waited for first. A reboot by the fence agent waits to see the power off, and would
-        wait in vain if the node were powered on before that.
+        This first waits for a fencing in progress. A fence agent that reboots the node polls until the power is off,
+        and would never see that if the node were powered on too early.
         """
         with contextlib.suppress(ClusterError):  # if the fence device never finishes, power the node on anyway
             self.poll(
@@ -256,7 +262,7 @@ class Cluster:
 
     def session(self, node: str) -> Session:
         """Return the SSH session to ``node``."""
-        self.machine(node)
+        self.machine(node)  # raises for an unknown node
         return self._sessions[node]
 
     @property
@@ -273,7 +279,10 @@ class Cluster:
         return seconds * self.driver.slowdown
 
     def state(self, node: str | None = None) -> ClusterState:
-        """Return the state that the cluster reports, or that ``node`` reports. Record it, or the silence, in the log.
+        """Return the state that the cluster reports, or that ``node`` reports, and record it in the log.
+
+        If no node reports a state, the event ``state.unknown`` is recorded instead. Its ``asked_ns`` is the time of the
+        query.
 
         Raises:
             ClusterError: If no node could be reached.
@@ -352,7 +361,8 @@ class Cluster:
         try:
             self.capture.stop()
         except HostError as error:
-            if not is_caused_by_full_disk(error):  # the run that lost its capture is not judged
+            # a full disk must not abort the teardown; that run gets no verdict anyway
+            if not is_caused_by_full_disk(error):
                 raise
 
     def down(self) -> None:

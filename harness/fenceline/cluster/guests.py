@@ -80,7 +80,7 @@ class Guests:
         yield from dict.fromkeys([*self.images.values(), *self._upgrades.values()])
 
     @property
-    def are_as_built(self) -> bool:
+    def have_initial_images(self) -> bool:
         """Whether no node has been upgraded."""
         return self.images == self._initial
 
@@ -110,8 +110,7 @@ class Guests:
 
 
 def versions_in(image: GuestImage, driver: str, wanted: Sequence[str] = FAILOVER_PACKAGES) -> dict[str, str]:
-    """Return the versions of ``image``, of the kernel that ``driver`` boots, and of the installed ``wanted``
-    packages."""
+    """Return the versions of ``image``, of the kernel that ``driver`` boots, and of the ``wanted`` packages."""
     packages = image.versions()
     kind = DRIVERS.find(driver)
     kernel_packages = dict(kind.kernel_packages(image)) if isinstance(kind, BootsOwnKernel) else {}

@@ -55,6 +55,7 @@ def health_problems(cluster: ClusterHandle) -> list[str]:
 
 
 def _nodes_that_requested_fencing(cluster: ClusterHandle) -> set[str]:
+    """Return the nodes that have logged, as DC, that another node is unclean and will be fenced."""
     return {cast(str, event.node) for event in cluster.log.events() if event.kind == "unclean"}
 
 
@@ -73,8 +74,5 @@ def state_problems(cluster: ClusterHandle, state: ClusterState) -> list[str]:
             problems.append(f"{service} runs on {owner}, outside of its failover domain")
     status = state.as_dict()
     # the user's own configuration may leave resources unmanaged, which is no reason to wait
-    return (
-        problems
-        + status_problems(topology, status)
-        + ([] if topology.stack.runs_own_configuration else unmanaged_problems(topology, status))
-    )
+    unmanaged = [] if topology.stack.runs_own_configuration else unmanaged_problems(topology, status)
+    return problems + status_problems(topology, status) + unmanaged

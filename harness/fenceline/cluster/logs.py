@@ -26,7 +26,7 @@ class GuestLogs:
     def collect(self, folder: Path) -> None:
         """Copy the guests' cluster logs into ``folder``/NODE/. If that fails for a node, missing.txt there says why.
 
-        A folder that cannot be written is reported as progress: it must not cost the run its verdict.
+        If the folder cannot be written, only a progress message is shown, so that the run still gets its verdict.
         """
         try:
             self._collect(folder)

@@ -15,6 +15,8 @@ OWNER_TIMEOUT_S = 20.0
 REPLY_TIMEOUT_S = 2.0
 #: Seconds to wait for a moving service to answer on its new node, before the cluster is queried.
 MOVE_TIMEOUT_S = 30.0
+#: Seconds within which a probe must succeed for a service to count as answering. This one is not scaled.
+_ANSWER_TIMEOUT_S = 1.5
 
 
 class Services:
@@ -33,31 +35,31 @@ class Services:
             ClusterSilent: If no node reports a state for that long.
         """
         cluster = self._cluster
-        owners: list[str] = []
-        last_problem = ["no node was queried"]
-        silent: list[ClusterSilent] = []
+        owner: str | None = None
+        last_problem = "no node was queried"
+        last_silence: ClusterSilent | None = None
 
         def has_owner() -> bool:
+            nonlocal owner, last_problem, last_silence
             try:
                 owner = cluster.state().owner(service)
             except FencelineError as error:  # a node may not answer during a failover
-                last_problem[:] = [error.message]
-                silent[:] = [error] if isinstance(error, ClusterSilent) else []
+                last_problem = error.message
+                last_silence = error if isinstance(error, ClusterSilent) else None
                 return False
-            silent.clear()
-            last_problem[:] = [f"the service {service!r} does not run completely on any node"]
-            owners[:] = [owner] if owner is not None else []
-            return bool(owners)
+            last_problem, last_silence = f"the service {service!r} does not run completely on any node", None
+            return owner is not None
 
         try:
             cluster.poll(
                 has_owner, OWNER_TIMEOUT_S * cluster.driver.slowdown, f"the cluster to report where {service} runs"
             )
         except ClusterError as error:
-            if silent:
-                raise silent[0] from error
-            raise ClusterError(f"{last_problem[0]} ({error.message})") from error
-        return owners[0]
+            if last_silence is not None:
+                raise last_silence from error
+            raise ClusterError(f"{last_problem} ({error.message})") from error
+        assert owner is not None
+        return owner
 
     def holder(self, remote: str) -> str:
         """Return the member that holds the connection to the node ``remote``, according to the cluster.
@@ -89,8 +91,8 @@ class Services:
     def serving(self, service: str) -> str:
         """Return the node that serves ``service`` now, as seen from outside.
 
-        This is the node that answers the next probe, or the holder of the VIP if real servers answer. If the clients
-        cannot tell, the cluster's own view decides.
+        This is the node that answers the next probe. For a load balancer, whose real servers answer, it is the node
+        with the VIP. If neither identifies a single node, the cluster's own view decides.
 
         Raises:
             ClusterError: If no node serves, and the cluster reports that the service runs nowhere.
@@ -99,10 +101,10 @@ class Services:
         settings = cluster.topology.services[service]
         if service not in cluster.client.services or settings.active == "all":
             return self.owner(service)
-        since = cluster.clock.now_ns()
+        since_ns = cluster.clock.now_ns()
         try:
             event, _ = cluster.log.wait_for(
-                good_reply(service, since), REPLY_TIMEOUT_S * cluster.driver.slowdown, f"{service} to answer", since
+                good_reply(service, since_ns), REPLY_TIMEOUT_S * cluster.driver.slowdown, f"{service} to answer", since_ns
             )
         except Timeout:
             return self.owner(service)
@@ -120,7 +122,7 @@ class Services:
 
     def is_answering(self, service: str) -> bool:
         """Return whether a new probe of ``service`` succeeds within 1.5 s, on every node if it is active on all."""
-        client, deadline = self._cluster.client, Deadline(self._cluster.clock, 1.5)
+        client, deadline = self._cluster.client, Deadline(self._cluster.clock, _ANSWER_TIMEOUT_S)
         try:
             for target in client.targets_of(service):
                 client.wait_answering(service, deadline.remaining_s, deadline.start_ns, target.node)
@@ -138,13 +140,13 @@ class Services:
         settings = cluster.topology.services[service]
         if service not in cluster.client.services or settings.real_servers or settings.active == "all":
             return False
-        since = cluster.clock.now_ns()
+        since_ns = cluster.clock.now_ns()
         try:
             cluster.log.wait_for(
-                good_reply(service, since, node),
+                good_reply(service, since_ns, node),
                 MOVE_TIMEOUT_S * cluster.driver.slowdown,
                 f"{node} to answer for {service}",
-                since,
+                since_ns,
             )
         except Timeout:
             return False

@@ -1,4 +1,4 @@
-"""Waits for a running cluster: for its membership, its clients and its health."""
+"""Functions that wait until a running cluster has formed, answers its clients, or is healthy."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ from fenceline.machines.protocol import Power
 
 
 class Waits:
-    """The waits of ``cluster``. Each timeout counts from the start of the wait."""
+    """Blocks until ``cluster`` reaches a state. Each timeout counts from the start of the call."""
 
     def __init__(self, cluster: Any) -> None:
         self._cluster = cluster
@@ -33,14 +33,14 @@ class Waits:
         )
 
     def routed_replies(self, within: float) -> None:
-        """Wait until every service that the routed client probes has answered it.
+        """Wait until every service has answered the routed client, which probes it from behind a router.
 
         Raises:
             Timeout: If a service does not answer within ``within`` seconds.
         """
-        client, since = self._cluster.routed_client, self._cluster.clock.now_ns()
+        client, since_ns = self._cluster.routed_client, self._cluster.clock.now_ns()
         for service in client.services:
-            client.wait_answering(service, within, since)
+            client.wait_answering(service, within, since_ns)
 
     def first_probes(self, within: float) -> None:
         """Wait until the log has a probe result, good or bad, for every probed service.
@@ -58,7 +58,7 @@ class Waits:
                 f"a client to probe {service}",
             )
 
-    def cleaned_up(self) -> None:
+    def clean_up_failed_actions(self) -> None:
         """Clean up the cluster's failed actions, and retry until that succeeds.
 
         Raises:
@@ -80,11 +80,11 @@ class Waits:
         """
         cluster = self._cluster
         deadline = Deadline(cluster.clock, within)
-        reported, may_clean = "", may_clean_up
+        last_shown_problem, is_cleanup_allowed = "", may_clean_up
         # wait for the client first, which puts no load on a busy guest
         for service in cluster.client.services:
             while not cluster.services.is_answering(service):
-                if deadline.has_passed or self._has_lost_a_machine():
+                if deadline.has_passed or self._machine_stays_off():
                     break
             else:
                 addresses = ", ".join(target.address for target in cluster.client.targets_of(service))
@@ -93,14 +93,14 @@ class Waits:
             problems = cluster.problems()
             if not problems:
                 return deadline.elapsed_s
-            if problems[0] != reported:
-                reported = problems[0]
-                cluster.progress(f"waiting: {reported}")
-            if may_clean and all(problem.startswith(FAILED_ACTION) for problem in problems):
-                may_clean = not try_cleanup(cluster)
-                if not may_clean:
+            if problems[0] != last_shown_problem:
+                last_shown_problem = problems[0]
+                cluster.progress(f"waiting: {last_shown_problem}")
+            if is_cleanup_allowed and all(problem.startswith(FAILED_ACTION) for problem in problems):
+                is_cleanup_allowed = not try_cleanup(cluster)
+                if not is_cleanup_allowed:
                     cluster.progress("cleaned up actions that failed while the machines booted")
-            if deadline.has_passed or self._has_lost_a_machine():
+            if deadline.has_passed or self._machine_stays_off():
                 suspect = next(
                     (node for node in cluster.topology.nodes if any(node in text for text in problems)),
                     cluster.topology.cluster_nodes[0],
@@ -112,7 +112,7 @@ class Waits:
                 )
             cluster.clock.sleep(0.2)
 
-    def _has_lost_a_machine(self) -> bool:
+    def _machine_stays_off(self) -> bool:
         """Return whether a machine is off and stays off. A BMC that reboots it would power it on within seconds."""
         cluster = self._cluster
         off = next((node for node, machine in cluster.machines.items() if machine.power() is Power.OFF), None)
@@ -141,8 +141,7 @@ class Waits:
 
 
 def try_cleanup(cluster: Any) -> bool:
-    """Clean up the cluster's failed actions. Return False if that failed, as after a change of DC, and needs a
-    retry."""
+    """Clean up the cluster's failed actions. Return False if that failed, for example because the DC changed."""
     try:
         cluster.stack.cleanup()
     except ClusterError:

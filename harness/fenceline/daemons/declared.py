@@ -1,5 +1,8 @@
-"""Support for applications declared in YAML: their files, their agents' parameters and the one-time disk
-preparation."""
+"""Support for applications that are declared in YAML instead of Python.
+
+This module provides their files, the parameters of their resource agents, and the one-time preparation of their disks.
+Files and boot commands go into the seed, the data with which a machine is set up.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""HAProxy as a service's application. It runs on every director, and the keepalived stack configures and starts it."""
+"""HAProxy as a service's application. The keepalived stack configures it and starts it on every load balancer."""
 
 from __future__ import annotations
 
@@ -15,14 +15,12 @@ class HAProxy(DaemonKind):
     is_proxy = True
 
     def problems(self, topology: TopologyView) -> list[str]:
-        return (
-            []
-            if topology.stack.moves_addresses_only
-            else [
-                f"{path}.name: {self.name} is for the stack {stacks_with('moves_addresses_only')}"
-                for path, _, _ in self.resources(topology)
-            ]
-        )
+        if topology.stack.moves_addresses_only:
+            return []
+        return [
+            f"{path}.name: {self.name} is for the stack {stacks_with('moves_addresses_only')}"
+            for path, _, _ in self.resources(topology)
+        ]
 
 
 DAEMON_KINDS.register(HAProxy.name, HAProxy())

@@ -1,4 +1,8 @@
-"""The ``ledger`` application: a server for the append workload, with a minimal and fast resource agent."""
+"""The ``ledger`` application: the server of the append workload, with a minimal and fast resource agent.
+
+Clients send numbered records, which the server appends to a file. An acknowledged record that is missing later is lost
+data.
+"""
 
 from __future__ import annotations
 

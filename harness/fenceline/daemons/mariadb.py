@@ -56,10 +56,8 @@ class MariaDB(DaemonKind):
                 messages.append(f"{path}: mariadb must start after the file system that holds its data")
             if resource.document_root is not None:
                 messages.append(f"{path}.document_root: mariadb keeps its data on the group's file system")
-            kind, disk = (cast(Topology, topology).disk_of(service.filesystem) if service.filesystem else None) or (
-                None,
-                None,
-            )
+            kind_and_disk = cast(Topology, topology).disk_of(service.filesystem) if service.filesystem else None
+            kind, disk = kind_and_disk or (None, None)
             if kind is not None and disk is not None and kind.is_block and disk.size < _MIN_DISK_BYTES:
                 filesystem_index = service.group.index(service.filesystem)
                 messages.append(
@@ -129,7 +127,7 @@ def my_cnf(service: Service) -> str:
         "aria_pagecache_buffer_size=4M",
         "performance_schema=OFF",
         "thread_cache_size=64",
-        # The client observer connects 100 times a second and disconnects without a goodbye.
+        # Fenceline's client connects 100 times a second, and disconnects without closing the session.
         "max_connections=400",
         "max_connect_errors=4294967295",
         "log_warnings=1",

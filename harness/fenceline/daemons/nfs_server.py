@@ -142,6 +142,7 @@ def seed_client(topology: Topology, node: str, seed: Seed) -> None:
             continue
         seed.add(PROGRAM, PROGRAM_SOURCE.read_text(), 0o755)
         options = (
+            # timeo is in tenths of a second
             f"vers={_VERSION},{'hard' if client.hard else 'soft'},timeo={round(client.timeo * 10)},"
             f"retrans={client.retrans},noatime"
         )

@@ -19,7 +19,7 @@ def config_path(service: str, daemon: Daemon) -> str:
 
 
 class Nginx(DaemonKind):
-    """The ``DaemonKind`` for nginx. It also runs on the real servers behind a director."""
+    """The ``DaemonKind`` for nginx. It also runs on the real servers behind a director (a load balancer)."""
 
     name = "nginx"
     is_default = True

@@ -1,6 +1,7 @@
 """Generators of minimal OCF resource agents.
 
-The agents do not source ocf-shellfuncs, which would cost more than their own work: a fork takes 15 ms in a UML guest.
+The agents do not source ocf-shellfuncs, which would cost more than their own work: a fork takes 15 ms in a User-Mode
+Linux guest.
 """
 
 from __future__ import annotations

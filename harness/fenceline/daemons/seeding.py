@@ -1,4 +1,7 @@
-"""The files and agent parameters of a service's application, from its ``DaemonKind`` or its declaration."""
+"""The files and resource agent parameters of a service's application, whichever kind it is.
+
+The files go into the seed, the data with which a machine is set up.
+"""
 
 from __future__ import annotations
 

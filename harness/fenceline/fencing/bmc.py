@@ -1,4 +1,7 @@
-"""Virtual IPMI BMCs, one per cluster node. Each controls its machine's power and can misbehave as real BMCs do."""
+"""Virtual IPMI BMCs (baseboard management controllers), one per cluster node.
+
+Each controls its machine's power, and can misbehave as real BMCs do.
+"""
 
 from __future__ import annotations
 
@@ -93,7 +96,7 @@ class _Device:
     def __init__(self, node: str, sock: socket.socket) -> None:
         self.node, self.socket = node, sock
         self.mode = BmcMode.NORMAL
-        self.claims_on: bool | None = None  # the power state that it reports instead of the real one
+        self.pretends_on: bool | None = None  # the power state that it reports instead of the real one
         self.deferred_actions = 0  # commands that were acknowledged but not yet executed
 
 
@@ -143,11 +146,11 @@ class BmcRack:
     ) -> None:
         self._log = log
         self._on_node_supply = topology.fencing.bmc_supply == "node"
-        self._cut_s = topology.fencing.cut_time
+        self._cut_time_s = topology.fencing.cut_time
         self._has_supply = has_supply
         self._press = press
         self._pressed: set[str] = set()
-        self._off_reasons: dict[str, str] = {}
+        self._off_reasons: dict[str, str] = {}  # by node: the "why" of its last power.off event
         self._machine_of = power.__getitem__ if isinstance(power, Mapping) else power
         self._passwords = {BMC_USER: password}
         self._power_locks = {node: threading.Lock() for node in topology.service_nodes}
@@ -155,15 +158,15 @@ class BmcRack:
         self._closed = False
         self._loop = ObserverLoop(log, source="bmc")
         self._devices: dict[str, _Device] = {}
-        log.listeners.append(self._note_power)
+        log.listeners.append(self._track_off_reason)
         try:
             for node in topology.service_nodes:
-                self._devices[node] = self._make(node, fabric, str(bmc_address(topology, node)))
+                self._devices[node] = self._make_device(node, fabric, str(bmc_address(topology, node)))
         except BaseException:
             self.close()
             raise
 
-    def _make(self, node: str, fabric: Networks, address: str) -> _Device:
+    def _make_device(self, node: str, fabric: Networks, address: str) -> _Device:
         try:
             sock = fabric.udp_socket(address, PORT)
         except HostError as error:
@@ -185,7 +188,7 @@ class BmcRack:
             if name is not None and name not in self._devices:
                 raise FencelineError(f"{name!r} has no BMC; there are {', '.join(self._devices)}")
         device = self._devices[node]
-        self._loop.call(lambda: self._set(device, mode))
+        self._loop.call(lambda: self._apply_mode(device, mode))
 
     def mode(self, node: str) -> BmcMode:
         """Return the mode of the BMC of ``node``."""
@@ -200,7 +203,7 @@ class BmcRack:
         if self._closed:
             return
         self._closed = True
-        self._log.listeners.remove(self._note_power)
+        self._log.listeners.remove(self._track_off_reason)
         self._loop.stop()
         for device in self._devices.values():
             device.socket.close()
@@ -208,8 +211,8 @@ class BmcRack:
             if not worker.join(_CLOSE_TIMEOUT_S):
                 self._log.record("scenario", None, "broken", {"reason": f"a BMC's power action hangs: {worker.name}"})
 
-    def _set(self, device: _Device, mode: BmcMode) -> None:
-        device.mode, device.claims_on = mode, None
+    def _apply_mode(self, device: _Device, mode: BmcMode) -> None:
+        device.mode, device.pretends_on = mode, None
         has_wrong_password = mode == BmcMode.WRONG_PASSWORD
         password = self._passwords[BMC_USER]
         device.endpoint.passwords[BMC_USER] = (
@@ -228,11 +231,12 @@ class BmcRack:
             return True
         if device.mode != BmcMode.ON_NODE_SUPPLY and not self._on_node_supply:
             return False
-        return not self._has_supply(device.node) or (
-            self._off_reasons.get(device.node) == "power_off" and self._machine_of(device.node).power() is Power.OFF
-        )
+        if not self._has_supply(device.node):
+            return True
+        was_power_cut = self._off_reasons.get(device.node) == "power_off"
+        return was_power_cut and self._machine_of(device.node).power() is Power.OFF
 
-    def _note_power(self, event: Event) -> None:
+    def _track_off_reason(self, event: Event) -> None:
         if event.kind == "power.off" and event.node is not None:
             self._off_reasons[event.node] = str(event.data.get("why"))
 
@@ -261,25 +265,25 @@ class BmcRack:
             act()
 
     def _lie(self, device: _Device, action: str, reply: Reply) -> None:
-        if action == "status" and device.claims_on is None:
+        if action == "status" and device.pretends_on is None:
             self._spawn(device, device.mode, action, reply)  # nothing to lie about yet
             return
         if action not in ("status", "identify"):
-            device.claims_on = action != "off"
+            device.pretends_on = action != "off"
         self._record_done(device, device.mode, action, None)
-        reply(OK, bool(device.claims_on))
+        reply(OK, bool(device.pretends_on))
 
     def _reply_early(self, device: _Device, mode: BmcMode, action: str, reply: Reply) -> None:
         """Acknowledge ``action`` at once and execute it later. Until then, report the requested power state."""
         if action == "status":
-            if device.claims_on is None:
+            if device.pretends_on is None:
                 self._spawn(device, mode, action, reply)
             else:
                 self._record_done(device, mode, action, None)
-                reply(OK, device.claims_on)
+                reply(OK, device.pretends_on)
             return
         if action != "identify":
-            device.claims_on = action != "off"
+            device.pretends_on = action != "off"
         device.deferred_actions += 1
         self._record_done(device, mode, action, None)
         reply(OK, action != "off")
@@ -287,7 +291,7 @@ class BmcRack:
         def on_executed(code: int, is_on: bool) -> None:
             device.deferred_actions -= 1
             if not device.deferred_actions and device.mode == mode:
-                device.claims_on = None
+                device.pretends_on = None
 
         self._loop.later(mode.seconds, lambda: self._spawn(device, mode, action, on_executed, is_reported=True))
 
@@ -345,7 +349,7 @@ class BmcRack:
                     self._record_done(device, mode, action, "it is off")
                 reply(NOT_IN_THIS_STATE, False)
                 return
-            cut_s = 0.0 if action == "reset" else self._cut_s  # a reset does not interrupt the supply
+            cut_s = 0.0 if action == "reset" else self._cut_time_s  # a reset does not interrupt the supply
             replies_first = mode.kind == "gentle" or cut_s > 0
             if replies_first:
                 reply(OK, True)  # acknowledges only the request; the client polls the status
@@ -389,7 +393,7 @@ class BmcRack:
         return None
 
     def _record_broken(self, machine: Machine, action: str, error: Exception) -> str:
-        """Record a driver failure as ``broken``, since the cluster is not to blame. Return its message."""
+        """Record a driver failure as ``broken``, the event for a failure of the harness itself. Return its message."""
         reason = str(error) or repr(error)
         self._log.record(
             "scenario",

@@ -1,6 +1,7 @@
-"""Queries a BMC with ipmitool, as any other client would.
+"""Queries a node's BMC (its IPMI fence device) with ipmitool, as any other client would.
 
-ipmitool runs on the host inside the fabric or, if the fabric is simulated, on one of the cluster's nodes.
+ipmitool runs on the host inside the fabric, the cluster's virtual network. If the fabric is simulated, it runs on one
+of the cluster's nodes.
 """
 
 from __future__ import annotations
@@ -54,6 +55,7 @@ def query_bmc(cluster: BmcCluster, node: str, *command: str, timeout_s: float = 
     Raises:
         HostError: If ipmitool is not installed, or no node is running that could send the request.
     """
+    # -E takes the password from IPMI_PASSWORD, -N is the timeout of one attempt, and -R the number of attempts.
     arguments = [
         "ipmitool",
         "-I",

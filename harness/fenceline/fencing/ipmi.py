@@ -26,14 +26,17 @@ from fenceline.core.clock import HOST_CLOCK, Clock
 
 IDLE_TIMEOUT_S = 120.0  # for sessions that the client did not close
 _MAX_SESSIONS = 256
-_RMCP_IPMI = b"\x06\x00\xff\x07"
-_RMCP_PLUS = 6
-_OPEN_SESSION, _RAKP1, _RAKP3 = 0x10, 0x12, 0x14
+# The following values are from the IPMI 2.0 specification.
+_RMCP_IPMI = b"\x06\x00\xff\x07"  # the RMCP header of every IPMI packet
+_RMCP_PLUS = 6  # the authentication type that marks IPMI 2.0
+_OPEN_SESSION, _RAKP1, _RAKP3 = 0x10, 0x12, 0x14  # payload types of the login handshake
 _HANDSHAKE = {_OPEN_SESSION, _RAKP1, _RAKP3}
-_CHASSIS = 0
-_STATUS, _CONTROL, _IDENTIFY = 1, 2, 4
-_ACTIONS = {0: "off", 1: "on", 2: "cycle", 3: "reset"}
-OK, NOT_IN_THIS_STATE, FAILED = 0x00, 0xD5, 0xFF
+_CHASSIS, _APPLICATION = 0, 6  # network functions (netfn)
+_STATUS, _CONTROL, _IDENTIFY = 1, 2, 4  # chassis commands
+_GET_DEVICE_ID, _SET_PRIVILEGE, _CLOSE_SESSION = 0x01, 0x3B, 0x3C  # application commands
+_ADMINISTRATOR = 4  # a privilege level
+_ACTIONS = {0: "off", 1: "on", 2: "cycle", 3: "reset"}  # by the argument of the chassis control command
+OK, NOT_IN_THIS_STATE, FAILED = 0x00, 0xD5, 0xFF  # completion codes
 _UNKNOWN_COMMAND, _BAD_FIELD = 0xC1, 0xCC
 
 #: Called in the loop's thread with a completion code and, for a status request, whether the power is on.
@@ -99,8 +102,8 @@ class _ServerSession(ServerSession):
         self.endpoint.send(bytes(self.netpacket), self.sockaddr)
 
     def handle_client_request(self, request: dict[str, Any]) -> None:
-        if request["netfn"] == 6 and request["command"] in (0x3B, 0x3C):  # set privilege level, close session
-            self.clientpriv = getattr(self, "clientpriv", 4)
+        if request["netfn"] == _APPLICATION and request["command"] in (_SET_PRIVILEGE, _CLOSE_SESSION):
+            self.clientpriv = getattr(self, "clientpriv", _ADMINISTRATOR)
             super().handle_client_request(request)
             return
         header = _RequestHeader(
@@ -196,7 +199,7 @@ class Endpoint(Bmc):
                 self._request(action, client, answer)
         elif netfn == _CHASSIS and command == _IDENTIFY:
             self._request("identify", client, answer)
-        elif netfn == 6 and command == 1:  # get device id
+        elif netfn == _APPLICATION and command == _GET_DEVICE_ID:
             session.answer(
                 header,
                 OK,
@@ -218,21 +221,22 @@ class Endpoint(Bmc):
             session.answer(header, _UNKNOWN_COMMAND, [])
 
     def _handle_packet(self, packet: bytes, client: tuple) -> None:
+        # Bytes 0-3 are the RMCP header, 4 the authentication type, 5 the payload type, and 6-9 the session id.
         if len(packet) < 16 or packet[:4] != _RMCP_IPMI:
             return
-        kind = packet[5] & 0x3F
-        if packet[4] != _RMCP_PLUS or (kind == 0 and packet[6:10] == bytes(4)):
+        payload_type = packet[5] & 0x3F
+        if packet[4] != _RMCP_PLUS or (payload_type == 0 and packet[6:10] == bytes(4)):
             self.sessionless_data(packet, client)  # Get Channel Authentication Capabilities
-        elif kind == _OPEN_SESSION:
+        elif payload_type == _OPEN_SESSION:
             self._open(packet, client)
         else:
             # Handshake packets carry the session id in their payload, all others in their header.
-            session_id = packet[20:24] if kind in _HANDSHAKE else packet[6:10]
+            session_id = packet[20:24] if payload_type in _HANDSHAKE else packet[6:10]
             session = self._sessions.get(session_id)
             if session is None or session.sockaddr != client:
                 return
             session.last_seen_s = self.clock.now()
-            if kind in _HANDSHAKE:
+            if payload_type in _HANDSHAKE:
                 self._handle_handshake(session, packet)
             else:
                 session._handle_ipmi2_packet(bytearray(packet))
@@ -261,8 +265,9 @@ class Endpoint(Bmc):
             session.handshake = (packet, bytes(session.netpacket))
 
     def _expire(self) -> None:
-        limit = self.clock.now() - IDLE_TIMEOUT_S
-        for session in sorted(self._sessions.values(), key=lambda item: item.last_seen_s):
-            if session.last_seen_s >= limit and len(self._sessions) < _MAX_SESSIONS:
+        """Drop idle sessions, and the oldest ones if there are too many."""
+        idle_before_s = self.clock.now() - IDLE_TIMEOUT_S
+        for session in sorted(self._sessions.values(), key=lambda session: session.last_seen_s):
+            if session.last_seen_s >= idle_before_s and len(self._sessions) < _MAX_SESSIONS:
                 break
             self.forget(session)

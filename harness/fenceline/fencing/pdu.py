@@ -19,14 +19,16 @@ from fenceline.observe.loop import ObserverLoop
 
 PORT = 161  # UDP: snmp
 _ON, _OFF = 1, 2
-#: OIDs from APC's PowerNet MIB: the device type, and each outlet's name, state and control.
+#: OIDs. The standard sysObjectID gives the device type, which is a rack PDU in APC's PowerNet MIB.
 _SYS_OBJECT_ID = (1, 3, 6, 1, 2, 1, 1, 2, 0)
 _RPDU = (1, 3, 6, 1, 4, 1, 318, 1, 3, 4, 5)
+#: An outlet's name, state and switch in that MIB. The outlet number is appended.
 _NAMES = (1, 3, 6, 1, 4, 1, 318, 1, 1, 12, 3, 5, 1, 1, 2)
 STATE = (1, 3, 6, 1, 4, 1, 318, 1, 1, 12, 3, 5, 1, 1, 4)
 SWITCH = (1, 3, 6, 1, 4, 1, 318, 1, 1, 12, 3, 3, 1, 1, 4)
 _CLOSE_TIMEOUT_S = 10.0  # for switching in progress
 
+#: (name of the PDU, outlet number)
 Outlet = tuple[str, int]
 
 
@@ -133,16 +135,16 @@ class PduRack:
                 table |= {(*_NAMES, outlet): node.encode(), (*STATE, outlet): state, (*SWITCH, outlet): state}
         return table
 
-    def _handle_set(self, unit: str, name: snmp.Oid, value: int, client: str) -> bool:
+    def _handle_set(self, unit: str, oid: snmp.Oid, value: int, client: str) -> bool:
         """Start switching an outlet. A PDU replies at once; the outlet's state shows when it is done."""
-        if name[:-1] != SWITCH or value not in (_ON, _OFF):
+        if oid[:-1] != SWITCH or value not in (_ON, _OFF):
             return False
 
         def work() -> None:
             with self._lock:
-                self._switch((unit, name[-1]), value == _ON, client)
+                self._switch((unit, oid[-1]), value == _ON, client)
 
-        worker = Task(self._log.clock, work, f"pdu-{unit}-{name[-1]}")
+        worker = Task(self._log.clock, work, f"pdu-{unit}-{oid[-1]}")
         self._workers = [*(task for task in self._workers if task.is_alive), worker]
         return True
 

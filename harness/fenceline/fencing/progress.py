@@ -6,9 +6,9 @@ from collections.abc import Sequence
 
 from fenceline.model.event import Event
 
-#: After this long without a request since the power cut, no power-on request will follow. fence_ipmilan sends its next
-#: request within 2 s, even on a busy machine.
-_QUIET_NS = 5 * 10**9
+#: If the fence device has had no request for this long after the power cut, no power-on request will follow.
+#: fence_ipmilan sends its next request within 2 s, even on a busy machine.
+_IDLE_TIMEOUT_NS = 5 * 10**9
 
 
 def is_being_fenced(events: Sequence[Event], node: str, now_ns: int) -> bool:
@@ -30,5 +30,5 @@ def is_being_fenced(events: Sequence[Event], node: str, now_ns: int) -> bool:
                 return False
             power_cut = event
         if power_cut is not None and last_bmc_event is not None:
-            return last_bmc_event.kind == "bmc.request" or now_ns - max(last_bmc_event.t_ns, power_cut.t_ns) < _QUIET_NS
+            return last_bmc_event.kind == "bmc.request" or now_ns - max(last_bmc_event.t_ns, power_cut.t_ns) < _IDLE_TIMEOUT_NS
     return False

@@ -1,6 +1,7 @@
-"""The subset of SNMP (RFC 1157, RFC 3416) that a PDU needs: get, get-next and set, in versions 1 and 2c.
+"""The subset of SNMP (RFC 1157, RFC 3416) that a power distribution unit needs: get, get-next and set.
 
-The functions do no I/O. A device is represented by a table of values by OID; see ``respond``.
+It supports versions 1 and 2c. The functions do no I/O. A device is represented by a table of values by OID; see
+``respond``. Messages are BER-encoded, as nested tag-length-value (TLV) elements.
 """
 
 from __future__ import annotations
@@ -11,10 +12,10 @@ Oid = tuple[int, ...]
 #: An integer, an octet string or an OID.
 Value = int | bytes | Oid
 
-_INTEGER, _OCTETS, _NULL, _OID, _SEQUENCE = 0x02, 0x04, 0x05, 0x06, 0x30
-_GET, _GET_NEXT, _RESPONSE, _SET = 0xA0, 0xA1, 0xA2, 0xA3
-_NO_SUCH_NAME, _BAD_VALUE = 2, 3
-_NO_SUCH_OBJECT, _END_OF_VIEW = b"\x80\x00", b"\x82\x00"
+_INTEGER, _OCTETS, _NULL, _OID, _SEQUENCE = 0x02, 0x04, 0x05, 0x06, 0x30  # BER tags
+_GET, _GET_NEXT, _RESPONSE, _SET = 0xA0, 0xA1, 0xA2, 0xA3  # message types
+_NO_SUCH_NAME, _BAD_VALUE = 2, 3  # error statuses
+_NO_SUCH_OBJECT, _END_OF_VIEW = b"\x80\x00", b"\x82\x00"  # encoded values by which version 2c reports a missing OID
 
 
 def respond(
@@ -30,28 +31,33 @@ def respond(
         return None
     if sent_community != community.encode() or kind not in (_GET, _GET_NEXT, _SET):
         return None
-    names = sorted(table)
-    results, error = [], (0, 0)
-    for index, (name, value) in enumerate(bindings, 1):
+    oids = sorted(table)
+    is_version_1 = version == 0
+    results = []
+    error_status = error_index = 0
+    for index, (requested_oid, value) in enumerate(bindings, 1):
         if kind == _GET_NEXT:
-            name = next((candidate for candidate in names if candidate > name), name)
-            is_known = name != bindings[index - 1][0]
+            oid = next((candidate for candidate in oids if candidate > requested_oid), requested_oid)
+            is_known = oid != requested_oid
         else:
-            is_known = name in table
-        if not is_known:
-            missing = _END_OF_VIEW if kind == _GET_NEXT else _NO_SUCH_OBJECT
-            error = error if version or error[0] else (_NO_SUCH_NAME, index)
-            results.append((name, missing if version else _tlv(_NULL, b"")))
+            oid = requested_oid
+            is_known = oid in table
+        if not is_known and is_version_1:
+            if not error_status:
+                error_status, error_index = _NO_SUCH_NAME, index
+            results.append((oid, _tlv(_NULL, b"")))
+        elif not is_known:
+            results.append((oid, _END_OF_VIEW if kind == _GET_NEXT else _NO_SUCH_OBJECT))
         elif kind == _SET:
-            if not (isinstance(value, int) and on_set(name, value)):
-                error = (_BAD_VALUE, index)
-            results.append((name, _encode_value(value)))
+            if not (isinstance(value, int) and on_set(oid, value)):
+                error_status, error_index = _BAD_VALUE, index
+            results.append((oid, _encode_value(value)))
         else:
-            results.append((name, _encode_value(table[name])))
-    if error[0]:
-        results = [(name, _encode_value(value)) for name, value in bindings]
-    pairs = b"".join(_tlv(_SEQUENCE, _encode_value(name) + value) for name, value in results)
-    body = _encode_value(request_id) + _encode_value(error[0]) + _encode_value(error[1]) + _tlv(_SEQUENCE, pairs)
+            results.append((oid, _encode_value(table[oid])))
+    if error_status:  # an error response repeats the request's values
+        results = [(oid, _encode_value(value)) for oid, value in bindings]
+    pairs = b"".join(_tlv(_SEQUENCE, _encode_value(oid) + value) for oid, value in results)
+    body = _encode_value(request_id) + _encode_value(error_status) + _encode_value(error_index) + _tlv(_SEQUENCE, pairs)
     return _tlv(_SEQUENCE, _encode_value(version) + _tlv(_OCTETS, sent_community) + _tlv(_RESPONSE, body))
 
 
@@ -79,13 +85,13 @@ def first_value(packet: bytes) -> Value | None:
 
 
 def _decode_message(packet: bytes) -> tuple[int, bytes, int, int, list[tuple[Oid, Value | None]]]:
-    """Return (version, community, PDU type, request id, variable bindings)."""
+    """Return (version, community, message type, request id, variable bindings)."""
     _, message, _ = _read_tlv(packet, 0, _SEQUENCE)
     _, version, offset = _read_tlv(message, 0, _INTEGER)
     _, community, offset = _read_tlv(message, offset, _OCTETS)
     kind, body, _ = _read_tlv(message, offset)
     _, request_id, offset = _read_tlv(body, 0, _INTEGER)
-    for _ in range(2):
+    for _ in range(2):  # the error status and the error index
         _, _, offset = _read_tlv(body, offset, _INTEGER)
     _, pairs, _ = _read_tlv(body, offset, _SEQUENCE)
     bindings, offset = [], 0
@@ -120,6 +126,7 @@ def _read_tlv(data: bytes, offset: int, expected_tag: int | None = None) -> tupl
 
 
 def _decode_oid(raw: bytes) -> Oid:
+    # The first byte holds two numbers. Each later number has 7 bits per byte, and the high bit means "more follow".
     numbers, number = [raw[0] // 40, raw[0] % 40], 0
     for byte in raw[1:]:
         number = number << 7 | byte & 0x7F
@@ -138,10 +145,10 @@ def _encode_value(value: Value | None) -> bytes:
         return _tlv(_OCTETS, value)
     raw = bytes([value[0] * 40 + value[1]])
     for number in value[2:]:
-        part = bytes([number & 0x7F])
+        encoded_number = bytes([number & 0x7F])
         while number := number >> 7:
-            part = bytes([number & 0x7F | 0x80]) + part
-        raw += part
+            encoded_number = bytes([number & 0x7F | 0x80]) + encoded_number
+        raw += encoded_number
     return _tlv(_OID, raw)
 
 

@@ -62,7 +62,7 @@ class ClusterPool:
                 with self.progress.step(f"{topology.name}: preparing the cluster for reuse"):
                     if not self._is_healthy:
                         kept.waits.members(kept.boot_deadline)
-                        kept.waits.cleaned_up()
+                        kept.waits.clean_up_failed_actions()
                     reset_placement(kept)
                 self._is_healthy = False
                 begin()
@@ -119,7 +119,7 @@ class ClusterPool:
             return []
         problems = cluster.faults.heal_all()
         is_kept = self._reuse_simulations if self.log.clock.is_repeatable else self._reuse
-        if problems or not is_kept or not cluster.guests.are_as_built:
+        if problems or not is_kept or not cluster.guests.have_initial_images:
             self.close()
         return problems
 

@@ -1,4 +1,7 @@
-"""The interface between the harness and a cluster stack, such as Pacemaker, Heartbeat or keepalived."""
+"""The interface between the harness and a cluster stack, such as Pacemaker, Heartbeat or keepalived.
+
+A stack configures a machine through its seed: the files and boot commands with which the machine is set up.
+"""
 
 from __future__ import annotations
 
@@ -201,8 +204,8 @@ class SessionStack(ABC):
         take CPU from the cluster for ever: crm_mon and crm_attribute of Pacemaker 2.1.5 spin in pcmk_dispatch_ipc when
         pacemakerd closes the connection.
         """
-        limit = math.ceil(within * self._slowdown)
-        return self._sessions[node].run(["timeout", str(limit), *arguments], within=limit + 1).out
+        timeout_s = math.ceil(within * self._slowdown)
+        return self._sessions[node].run(["timeout", str(timeout_s), *arguments], within=timeout_s + 1).out
 
     def _first_non_owner(self, service: str) -> str:
         """Return the first member that does not run ``service``."""
@@ -247,11 +250,8 @@ class SessionStack(ABC):
         parsed is a failure of the harness, so it gives a plain ``ClusterError``.
         """
         unreachable = [name for name, error in failed.items() if not self._is_stack_failure(name, error)]
-        silent = (
-            ()
-            if any(isinstance(error, UnreadableOutput) for error in failed.values())
-            else tuple(name for name in failed if name not in unreachable)
-        )
+        has_unreadable_output = any(isinstance(error, UnreadableOutput) for error in failed.values())
+        silent = () if has_unreadable_output else tuple(name for name in failed if name not in unreachable)
         detail = "\n".join(error.message for error in failed.values())
         return ClusterSilent(message, detail, silent, tuple(unreachable)) if silent else ClusterError(message, detail)
 

@@ -71,11 +71,8 @@ class ClusterState:
         """
         resources = self.parts(service)
         nodes = {node for resource in resources for node in resource.nodes}
-        if (
-            not resources
-            or len(nodes) != 1
-            or not all(resource.active and not resource.failed for resource in resources)
-        ):
+        are_all_running = all(resource.active and not resource.failed for resource in resources)
+        if len(nodes) != 1 or not are_all_running:
             return None
         node = nodes.pop()
         return node if node in self.online() else None
@@ -97,14 +94,11 @@ class ClusterState:
 
     def holder(self, remote: str) -> str | None:
         """Return the member that holds the connection to the remote node ``remote``, or None until it is connected."""
-        return next(
-            (
-                resource.nodes[0]
-                for resource in self.resources
-                if resource.name == remote and resource.active and not resource.failed and len(resource.nodes) == 1
-            ),
-            None,
-        )
+        for resource in self.resources:
+            is_running = resource.active and not resource.failed
+            if resource.name == remote and is_running and len(resource.nodes) == 1:
+                return resource.nodes[0]
+        return None
 
     def as_dict(self) -> dict[str, Any]:
         """Return the snapshot as data for the event log."""

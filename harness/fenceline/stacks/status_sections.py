@@ -7,6 +7,7 @@ from collections.abc import Iterable
 #: Shell commands that each print one section.
 ADDRESSES_COMMAND = "echo -- addresses; ip -4 -o addr show"
 SOCKETS_COMMAND = "echo -- sockets; cat /proc/net/tcp"
+_LISTEN = "0A"  # the socket state in /proc/net/tcp
 
 
 def split_sections(text: str) -> tuple[list[list[str]], dict[str, list[str]]]:
@@ -23,8 +24,9 @@ def parse_addresses(lines: Iterable[str]) -> frozenset[str]:
 
 def listening_ports(lines: list[str]) -> frozenset[int]:
     """Return the listening TCP ports in the output of ``SOCKETS_COMMAND``."""
+    # After the heading, each line has a number, the local ADDRESS:PORT in hex, the remote one, and the state.
     return frozenset(
         int(fields[1].rpartition(":")[2], 16)
         for line in lines[1:]
-        if len(fields := line.split(None, 4)) > 3 and fields[3] == "0A"
+        if len(fields := line.split(None, 4)) > 3 and fields[3] == _LISTEN
     )

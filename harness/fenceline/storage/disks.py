@@ -17,7 +17,8 @@ from fenceline.model.strict import guest_path
 from fenceline.model.topology import Topology
 
 _FIXED_TIMESTAMP = 1_700_000_000  # Unix time given to all files, so that images are reproducible
-FIRST_DISK = "c"  # the drive letter after the root and seed disks
+# the drive letter of the first data disk; a and b are the root disk and the disk with the setup files
+FIRST_DISK = "c"
 
 
 def initial_content(
@@ -63,8 +64,8 @@ def make_disk(
         content: {name: text of a file, path of a directory to copy, or None for an empty directory}.
 
     Raises:
-        HostError: If cp or mkfs fails, or two names in ``initial_content`` collide.
-        UnsafePathError: If a name in ``initial_content`` leads out of the disk.
+        HostError: If cp or mkfs fails, or two names in ``content`` collide.
+        UnsafePathError: If a name in ``content`` leads out of the disk.
     """
     with path.open("wb") as raw:
         raw.truncate(size)
@@ -92,7 +93,8 @@ def make_disk(
             ],
             f"{label} ({size} bytes)",
         )
-        # mkfs copies the times of the host's files, whose ctime cannot be set.
+        # mkfs copies the times of the host's files, whose ctime cannot be set. So set atime, ctime and mtime in the
+        # image, with debugfs's set_inode_field.
         names = ["/", *(_debugfs_name(file.relative_to(folder), label) for file in folder.rglob("*"))]
         _run_e2fsprogs(
             ["debugfs", "-w", "-f", "-", str(path)],
@@ -108,15 +110,15 @@ def _fill(folder: Path, label: str, content: Mapping[str, str | Path | None]) ->
             if source is None:
                 confined(folder, name).mkdir()
             elif isinstance(source, Path):
-                done = subprocess.run(
+                result = subprocess.run(
                     ["cp", "-a", "--sparse=always", str(source), str(confined(folder, name))],
                     capture_output=True,
                     text=True,
                     check=False,
                     timeout=120,
                 )
-                if done.returncode:
-                    raise HostError(f"the content of {label} can't be copied: {done.stderr.strip()}")
+                if result.returncode:
+                    raise HostError(f"the content of {label} can't be copied: {result.stderr.strip()}")
             else:
                 create_file(folder, name, source)
         except (FileExistsError, NotADirectoryError) as error:
@@ -124,7 +126,10 @@ def _fill(folder: Path, label: str, content: Mapping[str, str | Path | None]) ->
 
 
 def _debugfs_name(path: Path, label: str) -> str:
-    """Escape ``path`` for a debugfs script. Names also come from the guest image, and a line "!..." runs a shell."""
+    """Validate and escape ``path`` for a debugfs script.
+
+    Names also come from the guest image, so they are untrusted: debugfs runs a line that starts with "!" in a shell.
+    """
     try:
         return guest_path(f"/{path}").replace('"', '""')
     except ValueError as error:
@@ -132,7 +137,7 @@ def _debugfs_name(path: Path, label: str) -> str:
 
 
 def _run_e2fsprogs(command: list[str], subject: str, stdin: str = "") -> None:
-    done = subprocess.run(
+    result = subprocess.run(
         command,
         input=stdin,
         capture_output=True,
@@ -141,5 +146,5 @@ def _run_e2fsprogs(command: list[str], subject: str, stdin: str = "") -> None:
         timeout=120,
         env={**os.environ, "E2FSPROGS_FAKE_TIME": str(_FIXED_TIMESTAMP)},
     )
-    if done.returncode:
-        raise HostError(f"{command[0]} of {subject} failed: {done.stderr.strip()}")
+    if result.returncode:
+        raise HostError(f"{command[0]} of {subject} failed: {result.stderr.strip()}")

@@ -21,7 +21,8 @@ from fenceline.model.virtual_machines import is_virtual_machine
 _CONFIG_DIR = "/etc/fenceline/machines"
 # a one-sector disk with the node's name, so that the machine can report its host
 _HOST_NAME_DISK = "/run/fenceline-host"
-#: The sector from which the program reads its settings, and the image size, which holds 34,000 records.
+#: The sector from which the guest program reads its settings (see guest/disks.c), and the size of the image in sectors.
+#: The image holds 34,000 records of the append workload.
 _SETTINGS_SECTOR, _IMAGE_SECTORS = 100, 18 * 2048
 
 _LIBVIRTD = """\
@@ -55,7 +56,7 @@ echo libvirt-qemu:x:64055: >>/etc/group; }}
 grep -q ^host_uuid /etc/libvirt/libvirtd.conf || {{
 echo "host_uuid = \\"$(cat /proc/sys/kernel/random/uuid)\\"" >>/etc/libvirt/libvirtd.conf; sync; }}"""
 #: Move the node's interface into a bridge that takes over its name, MAC and address. A fault on that interface then
-#: affects both the node and the machine.
+#: affects both the node and the virtual machine.
 _BRIDGE = """\
 card=$(ip -o route get {address} | sed 's/.* dev \\([^ ]*\\).*/\\1/')
 if [ ! -e /sys/class/net/$card/bridge ]; then
@@ -97,25 +98,25 @@ _DOMAIN = """\
 """
 
 
-def mac(address: IPv4Address) -> str:
+def mac_address(address: IPv4Address) -> str:
     """Return the MAC address of the machine with ``address``. It is the same on every node, and unique."""
     return "52:54:01:" + address.packed[1:].hex(":")
 
 
-def domain(name: str, service: Service) -> str:
+def domain_xml(name: str, service: Service) -> str:
     """Return the libvirt domain XML of ``service``, with a placeholder for the node's bridge."""
     address = service.required_vip.address
     return _DOMAIN.format(
         name=name,
         uuid=uuid.uuid5(uuid.NAMESPACE_DNS, f"{name}.{address}"),
-        mac=mac(address),
-        image=_image(name, service),
+        mac=mac_address(address),
+        image=_image_path(name, service),
         host=_HOST_NAME_DISK,
         folder=watch.FOLDER,
     )
 
 
-def _image(name: str, service: Service) -> str:
+def _image_path(name: str, service: Service) -> str:
     return f"{service.builtin_daemon.document_root}/{name}.img"
 
 
@@ -126,8 +127,8 @@ def seed_machine(seed: Seed, name: str, service: Service) -> None:
     daemon, address = service.builtin_daemon, service.required_vip.address
     seed.add(f"{_CONFIG_DIR}/program", base64.encodebytes(program()).decode())
     seed.add(f"{_CONFIG_DIR}/{name}.settings", f"{address} {daemon.port} {int(daemon.sync)}\n")
-    seed.add(f"{_CONFIG_DIR}/{name}.image", _image(name, service) + "\n")
-    seed.add(f"{_CONFIG_DIR}/{name}.xml", domain(name, service))
+    seed.add(f"{_CONFIG_DIR}/{name}.image", _image_path(name, service) + "\n")
+    seed.add(f"{_CONFIG_DIR}/{name}.xml", domain_xml(name, service))
     seed.add("/usr/lib/fenceline/machinewatch.py", Path(watch.__file__).read_text())
     seed.add("/etc/libvirt/libvirtd.conf", _LIBVIRTD)
     seed.add("/etc/libvirt/qemu.conf", QEMU_CONF)

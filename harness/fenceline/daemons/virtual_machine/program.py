@@ -42,24 +42,24 @@ def program() -> bytes:
     sources = sorted(_SOURCES.iterdir())
     key = hashlib.sha256(b"".join(path.read_bytes() for path in sources)).hexdigest()[:16]
     cached = cache_dir() / "machines" / key
-    size_file = cached.with_suffix(".size")
+    size_file = cached.with_suffix(".size")  # shows whether the cached file is complete
     if cached.exists() and size_file.exists() and size_file.read_text() == str(cached.stat().st_size):
         return cached.read_bytes()
     cached.parent.mkdir(parents=True, exist_ok=True)
     with tempfile.TemporaryDirectory(dir=cached.parent) as folder:
         output = Path(folder) / "program"
-        compiled = [str(path) for path in sources if path.suffix in (".S", ".c")]
+        source_files = [str(path) for path in sources if path.suffix in (".S", ".c")]
         try:
-            done = subprocess.run(
-                ["gcc", *_FLAGS, f"-Wl,-T,{_SOURCES / 'link.ld'}", "-o", str(output), *compiled],
+            result = subprocess.run(
+                ["gcc", *_FLAGS, f"-Wl,-T,{_SOURCES / 'link.ld'}", "-o", str(output), *source_files],
                 capture_output=True,
                 text=True,
                 check=False,
             )
         except FileNotFoundError as error:
             raise HostError("gcc is not installed; try: apt-get install gcc") from error
-        if done.returncode:
-            raise HostError(f"can't compile {_SOURCES}: {done.stderr.strip()}")
+        if result.returncode:
+            raise HostError(f"can't compile {_SOURCES}: {result.stderr.strip()}")
         output.rename(cached)  # atomic, for concurrent readers
     size_file.write_text(str(cached.stat().st_size))
     return cached.read_bytes()

@@ -40,7 +40,7 @@ def ha_cf(topology: Topology, node: str, bmc_password: str) -> str:
         if stack.media == "bcast":
             lines.append(f"bcast {interface}")
         elif stack.media == "mcast":
-            lines.append(f"mcast {interface} {stack.mcast_group} {stack.udpport} 1 0")
+            lines.append(f"mcast {interface} {stack.mcast_group} {stack.udpport} 1 0")  # TTL 1, no loopback
         else:
             lines += [
                 f"ucast {interface} {address(topology, peer, network)}"
@@ -59,9 +59,9 @@ def ha_cf(topology: Topology, node: str, bmc_password: str) -> str:
     if IPMI in topology.fencing.devices:
         # Give each node exactly one device. If it has several, Heartbeat uses the last one, whichever node that fences.
         lines += [
-            f"stonith_host {executioner} external/ipmi {victim} {bmc_address(topology, victim)} {BMC_USER} "
+            f"stonith_host {fencing_node} external/ipmi {target} {bmc_address(topology, target)} {BMC_USER} "
             f"{bmc_password} lanplus"
-            for executioner, victim in permutations(topology.cluster_nodes, 2)
+            for fencing_node, target in permutations(topology.cluster_nodes, 2)
         ]
     lines += [
         f"{directive} {value}"
@@ -83,8 +83,7 @@ def authkeys(method: str, secret: str) -> str:
 
 
 def haresources(topology: Topology) -> str:
-    """Return the text of haresources: one line per service, starting with its preferred node. Both nodes get the
-    same."""
+    """Return the text of haresources, which is the same on both nodes: one line per service."""
     return "".join(
         f"{preferred_node(topology, name)} {' '.join(resource_specs(topology, name, service))}\n"
         for name, service in topology.services.items()

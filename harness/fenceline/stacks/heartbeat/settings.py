@@ -21,8 +21,9 @@ class HeartbeatSettings(StackModel):
 
     abilities: ClassVar[frozenset[str]] = frozenset({"move", "standby"})
     membership: ClassVar[Path] = Path(__file__).with_name("membership.py")
-    moves_by_preferred_node: ClassVar[bool] = True  # haresources cannot move less than that
-    spares_idle: ClassVar[bool] = True  # "Dead node ... gave up resources" (hb_rsc_recover_dead_resources)
+    moves_by_preferred_node: ClassVar[bool] = True  # hb_takeover moves all services with one preferred node together
+    # Heartbeat does not fence a dead node that gave up its resources before (see hb_rsc_recover_dead_resources).
+    spares_idle: ClassVar[bool] = True
     packets: ClassVar[str] = "heartbeat"
     known_daemons: ClassVar[Mapping[str, str]] = {"heartbeat": "heartbeat", "ipfail": "ipfail"}
     optional_daemons: ClassVar[frozenset[str]] = frozenset({"ipfail"})

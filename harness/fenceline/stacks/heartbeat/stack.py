@@ -35,7 +35,8 @@ class HeartbeatStack(SessionStack):
         super().__init__(topology, sessions, is_reachable, slowdown)
         self._bmc_password = bmc_password
         self._secret = derive_bytes(bmc_password, "heartbeat", 20).hex()
-        self._moved: dict[str, str] = {}
+        # Heartbeat records neither moves nor standbys, so this object remembers them.
+        self._moved: dict[str, str] = {}  # {service: the target of its last move}
         self._on_standby: set[str] = set()
 
     def seed_member(self, node: str, seed: Seed) -> None:
@@ -83,7 +84,7 @@ class HeartbeatStack(SessionStack):
     def move(self, service: str, target: str | None) -> None:
         """Move ``service`` with ``hb_takeover``, to ``target`` or away from its current node.
 
-        All services with the same preferred node move too, because haresources cannot move less than that.
+        All services with the same preferred node move too, because Heartbeat can only move them together.
         """
         target = target or self._first_non_owner(service)
         scope = "local" if config.preferred_node(self.topology, service) == target else "foreign"

@@ -64,9 +64,9 @@ def parse(node: str, text: str) -> NodeStatus:
     )
 
 
-def holds_service(status: NodeStatus, home: str) -> bool:
+def holds_service(status: NodeStatus, preferred: str) -> bool:
     """Return whether the member reports that it holds the services whose preferred node is ``home``."""
-    return status.holds == "all" or status.holds == ("local" if status.node == home else "foreign")
+    return status.holds == "all" or status.holds == ("local" if status.node == preferred else "foreign")
 
 
 def cluster_state(
@@ -94,29 +94,30 @@ def cluster_state(
             nodes = tuple(node for node, status in statuses.items() if _is_running(status, resource))
             resource_states.append(
                 ResourceState(
-                    f"{name}-{resource.kind}",
-                    agent.split()[-1].partition("::")[0],
-                    "Started" if nodes else "Stopped",
-                    nodes,
-                    bool(nodes),
-                    False,
-                    view.running,
-                    name,
+                    name=f"{name}-{resource.kind}",
+                    agent=agent.split()[-1].partition("::")[0],  # the script name in the haresources entry
+                    role="Started" if nodes else "Stopped",
+                    nodes=nodes,
+                    active=bool(nodes),
+                    failed=False,
+                    managed=view.running,
+                    group=name,
                 )
             )
-        home = preferred_node(topology, name)
-        claims = tuple(node for node, status in statuses.items() if status.running and holds_service(status, home))
-        # A node claims a service while it is still starting it. A healthy service is both claimed and present.
+        preferred = preferred_node(topology, name)
+        claiming_nodes = tuple(node for node, status in statuses.items() if status.running and holds_service(status, preferred))
+        # Add a pseudo-resource for what Heartbeat itself claims. A node claims a service while it is still starting
+        # it, so a healthy service must be both claimed and actually present.
         resource_states.append(
             ResourceState(
-                f"{name}-rscstatus",
-                "heartbeat",
-                "Started" if claims else "Stopped",
-                claims,
-                bool(claims),
-                False,
-                True,
-                name,
+                name=f"{name}-rscstatus",
+                agent="heartbeat",
+                role="Started" if claiming_nodes else "Stopped",
+                nodes=claiming_nodes,
+                active=bool(claiming_nodes),
+                failed=False,
+                managed=True,
+                group=name,
             )
         )
     return ClusterState(seen_by, view.running, None, members, tuple(resource_states), versions={})

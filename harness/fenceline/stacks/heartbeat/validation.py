@@ -52,21 +52,21 @@ def problems(topology: Topology) -> list[str]:
 
 def _timing_problems(stack: HeartbeatSettings) -> list[str]:
     messages: list[str] = []
-    for small, large in (("keepalive", "warntime"), ("warntime", "deadtime"), ("deadtime", "initdead")):
-        if getattr(stack, small) >= getattr(stack, large):
+    for shorter, longer in (("keepalive", "warntime"), ("warntime", "deadtime"), ("deadtime", "initdead")):
+        if getattr(stack, shorter) >= getattr(stack, longer):
             messages.append(
                 Mistake(
-                    f"{large}-below-{small}",
-                    f"stack.{large}: {getattr(stack, large):g} s is not longer "
-                    f"than {small}, {getattr(stack, small):g} s",
+                    f"{longer}-below-{shorter}",
+                    f"stack.{longer}: {getattr(stack, longer):g} s is not longer "
+                    f"than {shorter}, {getattr(stack, shorter):g} s",
                 )
             )
-    # These cannot be seeded defects, because Heartbeat does not start with them.
-    for time in ("deadtime", "deadping"):
-        seconds = getattr(stack, time)
+    # A topology cannot accept these under ``mistakes``, because Heartbeat does not start with them.
+    for setting in ("deadtime", "deadping"):
+        seconds = getattr(stack, setting)
         if seconds is not None and seconds <= 2 * stack.keepalive:
             messages.append(
-                f"stack.{time}: {seconds:g} s is not longer than two times keepalive, {stack.keepalive:g} s: "
+                f"stack.{setting}: {seconds:g} s is not longer than two times keepalive, {stack.keepalive:g} s: "
                 "heartbeat refuses to start"
             )
     return messages
@@ -118,6 +118,6 @@ def _fencing_problems(topology: Topology) -> list[str]:
             messages.append("fencing.action: heartbeat's own STONITH can only reset a node")
         if topology.fencing.delay:
             messages.append("fencing.delay: heartbeat's own STONITH has no delay")
-        if topology.fencing.watch:
-            messages.append("fencing.watch: heartbeat monitors its fence devices at a fixed interval")
+        if topology.fencing.monitor_interval:
+            messages.append("fencing.monitor_interval: heartbeat monitors its fence devices at a fixed interval")
     return messages

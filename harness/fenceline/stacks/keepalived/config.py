@@ -1,4 +1,7 @@
-"""Generation of keepalived.conf and haproxy.cfg for a topology. See keepalived.conf(5)."""
+"""Generation of keepalived.conf and haproxy.cfg for a topology. See keepalived.conf(5).
+
+A director is a node that runs keepalived. It forwards the requests for a service to the real servers.
+"""
 
 from __future__ import annotations
 
@@ -8,8 +11,8 @@ from fenceline.model.addressing import address, device, service_subnet
 from fenceline.model.topology import Service, Topology, VirtualServer
 from fenceline.stacks.keepalived.settings import settings_of
 
-RUN = "/run/fenceline"
-NOTIFY = "/usr/lib/fenceline/notify-vrrp"
+RUN_DIRECTORY = "/run/fenceline"
+NOTIFY_SCRIPT_PATH = "/usr/lib/fenceline/notify-vrrp"
 LOGS = ("/var/log/keepalived.log",)
 #: keepalived starts this script with the path of its FIFO, and writes `INSTANCE "NAME" STATE PRIORITY` lines to the
 #: FIFO. A notify script would be one process per state change, and two quick changes could finish out of order. Each
@@ -19,7 +22,7 @@ NOTIFY_SCRIPT = f"""\
 while read -r kind name state priority; do
   case "$kind-$state" in INSTANCE-MASTER | INSTANCE-BACKUP | INSTANCE-FAULT | INSTANCE-STOP) ;; *) continue ;; esac
   name=${{name#?}} name=${{name%?}}  # its quotes
-  echo "$state" > {RUN}/.vrrp-$name && mv {RUN}/.vrrp-$name {RUN}/vrrp-$name
+  echo "$state" > {RUN_DIRECTORY}/.vrrp-$name && mv {RUN_DIRECTORY}/.vrrp-$name {RUN_DIRECTORY}/vrrp-$name
 done < "$1"
 """
 #: This value in a track file puts the instance into FAULT, so it gives up its VIP.
@@ -36,10 +39,10 @@ def keepalived_conf(topology: Topology, node: str) -> str:
         "    script_user root",
         "    enable_script_security",
         "    checker_log_all_failures true",
-        # The first burst may be lost while the switch starts, so repeat it a second later.
+        # The first gratuitous ARPs may be lost while the switch starts, so repeat them a second later.
         "    vrrp_garp_master_delay 1",
-        f"    vrrp_notify_fifo {RUN}/notify.fifo",
-        f"    vrrp_notify_fifo_script {NOTIFY}",
+        f"    vrrp_notify_fifo {RUN_DIRECTORY}/notify.fifo",
+        f"    vrrp_notify_fifo_script {NOTIFY_SCRIPT_PATH}",
         *_extra_lines(settings_of(topology).extra.global_defs),
         "}",
     ]
@@ -64,11 +67,11 @@ def keepalived_conf(topology: Topology, node: str) -> str:
             "}",
         ]
     for number, (name, service) in enumerate(topology.services.items()):
-        lines += _checks(topology, name, service)
-        lines += _instance(topology, node, name, service, settings_of(topology).router_id_first + number)
+        lines += _check_lines(topology, name, service)
+        lines += _instance_lines(topology, node, name, service, settings_of(topology).router_id_first + number)
     for service in topology.services.values():
         if service.virtual_server:
-            lines += _virtual_server(topology, service, service.virtual_server)
+            lines += _virtual_server_lines(topology, service, service.virtual_server)
     return "\n".join([*lines, *settings_of(topology).extra.text.splitlines()]) + "\n"
 
 
@@ -86,10 +89,10 @@ def priority(topology: Topology, service: str, node: str) -> int:
 
 def track_file(service: str) -> str:
     """Return the path of the track file that moves ``service`` off a node."""
-    return f"{RUN}/weight-{service}"
+    return f"{RUN_DIRECTORY}/weight-{service}"
 
 
-def _checks(topology: Topology, name: str, service: Service) -> list[str]:
+def _check_lines(topology: Topology, name: str, service: Service) -> list[str]:
     lines = [f"track_file weight-{name} {{", f"    file {track_file(name)}", "    weight 1", "}"]
     weight = [f"    weight {settings_of(topology).check_weight}"] if settings_of(topology).check_weight else []
     if service.daemon and settings_of(topology).check == "process":
@@ -107,7 +110,7 @@ def _checks(topology: Topology, name: str, service: Service) -> list[str]:
     return lines
 
 
-def _instance(topology: Topology, node: str, name: str, service: Service, router_id: int) -> list[str]:
+def _instance_lines(topology: Topology, node: str, name: str, service: Service, router_id: int) -> list[str]:
     stack = settings_of(topology)
     network = topology.networks_with(stack.adverts_on)[0]
     interface = device(topology, node, topology.networks_with("service")[0])
@@ -147,7 +150,7 @@ def _instance(topology: Topology, node: str, name: str, service: Service, router
     return [*lines, *_extra_lines(extra), "}"]
 
 
-def _virtual_server(topology: Topology, service: Service, virtual_server: VirtualServer) -> list[str]:
+def _virtual_server_lines(topology: Topology, service: Service, virtual_server: VirtualServer) -> list[str]:
     network = topology.networks_with("service")[0]
     lines = [
         f"virtual_server {service.required_vip.address} {virtual_server.port} {{",
@@ -183,15 +186,15 @@ def _virtual_server(topology: Topology, service: Service, virtual_server: Virtua
 def haproxy_cfg(topology: Topology, name: str, service: Service) -> str:
     """Return the text of haproxy.cfg. HAProxy runs on every director, and serves on the one that has the VIP."""
     network = topology.networks_with("service")[0]
-    interval = round(service.builtin_daemon.monitor * 1000)
+    interval_ms = round(service.builtin_daemon.monitor * 1000)
     servers = "".join(
-        f"    server {server} {address(topology, server, network)}:80 check inter {interval} fall 1 rise 1\n"
+        f"    server {server} {address(topology, server, network)}:80 check inter {interval_ms} fall 1 rise 1\n"
         for server in service.builtin_daemon.real_servers
     )
     return f"""\
 global
     maxconn 2000
-    stats socket {RUN}/haproxy.sock mode 600
+    stats socket {RUN_DIRECTORY}/haproxy.sock mode 600
 defaults
     mode http
     timeout connect 500ms

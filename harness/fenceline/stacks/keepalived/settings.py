@@ -1,4 +1,4 @@
-"""The topology settings of the keepalived stack."""
+"""The topology settings of the keepalived stack. A director is a node that runs keepalived."""
 
 from collections.abc import Mapping
 from pathlib import Path
@@ -112,6 +112,7 @@ class KeepalivedSettings(StackModel):
 
     @property
     def failback_s(self) -> float | None:
+        # With custom priorities, states or keywords, the time of a failback cannot be predicted.
         return None if self.priorities or self.states or self.extra != Extra() else self.preempt_delay
 
     @property

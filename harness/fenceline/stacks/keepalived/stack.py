@@ -17,7 +17,7 @@ _PROXY_FILE = "/etc/haproxy/fenceline-{service}.cfg"
 
 def _proxy_command(service: str) -> str:
     """Return the command that starts the HAProxy of ``service``."""
-    return f"haproxy -D -f {_PROXY_FILE.format(service=service)} -p {config.RUN}/haproxy-{service}.pid"
+    return f"haproxy -D -f {_PROXY_FILE.format(service=service)} -p {config.RUN_DIRECTORY}/haproxy-{service}.pid"
 
 
 class KeepalivedStack(SessionStack):
@@ -34,7 +34,7 @@ class KeepalivedStack(SessionStack):
         slowdown: float = 1.0,
     ) -> None:
         super().__init__(topology, sessions, is_reachable, slowdown)
-        self._moved: dict[str, str] = {}
+        self._moved: dict[str, str] = {}  # {service: the target of its last move}
 
     def seed_member(self, node: str, seed: Seed) -> None:
         """Add to ``seed`` what makes ``node`` a director that starts keepalived and its proxies at every boot."""
@@ -46,9 +46,9 @@ class KeepalivedStack(SessionStack):
             "/etc/systemd/system/keepalived.service.d/fenceline.conf",
             f"[Service]\nStandardOutput=append:{config.LOGS[0]}\nStandardError=inherit\n",
         )
-        seed.add(config.NOTIFY, config.NOTIFY_SCRIPT, 0o755)
+        seed.add(config.NOTIFY_SCRIPT_PATH, config.NOTIFY_SCRIPT, 0o755)
         seed.setup += [
-            f"mkdir -p {config.RUN}",
+            f"mkdir -p {config.RUN_DIRECTORY}",
             "modprobe -a ip_vs ip_vs_rr ip_vs_wrr ip_vs_lc ip_vs_wlc ip_vs_sh ip_vs_dh",
         ]
         if any(
@@ -70,7 +70,7 @@ class KeepalivedStack(SessionStack):
             seed.late.append("systemctl start keepalived.service")
 
     def seed_helper(self, node: str, seed: Seed) -> None:
-        """Do nothing: the base seed sets up real servers, which are the same behind any director."""
+        """Do nothing: the nginx application sets up the real servers, which are the same behind any director."""
 
     def members_seen_by(self, node: str) -> frozenset[str]:
         """Return only ``node`` itself, because VRRP has no membership."""
@@ -128,7 +128,7 @@ class KeepalivedStack(SessionStack):
             return
         for name, service in self.topology.services.items():
             if service.daemon and service.daemon.name == daemon:
-                pid = f"$(cat {config.RUN}/{daemon}-{name}.pid)"
+                pid = f"$(cat {config.RUN_DIRECTORY}/{daemon}-{name}.pid)"
                 self._sessions[node].run(f"[ -d /proc/{pid} ] || {_proxy_command(name)}", within=60)
 
     def cleanup(self) -> None:

@@ -1,4 +1,4 @@
-"""The command that queries a keepalived director, and the parser of its output."""
+"""The command that queries a director (a node that runs keepalived), and the parser of its output."""
 
 from __future__ import annotations
 
@@ -8,7 +8,7 @@ from dataclasses import dataclass
 from fenceline.core.errors import UnreadableOutput
 from fenceline.model.addressing import address
 from fenceline.model.topology import Topology
-from fenceline.stacks.keepalived.config import LOGS, RUN
+from fenceline.stacks.keepalived.config import LOGS, RUN_DIRECTORY
 from fenceline.stacks.keepalived.settings import settings_of
 from fenceline.stacks.state import ClusterState, MemberState, ResourceState
 from fenceline.stacks.status_sections import (
@@ -19,9 +19,11 @@ from fenceline.stacks.status_sections import (
     split_sections,
 )
 
+#: Prints "running" or "stopped", "untracked" if keepalived gets no process events, a line "vrrp INSTANCE STATE" for
+#: each instance, and then the sections with addresses, IPVS and sockets.
 COMMAND = (
     "pgrep -x keepalived >/dev/null && echo running || echo stopped; "
-    f"grep -q 'does not support proc events' {LOGS[0]} && echo untracked; cd {RUN} && "
+    f"grep -q 'does not support proc events' {LOGS[0]} && echo untracked; cd {RUN_DIRECTORY} && "
     "for f in vrrp-*; do [ -e $f ] && echo vrrp ${f#vrrp-} $(cat $f); done; "
     f"{ADDRESSES_COMMAND}; echo -- ipvs; cat /proc/net/ip_vs 2>/dev/null; {SOCKETS_COMMAND}"
 )
@@ -34,7 +36,7 @@ class DirectorStatus:
     Attributes:
         vrrp: {instance: its VRRP state}.
         real_servers: {virtual server: the real servers that get connections}, each as ``address:port``.
-        tracks: Whether the kernel sends process events to keepalived.
+        has_process_events: Whether the kernel sends process events to keepalived.
     """
 
     node: str
@@ -43,7 +45,7 @@ class DirectorStatus:
     addresses: frozenset[str]
     real_servers: Mapping[str, frozenset[str]]
     ports: frozenset[int]
-    tracks: bool = True
+    has_process_events: bool = True
 
 
 def parse(node: str, text: str) -> DirectorStatus:
@@ -74,15 +76,11 @@ def parse_ipvs(text: str) -> dict[str, frozenset[str]]:
         fields = line.split()
         if len(fields) >= 3 and fields[0] == "TCP":
             current = pools.setdefault(_endpoint(fields[1]), set())
-        elif (
-            len(fields) >= 4
-            and fields[0] == "->"
-            and current is not None
-            and ":" in fields[1]
-            and fields[1] != "RemoteAddress:Port"
-            and fields[3] != "0"
-        ):
-            current.add(_endpoint(fields[1]))
+        elif len(fields) >= 4 and fields[0] == "->" and current is not None:
+            # A real server's line is "-> ADDRESS:PORT FORWARDING WEIGHT ...". The column headings look the same.
+            endpoint, weight = fields[1], fields[3]
+            if ":" in endpoint and endpoint != "RemoteAddress:Port" and weight != "0":
+                current.add(_endpoint(endpoint))
     return {server: frozenset(real) for server, real in pools.items()}
 
 
@@ -101,7 +99,7 @@ def cluster_state(topology: Topology, statuses: Mapping[str, DirectorStatus], se
         failures += [
             f"the kernel of {node} sends no process events to keepalived: set check: script"
             for node, status in statuses.items()
-            if not status.tracks
+            if not status.has_process_events
         ]
     for name, service in topology.services.items():
         vip = str(service.required_vip.address)
@@ -114,6 +112,7 @@ def cluster_state(topology: Topology, statuses: Mapping[str, DirectorStatus], se
             for node, status in statuses.items()
             if status.vrrp.get(name) not in ("MASTER", "BACKUP")
         ]
+        # {kind of resource: (the name shown as its agent, the nodes on which it is active)}
         locations = {"vrrp": ("VRRP", masters), "vip": ("address", holders)}
         if service.virtual_server:
             port = service.virtual_server.port
@@ -136,7 +135,14 @@ def cluster_state(topology: Topology, statuses: Mapping[str, DirectorStatus], se
             )
         resources += [
             ResourceState(
-                f"{name}-{kind}", agent, "Started" if nodes else "Stopped", nodes, bool(nodes), False, True, name
+                name=f"{name}-{kind}",
+                agent=agent,
+                role="Started" if nodes else "Stopped",
+                nodes=nodes,
+                active=bool(nodes),
+                failed=False,
+                managed=True,
+                group=name,
             )
             for kind, (agent, nodes) in locations.items()
         ]

@@ -1,7 +1,9 @@
-"""Generation of the CIB for a topology.
+"""Generation of the CIB (Pacemaker's configuration) for a topology.
 
 The CIB is installed as a file before Pacemaker starts, which is much faster than running configuration commands. A
 resource in a group is named ``<service>-<kind>``, and the fence device of a node ``fence-<node>``.
+
+A service's ``mistakes`` are seeded defects: deliberate misconfigurations that test whether Fenceline detects them.
 """
 
 from __future__ import annotations
@@ -39,7 +41,7 @@ from fenceline.stacks.pacemaker.settings import settings_of
 from fenceline.storage.mounting import mount_of
 
 SCHEMA = "pacemaker-3.9"
-PREPARE_TIMEOUT = 120.0  # seconds for the one-time creation of an application's files on a new disk
+PREPARE_TIMEOUT_S = 120.0  # for the one-time creation of an application's files on a new disk
 _PREFERENCE_STEP = 100  # score difference between consecutive nodes of an ordered domain
 _NO_FAILBACK_STICKINESS = 100_000  # outweighs every preference in a domain of 16 nodes
 
@@ -208,6 +210,7 @@ def _add_group(resources: ET.Element, topology: Topology, name: str, service: Se
         activation = kind.activation(topology, disk)
         if activation is not None:
             add_managed(group, activation, f"{name}-{activation.name}")
+    # The sort is stable, so it only moves the VIP to the front, and only for the seeded defect.
     for resource in sorted(service.group, key=lambda resource: "vip-first" in mistakes and resource.kind != "vip"):
         if resource.kind != "vip" or not is_virtual_machine(service):  # a virtual machine configures its own address
             _add_group_member(group, topology, name, service, resource)
@@ -218,7 +221,7 @@ def _add_group_member(group: ET.Element, topology: Topology, name: str, service:
     if isinstance(resource, AgentResource) and resource.prepare is not None:
         parameters = declared.prepare_parameters(name, service, resource)
         prepare_operations = _add_primitive(group, f"{identity}-prepare", declared.PREPARE_AGENT, parameters, 10)
-        override_operations(prepare_operations, f"{identity}-prepare", {"start": {"timeout": f"{PREPARE_TIMEOUT:g}s"}})
+        override_operations(prepare_operations, f"{identity}-prepare", {"start": {"timeout": f"{PREPARE_TIMEOUT_S:g}s"}})
     assert resource.kind != "virtual-server"  # validation refuses it for this stack
     agent = resource.agent if isinstance(resource, (Daemon, AgentResource)) else _AGENT_BY_TYPE[type(resource)]
     depth = resource.monitor_depth if isinstance(resource, Filesystem) else 0
@@ -241,7 +244,7 @@ def _add_primitive(
     identity: str,
     agent: str,
     parameters: dict[str, str],
-    monitor: float,
+    monitor_interval_s: float,
     depth: int = 0,
     meta: dict[str, str] | None = None,
 ) -> ET.Element:
@@ -256,8 +259,8 @@ def _add_primitive(
     if meta:
         add_attributes(primitive, "meta_attributes", f"{identity}-meta", meta)
     operations = ET.SubElement(primitive, "operations")
-    if monitor:
-        add_operation(operations, identity, "monitor", monitor, 20, depth)
+    if monitor_interval_s:
+        add_operation(operations, identity, "monitor", monitor_interval_s, 20, depth)
     add_operation(operations, identity, "start", 0, StackModel.action_timeout_s)
     add_operation(operations, identity, "stop", 0, StackModel.action_timeout_s)
     return operations
@@ -270,9 +273,8 @@ def _parameters(topology: Topology, name: str, resource: Resource) -> dict[str, 
     if isinstance(resource, Vip):
         # By default IPaddr2 sends five gratuitous ARPs, 200 ms apart, in the background. That is the desired behavior.
         parameters = {"ip": str(resource.address), "cidr_netmask": str(service_subnet(topology).prefixlen)}
-        # The seeded defect passes -U, an option that send_arp does not know, so no ARP is sent. An arp_count of 0 would
-        # be
-        # rejected.
+        # The seeded defect passes -U, an option that send_arp does not know, so no ARP is sent. The agent would reject
+        # an arp_count of 0.
         is_unannounced = "not-announced" in topology.services[name].mistakes
         return parameters | {"send_arp_opts": "-U"} if is_unannounced else parameters
     if isinstance(resource, Filesystem):

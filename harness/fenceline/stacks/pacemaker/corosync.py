@@ -90,7 +90,7 @@ def _quorum_lines(topology: Topology) -> list[str]:
         f"            host: {management_address(topology, quorum.device)}",
         f"            algorithm: {quorum.algorithm}",
         f"            tie_breaker: {_tie_breaker(topology, quorum.tie_breaker)}",
-        # pcs and crmsh distribute certificates over SSH. The fabric is isolated and needs none.
+        # TLS needs certificates, and the cluster's network is isolated anyway.
         "            tls: off",
         f"            connect_timeout: {quorum.connect_timeout * 1000:.0f}",
         "        }",

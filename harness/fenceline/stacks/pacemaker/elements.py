@@ -30,8 +30,10 @@ def add_operation(
     role: str | None = None,
     on_fail: str | None = None,
 ) -> None:
-    """Add an operation of ``resource``. ``interval`` and ``timeout`` are in seconds, and ``depth`` is
-    OCF_CHECK_LEVEL."""
+    """Add an operation of ``resource``.
+
+    ``interval`` and ``timeout`` are in seconds, and ``depth`` is OCF_CHECK_LEVEL.
+    """
     identity = f"{resource}-{name}-{format_duration(interval)}"
     settings = {
         "id": identity,

@@ -135,9 +135,7 @@ def _node_delay_parameters(topology: Topology, node: str, device: str) -> dict[s
     """Return the delay parameters of the device that fences ``node``. Only first-level devices have a delay."""
     fencing = topology.fencing
     base = {"pcmk_delay_base": format_duration(fencing.delay[node])} if node in fencing.delay else {}
-    return (base if device in fencing.effective_levels[0] else {}) | _random_delay_parameters(
-        topology, device, extra=False
-    )
+    return (base if device in fencing.effective_levels[0] else {}) | _random_delay_parameters(topology, device)
 
 
 def _shared_device_parameters(topology: Topology, device: str) -> dict[str, str]:
@@ -145,14 +143,13 @@ def _shared_device_parameters(topology: Topology, device: str) -> dict[str, str]
     fencing = topology.fencing
     delays = ";".join(f"{node}:{format_duration(delay)}" for node, delay in fencing.delay.items())
     base = {"pcmk_delay_base": delays} if delays and device in fencing.effective_levels[0] else {}
-    return base | _random_delay_parameters(topology, device)
+    return base | _random_delay_parameters(topology, device) | fencing.extra.get(device, {})
 
 
-def _random_delay_parameters(topology: Topology, device: str, extra: bool = True) -> dict[str, str]:
+def _random_delay_parameters(topology: Topology, device: str) -> dict[str, str]:
     fencing = topology.fencing
     has_random_delay = fencing.delay_max and device in fencing.effective_levels[0]
-    parameters = {"pcmk_delay_max": format_duration(fencing.delay_max)} if has_random_delay else {}
-    return parameters | fencing.extra.get(device, {}) if extra else parameters
+    return {"pcmk_delay_max": format_duration(fencing.delay_max)} if has_random_delay else {}
 
 
 def _add_device(
@@ -164,6 +161,6 @@ def _add_device(
     if agent == "fence_apc_snmp":
         # The agent's status query starts a terminal and three programs: 2 s on an idle host, 20 s on an overloaded one.
         add_operation(operations, name, "start", 0, _PDU_STATUS_TIMEOUT_S)
-    if topology.fencing.watch:
-        add_operation(operations, name, "monitor", topology.fencing.watch, 20)
+    if topology.fencing.monitor_interval:  # the monitor interval of fence devices
+        add_operation(operations, name, "monitor", topology.fencing.monitor_interval, 20)
     return primitive

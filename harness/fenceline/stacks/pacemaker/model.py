@@ -1,5 +1,4 @@
-"""The plug-in of the Pacemaker and Corosync stack, which connects its settings with the code that validates and
-runs it."""
+"""The plug-in of the Pacemaker stack, which connects its settings with the code that validates and runs it."""
 
 from __future__ import annotations
 

@@ -1,4 +1,7 @@
-"""Translation of recovery policies and of dependencies between services to Pacemaker settings."""
+"""Translation of recovery policies and of dependencies between services to Pacemaker settings.
+
+The recovery policies (restart, relocate, restart-disable, disable) are those of Red Hat's older rgmanager.
+"""
 
 from __future__ import annotations
 
@@ -20,8 +23,8 @@ def recovery_meta(recovery: str) -> dict[str, str]:
 
 def on_fail(recovery: str, operation: str) -> dict[str, str]:
     """Return the on-fail attribute of ``operation`` under this recovery policy. ``stop`` means no restart anywhere."""
-    stops = {"restart-disable": ("start",), "disable": ("start", "monitor")}.get(recovery, ())
-    return {"on-fail": "stop"} if operation in stops else {}
+    stopping_operations = {"restart-disable": ("start",), "disable": ("start", "monitor")}.get(recovery, ())
+    return {"on-fail": "stop"} if operation in stopping_operations else {}
 
 
 def service_constraints(topology: Topology, name: str) -> Iterator[ET.Element]:
@@ -53,9 +56,9 @@ def service_constraints(topology: Topology, name: str) -> Iterator[ET.Element]:
 
 
 def migration_orders(topology: Topology, name: str, machine: str) -> Iterator[ET.Element]:
-    """Yield the orders of the service ``name`` again for its virtual machine resource ``machine``.
+    """Yield the order constraints of the service ``name`` again, this time for its virtual machine resource.
 
-    An order on a group does not apply to the live migration of a member. Without these, the machine could migrate to a
+    An order on a group does not apply to the live migration of a member. Without these, ``machine`` could migrate to a
     node that has just joined and has not yet mounted its file system.
     """
     for first in topology.services[name].after:

@@ -18,8 +18,9 @@ def devices(topology: Topology) -> str:
 
 
 # sbd gives up if it is not healthy within the watchdog timeout, which happens on an overloaded host. Try three times.
+# POLLS is replaced with the number of polls, 0.1 s apart, for each try.
 _START_SCRIPT = """\
-for try in 1 2 3; do systemctl restart corosync.service; for look in $(seq LOOKS); do
+for try in 1 2 3; do systemctl restart corosync.service; for look in $(seq POLLS); do
 case $(systemctl is-active sbd.service) in active) break 2;; failed) break;; esac; sleep 0.1; done; done"""
 
 
@@ -42,7 +43,7 @@ def seed_member(topology: Topology, node: str, seed: Seed) -> None:
             ]
         ),
     )
-    # On UML the first watchdog is UML's own, which resets nothing. Use the last one, which is softdog.
+    # Under User-Mode Linux the first watchdog is UML's own, which resets nothing. Use the last one, softdog.
     seed.setup += [
         "modprobe softdog; mkdir -p /dev/fenceline",
         "for w in /dev/watchdog[0-9]*; do ln -sfn $w /dev/fenceline/watchdog; done",
@@ -59,7 +60,7 @@ def seed_member(topology: Topology, node: str, seed: Seed) -> None:
         ]
     if topology.stack.start == "boot":
         polls = str(round(10 * (30 + sbd.delay_start)))
-        seed.late.append(_START_SCRIPT.replace("LOOKS", polls) if sbd.luns else "systemctl start corosync.service")
+        seed.late.append(_START_SCRIPT.replace("POLLS", polls) if sbd.luns else "systemctl start corosync.service")
 
 
 def seed_storage(topology: Topology, seed: Seed) -> None:
@@ -68,6 +69,7 @@ def seed_storage(topology: Topology, seed: Seed) -> None:
     for lun in sbd.luns:
         disk = scsi_storage_kind().backing(topology, lun)
         seed.setup.append(
+            # -1 is the watchdog timeout, and -4 the msgwait timeout.
             f"sbd -d {disk} dump >/dev/null 2>&1 || sbd -d {disk} -1 {sbd.watchdog_timeout:.0f} "
             f"-4 {sbd.message_wait:.0f} create"
         )

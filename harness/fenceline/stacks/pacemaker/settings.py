@@ -35,11 +35,11 @@ class Ping(Strict):
     rule: Literal["must", "prefer"] = Field(
         "must",
         description=(
-            "must: a service does not run on a node that reaches fewer than `least` hosts, even if no other node "
+            "must: a service does not run on a node that reaches fewer than `min_reachable` hosts, even if no other node "
             "does; prefer: a service prefers nodes that reach more hosts"
         ),
     )
-    least: int = Field(1, ge=1)
+    min_reachable: int = Field(1, ge=1)
     services: tuple[Name, ...] = Field((), description="the services that the rule applies to; empty: all")
     multiplier: int = Field(
         1,
@@ -76,6 +76,7 @@ class PacemakerSettings(StackModel):
     on_corosync: ClassVar[bool] = True
     heartbeat_kbit: ClassVar[int] = 200
     packets: ClassVar[str] = "totem"
+    #: The process names are cut to 15 characters, as the kernel does.
     known_daemons: ClassVar[Mapping[str, str]] = {
         "corosync": "corosync",
         "pacemakerd": "pacemakerd",
@@ -139,11 +140,11 @@ class PacemakerSettings(StackModel):
             "timing, quorum and fencing settings here then describe that configuration and must match it"
         ),
     )
-    ids: dict[Name, str] = Field(
+    resource_ids: dict[Name, str] = Field(
         default_factory=dict,
         description="with config: {service: the id of its group or resource in the CIB}, where the two differ",
     )
-    down: list[str] = Field(
+    expected_down: list[str] = Field(
         default_factory=list,
         description=(
             "with config: resources and members that the configuration keeps stopped, banned from all nodes or in "
@@ -163,13 +164,14 @@ class PacemakerSettings(StackModel):
 
     def stopped_without(self, topology: TopologyView, pinged: Collection[str]) -> frozenset[str]:
         ping = self.ping
-        if ping is None or ping.rule == "prefer" or len(set(ping.hosts) - set(pinged)) >= ping.least:
+        if ping is None or ping.rule == "prefer" or len(set(ping.hosts) - set(pinged)) >= ping.min_reachable:
             return frozenset()
         return frozenset(ping.services or topology.services)
 
     @property
     def ping_loss_timeout_s(self) -> float:
-        # A change takes effect once it has outlasted the dampening. The next monitor sees that the host answers again.
+        # The agent's result takes effect only if it outlasts ``dampen``. A loss is tolerated if the next monitor, with
+        # all its attempts, sees the host again before that.
         ping = self.ping
         return 0.0 if ping is None else max(0.0, ping.dampen - ping.monitor - ping.attempts * ping.timeout)
 
@@ -192,7 +194,7 @@ class PacemakerSettings(StackModel):
 
     @property
     def kept_stopped(self) -> frozenset[str]:
-        return frozenset(self.down)
+        return frozenset(self.expected_down)
 
     @property
     def member_timeout_s(self) -> float:

@@ -133,9 +133,7 @@ class PacemakerStack(SessionStack):
         return xml
 
     def seed_helper(self, node: str, seed: Seed) -> None:
-        """Set up ``node`` as a remote node, the quorum device server or the host of the SBD disks, as its role
-        requires.
-        """
+        """Set up ``node`` for its role: a remote node, the quorum device server, or the host of the SBD disks."""
         topology = self.topology
         if SBD in topology.fencing.devices and node == scsi_storage_kind().host(topology):
             sbd.seed_storage(topology, seed)
@@ -275,11 +273,11 @@ class PacemakerStack(SessionStack):
 
 def _move_constraints(xml: str, resource: str) -> frozenset[str]:
     """Return, as canonical XML, the constraints that ``crm_resource --move`` or ``--ban`` created for ``resource``."""
-    names = (f"cli-prefer-{resource}", f"cli-ban-{resource}-on-")
+    prefer_id, ban_id_prefix = f"cli-prefer-{resource}", f"cli-ban-{resource}-on-"
     return frozenset(
         ET.canonicalize(ET.tostring(constraint), strip_text=True)
         for constraint in ET.fromstring(xml).iter("rsc_location")
-        if constraint.get("id") == names[0] or constraint.get("id", "").startswith(names[1])
+        if constraint.get("id") == prefer_id or constraint.get("id", "").startswith(ban_id_prefix)
     )
 
 

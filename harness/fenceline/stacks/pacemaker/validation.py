@@ -1,4 +1,7 @@
-"""Validation of a topology for Pacemaker. Each problem starts with the path of its field."""
+"""Validation of a topology for Pacemaker. Each problem starts with the path of its field.
+
+A ``Mistake`` is a problem that a topology may accept on purpose, by listing its name under ``mistakes``.
+"""
 
 from __future__ import annotations
 
@@ -110,18 +113,18 @@ def _ping_problems(topology: Topology) -> Iterable[str]:
         for name in ping.services
         if name not in topology.services
     )
-    if ping.least > len(set(ping.hosts)):
-        yield f"{path}.least: is {ping.least}, but only {len(set(ping.hosts))} hosts are pinged"
+    if ping.min_reachable > len(set(ping.hosts)):
+        yield f"{path}.min_reachable: is {ping.min_reachable}, but only {len(set(ping.hosts))} hosts are pinged"
     if ping.timeout % 1:
         yield f"{path}.timeout: must be whole seconds"
 
 
 def _custom_config_problems(topology: Topology) -> list[str]:
-    """Return the problems of ``stack.ids``.
+    """Return the problems of ``stack.resource_ids``.
 
     The existence of the ``stack.config`` folder is not checked, because a saved run is judged without it.
     """
     stack = settings_of(topology)
     if stack.config is None:
-        return ["stack.ids: have no meaning without stack.config"] if stack.ids else []
-    return [f"stack.ids.{name}: there is no service {name!r}" for name in stack.ids if name not in topology.services]
+        return ["stack.resource_ids: have no meaning without stack.config"] if stack.resource_ids else []
+    return [f"stack.resource_ids.{name}: there is no service {name!r}" for name in stack.resource_ids if name not in topology.services]

@@ -1,4 +1,4 @@
-"""The ``StorageKind`` for DRBD."""
+"""The storage plug-in for DRBD: its validation, its setup on the nodes, and the impact of losing its link."""
 
 # StorageKind cannot import Topology, so it declares protocols for the arguments that these methods name precisely.
 # mypy: disable-error-code="override"
@@ -119,7 +119,8 @@ class DrbdKind(StorageKind):
     def links_lost(self, topology: Topology, links: frozenset[Link]) -> Impact:
         members, impact = set(topology.cluster_nodes), Impact()
         for drbd in self.settings(topology):
-            if any(network == self.network(topology, drbd) and {a, b} <= members for network, a, b in links):
+            replication_network = self.network(topology, drbd)
+            if any(network == replication_network and {sender, receiver} <= members for network, sender, receiver in links):
                 impact |= self.replication_lost(topology, drbd.name)
         return impact
 
@@ -170,9 +171,9 @@ class DrbdKind(StorageKind):
         for drbd in self.settings(cluster.topology):
             for node in cluster.topology.cluster_nodes:
                 state = cluster.agents.drbd_of(node, drbd.name)
-                reported = state.get("connection", "not known"), state.get("disk", "not known")
-                if reported != ("Connected", "UpToDate"):
-                    messages.append(f"{drbd.name} on {node} is {reported[0]}, its disk {reported[1]}")
+                connection, disk = state.get("connection", "not known"), state.get("disk", "not known")
+                if (connection, disk) != ("Connected", "UpToDate"):
+                    messages.append(f"{drbd.name} on {node} is {connection}, its disk {disk}")
                 elif state.get("kib"):
                     messages.append(f"{drbd.name} on {node} differs from its peer by {state['kib']} KiB")
         return messages

@@ -68,19 +68,19 @@ def make_disks(topology: Topology, node: str, folder: Path) -> tuple[Path, ...]:
     """
     paths = []
     for drbd in topology.storage.drbd:
-        master = folder / f"drbd-{drbd.name}.raw"
-        if not master.exists():
+        template = folder / f"drbd-{drbd.name}.raw"
+        if not template.exists():
             make_disk(
-                master,
+                template,
                 drbd.size - _metadata_size(drbd.size),
                 None if drbd.filesystem in CLUSTER_FILESYSTEMS else drbd.filesystem,
                 drbd.name,
                 initial_content(topology, drbd.name, folder),
             )
-            with master.open("r+b") as raw:
+            with template.open("r+b") as raw:
                 raw.truncate(drbd.size)
         node_image = folder / f"drbd-{drbd.name}-{node}.raw"
-        subprocess.run(["cp", "--sparse=always", str(master), str(node_image)], check=True, timeout=120)
+        subprocess.run(["cp", "--sparse=always", str(template), str(node_image)], check=True, timeout=120)
         paths.append(node_image)
     return tuple(paths)
 
@@ -90,7 +90,8 @@ def _metadata_size(size: int) -> int:
 
     That is 36 KiB plus one bit per 4 KiB in whole pages, rounded up to a MiB.
     """
-    return -(-(36 * 1024 + 4096 + size // 32768) // 2**20) * 2**20
+    needed_bytes = 36 * 1024 + 4096 + size // 32768
+    return -(-needed_bytes // 2**20) * 2**20
 
 
 def resource_file(topology: Topology, name: str, secret: str) -> str:

@@ -1,4 +1,4 @@
-"""The ``StorageKind`` for iSCSI."""
+"""The storage plug-in for iSCSI: its validation, its setup on the machines, and the impact of losing it."""
 
 # StorageKind cannot import Topology, so it declares protocols for the arguments that these methods name precisely.
 # mypy: disable-error-code="override"
@@ -63,9 +63,9 @@ class IscsiKind(StorageKind):
         return {"iscsi"}
 
     def packets_lost(self, topology: Topology) -> Impact:
-        return storage_lost(topology, services_of(topology, self.host(topology))) | sbd_disks_lost(
-            topology, [disk.name for disk in self.disks(topology)]
-        )
+        services = services_of(topology, self.host(topology))
+        luns = [disk.name for disk in self.disks(topology)]
+        return storage_lost(topology, services) | sbd_disks_lost(topology, luns)
 
     def device(self, topology: Topology, name: str) -> str:
         from fenceline.storage.iscsi.target import disk_path
@@ -94,8 +94,8 @@ class IscsiKind(StorageKind):
     def agent_settings(self, topology: Topology, node: str) -> dict[str, Any]:
         from fenceline.storage.iscsi import target
 
-        is_wanted = node == self.host(topology) and SCSI in topology.fencing.devices
-        return {"keys": target.watched_keys(topology)} if is_wanted else {}
+        watches_keys = node == self.host(topology) and SCSI in topology.fencing.devices
+        return {"keys": target.watched_keys(topology)} if watches_keys else {}
 
     def mount(self, topology: Topology, part: Filesystem, name: str) -> Mount:
         from fenceline.storage.iscsi.clustered_lvm import volume_path

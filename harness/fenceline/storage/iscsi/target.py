@@ -1,6 +1,7 @@
-"""Configuration of the LIO target on the storage machine, and of the initiators that log in to it at boot.
+"""Configuration of LIO, the kernel's iSCSI target, on the storage machine, and of the initiators on the nodes.
 
-The target is set up through configfs, which takes 0.5 s. targetcli would need 8 s of Python startups.
+The target is set up through configfs, which takes 0.5 s. targetcli would need 8 s of Python startups. All commands go
+into the seed, the data with which a machine is set up.
 """
 
 from __future__ import annotations

@@ -11,7 +11,7 @@ from dataclasses import dataclass
 
 from fenceline.machines.network.tcp_stream import Segment, StreamParser
 
-HEADER = 48  # bytes of a basic header segment
+HEADER_BYTES = 48  # the basic header segment
 _SCSI_COMMAND = 0x01
 #: The opcodes of an initiator: NOP-Out, SCSI command, task management, login, text, data-out, logout, SNACK.
 _INITIATOR_OPCODES = frozenset({0x00, 0x01, 0x02, 0x03, 0x04, 0x05, 0x06, 0x10})
@@ -42,17 +42,19 @@ class Stream(StreamParser):
 
     def _is_message_start(self, data: bytes) -> bool:
         """Return whether ``data`` starts an initiator's PDU: a known opcode, a plausible length and no reserved bit."""
-        return (
-            len(data) >= 8
-            and not data[0] & 0x80
-            and data[0] & 0x3F in _INITIATOR_OPCODES
-            and int.from_bytes(data[5:8]) < _DATA_LENGTH_LIMIT - 1
-            and data[4] < 64
-        )
+        if len(data) < 8:
+            return False
+        has_reserved_bit, opcode = data[0] & 0x80, data[0] & 0x3F
+        extra_header_words, data_length = data[4], int.from_bytes(data[5:8])
+        has_plausible_length = data_length < _DATA_LENGTH_LIMIT - 1 and extra_header_words < 64
+        return not has_reserved_bit and opcode in _INITIATOR_OPCODES and has_plausible_length
 
     def _header_length(self, head: bytes) -> int:
-        return HEADER
+        return HEADER_BYTES
 
     def _parse_header(self, head: bytes) -> tuple[int, list[Command]]:
-        skip = head[4] * 4 + -(-int.from_bytes(head[5:8]) // 4) * 4
-        return skip, [Command((head[8] & 0x3F) << 8 | head[9], head[32])] if head[0] & 0x3F == _SCSI_COMMAND else []
+        extra_header_bytes = head[4] * 4
+        padded_data_bytes = (int.from_bytes(head[5:8]) + 3) // 4 * 4
+        is_scsi_command = head[0] & 0x3F == _SCSI_COMMAND
+        commands = [Command(lun=(head[8] & 0x3F) << 8 | head[9], operation=head[32])] if is_scsi_command else []
+        return extra_header_bytes + padded_data_bytes, commands

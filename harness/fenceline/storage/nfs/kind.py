@@ -1,4 +1,4 @@
-"""The ``StorageKind`` for NFS."""
+"""The storage plug-in for NFS: its validation, its setup on the machines, and the impact of losing it."""
 
 # StorageKind cannot import Topology, so it declares protocols for the arguments that these methods name precisely.
 # mypy: disable-error-code="override"

@@ -35,7 +35,7 @@ def mount_options(nfs: Nfs, options: str) -> str:
     all_options += [
         f"vers={nfs.version}",
         "hard" if nfs.hard else "soft",
-        f"timeo={round(nfs.timeo * 10)}",
+        f"timeo={round(nfs.timeo * 10)}",  # tenths of a second
         f"retrans={nfs.retrans}",
     ]
     if nfs.version == "3":
@@ -101,7 +101,7 @@ def seed_server(topology: Topology, seed: Seed) -> None:
 
 
 def start_command(nfs: Nfs) -> str:
-    """Return the command that starts the server threads. The helper daemons must already be running."""
+    """Return the command that starts 8 server threads. The helper daemons must already be running."""
     return f"rpc.nfsd {'-N 4' if nfs.version == '3' else '-N 3'} 8"
 
 

@@ -14,13 +14,15 @@ from dataclasses import dataclass
 from fenceline.machines.network.tcp_stream import Segment, StreamParser
 
 _LAST_FRAGMENT = 0x80000000  # flag in the record header
-_NFS_PROGRAM = 100003
+_NFS_CALL = (0, 2, 100003)  # the start of an RPC message: the type "call", RPC version 2, the NFS program
+_COMPOUND = 1  # the procedure of version 4 that carries operations
+_OPEN_CREATE = 1  # the opentype of an OPEN that may create its file
 _MAX_RECORD_BYTES = 1 << 22
 _HEAD_BYTES = 1024  # the decoder reads only this much of a record
 #: Version 3: SETATTR, WRITE, CREATE, MKDIR, SYMLINK, MKNOD, REMOVE, RMDIR, RENAME, LINK.
-_CHANGES_3 = frozenset({2, 7, 8, 9, 10, 11, 12, 13, 14, 15})
+_V3_WRITE_PROCEDURES = frozenset({2, 7, 8, 9, 10, 11, 12, 13, 14, 15})
 #: Version 4: CREATE, LINK, REMOVE, RENAME, SETATTR, WRITE, ALLOCATE, COPY, DEALLOCATE, WRITE_SAME, CLONE.
-_CHANGES_4 = frozenset({6, 11, 28, 29, 34, 38, 59, 60, 62, 70, 71})
+_V4_WRITE_OPERATIONS = frozenset({6, 11, 28, 29, 34, 38, 59, 60, 62, 70, 71})
 _SEQUENCE, _PUTFH, _PUTROOTFH, _SAVEFH, _RESTOREFH, _OPEN = 53, 22, 24, 32, 31, 18
 _FSID_NUMBER = 1  # the file handle type, in the third byte of the handle
 
@@ -51,7 +53,7 @@ class _XdrReader:
     def opaque(self) -> bytes:
         size = self.number()
         begin = self._at
-        self._at += -(-size // 4) * 4
+        self._at += (size + 3) // 4 * 4  # padded to four bytes
         if self._at > len(self._data):
             raise IndexError
         return self._data[begin : begin + size]
@@ -72,7 +74,7 @@ class Stream(StreamParser):
         if not header & _LAST_FRAGMENT or header & ~_LAST_FRAGMENT >= _MAX_RECORD_BYTES:
             return False
         # At a known record boundary, the record may also be a reply to a callback from the server.
-        return self._next is not None or (kind, version, program) == (0, 2, _NFS_PROGRAM)
+        return self._next is not None or (kind, version, program) == _NFS_CALL
 
     def _header_length(self, head: bytes) -> int:
         if len(head) < 4:
@@ -89,14 +91,14 @@ def changes(call: bytes) -> list[Change]:
     reader = _XdrReader(call)
     try:
         _, kind, version, program, nfs_version, procedure = (reader.number() for _ in range(6))
-        if (kind, version, program) != (0, 2, _NFS_PROGRAM):
+        if (kind, version, program) != _NFS_CALL:
             return []
         for _ in range(2):  # credentials and verifier
             reader.number()
             reader.opaque()
         if nfs_version == 3:
-            return [Change(_fsid(reader.opaque()))] if procedure in _CHANGES_3 else []
-        return _compound_changes(reader) if nfs_version == 4 and procedure == 1 else []
+            return [Change(_fsid(reader.opaque()))] if procedure in _V3_WRITE_PROCEDURES else []
+        return _compound_changes(reader) if nfs_version == 4 and procedure == _COMPOUND else []
     except IndexError:
         return []
 
@@ -107,10 +109,10 @@ def _compound_changes(reader: _XdrReader) -> list[Change]:
     handle: bytes | None = None
     for _ in range(reader.number()):
         operation = reader.number()
-        if operation in _CHANGES_4:
+        if operation in _V4_WRITE_OPERATIONS:
             return [Change(_fsid(handle))]
         if operation == _SEQUENCE:
-            reader.skip(32)
+            reader.skip(32)  # session id, sequence id, slot ids and a flag
         elif operation == _PUTFH:
             handle = reader.opaque()
         elif operation == _OPEN:
@@ -125,11 +127,14 @@ def _open_creates(reader: _XdrReader) -> bool:
     reader.skip(12)  # seqid, share_access, share_deny
     reader.skip(8)  # client
     reader.opaque()  # owner
-    return reader.number() == 1
+    return reader.number() == _OPEN_CREATE
 
 
 def _fsid(handle: bytes | None) -> int | None:
     """Return the fsid of the export that ``handle`` belongs to, or None."""
-    if handle is None or len(handle) < 8 or handle[0] != 1 or handle[2] != _FSID_NUMBER:
+    if handle is None or len(handle) < 8:
+        return None
+    handle_version, handle_type = handle[0], handle[2]
+    if handle_version != 1 or handle_type != _FSID_NUMBER:
         return None
     return int.from_bytes(handle[4:8], "little")  # the server's native byte order
