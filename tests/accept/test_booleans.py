@@ -46,7 +46,7 @@ def reported_rules(name, text):
 )
 def test_samba_binds_to_its_interfaces_in_every_spelling(value, is_reported):
     smb_conf = f"[global]\ninterfaces = lo 172.31.9.1\nbind interfaces only = {value}\n"
-    assert ("samba-shut-in" in reported_rules("smb.conf", smb_conf)) is is_reported
+    assert ("samba-not-listening-on-vip" in reported_rules("smb.conf", smb_conf)) is is_reported
 
 
 @pytest.mark.parametrize(("value", "is_reported"), [("off", True), ("false", True), ("f", True), ("on", False)])

@@ -76,7 +76,7 @@ def test_sarif_output_has_rule_metadata_and_all_locations(lint):
     rules = run["tool"]["driver"]["rules"]
     assert (status, log["version"], result["level"]) == (1, "2.1.0", "error")
     assert [rule["id"] for rule in rules] == list(RULES)
-    assert rules[result["ruleIndex"]]["id"] == result["ruleId"] == "directors-differ"
+    assert rules[result["ruleIndex"]]["id"] == result["ruleId"] == "keepalived-instances-differ"
     assert all(rule["shortDescription"]["text"] and rule["defaultConfiguration"]["level"] for rule in rules)
     locations = [entry["physicalLocation"] for entry in result["locations"] + result["relatedLocations"]]
     assert {(entry["artifactLocation"]["uri"], entry["region"]["startLine"]) for entry in locations} == {

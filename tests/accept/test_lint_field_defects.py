@@ -14,7 +14,7 @@ LB, HA, NAS, LD = "*/keepalived.conf", "haproxy.cfg", "cluster.conf", "*/ldirect
 NO_LIMIT = (" migration-threshold=1", "")
 #: (rule id, cluster, {file: [(old text, new text)]})
 FIELD_DEFECTS = [
-    ("replicas-not-told", "crm-pgsql-replication", {"crm.txt": [NO_LIMIT, ("rep_mode=sync", "rep_mode=none§")]}),
+    ("promotable-database-settings", "crm-pgsql-replication", {"crm.txt": [NO_LIMIT, ("rep_mode=sync", "rep_mode=none§")]}),
     (
         "heartbeat-wrong-bmc",
         "hb-nfs-dopd",
@@ -44,7 +44,7 @@ FIELD_DEFECTS = [
     ),
     ("cman-services", "cman-nfs", {NAS: [(' delay="10"', ""), ('"nas-b-drac"/>', '"nas-b-drac" delay="10"/>§')]}),
     (
-        "two-masters",
+        "keepalived-priority-conflict",
         "ka-three-vmac",
         {
             "gw3/*": [
@@ -55,16 +55,16 @@ FIELD_DEFECTS = [
             ]
         },
     ),
-    ("directors-differ", "ka-three-vmac", {"gw3/*": [("vrrp_version 3", "vrrp_version 2§")]}),
-    ("weight-cannot-matter", "ka-three-vmac", {LB: [("weight -70", "weight -25§")]}),
-    ("directors-differ", "ka-firewalls", {"keepalived.conf": [("@fw-south 192.0.2.2\n", "@fw-south 192.0.2.3§\n")]}),
+    ("keepalived-instances-differ", "ka-three-vmac", {"gw3/*": [("vrrp_version 3", "vrrp_version 2§")]}),
+    ("keepalived-ineffective-weight", "ka-three-vmac", {LB: [("weight -70", "weight -25§")]}),
+    ("keepalived-instances-differ", "ka-firewalls", {"keepalived.conf": [("@fw-south 192.0.2.2\n", "@fw-south 192.0.2.3§\n")]}),
     (
-        "sync-group-alone",
+        "keepalived-sync-group-single-member",
         "ka-firewalls",
         {"keepalived.conf": [("    group {\n        OUTSIDE\n        INSIDE", "    group {§\n        OUTSIDE")]},
     ),
     (
-        "condition-unknown",
+        "keepalived-unknown-config-id",
         "ka-firewalls",
         {
             "keepalived.conf": [
@@ -75,15 +75,15 @@ FIELD_DEFECTS = [
             ]
         },
     ),
-    ("check-pings-itself", "ka-firewalls", {"conf.d/scripts.conf": [("192.0.2.6", "192.0.2.1§")]}),
-    ("check-pings-itself", "ka-firewalls", {"conf.d/scripts.conf": [("192.0.2.6", "192.0.2.2§")]}),
-    ("check-of-no-daemon", "ka-nginx-unicast", {LB: [("process nginx\n", "process ngnix§\n")]}),
-    ("check-of-what-is-stopped", "ka-nginx-unicast", {"notify.sh": [("fault) :", "fault) systemctl stop nginx§")]}),
-    ("pool-never-up", "ka-sorry-server", {LB: [("quorum 2\n", "quorum 40§\n")]}),
-    ("pool-never-up", "ka-sorry-server", {LB: [("2.30 443", "2.21 443§")]}),
-    ("server-left-out", "ka-sorry-server", {LB: [("22 443 {\n        weight 10", "22 443 {\n        weight 0§")]}),
+    ("keepalived-check-targets-cluster", "ka-firewalls", {"conf.d/scripts.conf": [("192.0.2.6", "192.0.2.1§")]}),
+    ("keepalived-check-targets-cluster", "ka-firewalls", {"conf.d/scripts.conf": [("192.0.2.6", "192.0.2.2§")]}),
+    ("keepalived-check-misspelt-process", "ka-nginx-unicast", {LB: [("process nginx\n", "process ngnix§\n")]}),
+    ("keepalived-checked-service-stopped", "ka-nginx-unicast", {"notify.sh": [("fault) :", "fault) systemctl stop nginx§")]}),
+    ("lvs-quorum-or-sorry-server", "ka-sorry-server", {LB: [("quorum 2\n", "quorum 40§\n")]}),
+    ("lvs-quorum-or-sorry-server", "ka-sorry-server", {LB: [("2.30 443", "2.21 443§")]}),
+    ("lvs-zero-weight", "ka-sorry-server", {LB: [("22 443 {\n        weight 10", "22 443 {\n        weight 0§")]}),
     (
-        "checked-elsewhere",
+        "lvs-check-port-differs",
         "ka-sorry-server",
         {
             LB: [
@@ -96,45 +96,45 @@ FIELD_DEFECTS = [
     ),
     ("virtual-servers-differ", "ka-sorry-server", {"dir-b/*": [("2.30 443", "2.31 443§")]}),
     ("real-server-answers-arp", "ka-sorry-server", {"60*": [("arp_ignore = 1", "arp_ignore = 0§")]}),
-    ("sync-daemon-unknown", "ka-sorry-server", {LB: [("VI_SHOP id 33", "VI_WEB id 33§")]}),
+    ("lvs-sync-daemon-unknown-instance", "ka-sorry-server", {LB: [("VI_SHOP id 33", "VI_WEB id 33§")]}),
     (
-        "proxy-not-ready",
+        "haproxy-nonlocal-bind",
         "ka-proxies-with-peers",
         {
             HA: [(" transparent", "")],
             "99-lb.conf": [("", "# /etc/sysctl.d/99-lb.conf\nnet.ipv4.ip_nonlocal_bind = 0§\n")],
         },
     ),
-    ("proxy-server-twice", "ka-proxies-with-peers", {HA: [("cookie web3", "cookie web2§")]}),
-    ("proxy-refuses", "ka-proxies-with-peers", {HA: [("default_backend web", "default_backend wbe§")]}),
-    ("proxy-refuses", "ka-proxies-with-peers", {HA: [("30m peers lbs", "30m peers lb§")]}),
-    ("proxy-refuses", "ka-proxies-with-peers", {HA: [("server web3", "server web2§")]}),
-    ("proxy-peer-unknown", "ka-proxies-with-peers", {HA: [("peer px2", "peer px3§")]}),
-    ("proxy-refuses", "ka-proxies-with-peers", {HA: [("5.32:9000 check", "5.32:9000 check resolvers dns§")]}),
+    ("haproxy-duplicate-server", "ka-proxies-with-peers", {HA: [("cookie web3", "cookie web2§")]}),
+    ("haproxy-invalid-config", "ka-proxies-with-peers", {HA: [("default_backend web", "default_backend wbe§")]}),
+    ("haproxy-invalid-config", "ka-proxies-with-peers", {HA: [("30m peers lbs", "30m peers lb§")]}),
+    ("haproxy-invalid-config", "ka-proxies-with-peers", {HA: [("server web3", "server web2§")]}),
+    ("haproxy-unknown-peer", "ka-proxies-with-peers", {HA: [("peer px2", "peer px3§")]}),
+    ("haproxy-invalid-config", "ka-proxies-with-peers", {HA: [("5.32:9000 check", "5.32:9000 check resolvers dns§")]}),
     (
-        "proxy-refuses",
+        "haproxy-invalid-config",
         "ka-proxies-with-peers",
         {HA: [("102:443 transparent ssl crt /etc/haproxy/certs/", "102:443 transparent§ ssl")]},
     ),
-    ("proxy-left-disabled", "ka-proxies-with-peers", {HA: [("9000 check\n", "9000 check weight 0§\n")]}),
-    ("proxy-left-disabled", "ka-proxies-with-peers", {HA: [("9000 check\n", "9000 check disabled§\n")]}),
-    ("proxy-slow-check", "ka-proxies-with-peers", {HA: [("inter 3s", "inter 3m§")]}),
-    ("proxy-several-writers", "ka-galera", {HA: [("72:3306 check backup", "72:3306 check§")]}),
-    ("proxy-check-of-a-port", "ka-galera", {HA: [("3306\n    option httpchk\n    default", "3306\n    default§")]}),
-    ("galera-starts-alone", "ka-galera", {"60*": [("10.61.0.71,10.61.0.72,10.61.0.73", "§")]}),
-    ("haresources-shared", "hb-mail-web", {"*/haresources": [("/dev/vg_www/data", "§/dev/vg_mail/spool")]}),
-    ("haresources-shared", "hb-mail-web", {"*/haresources": [("::/srv/www", "§::/var/spool/mail")]}),
-    ("haresources-shared", "hb-mail-web", {"*/haresources": [("httpd", "httpd postfix§")]}),
+    ("haproxy-disabled-servers", "ka-proxies-with-peers", {HA: [("9000 check\n", "9000 check weight 0§\n")]}),
+    ("haproxy-disabled-servers", "ka-proxies-with-peers", {HA: [("9000 check\n", "9000 check disabled§\n")]}),
+    ("haproxy-slow-check", "ka-proxies-with-peers", {HA: [("inter 3s", "inter 3m§")]}),
+    ("haproxy-multiple-writers", "ka-galera", {HA: [("72:3306 check backup", "72:3306 check§")]}),
+    ("haproxy-clustercheck-tcp-only", "ka-galera", {HA: [("3306\n    option httpchk\n    default", "3306\n    default§")]}),
+    ("galera-cluster-address", "ka-galera", {"60*": [("10.61.0.71,10.61.0.72,10.61.0.73", "§")]}),
+    ("haresources-duplicate-resource", "hb-mail-web", {"*/haresources": [("/dev/vg_www/data", "§/dev/vg_mail/spool")]}),
+    ("haresources-duplicate-resource", "hb-mail-web", {"*/haresources": [("::/srv/www", "§::/var/spool/mail")]}),
+    ("haresources-duplicate-resource", "hb-mail-web", {"*/haresources": [("httpd", "httpd postfix§")]}),
     ("haresources-volume-group", "hb-mail-web", {"*/haresources": [("LVM::vg_www", "§")]}),
     ("drbd-unknown", "hb-nfs-dopd", {"*/haresources": [("drbddisk::export", "drbddisk::exports§")]}),
-    ("node-misspelt", "hb-nfs-dopd", {"*/ha.cf": [("node nfs-right", "node nfs-rigth§")]}),
+    ("heartbeat-misspelt-node", "hb-nfs-dopd", {"*/ha.cf": [("node nfs-right", "node nfs-rigth§")]}),
     ("exports-lose-writes", "hb-nfs-dopd", {"*/exports": [("sync,no_subtree_check,fsid=1", "async,fsid=1§")]}),
     ("exports-stay-behind", "hb-nfs-dopd", {"*/exports": [("/export/home", "/exports/home§")]}),
-    ("copies-differ", "hb-nfs-dopd", {"nfs-right/exports": [("fsid=2", "fsid=3§")]}),
-    ("copies-differ", "hb-directors", {"dir2/ldirectord.cf": [("        real=10.70.0.23:443 gate 10\n", "§")]}),
-    ("heartbeat-other-group", "hb-directors", {"dir2/ha.cf": [("225.0.0.7", "225.0.0.8§")]}),
-    ("ldirectord-elsewhere", "hb-directors", {LD: [("virtual=10.70.0.80:443", "virtual=10.70.0.81:443§")]}),
-    ("ldirectord-elsewhere", "hb-directors", {"*/haresources": [("ldirectord.cf", "ldirector.cf§")]}),
+    ("file-copies-differ", "hb-nfs-dopd", {"nfs-right/exports": [("fsid=2", "fsid=3§")]}),
+    ("file-copies-differ", "hb-directors", {"dir2/ldirectord.cf": [("        real=10.70.0.23:443 gate 10\n", "§")]}),
+    ("heartbeat-multicast-differs", "hb-directors", {"dir2/ha.cf": [("225.0.0.7", "225.0.0.8§")]}),
+    ("ldirectord-wrong-address-or-file", "hb-directors", {LD: [("virtual=10.70.0.80:443", "virtual=10.70.0.81:443§")]}),
+    ("ldirectord-wrong-address-or-file", "hb-directors", {"*/haresources": [("ldirectord.cf", "ldirector.cf§")]}),
     ("ldirectord-servers", "hb-directors", {LD: [("22:80 gate", "22:8080 gate§")]}),
     ("ldirectord-servers", "hb-directors", {LD: [("22:443", "21:443§")]}),
     ("ldirectord-servers", "hb-directors", {LD: [("23:80 gate", "23:80 masq§")]}),
@@ -142,30 +142,30 @@ FIELD_DEFECTS = [
     ("ldirectord-servers", "hb-directors", {LD: [("quiescent=no", "quiescent=yes§")]}),
     ("cman-services", "cman-nfs", {NAS: [('vg_name="vg_nas"', 'vg_name="vg_nass"§')]}),
     (
-        "cman-other-disk",
+        "cman-service-storage-mismatch",
         "cman-nfs",
         {NAS: [('      <lvm ref="halvm">\n', ""), ("      </lvm>\n", ""), ('<fs ref="export">', '<fs ref="export">§')]},
     ),
     ("cman-wrong-bmc", "cman-nfs", {NAS: [('pdu2" port="6" action="off"', 'pdu2" port="5" action="off"§')]}),
-    ("cman-service-words", "cman-nfs", {NAS: [('recovery="relocate"', 'recovery="restrat"§')]}),
+    ("cman-invalid-service-attribute", "cman-nfs", {NAS: [('recovery="relocate"', 'recovery="restrat"§')]}),
     ("exports-lose-writes", "cman-nfs", {NAS: [("rw,sync", "rw,async§")]}),
     ("cman-fencing-late", "cman-nfs", {NAS: [('post_fail_delay="0"', 'post_fail_delay="600"§')]}),
     ("cman-fencing-late", "cman-nfs", {NAS: [('drac5" ipaddr="10.90.9.1"', 'manual" ipaddr="10.90.9.1"§')]}),
-    ("copies-differ", "cman-nfs", {"b/cluster.conf": [("", '<cluster name="nascl" config_version="36"/>§')]}),
+    ("file-copies-differ", "cman-nfs", {"b/cluster.conf": [("", '<cluster name="nascl" config_version="36"/>§')]}),
     ("cman-services", "cman-four-with-disk", {NAS: [("mpath-crm", "§mpath-billing")]}),
-    ("quorum-disk-asks-itself", "cman-four-with-disk", {NAS: [('10.33.0.1" score', '10.33.0.101" §score')]}),
-    ("quorum-disk-asks-itself", "cman-four-with-disk", {NAS: [('tko="4"', 'tko="40"§')]}),
-    ("quorum-disk-asks-itself", "cman-four-with-disk", {NAS: [('poll="50000"', 'poll="5000"§')]}),
-    ("cman-service-words", "cman-four-with-disk", {NAS: [("service:billing", "service:biling§")]}),
+    ("quorum-disk-misconfigured", "cman-four-with-disk", {NAS: [('10.33.0.1" score', '10.33.0.101" §score')]}),
+    ("quorum-disk-misconfigured", "cman-four-with-disk", {NAS: [('tko="4"', 'tko="40"§')]}),
+    ("quorum-disk-misconfigured", "cman-four-with-disk", {NAS: [('poll="50000"', 'poll="5000"§')]}),
+    ("cman-invalid-service-attribute", "cman-four-with-disk", {NAS: [("service:billing", "service:biling§")]}),
     (
-        "cman-guest-of-another",
+        "cman-duplicate-vm-uuid",
         "cman-four-with-disk",
         {NAS: [("4211aa30-1f2e-7c1b-aa10-000000000003", "4211aa20-1f2e-7c1b-aa10-000000000002§")]},
     ),
-    ("cman-other-disk", "cman-four-with-disk", {NAS: [('"/data/billing/pg', '§"/data/crm/pg')]}),
+    ("cman-service-storage-mismatch", "cman-four-with-disk", {NAS: [('"/data/billing/pg', '§"/data/crm/pg')]}),
     ("guest-of-one-node", "cman-vms", {NAS: [("/srv/vm/conf/wiki.xml", "/etc/libvirt/qemu/wiki.xml§")]}),
     ("guest-twice", "cman-vms", {NAS: [("conf/wiki.xml", "conf/mail.xml§")]}),
-    ("cman-service-words", "cman-vms", {NAS: [('name="wiki"', 'name="wiki" exclusive="1"§')]}),
+    ("cman-invalid-service-attribute", "cman-vms", {NAS: [('name="wiki"', 'name="wiki" exclusive="1"§')]}),
     ("guest-of-one-node", "crm-guests", {"crm.txt": [("/srv/guests/ldap.xml", "/etc/libvirt/qemu/ldap.xml§")]}),
     ("drbd-not-connected", "drbd-9-quorum", {"data.res": [("node-id 2", "node-id 1§")]}),
     ("drbd-not-connected", "drbd-9-quorum", {"data.res": [("hosts kvm-a kvm-b kvm-c", "hosts kvm-a kvm-b§")]}),
@@ -176,17 +176,17 @@ FIELD_DEFECTS = [
     ("drbd-lower-disk", "drbd-stacked-dr", {"crm.txt": [("device=/dev/drbd10", "device=/dev/drbd0§")]}),
     ("drbd-stacked-wrong", "drbd-stacked-dr", {"drbd.d/r0.res": [("10.20.0.6", "10.21.0.1§")]}),
     ("drbd-stacked-wrong", "drbd-stacked-dr", {"drbd.d/r0.res": [("top-of r0", "top-of r1§")]}),
-    ("copies-differ", "drbd-copies", {"erp2/drbd.d/mysql.res": [("vg0/mysql", "vg0/mysq§")]}),
-    ("copies-differ", "drbd-copies", {"erp2/drbd.d/global*": [('fence-peer "', '§split "')]}),
-    ("copies-differ", "sbd-copies", {"erp2/sbd": [("sbd1", "sbd2§")]}),
+    ("file-copies-differ", "drbd-copies", {"erp2/drbd.d/mysql.res": [("vg0/mysql", "vg0/mysq§")]}),
+    ("file-copies-differ", "drbd-copies", {"erp2/drbd.d/global*": [('fence-peer "', '§split "')]}),
+    ("file-copies-differ", "sbd-copies", {"erp2/sbd": [("sbd1", "sbd2§")]}),
     ("sbd-settings", "sbd-copies", {"*/sbd": [("/dev/disk/by-id/scsi-36000d-sbd1", "/dev/sdb§")]}),
-    ("directors-differ", "ka-three", {"g2/*": [("10.63.1.3\n   }", "10.63.1.4§\n   }")]}),
-    ("directors-differ", "ka-three", {"g2/*": [("53/24 dev ens3", "53/24 dev ens4§")]}),
-    ("tracks-no-card", "ka-three", {LB: [("   track_s", "   track_interface {\n      eth0§\n   }\n   track_s")]}),
-    ("proxy-modes", "ka-proxies-with-peers", {HA: [("backend api\n", "backend api\n    mode tcp§\n")]}),
-    ("proxy-modes", "ka-proxies-with-peers", {HA: [("bind 127.0.0.1:8404", "bind 172.30.4.101:80 transparent§")]}),
-    ("proxy-modes", "ka-proxies-with-peers", {HA: [("server  50s", "server  50§")]}),
-    ("proxy-refuses", "ka-proxies-with-peers", {HA: [("if is_api", "if is_ap§")]}),
+    ("keepalived-instances-differ", "ka-three", {"g2/*": [("10.63.1.3\n   }", "10.63.1.4§\n   }")]}),
+    ("keepalived-instances-differ", "ka-three", {"g2/*": [("53/24 dev ens3", "53/24 dev ens4§")]}),
+    ("keepalived-wrong-tracked-interface", "ka-three", {LB: [("   track_s", "   track_interface {\n      eth0§\n   }\n   track_s")]}),
+    ("haproxy-harmful-setting", "ka-proxies-with-peers", {HA: [("backend api\n", "backend api\n    mode tcp§\n")]}),
+    ("haproxy-harmful-setting", "ka-proxies-with-peers", {HA: [("bind 127.0.0.1:8404", "bind 172.30.4.101:80 transparent§")]}),
+    ("haproxy-harmful-setting", "ka-proxies-with-peers", {HA: [("server  50s", "server  50§")]}),
+    ("haproxy-invalid-config", "ka-proxies-with-peers", {HA: [("if is_api", "if is_ap§")]}),
     ("cman-not-unfenced", "cman-scsi", {NAS: [("nodeid", "§nodeid"), ("<unfence>", "<!--"), ("</unfence>", "-->")]}),
     ("cman-domain-without-order", "cman-scsi", {NAS: [('ordered="1"', 'ordered="0"§')]}),
     ("votes-of-one", "cman-scsi", {NAS: [('nodeid="1"', 'nodeid="1" votes="3"§'), ('votes="3"/>', 'votes="5"/>')]}),
@@ -210,14 +210,14 @@ FIELD_DEFECTS = [
     ),
     ("sbd-settings", "sbd-copies", {"crm.txt": [("params pcmk", "params sbd_device=/dev/disk/by-id/x§ pcmk")]}),
     ("not-on-its-disk", "drbd-copies", {"crm.txt": [("directory=/var/lib/mysql", "§directory=/var/lib/mysq")]}),
-    ("replicas-alike", "ka-mysql", {"db2/my.cnf": [("server_id = 2", "server_id = 1§")]}),
-    ("listens-for-itself", "ka-mysql", {"*/my.cnf": [("0.0.0.0", "127.0.0.1§")]}),
-    ("check-of-nothing", "ka-mysql", {"chk_mysql.sh": [("2>&1\n", "2>&1\nexit 0§\n")]}),
+    ("mysql-replica-identity", "ka-mysql", {"db2/my.cnf": [("server_id = 2", "server_id = 1§")]}),
+    ("database-loopback-only", "ka-mysql", {"*/my.cnf": [("0.0.0.0", "127.0.0.1§")]}),
+    ("keepalived-broken-check", "ka-mysql", {"chk_mysql.sh": [("2>&1\n", "2>&1\nexit 0§\n")]}),
     ("real-server-answers-arp", "ka-nat", {"99*": [("ip_forward = 1", "ip_forward = 0§")]}),
     ("cman-fsid-twice", "cman-samba-gfs", {NAS: [('fsid="12346"', 'fsid="12345"§')]}),
     ("corosync-differs", "corosync-v1-copies", {"erp2/corosync.conf": [("5405", "5505§")]}),
     ("two-node", "corosync-v1-copies", {"crm.txt": [("policy=ignore", "policy=stop§")]}),
-    ("check-on-some-only", "ka-web-three", {"web2/*": [("track_script {\n        nginx_alive", "track_script {§")]}),
+    ("keepalived-tracked-checks-differ", "ka-web-three", {"web2/*": [("track_script {\n        nginx_alive", "track_script {§")]}),
     ("haresources-differ", "hb-own-lines", {"gw1/ha.cf": [("node gw2", "node gw3§")]}),
     ("initdead", "hb-own-lines", {"gw1/ha.cf": [("deadtime 15", "deadtime 45§")]}),
     (
@@ -225,11 +225,11 @@ FIELD_DEFECTS = [
         "hb-own-lines",
         {"gw1/ha.cf": [("172.20.9.2", "172.20.9.1§")], "gw2/ha.cf": [("172.20.9.1", "172.20.9.2§")]},
     ),
-    ("quorum-disk-asks-itself", "cman-oracle", {NAS: [("/dev/mapper/qd", "§/dev/vgora/u02")]}),
-    ("cman-one-node", "cman-oracle", {NAS: [('<failoverdomainnode name="ora-b" priority="2"/>', "§")]}),
+    ("quorum-disk-misconfigured", "cman-oracle", {NAS: [("/dev/mapper/qd", "§/dev/vgora/u02")]}),
+    ("cman-single-node-domain", "cman-oracle", {NAS: [('<failoverdomainnode name="ora-b" priority="2"/>', "§")]}),
     ("drbd-hosts", "hb-nfs-dopd", {"*/drbd.conf": [("on nfs-right", "§on nfs-left")]}),
-    ("no-such-key", "hb-nfs-dopd", {"*/authkeys": [("auth 1\n", ""), ("1 sha1", "§1 sha1")]}),
-    ("galera-starts-alone", "ka-galera", {"60*": [("72,10.61.0.73", "72,10.61.0.37§")]}),
+    ("heartbeat-auth-key-missing", "hb-nfs-dopd", {"*/authkeys": [("auth 1\n", ""), ("1 sha1", "§1 sha1")]}),
+    ("galera-cluster-address", "ka-galera", {"60*": [("72,10.61.0.73", "72,10.61.0.37§")]}),
     ("samba-not-clustered", "pcs-ctdb-samba", {"smb.conf": [("clustering = yes", "clustering = no§")]}),
     ("samba-not-clustered", "crm-ctdb", {"smb.conf": [("", "# /etc/samba/smb.conf\n[global]§\n")]}),
     (
@@ -247,7 +247,7 @@ FIELD_DEFECTS = [
     ("ctdb-nodes", "pcs-ctdb-samba", {"nodes": [("10.12.2.13\n", ""), ("2.12", "2.12§")]}),
     ("ctdb-addresses", "pcs-ctdb-samba", {"public_addresses": [("1.102", "1.12§")]}),
     ("ctdb-addresses", "pcs-ctdb-samba", {"public_addresses": [("10.12.1.102", "10.21.1.102§")]}),
-    ("share-not-shared", "pcs-ctdb-samba", {"smb.conf": [("/srv/share/data", "/srv/data§")]}),
+    ("samba-share-on-local-disk", "pcs-ctdb-samba", {"smb.conf": [("/srv/share/data", "/srv/data§")]}),
     ("alias-unknown", "crm-mysql-multipath", {"multipath.conf": [("alias mysqldata", "alias mysql-data§")]}),
     ("alias-unknown", "crm-mysql-multipath", {"crm.txt": [("mapper/mysqldata", "mapper/mpathb§")]}),
     ("disk-left-out", "crm-mysql-multipath", {"multipath.conf": [("^sda$", "^sd[a-z]§")]}),
@@ -259,7 +259,7 @@ FIELD_DEFECTS = [
     ),
     ("not-on-its-disk", "crm-mysql-multipath", {"my.cnf": [("/data/mysql/binlog", "§/var/log/mysql")]}),
     ("database-not-durable", "crm-mysql-multipath", {"my.cnf": [("sync_binlog = 1", "sync-binlog = 0§")]}),
-    ("listens-for-itself", "crm-mysql-multipath", {"my.cnf": [("bind-address = 0.0.0.0", "skip-networking§")]}),
+    ("database-loopback-only", "crm-mysql-multipath", {"my.cnf": [("bind-address = 0.0.0.0", "skip-networking§")]}),
     ("config-of-another", "crm-mysql-multipath", {"crm.txt": [('config="/etc', '§config="/etc/mysql')]}),
     ("config-of-another", "crm-apache-status", {"crm.txt": [("/etc/apache2/apache2.conf", "/etc/httpd/httpd.conf§")]}),
     ("config-of-another", "crm-nginx-status", {"crm.txt": [("nginx/nginx.conf", "nginx/shop.conf§")]}),
@@ -285,19 +285,19 @@ FIELD_DEFECTS = [
             ]
         },
     ),
-    ("keepalived-refuses", "ka-web-three", {"web1/*": [("priority 130", "priority 300§")]}),
-    ("keepalived-refuses", "ka-galera", {LB: [("auth_type PASS", "auth_type PSS§")]}),
+    ("keepalived-invalid-value", "ka-web-three", {"web1/*": [("priority 130", "priority 300§")]}),
+    ("keepalived-invalid-value", "ka-galera", {LB: [("auth_type PASS", "auth_type PSS§")]}),
     ("agent-refuses", "crm-pgsql-replication", {"crm.txt": [("rep_mode=sync", "rep_mode=snyc§"), NO_LIMIT]}),
-    ("cman-told-less", "cman-nfs", {NAS: [('name="nas-b-drac" passwd="Kett-l3"', 'name="nas-b-drac"§')]}),
-    ("cman-told-less", "cman-gfs2", {NAS: [('file="/etc/init.d/app-b"', "§")]}),
+    ("cman-missing-attribute", "cman-nfs", {NAS: [('name="nas-b-drac" passwd="Kett-l3"', 'name="nas-b-drac"§')]}),
+    ("cman-missing-attribute", "cman-gfs2", {NAS: [('file="/etc/init.d/app-b"', "§")]}),
     ("disk-misspelt", "cman-nfs", {NAS: [('fstype="ext4"', 'fstype="etx4"§')]}),
     ("disk-misspelt", "hb-mail-web", {"*/haresources": [("www::ext3", "www::etx3§")]}),
     ("exported-to-nobody", "cman-nfs", {NAS: [("10.90.0.0/24", "10.9.0.0/24§")]}),
-    ("galera-refuses", "ka-galera", {"60*": [("= row", "= STATEMENT§")]}),
-    ("galera-for-itself", "ka-galera", {"60*": [("0.0.0.0", "127.0.0.1§")]}),
+    ("galera-required-option", "ka-galera", {"60*": [("= row", "= STATEMENT§")]}),
+    ("galera-loopback-only", "ka-galera", {"60*": [("0.0.0.0", "127.0.0.1§")]}),
     *(
         (
-            "replica-not-let-in",
+            "postgresql-replica-rejected",
             "crm-pgsql-replication",
             {"crm.txt": [NO_LIMIT], file: [("", f"# /etc/postgresql/15/main/{file}\n{text}§\n")]},
         )
@@ -308,8 +308,8 @@ FIELD_DEFECTS = [
             ("pg_hba.conf", "local all all peer\nhost replication replica 10.16.4.0/24 md5"),
         )
     ),
-    ("redis-for-itself", "crm-redis", {"redis.conf": [("", "# /etc/redis/redis.conf\nbind 127.0.0.1§\n")]}),
-    ("redis-for-itself", "crm-redis", {"redis.conf": [("", "# /etc/redis/redis.conf\nport 6380§\n")]}),
+    ("redis-harmful-setting", "crm-redis", {"redis.conf": [("", "# /etc/redis/redis.conf\nbind 127.0.0.1§\n")]}),
+    ("redis-harmful-setting", "crm-redis", {"redis.conf": [("", "# /etc/redis/redis.conf\nport 6380§\n")]}),
     (
         "address-beside-nothing",
         "crm-redis",
@@ -322,8 +322,8 @@ FIELD_DEFECTS = [
     ),
     ("drbd-clone", "crm-nfs-drbd", {"crm.txt": [("clone-node-max=1", "clone-node-max=2§")]}),
     ("partners-differ", "crm-sap-ensa2", {"crm.txt": [("/usr/sap/HA1/ERS10", "§/usr/sap/HA1/ERS11")]}),
-    ("nopreempt-of-the-lower", "ka-galera", {"lb1/*": [("    nopreempt\n", ""), ("state BACKUP", "state BACKUP§")]}),
-    ("replicas-alike", "ka-mysql", {"db2/my.cnf": [("log_bin = mysql-bin\n", ""), ("server_id", "§server_id")]}),
+    ("keepalived-nopreempt-lower-priority", "ka-galera", {"lb1/*": [("    nopreempt\n", ""), ("state BACKUP", "state BACKUP§")]}),
+    ("mysql-replica-identity", "ka-mysql", {"db2/my.cnf": [("log_bin = mysql-bin\n", ""), ("server_id", "§server_id")]}),
     (
         "locks-missing",
         "pcs-ctdb-samba",
@@ -339,21 +339,21 @@ FIELD_DEFECTS = [
         },
     ),
     *(
-        ("redis-for-itself", "crm-redis", {"redis.conf": [("", f"# /etc/redis/redis.conf\n{line}§\n")]})
+        ("redis-harmful-setting", "crm-redis", {"redis.conf": [("", f"# /etc/redis/redis.conf\n{line}§\n")]})
         for line in ("requirepass pea", "replicaof 10.8.8.1 6379", "min-replicas-to-write 2", 'save ""')
     ),
-    ("galera-not-one", "ka-galera", {"61.cnf": [("", "wsrep_cluster_name = other§\n")]}),
-    ("proxy-speaks-otherwise", "ka-proxies-with-peers", {HA: [("172.30.5.31:9000", "172.30.5.31:443§")]}),
-    ("proxy-speaks-otherwise", "ka-proxies-with-peers", {HA: [("172.30.5.31:9000", "172.30.5.31:5432§")]}),
+    ("galera-cluster-name-differs", "ka-galera", {"61.cnf": [("", "wsrep_cluster_name = other§\n")]}),
+    ("haproxy-protocol-mismatch", "ka-proxies-with-peers", {HA: [("172.30.5.31:9000", "172.30.5.31:443§")]}),
+    ("haproxy-protocol-mismatch", "ka-proxies-with-peers", {HA: [("172.30.5.31:9000", "172.30.5.31:5432§")]}),
     *(
-        ("name-of-another-address", "corosync-hostnames", {"hosts": [("", f"10.90.10.1 n1-hb1\n{line}§\n")]})
+        ("hosts-file-wrong-address", "corosync-hostnames", {"hosts": [("", f"10.90.10.1 n1-hb1\n{line}§\n")]})
         for line in ("127.0.1.1 n2 n2-hb1", "10.90.10.1 n2-hb1")
     ),
-    ("proxy-asks-itself", "ka-proxies-with-peers", {HA: [("172.30.5.31:9000", "172.30.4.101:80§")]}),
-    ("node-file-wrong", "ka-galera", {"60*": [("[galera]", '[galera]\nwsrep_provider_options="pc.ignore_sb=yes"§')]}),
-    ("node-file-wrong", "crm-guests", {"libvirt-guests": [("", "ON_BOOT=start§\n")]}),
+    ("haproxy-bind-conflict", "ka-proxies-with-peers", {HA: [("172.30.5.31:9000", "172.30.4.101:80§")]}),
+    ("harmful-node-setting", "ka-galera", {"60*": [("[galera]", '[galera]\nwsrep_provider_options="pc.ignore_sb=yes"§')]}),
+    ("harmful-node-setting", "crm-guests", {"libvirt-guests": [("", "ON_BOOT=start§\n")]}),
     ("guest-disk-of-one-node", "crm-guests", {"dns.xml": [("", "<domain>\n<source file='/dns.img'/>§\n</domain>")]}),
-    ("filtered-out", "ka-mysql", {"rules.v4": [("", ":INPUT DROP [0:0]§\n-A INPUT -p tcp -j ACCEPT\n")]}),
+    ("firewall-blocks-cluster-traffic", "ka-mysql", {"rules.v4": [("", ":INPUT DROP [0:0]§\n-A INPUT -p tcp -j ACCEPT\n")]}),
     *(
         ("settings-differ", "ka-mysql", {"db2/my.cnf": [("server_id = 2", f"server_id = 2\n{line}§")]})
         for line in ("lower_case_table_names = 1", "gtid-mode = ON", "replicate-do-db = shop")
@@ -367,13 +367,13 @@ FIELD_DEFECTS = [
         },
     ),
     ("mounted-read-only", "hb-mail-web", {"*/haresources": [("mail::ext3", "mail::ext3::ro§")]}),
-    ("cman-no-delay", "cman-nfs", {NAS: [('"nas-b-drac"/>', '"nas-b-drac" delay="10"/>§')]}),
+    ("cman-no-fencing-delay", "cman-nfs", {NAS: [('"nas-b-drac"/>', '"nas-b-drac" delay="10"/>§')]}),
     (
         "master-stops-service",
         "ka-nginx-unicast",
         {LB: [('notify_master "/etc/keepalived/notify.sh master', 'notify_master "/bin/systemctl stop nginx§')]},
     ),
-    ("asked-by-tcp", "ka-sorry-server", {LB: [("300\n    protocol TCP", "300\n    protocol UDP§")]}),
+    ("lvs-protocol-mismatch", "ka-sorry-server", {LB: [("300\n    protocol TCP", "300\n    protocol UDP§")]}),
     (
         "migration-void",
         "crm-guests",
@@ -390,29 +390,29 @@ FIELD_DEFECTS = [
         },
     ),
     (
-        "cman-value-voids",
+        "cman-harmful-value",
         "cman-nfs",
         {NAS: [('<device name="nas-b-drac"/>', '<device name="nas-b-drac" action="status"/>§')]},
     ),
-    ("cman-value-voids", "cman-nfs", {NAS: [('token="21000"', 'token="210000"§')]}),
+    ("cman-harmful-value", "cman-nfs", {NAS: [('token="21000"', 'token="210000"§')]}),
     (
-        "node-file-wrong",
+        "harmful-node-setting",
         "ka-mysql",
         {"*/my.cnf": [("server_id", "read_only = 1§\nserver_id")], "master.sh": [("read_only=0", "wait_timeout=99")]},
     ),
-    ("director-value-voids", "ka-sorry-server", {LB: [("    interface ", "    interface lo§ #")]}),
-    ("director-value-voids", "ka-three", {LB: [('"/usr/bin/dig +short @127.0.0.1 health.local"', '"/tmp/dns.sh"§')]}),
-    ("proxy-modes", "ka-proxies-with-peers", {HA: [("server  50s", "server  30ms§")]}),
+    ("keepalived-harmful-value", "ka-sorry-server", {LB: [("    interface ", "    interface lo§ #")]}),
+    ("keepalived-harmful-value", "ka-three", {LB: [('"/usr/bin/dig +short @127.0.0.1 health.local"', '"/tmp/dns.sh"§')]}),
+    ("haproxy-harmful-setting", "ka-proxies-with-peers", {HA: [("server  50s", "server  30ms§")]}),
     (
-        "proxy-modes",
+        "haproxy-harmful-setting",
         "ka-galera",
         {HA: [("3306\n    option httpchk\n", ("3306\n    option httpchk\n    http-check expect status 500§\n"))]},
     ),
-    ("director-value-voids", "ka-mysql", {LB: [("    interface ", "    interface lo§ #")]}),
-    ("address-wrong", "ka-mysql", {LB: [("10.88.0.100/24", "10.88.0.255§")]}),
-    ("address-wrong", "hb-nfs-dopd", {"*/haresources": [("10.14.0.50/24/eth0", "10.14.0.255§")]}),
+    ("keepalived-harmful-value", "ka-mysql", {LB: [("    interface ", "    interface lo§ #")]}),
+    ("invalid-address-or-netmask", "ka-mysql", {LB: [("10.88.0.100/24", "10.88.0.255§")]}),
+    ("invalid-address-or-netmask", "hb-nfs-dopd", {"*/haresources": [("10.14.0.50/24/eth0", "10.14.0.255§")]}),
     (
-        "replicas-number-alike",
+        "mysql-auto-increment-collision",
         "ka-mysql",
         {
             "*/my.cnf": [
@@ -422,12 +422,12 @@ FIELD_DEFECTS = [
             ]
         },
     ),
-    ("replicas-number-alike", "ka-mysql", {"*/my.cnf": [("increment = 2\n", "increment = 1§\n")]}),
+    ("mysql-auto-increment-collision", "ka-mysql", {"*/my.cnf": [("increment = 2\n", "increment = 1§\n")]}),
     ("value-voids", "crm-guests", {"crm.txt": [('dns.xml" hypervisor', 'dns.xml" force_stop=yes§ hypervisor')]}),
     ("value-voids", "crm-booth", {"crm.txt": [("=10min", "=10min multiple-active=block§")]}),
     ("shutdown-cut-short", "crm-booth", {"crm.txt": [("=stop\n", "=stop shutdown-escalation=1min§\n")]}),
     ("clone-follows-one", "crm-haproxy-everywhere", {"crm.txt": [("inf: vip cl-proxy", "inf: cl-proxy vip§")]}),
-    ("promoted-twice", "crm-redis", {"crm.txt": [("notify=true", "notify=true promoted-max=2§")]}),
+    ("database-multiple-primaries", "crm-redis", {"crm.txt": [("notify=true", "notify=true promoted-max=2§")]}),
     ("no-other-node", "crm-guests", {"crm.txt": [("interleave=true", "interleave=true clone-max=2§")]}),
     ("device-may-not", "crm-booth", {"crm.txt": [("base=5s", "base=5s pcmk_delay_max=2s§")]}),
     (
@@ -447,7 +447,7 @@ FIELD_DEFECTS = [
         },
     ),
     (
-        "listens-too-early",
+        "listens-before-address-starts",
         "crm-booth",
         {
             "kamailio.cfg": [("", "listen=udp:10.71.4.31:5060\n")],
@@ -501,13 +501,13 @@ FIELD_DEFECTS = [
         },
     ),
     (
-        "serves-its-own-node",
+        "application-loopback-only",
         "ka-three",
         {"site.conf": [("", "server:\n    interface: 127.0.0.1§\n    interface: ::1\n")]},
     ),
-    ("address-of-other-family", "ka-mysql", {LB: [("label bond0:1", "label bond0:1\n        2001:db8::5/64§")]}),
+    ("keepalived-mixed-address-families", "ka-mysql", {LB: [("label bond0:1", "label bond0:1\n        2001:db8::5/64§")]}),
     (
-        "listens-by-ipv4-only",
+        "listens-on-ipv4-only",
         "ka-nginx-unicast",
         {
             LB: [
@@ -519,10 +519,10 @@ FIELD_DEFECTS = [
             "site.conf": [("", "# /etc/nginx/conf.d/site.conf\nserver {\n    listen 443 ssl;§\n}\n")],
         },
     ),
-    ("group-of-servers-unknown", "ka-nat", {LB: [("virtual_server group WEB", "§virtual_server group WBE")]}),
-    ("answers-go-past", "ka-nat", {"ifcfg-eth0": [("", "IPADDR=192.168.50.11\nGATEWAY=192.168.50.2§\n")]}),
+    ("lvs-unknown-server-group", "ka-nat", {LB: [("virtual_server group WEB", "§virtual_server group WBE")]}),
+    ("lvs-nat-wrong-gateway", "ka-nat", {"ifcfg-eth0": [("", "IPADDR=192.168.50.11\nGATEWAY=192.168.50.2§\n")]}),
     (
-        "checks-another",
+        "lvs-check-wrong-server",
         "ka-nat",
         {
             LB: [
@@ -534,12 +534,12 @@ FIELD_DEFECTS = [
         },
     ),
     (
-        "roles-exchanged",
+        "keepalived-notify-scripts-swapped",
         "ka-mysql",
         {LB: [('notify_master "/etc/keepalived/master.sh"', "notify_master /etc/role backup§")]},
     ),
     (
-        "check-never-ends",
+        "keepalived-check-timeout-too-short",
         "ka-three",
         {
             LB: [
@@ -549,12 +549,12 @@ FIELD_DEFECTS = [
         },
     ),
     (
-        "nothing-tracked",
+        "keepalived-check-not-tracked",
         "ka-mysql",
         {LB: [("    track_script {\n        chk_mysql\n    }\n", ""), ("vrrp_script chk", "§vrrp_script chk")]},
     ),
     (
-        "router-forwards-nothing",
+        "ip-forwarding-off",
         "ka-mysql",
         {
             "nat.conf": [("", "table ip nat {\n  oif eth0 masquerade\n}\n")],
@@ -562,7 +562,7 @@ FIELD_DEFECTS = [
         },
     ),
     (
-        "connections-not-copied",
+        "conntrackd-wrong-peer",
         "ka-mysql",
         {
             "db1/conntrackd.conf": [("", "IPv4_address 10.1.1.1\nIPv4_Destination_Address 10.1.1.2\n")],
@@ -570,7 +570,7 @@ FIELD_DEFECTS = [
         },
     ),
     (
-        "route-leads-nowhere",
+        "keepalived-invalid-route-gateway",
         "ka-mysql",
         {
             LB: [
@@ -586,15 +586,15 @@ FIELD_DEFECTS = [
         "ka-mysql",
         {f"db{number}/follow.sql": [("", "CHANGE MASTER TO MASTER_HOST='10.88.0.1';§\n")] for number in (1, 2)},
     ),
-    ("replica-without-password", "ka-mysql", {"redis.conf": [("", "requirepass pea§\nreplicaof 10.88.0.100 6379\n")]}),
-    ("check-asks-other-port", "ka-mysql", {"chk_mysql.sh": [("--connect", "§--port=3307 --connect")]}),
+    ("redis-missing-masterauth", "ka-mysql", {"redis.conf": [("", "requirepass pea§\nreplicaof 10.88.0.100 6379\n")]}),
+    ("database-check-wrong-port", "ka-mysql", {"chk_mysql.sh": [("--connect", "§--port=3307 --connect")]}),
     (
-        "proxied-to-unknown",
+        "nginx-unknown-upstream",
         "ka-nginx-unicast",
         {"site.conf": [("", "upstream shop_app {\n}\nserver {\n  location / { proxy_pass http://shop_ap; }§\n}\n")]},
     ),
     (
-        "proxy-asks-itself",
+        "haproxy-bind-conflict",
         "ka-galera",
         {
             HA: [
@@ -605,12 +605,12 @@ FIELD_DEFECTS = [
         },
     ),
     (
-        "proxy-check-of-no-http",
+        "haproxy-httpchk-on-database-port",
         "ka-galera",
         {HA: [("port 9200 inter 2s fall 2 rise 3\n    server", ("inter 2s fall 2 rise 3\n    §server"))]},
     ),
     (
-        "proxy-writes-to-replicas",
+        "haproxy-writes-to-replicas",
         "ka-proxies-with-peers",
         {
             HA: [
@@ -625,7 +625,7 @@ FIELD_DEFECTS = [
             ]
         },
     ),
-    ("cman-no-multicast", "cman-gfs2", {NAS: [("239.1.2.3", "§192.168.2.3")]}),
+    ("cman-invalid-multicast-address", "cman-gfs2", {NAS: [("239.1.2.3", "§192.168.2.3")]}),
     ("clvmd-locks-alone", "cman-gfs2", {"lvm.conf": [("", "# /etc/lvm/lvm.conf\nlocking_type = 1§\n")]}),
     (
         "cman-services",
@@ -660,11 +660,11 @@ FIELD_DEFECTS = [
         {"crm.txt": [("nas tank exp-vm exp-iso smb vip", ("nas exp-vm exp-iso smb tank vip§"))]},
     ),
     *(
-        ("agents-folder-misspelt", "crm-zfs-store", {"crm.txt": [pair]})
+        ("misspelt-parameter-path", "crm-zfs-store", {"crm.txt": [pair]})
         for pair in (("pool=tank", "pool=tnak§"), ("directory=/tank/iso", "directory=/tnak/iso§"))
     ),
     (
-        "agents-folder-misspelt",
+        "misspelt-parameter-path",
         "crm-names-and-proxy",
         {"crm.txt": [("named_config=/srv/infra/", "named_config=/srv/infar/§")]},
     ),
@@ -712,7 +712,7 @@ FIELD_DEFECTS = [
         for pair in (('weekdays="7"', 'weekdays="0"§'), ('hours="2-4"', 'hours="24"§'))
     ),
     (
-        "routes-differ",
+        "keepalived-routes-differ",
         "ka-mail",
         {
             "mx12/*": [
@@ -721,11 +721,11 @@ FIELD_DEFECTS = [
             ]
         },
     ),
-    ("sync-group-unknown", "ka-mail", {"mx12/*": [("MX_IN\n    }", "MX_INN§\n    }")]}),
-    ("heartbeat-word-unknown", "hb-two-lines", {"*/ha.cf": [("auto_failback", "auto_failbak§")]}),
+    ("keepalived-sync-group-unknown-member", "ka-mail", {"mx12/*": [("MX_IN\n    }", "MX_INN§\n    }")]}),
+    ("heartbeat-unknown-keyword", "hb-two-lines", {"*/ha.cf": [("auto_failback", "auto_failbak§")]}),
     ("deadping", "hb-two-lines", {"*/ha.cf": [("baud 19200", "deadping 1§")]}),
     ("deadtime", "hb-two-lines", {"*/ha.cf": [("keepalive 500ms", "keepalive 500§")]}),
-    ("cman-service-words", "cman-fabric", {NAS: [('depend="service:pg"', 'depend="service:tc"§')]}),
+    ("cman-invalid-service-attribute", "cman-fabric", {NAS: [('depend="service:pg"', 'depend="service:tc"§')]}),
     (
         "cman-services",
         "cman-fabric",
@@ -736,9 +736,9 @@ FIELD_DEFECTS = [
             ]
         },
     ),
-    ("cman-other-disk", "cman-fabric", {NAS: [('lv_name="lvtc"', 'lv_name="lvpg"§')]}),
+    ("cman-service-storage-mismatch", "cman-fabric", {NAS: [('lv_name="lvtc"', 'lv_name="lvpg"§')]}),
     (
-        "cman-path-left",
+        "cman-storage-path-not-fenced",
         "cman-fabric",
         {
             NAS: [
@@ -751,7 +751,7 @@ FIELD_DEFECTS = [
     ),
     ("not-on-its-disk", "crm-two-groups", {"crm.txt": [("dove post", "dove\ngroup g-smtp§ post")]}),
     ("not-on-its-disk", "crm-two-groups", {"postgresql.conf": [("/srv/pg/15", "/srv/mail/15§")]}),
-    ("listens-elsewhere", "crm-two-groups", {"main.cf": [("= 10.11.0.51", "= 10.11.0.15§")]}),
+    ("listens-on-wrong-address", "crm-two-groups", {"main.cf": [("= 10.11.0.51", "= 10.11.0.15§")]}),
     ("left-alone", "pcs-kdump-first", {"cfg.sh": [("interval=10s --group db", "interval=10s --group dbs§")]}),
     (
         "asked-too-late",

@@ -85,7 +85,7 @@ DEFECTS = [
     ("cman-two-node", "cman", {"cluster.conf": [('expected_votes="3"', 'two_node="1" expected_votes="1"')]}, "cman"),
     ("cman-not-fenced", "cman", {"cluster.conf": [('<device name="f" port="b"/>', "")]}, '"b"'),
     (
-        "cman-no-delay",
+        "cman-no-fencing-delay",
         "cman",
         {
             "cluster.conf": [
@@ -205,13 +205,13 @@ DEFECTS = [
         "iflabel",
     ),
     (
-        "address-ignored",
+        "keepalived-address-ignored",
         "keepalived",
         {f"lb{number}/keepalived.conf": [("10.1.4.80/24", "10.1.4.80/24 10.1.4.81/24")] for number in (1, 2)},
         "4.81",
     ),
     (
-        "address-ignored",
+        "keepalived-address-ignored",
         "keepalived",
         {
             f"lb{number}/keepalived.conf": [("10.1.4.80/24", "10.1.4.80/24 dev bond0.1200 label bond0.1200:intra")]
@@ -327,7 +327,7 @@ DEFECTS = [
         "nopreempt",
     ),
     (
-        "two-masters",
+        "keepalived-priority-conflict",
         "keepalived",
         {
             "lb1/keepalived.conf": [
@@ -338,27 +338,27 @@ DEFECTS = [
         "priority",
     ),
     (
-        "weight-cannot-matter",
+        "keepalived-ineffective-weight",
         "keepalived",
         {"lb1/keepalived.conf": [("weight -60", "weight -20")], "lb2/keepalived.conf": [("weight -60", "weight -20")]},
         "weight",
     ),
-    ("directors-differ", "keepalived", {"lb2/keepalived.conf": [("id 51", "id 52")]}, "virtual_router_id"),
-    ("directors-differ", "keepalived", {"lb2/keepalived.conf": [("4.80", "4.81")]}, "4.81"),
+    ("keepalived-instances-differ", "keepalived", {"lb2/keepalived.conf": [("id 51", "id 52")]}, "virtual_router_id"),
+    ("keepalived-instances-differ", "keepalived", {"lb2/keepalived.conf": [("4.80", "4.81")]}, "4.81"),
     (
-        "weight-cannot-matter",
+        "keepalived-ineffective-weight",
         "keepalived",
         {"lb2/keepalived.conf": [("state BACKUP", "state BACKUP\n    nopreempt")]},
         "weight",
     ),
     (
-        "weight-cannot-matter",
+        "keepalived-ineffective-weight",
         "keepalived",
         {"lb1/keepalived.conf": [("vrrp_instance V {", "vrrp_sync_group G {\n group {\n V\n }\n}\nvrrp_instance V {")]},
         "weight",
     ),
     (
-        "router-id-twice",
+        "keepalived-duplicate-router-id",
         "keepalived",
         {
             name: [
@@ -376,13 +376,13 @@ DEFECTS = [
         "virtual_router_id",
     ),
     (
-        "strict",
+        "keepalived-vrrp-strict",
         "keepalived",
         {"lb1/keepalived.conf": [("vrrp_script", "global_defs {\n vrrp_strict\n}\nvrrp_script")]},
         "vrrp_strict",
     ),
     (
-        "sync-group-torn",
+        "keepalived-sync-group-mismatch",
         "keepalived",
         {
             name: [
@@ -404,7 +404,7 @@ DEFECTS = [
         "priority",
     ),
     (
-        "sync-group-torn",
+        "keepalived-sync-group-mismatch",
         "keepalived",
         {
             name: [
@@ -432,7 +432,7 @@ DEFECTS = [
         "vrrp_sync_group",
     ),
     (
-        "two-masters",
+        "keepalived-priority-conflict",
         "keepalived",
         {"lb1/keepalived.conf": [("BACKUP", "MASTER"), ("150", "90"), ("-60", "0")]},
         "priority",
@@ -452,9 +452,9 @@ DEFECTS = [
         },
         "virtual_server",
     ),
-    ("slow-check", "keepalived", {"lb1/keepalived.conf": [("interval 2", "interval 60")]}, "interval"),
+    ("keepalived-slow-check", "keepalived", {"lb1/keepalived.conf": [("interval 2", "interval 60")]}, "interval"),
     (
-        "server-not-checked",
+        "lvs-real-server-check-or-port",
         "keepalived",
         {
             name: [
@@ -469,7 +469,7 @@ DEFECTS = [
         "real_server",
     ),
     (
-        "server-not-checked",
+        "lvs-real-server-check-or-port",
         "keepalived",
         {
             name: [
@@ -484,7 +484,7 @@ DEFECTS = [
         "real_server",
     ),
     (
-        "directors-differ",
+        "keepalived-instances-differ",
         "keepalived",
         {"lb1/keepalived.conf": [("    advert_int", "    unicast_peer {\n 10.1.4.2\n }\n    advert_int")]},
         "vrrp_instance",
@@ -492,7 +492,7 @@ DEFECTS = [
     ("one-bmc-for-all", "pacemaker", {"crm.txt": [("pcmk_host_list=two", 'pcmk_host_list="one two"')]}, "one two"),
     ("drbd-not-unfenced", "drbd", {"r0.res": [("after-resync-target", "before-resync-target")]}, "fence-peer"),
     (
-        "quorum-disk-slower",
+        "quorum-disk-slower-than-token",
         "cman",
         {"cluster.conf": [('expected_votes="3"/>', 'expected_votes="5"/>\n<quorumd interval="2" tko="7"/>')]},
         "quorumd",
@@ -505,7 +505,7 @@ DEFECTS = [
     ),
     # The outlets are cycled one after the other, so each supply is back before the other goes off.
     (
-        "cman-supplies-apart",
+        "cman-dual-power-supply-order",
         "cman",
         {
             "cluster.conf": [
@@ -548,7 +548,7 @@ DEFECTS = [
         "drbddisk",
     ),
     (
-        "haresources-twice",
+        "haresources-duplicate-address",
         "heartbeat",
         {
             name: [("apache2\n", "apache2\ntwo IPaddr::10.1.4.80/24 nginx\n")]
@@ -557,7 +557,7 @@ DEFECTS = [
         "nginx",
     ),
     (
-        "ipfail-alone",
+        "heartbeat-ipfail-incomplete",
         "heartbeat",
         {
             name: [("node one two", "respawn hacluster /usr/lib/heartbeat/ipfail\nnode one two")]
@@ -567,7 +567,7 @@ DEFECTS = [
     ),
     ("cman-clean-start", "cman", {"cluster.conf": [("<rm>", '<fence_daemon clean_start="1"/>\n<rm>')]}, "clean_start"),
     (
-        "cman-one-node",
+        "cman-single-node-domain",
         "cman",
         {
             "cluster.conf": [
@@ -581,8 +581,8 @@ DEFECTS = [
         },
         '"bb"',
     ),
-    ("cman-refuses", "cman", {"cluster.conf": [(' nodeid="3"', "")]}, 'name="c"'),
-    ("cman-refuses", "cman", {"cluster.conf": [('name="c" config', 'name="render-farm-north" config')]}, "render-farm"),
+    ("cman-invalid-name-or-nodeid", "cman", {"cluster.conf": [(' nodeid="3"', "")]}, 'name="c"'),
+    ("cman-invalid-name-or-nodeid", "cman", {"cluster.conf": [('name="c" config', 'name="render-farm-north" config')]}, "render-farm"),
     (
         "cman-not-unfenced",
         "cman",
@@ -597,18 +597,18 @@ DEFECTS = [
         'name="b"',
     ),
     (
-        "heartbeat-word-unknown",
+        "heartbeat-unknown-keyword",
         "heartbeat",
         {f"{name}/ha.cf": [("node one", "mcast eth0 192.168.1.9 694 1 0\nnode one")] for name in ("one", "two")},
         "mcast",
     ),
     (
-        "heartbeat-word-unknown",
+        "heartbeat-unknown-keyword",
         "heartbeat",
         {f"{name}/ha.cf": [("node one", "auto_failback of\nnode one")] for name in ("one", "two")},
         "auto",
     ),
-    ("cman-refuses", "cman", {"cluster.conf": [('nodeid="3"', 'nodeid="1"')]}, 'name="c"'),
+    ("cman-invalid-name-or-nodeid", "cman", {"cluster.conf": [('nodeid="3"', 'nodeid="1"')]}, 'name="c"'),
     (
         "cman-wrong-bmc",
         "cman",
@@ -627,7 +627,7 @@ DEFECTS = [
         {"cluster.conf": [('<ip address="10.1.4.80"/>', '<ip address="10.1.4.80"/>\n<script ref="wbe"/>')]},
         "wbe",
     ),
-    ("cman-left-down", "cman", {"cluster.conf": [('name="s">', 'name="s" recovery="disable">')]}, "disable"),
+    ("cman-no-recovery-or-autostart", "cman", {"cluster.conf": [('name="s">', 'name="s" recovery="disable">')]}, "disable"),
     ("constraint-unknown", "pacemaker", {"crm.txt": [("home g 50: one", "home g 50: oen")]}, "oen"),
     (
         "constraint-unknown",
@@ -636,10 +636,10 @@ DEFECTS = [
         "oen",
     ),
     ("constraint-unknown", "drbd", {"crm.txt": [("ms:promote g:start", "ms:promote g:start\norder x fs wbe")]}, "wbe"),
-    ("address-wrong", "pacemaker", {"crm.txt": [("ip=10.1.4.80", "ip=10.1.4.800")]}, "800"),
-    ("address-wrong", "cman", {"cluster.conf": [("10.1.4.80", "10.1.4")]}, "10.1.4"),
+    ("invalid-address-or-netmask", "pacemaker", {"crm.txt": [("ip=10.1.4.80", "ip=10.1.4.800")]}, "800"),
+    ("invalid-address-or-netmask", "cman", {"cluster.conf": [("10.1.4.80", "10.1.4")]}, "10.1.4"),
     (
-        "no-router-id",
+        "keepalived-invalid-router-id",
         "keepalived",
         {name: [("id 51", "id 300")] for name in ("lb1/keepalived.conf", "lb2/keepalived.conf")},
         "300",
@@ -730,7 +730,7 @@ DEFECTS = [
         "two_node",
     ),
     (
-        "proxy-without-check",
+        "haproxy-server-without-check",
         "keepalived",
         {"haproxy.cfg": [("", "global\n daemon\nbackend b\n server a 10.1.5.1:80 check\n server c 10.1.5.2:80\n")]},
         "server c",
@@ -776,7 +776,7 @@ DEFECTS = [
     ),
     ("nobody-fences", "pacemaker", {"crm.txt": [("pcmk_host_list=two", "pcmk_host_list=one")]}, "fence-one"),
     (
-        "heartbeat-deaf",
+        "heartbeat-no-working-link",
         "heartbeat",
         {name: [("ucast eth0 10.1.1.2\n", "")] for name in ("one/ha.cf", "two/ha.cf")},
         "ucast",
@@ -793,7 +793,7 @@ DEFECTS = [
     ("drbd-hosts", "drbd", {"r0.res": [("on two", "on tow")]}, "on tow"),
     ("drbd-hosts", "drbd", {"r0.res": [("10.1.5.2", "10.1.5.1")]}, "on two"),
     (
-        "directors-differ",
+        "keepalived-instances-differ",
         "keepalived",
         {
             name: [("advert_int 1", "unicast_peer {\n 10.1.1.2\n }\n advert_int 1")]
@@ -802,7 +802,7 @@ DEFECTS = [
         "10.1.1.2",
     ),
     (
-        "server-not-checked",
+        "lvs-real-server-check-or-port",
         "keepalived",
         {
             name: [("vrrp_script", "virtual_server 10.1.4.80 80 {\n real_server 10.1.5.1 80 {\n }\n}\nvrrp_script")]
@@ -819,14 +819,14 @@ DEFECTS = [
     ),
     ("corosync-refuses", "pacemaker", {"corosync.conf": [("token: 3000", "transport: udpu\n    token: 3000")]}, "udpu"),
     (
-        "haresources-node",
+        "haresources-unknown-node",
         "heartbeat",
         {"one/haresources": [("one ", "one.example.com ")], "two/haresources": [("one ", "one.example.com ")]},
         "example.com",
     ),
     ("cman-unknown-domain", "cman", {"cluster.conf": [('name="s">', 'name="s" domain="d">')]}, "domain"),
     (
-        "heartbeat-toy",
+        "heartbeat-test-only-stonith",
         "heartbeat",
         {name: [("external/ipmi", "external/ssh")] for name in ("one/ha.cf",)},
         "external/ssh",
@@ -999,7 +999,7 @@ DEFECTS = [
         "stop-all",
     ),
     ("left-stopped", "pacemaker", {"crm.txt": [("meta migration", "meta maintenance=true migration")]}, "maintenance"),
-    ("unknown-check", "keepalived", {"lb1/keepalived.conf": [("        web\n", "        wbe\n")]}, "wbe"),
+    ("keepalived-undefined-check", "keepalived", {"lb1/keepalived.conf": [("        web\n", "        wbe\n")]}, "wbe"),
     ("order-of-no-action", "drbd", {"crm.txt": [("ms:promote g:start", "ms:promote g")]}, "order"),
     ("two-node", "pacemaker", {"corosync.conf": [("two_node: 1", "auto_tie_breaker: 1")]}, "auto_tie_breaker"),
     (
@@ -1039,25 +1039,25 @@ DEFECTS = [
         "shutdown-lock",
     ),
     (
-        "director-value-voids",
+        "keepalived-harmful-value",
         "keepalived",
         {f"lb{number}/keepalived.conf": [("state BACKUP", ("state BACKUP\n    no_accept"))] for number in (1, 2)},
         "no_accept",
     ),
     (
-        "director-value-voids",
+        "keepalived-harmful-value",
         "keepalived",
         {f"lb{number}/keepalived.conf": [("advert_int 1", "advert_int 20")] for number in (1, 2)},
         "advert_int",
     ),
     (
-        "haresources-words",
+        "haresources-syntax",
         "heartbeat",
         {f"{name}/haresources": [("sdb1::/srv", "sdb1:/srv")] for name in ("one", "two")},
         "Filesystem",
     ),
     (
-        "cman-inside-out",
+        "cman-resource-nesting",
         "cman",
         {
             "cluster.conf": [
@@ -1074,13 +1074,13 @@ DEFECTS = [
         "<fs",
     ),
     (
-        "cman-inside-out",
+        "cman-resource-nesting",
         "cman",
         {"cluster.conf": [("<rm>", ('<rm><resources>\n<script name="shop" file="/etc/init.d/shop"/></resources>'))]},
         "<script",
     ),
     ("cman-fencing-late", "cman", {"cluster.conf": [('port="b"', 'port="b" action="on"')]}, 'port="b"'),
-    ("address-wrong", "pacemaker", {"corosync.conf": [("10.1.1.2", "10.1.1.256")]}, "256"),
+    ("invalid-address-or-netmask", "pacemaker", {"corosync.conf": [("10.1.1.2", "10.1.1.256")]}, "256"),
     (
         "moves-to-balance",
         "pacemaker",

@@ -158,21 +158,21 @@ SEEDED_DEFECTS = [
     ),
     ("nobody-fences", "07", {"crm.txt": [("primitive vcenter", "primitive§ vcenter"), (";forge-b:forge-b_prod", "")]}),
     (
-        "weight-cannot-matter",
+        "keepalived-ineffective-weight",
         "09",
         {
             "checks.conf": [("weight -60", "weight -60§")],
             **{f"lb{number}/keepalived.conf": [("    sync_group_tracking_weight\n", "")] for number in (1, 2)},
         },
     ),
-    ("sync-group-alone", "09", {"lb1/keepalived.conf": [("    group {", "    group {§"), ("        PUBLIC6\n", "")]}),
+    ("keepalived-sync-group-single-member", "09", {"lb1/keepalived.conf": [("    group {", "    group {§"), ("        PUBLIC6\n", "")]}),
     (
-        "node-misspelt",
+        "heartbeat-misspelt-node",
         "08",
         {f"{name}/ha.cf": [("node\t\talpha", "node\t\talpha§"), ("node\t\tbeta\n", "")] for name in ("alpha", "beta")},
     ),
     ("token-short", "10", {"cluster.conf": [('token="21000"', 'token="210"§')]}),
-    ("folder-misspelt", "10", {"cluster.conf": [('"/srv/orders/my.cnf"', '"/srv/order/my.cnf"§')]}),
+    ("misspelt-application-path", "10", {"cluster.conf": [('"/srv/orders/my.cnf"', '"/srv/order/my.cnf"§')]}),
     (
         "group-out-of-order",
         "01",
@@ -222,11 +222,11 @@ SEEDED_DEFECTS = [
     ("time-never", "11", {"cib.xml": [('hours="0-5"', '§hours="22-5"')]}),
     ("address-of-another", "04", {"nas-cluster.sh": [("source_host=10.40.120.40", "source_host=10.40.120.41§")]}),
     ("address-of-another", "04", {"nas-cluster.sh": [("\tnfs_shared", "\tnfs_ip=10.40.120.4 nfs_shared§")]}),
-    ("listens-elsewhere", "03", {"60-ha.cnf": [("0.0.0.0", "10.31.7.21§")]}),
-    ("listens-elsewhere", "09", {"haproxy.cfg": [("172.21.5.10:80", "172.21.5.19:80§")]}),
-    ("listens-for-itself", "03", {"60-ha.cnf": [("0.0.0.0", "127.0.0.1§")]}),
-    ("listens-for-itself", "02", {"postgresql.conf": [("'*'", "'localhost'§")]}),
-    ("proxy-not-ready", "09", {"haproxy.cfg": [("172.21.5.10:80 transparent", "172.21.5.10:80§")]}),
+    ("listens-on-wrong-address", "03", {"60-ha.cnf": [("0.0.0.0", "10.31.7.21§")]}),
+    ("listens-on-wrong-address", "09", {"haproxy.cfg": [("172.21.5.10:80", "172.21.5.19:80§")]}),
+    ("database-loopback-only", "03", {"60-ha.cnf": [("0.0.0.0", "127.0.0.1§")]}),
+    ("database-loopback-only", "02", {"postgresql.conf": [("'*'", "'localhost'§")]}),
+    ("haproxy-nonlocal-bind", "09", {"haproxy.cfg": [("172.21.5.10:80 transparent", "172.21.5.10:80§")]}),
     ("not-on-its-disk", "04", {"nas-cluster.sh": [("infodir=/srv/nas/state", "infodir=/var/lib/nfs§")]}),
     ("not-on-its-disk", "04", {"nas-cluster.sh": [("\tdirectory=/srv/nas/projects", "\tdirectory=/srv/nas/project§")]}),
     ("not-on-its-disk", "03", {"60-ha.cnf": [("/var/lib/mysql-ha", "/var/lib/mysql§")]}),
@@ -302,7 +302,7 @@ SEEDED_DEFECTS = [
     ("quorum-device-votes", "07", {"corosync.conf": [("votes: 1", "votes: 2§")]}),
     ("node-names-differ", "02", {"corosync.conf": [("name: db2", "name: dbb2§")]}),
     (
-        "directors-apart",
+        "keepalived-networks-differ",
         "09",
         {
             "lb2/keepalived.conf": [
@@ -310,14 +310,14 @@ SEEDED_DEFECTS = [
             ]
         },
     ),
-    ("directors-differ", "09", {"lb2/keepalived.conf": [("src_ip 172.21.5.12", "src_ip 172.21.5.11§")]}),
+    ("keepalived-instances-differ", "09", {"lb2/keepalived.conf": [("src_ip 172.21.5.12", "src_ip 172.21.5.11§")]}),
     (
-        "not-announced",
+        "keepalived-no-gratuitous-arp",
         "09",
         {"lb1/keepalived.conf": [("virtual_router_id 51", ("virtual_router_id 51\n    garp_master_repeat 0§"))]},
     ),
     (
-        "address-in-two-instances",
+        "keepalived-duplicate-address",
         "09",
         {
             f"lb{number}/keepalived.conf": [
@@ -331,7 +331,7 @@ SEEDED_DEFECTS = [
         },
     ),
     (
-        "preempt-delay-void",
+        "keepalived-preempt-delay-ignored",
         "09",
         {
             "lb1/keepalived.conf": [
@@ -342,11 +342,11 @@ SEEDED_DEFECTS = [
             ]
         },
     ),
-    ("ping-itself", "08", {f"{name}/ha.cf": [("192.168.77.1\n", "192.168.77.50§\n")] for name in ("alpha", "beta")}),
-    ("no-such-key", "08", {f"{name}/authkeys": [("auth 2", "auth 1§")] for name in ("alpha", "beta")}),
-    ("cman-incomplete", "10", {"cluster.conf": [('"ilo-gamma"/>', '"ilo-gama"/>§')]}),
+    ("heartbeat-ping-targets-cluster", "08", {f"{name}/ha.cf": [("192.168.77.1\n", "192.168.77.50§\n")] for name in ("alpha", "beta")}),
+    ("heartbeat-auth-key-missing", "08", {f"{name}/authkeys": [("auth 2", "auth 1§")] for name in ("alpha", "beta")}),
+    ("cman-incomplete-fencing-or-link", "10", {"cluster.conf": [('"ilo-gamma"/>', '"ilo-gama"/>§')]}),
     (
-        "cman-incomplete",
+        "cman-incomplete-fencing-or-link",
         "10",
         {"cluster.conf": [('<altname name="gamma-hb2.example.com"/>', ""), ('nodeid="3"', '§nodeid="3"')]},
     ),
@@ -388,8 +388,8 @@ SEEDED_DEFECTS = [
             ]
         },
     ),
-    ("replicas-not-told", "01", {"crm.txt": [("location l-fence-alpha", REPLICAS.replace("notify=true", "§"))]}),
-    ("replicas-not-told", "01", {"crm.txt": [("location l-fence-alpha", REPLICAS.replace('beta"', 'bta"§'))]}),
+    ("promotable-database-settings", "01", {"crm.txt": [("location l-fence-alpha", REPLICAS.replace("notify=true", "§"))]}),
+    ("promotable-database-settings", "01", {"crm.txt": [("location l-fence-alpha", REPLICAS.replace('beta"', 'bta"§'))]}),
     ("word-unknown", "05", {"setup.sh": [("no-quorum-policy", "no-quorum-polcy§")]}),
     ("word-unknown", "05", {"setup.sh": [("=freeze", "=freez§")]}),
     ("word-unknown", "01", {"crm.txt": [("failure-timeout", "failure-timout§")]}),
@@ -413,9 +413,9 @@ SEEDED_DEFECTS = [
     ),
     ("quorum-device-inside", "07", {"corosync.conf": [("10.50.1.9", "10.50.3.20§")]}),
     ("corosync-refuses", "03", {"corosync.conf": [("ip_version: ipv4", "ip_version: ipv6§")]}),
-    ("virtual-server-elsewhere", "09", {f"lb{number}/keepalived.conf": [("$", LVS)] for number in (1, 2)}),
+    ("lvs-address-not-a-vip", "09", {f"lb{number}/keepalived.conf": [("$", LVS)] for number in (1, 2)}),
     (
-        "sync-group-unknown",
+        "keepalived-sync-group-unknown-member",
         "09",
         {f"lb{number}/keepalived.conf": [("        PUBLIC6\n", "        PUBLIC7§\n")] for number in (1, 2)},
     ),
@@ -426,7 +426,7 @@ SEEDED_DEFECTS = [
     ("mount-loses-writes", "01", {"crm.txt": [("noatime", "§noatime,nobarrier")]}),
     ("mount-loses-writes", "08", {f"{name}/haresources": [("rw,hard", "§rw,soft")] for name in ("alpha", "beta")}),
     (
-        "quorum-disk-never-votes",
+        "quorum-disk-min-score-too-high",
         "10",
         {
             "cluster.conf": [
@@ -458,7 +458,7 @@ SEEDED_DEFECTS = [
         },
     ),
     (
-        "haresources-twice",
+        "haresources-duplicate-address",
         "08",
         {f"{name}/haresources": [("alpha 192.168.77.50", "alpha 192.168.77.11§")] for name in ("alpha", "beta")},
     ),
@@ -470,18 +470,18 @@ SEEDED_DEFECTS = [
             for name in ("alpha", "beta")
         },
     ),
-    ("check-of-nothing", "09", {"checks.conf": [("/check_haproxy.sh", "/chk_haproxy.sh§")]}),
+    ("keepalived-broken-check", "09", {"checks.conf": [("/check_haproxy.sh", "/chk_haproxy.sh§")]}),
     (
-        "check-of-nothing",
+        "keepalived-broken-check",
         "09",
         {
             "check_haproxy.sh": [("|| exit 1", "")],
             "check_gateway.sh": [('exec ping -c 1 -W 1 -q "$1" >/dev/null 2>&1', "exit 0§")],
         },
     ),
-    ("check-of-nothing", "09", {"check_haproxy.sh": [(":8404", ":8405§")]}),
-    ("proxy-without-check", "09", {"haproxy.cfg": [("$", "\nbackend half\n    server a§\n    server b§\n")]}),
-    ("proxy-server-twice", "09", {"haproxy.cfg": [("app2 172.21.6.22", "§app2 172.21.6.21")]}),
+    ("keepalived-broken-check", "09", {"check_haproxy.sh": [(":8404", ":8405§")]}),
+    ("haproxy-server-without-check", "09", {"haproxy.cfg": [("$", "\nbackend half\n    server a§\n    server b§\n")]}),
+    ("haproxy-duplicate-server", "09", {"haproxy.cfg": [("app2 172.21.6.22", "§app2 172.21.6.21")]}),
     ("cman-wrong-bmc", "10", {"cluster.conf": [("192.168.12.103", "§192.168.12.102")]}),
     (
         "cman-wrong-bmc",
@@ -495,7 +495,7 @@ SEEDED_DEFECTS = [
     ),
     ("cman-fences-at-boot", "10", {"cluster.conf": [('post_join_delay="30"', '§post_join_delay="0"')]}),
     (
-        "cman-listens-elsewhere",
+        "cman-wrong-listen-address",
         "10",
         {"cluster.conf": [('listen_address="192.168.10.210"', '§listen_address="192.168.10.211"')]},
     ),
@@ -545,8 +545,8 @@ SEEDED_DEFECTS = [
             ]
         },
     ),
-    ("galera-not-whole", "01", {"crm.txt": [("location l-fence-alpha", GALERA.replace("promoted-max=2", "§"))]}),
-    ("galera-not-whole", "01", {"crm.txt": [("location l-fence-alpha", GALERA.replace('beta"', 'bta"§'))]}),
+    ("galera-missing-members", "01", {"crm.txt": [("location l-fence-alpha", GALERA.replace("promoted-max=2", "§"))]}),
+    ("galera-missing-members", "01", {"crm.txt": [("location l-fence-alpha", GALERA.replace('beta"', 'bta"§'))]}),
     ("ers-beside-ascs", "01", {"crm.txt": [("location l-fence-alpha", SAP.replace("-5000", "§5000"))]}),
     (
         "ers-beside-ascs",
@@ -575,7 +575,7 @@ SEEDED_DEFECTS = [
         {"setup.sh": [("start scratch-clone then spool-clone", "start spool-clone then scratch-clone§")]},
     ),
     (
-        "real-server-wrong",
+        "lvs-invalid-real-server",
         "09",
         {
             f"lb{number}/keepalived.conf": [
@@ -585,7 +585,7 @@ SEEDED_DEFECTS = [
         },
     ),
     (
-        "real-server-wrong",
+        "lvs-invalid-real-server",
         "09",
         {
             f"lb{number}/keepalived.conf": [("$", LVS.replace("5.11 443 {§", (f"5.10 443 {{\n    lvs_method {forwarding}")))]
@@ -603,7 +603,7 @@ SEEDED_DEFECTS = [
         },
     ),
     ("no-other-node", "01", {"crm.txt": [("\tstonith-enabled", "\tsymmetric-cluster=false §stonith-enabled")]}),
-    ("address-wrong", "01", {"crm.txt": [("cidr_netmask=24", "cidr_netmask=240§")]}),
+    ("invalid-address-or-netmask", "01", {"crm.txt": [("cidr_netmask=24", "cidr_netmask=240§")]}),
     (
         "missing-timeout",
         "01",
@@ -698,7 +698,7 @@ SEEDED_DEFECTS = [
     ("disk-misspelt", "01", {"crm.txt": [("fstype=ext4", "fstype=etx4§")]}),
     ("disk-misspelt", "01", {"crm.txt": [('"iqn.2019', '"ign.2019§')]}),
     ("disk-misspelt", "08", {f"{name}/haresources": [("::nfs", "::xfs§")] for name in ("alpha", "beta")}),
-    ("serves-its-own-node", "01", {"sites-available-intraweb.conf": [("$", "Listen 127.0.0.1:80§\n")]}),
+    ("application-loopback-only", "01", {"sites-available-intraweb.conf": [("$", "Listen 127.0.0.1:80§\n")]}),
     (
         "sbd-disks",
         "06",
@@ -713,7 +713,7 @@ SEEDED_DEFECTS = [
     ),
     ("exported-twice", "04", {"exports": [("$", "/srv/nas/home 10.40.120.0/24(rw)§\n")]}),
     (
-        "check-of-nothing",
+        "keepalived-broken-check",
         "09",
         {"checks.conf": [('"/etc/keepalived/check_haproxy.sh"', ('"killall -0 haproxy || exit 1"§'))]},
     ),
@@ -732,7 +732,7 @@ SEEDED_DEFECTS = [
         },
     ),
     ("heartbeat-auth", "08", {f"{name}/authkeys": [(" Zs8-ftp-pair-0117", "§")] for name in ("alpha", "beta")}),
-    ("address-wrong", "01", {"crm.txt": [("ip=10.20.4.80", "ip=10.20.4.80/24§")]}),
+    ("invalid-address-or-netmask", "01", {"crm.txt": [("ip=10.20.4.80", "ip=10.20.4.80/24§")]}),
     ("word-unknown", "01", {"crm.txt": [("\tstonith-enabled", "\tmigration-threshold=3§ stonith-enabled")]}),
     (
         "nobody-fences",
@@ -746,7 +746,7 @@ SEEDED_DEFECTS = [
     ),
     ("sbd-not-running", "01", {"crm.txt": [("\tstonith-enabled", "\tstonith-watchdog-timeout=10§ stonith-enabled")]}),
     (
-        "ipfail-alone",
+        "heartbeat-ipfail-incomplete",
         "08",
         {
             f"{name}/ha.cf": [
@@ -757,7 +757,7 @@ SEEDED_DEFECTS = [
         },
     ),
     (
-        "check-of-nothing",
+        "keepalived-broken-check",
         "09",
         {"checks.conf": [('"/etc/keepalived/check_haproxy.sh"', ('"systemctl restart haproxy"§'))]},
     ),
@@ -771,11 +771,11 @@ SEEDED_DEFECTS = [
         "07",
         {"crm.txt": [("primitive vcenter", "¤primitive vcenter"), ("ip=vcenter.example.net", "§")]},
     ),
-    ("cman-incomplete", "10", {"cluster.conf": [('name="pdu1" port="1" action="off"', 'name="pdu1" action="off"§')]}),
-    ("cman-incomplete", "10", {"cluster.conf": [('"ilo-beta" agent="fence_ilo4"', '"ilo-beta"§')]}),
+    ("cman-incomplete-fencing-or-link", "10", {"cluster.conf": [('name="pdu1" port="1" action="off"', 'name="pdu1" action="off"§')]}),
+    ("cman-incomplete-fencing-or-link", "10", {"cluster.conf": [('"ilo-beta" agent="fence_ilo4"', '"ilo-beta"§')]}),
     ("drbd-refuses", "02", {"drbd.d/pgdata.res": [("address 172.20.20.2:7788;", ""), ("on db2 {", "on db2 {§")]}),
     (
-        "weight-cannot-matter",
+        "keepalived-ineffective-weight",
         "09",
         {"lb2/keepalived.conf": [("    sync_group_tracking_weight\n", ""), ("vrrp_sync_group", "§vrrp_sync_group")]},
     ),
@@ -786,10 +786,10 @@ SEEDED_DEFECTS = [
     ),
     ("colocation-not-mandatory", "06", {"cib.xml": [('score="2000" rsc="rsc_ip', 'score="500" §rsc="rsc_ip')]}),
     ("fencing-late", "01", {"crm.txt": [("pcmk_delay_base=8s", "pcmk_delay_base=8min§")]}),
-    ("address-wrong", "01", {"crm.txt": [("cidr_netmask=24", "cidr_netmask=2§")]}),
+    ("invalid-address-or-netmask", "01", {"crm.txt": [("cidr_netmask=24", "cidr_netmask=2§")]}),
     ("sbd-watchdog-short", "06", {"sbd-dump.txt": [("(watchdog) : 20", "(watchdog) : 2§")]}),
     (
-        "keepalived-word-unknown",
+        "keepalived-unknown-keyword",
         "09",
         {
             "lb1/keepalived.conf": [
@@ -798,9 +798,9 @@ SEEDED_DEFECTS = [
         },
     ),
     ("drbd-word-unknown", "02", {"drbd.d/global_common.conf": [("c-max-rate 200M", "c-max-rat 200M§")]}),
-    ("proxy-word-unknown", "09", {"haproxy.cfg": [("balance roundrobin", "balanse roundrobin§")]}),
+    ("haproxy-unknown-keyword", "09", {"haproxy.cfg": [("balance roundrobin", "balanse roundrobin§")]}),
     (
-        "cman-word-unknown",
+        "cman-unknown-attribute",
         "10",
         {
             "cluster.conf": [
@@ -830,7 +830,7 @@ SEEDED_DEFECTS = [
             ]
         },
     ),
-    ("node-file-wrong", "06", {"sysconfig-sbd": [("SBD_OPTS=", "SBD_WATCHDOG=no§")]}),
+    ("harmful-node-setting", "06", {"sysconfig-sbd": [("SBD_OPTS=", "SBD_WATCHDOG=no§")]}),
     ("exported-to-nobody", "04", {"nas-cluster.sh": [("=10.40.130.0/24", "=10.40.13.0/24§")]}),
     (
         "no-monitor",
@@ -877,9 +877,9 @@ SEEDED_DEFECTS = [
             ]
         },
     ),
-    ("node-file-wrong", "01", {"logind.conf": [("$", "# logind.conf\nHandlePowerKey=poweroff§\n")]}),
-    ("node-file-wrong", "05", {"dlm.conf": [("$", "# dlm.conf\nenable_fencing=0§\n")]}),
-    ("node-file-wrong", "06", {"sysconfig-sbd": [("=always", "=allways§")]}),
+    ("harmful-node-setting", "01", {"logind.conf": [("$", "# logind.conf\nHandlePowerKey=poweroff§\n")]}),
+    ("harmful-node-setting", "05", {"dlm.conf": [("$", "# dlm.conf\nenable_fencing=0§\n")]}),
+    ("harmful-node-setting", "06", {"sysconfig-sbd": [("=always", "=allways§")]}),
     ("nfs-waits", "04", {"nfs.conf": [("grace-time=20", "grace-time=300§")]}),
     ("nfs-waits", "04", {"nfs.conf": [("threads=16", "host=10.40.120.1§")]}),
     ("volume-group-at-boot", "01", {"lvm.conf": [("$", 'auto_activation_volume_list = [ "vg_web" ]§\n')]}),
@@ -971,7 +971,7 @@ SEEDED_DEFECTS = [
         },
     ),
     (
-        "hana-hook-not-allowed",
+        "hana-hook-sudoers",
         "06",
         {
             "sudoers": [
@@ -980,7 +980,7 @@ SEEDED_DEFECTS = [
         },
     ),
     *(
-        ("listens-elsewhere", "08", {"vsftpd.conf": [("pasv_min", f"pasv_address={address}§\npasv_min")]})
+        ("listens-on-wrong-address", "08", {"vsftpd.conf": [("pasv_min", f"pasv_address={address}§\npasv_min")]})
         for address in ("192.168.77.11", "192.168.77.199")
     ),
     (
@@ -992,14 +992,14 @@ SEEDED_DEFECTS = [
         },
     ),
     (
-        "proxied-to-nobody",
+        "proxy-wrong-backend-port",
         "07",
         {
             "nginx-forge.conf": [(":3000", ":3001§")],
             "app.ini": [("$", "# /etc/gitea/app.ini\n[server]\nHTTP_PORT = 3000¤\n")],
         },
     ),
-    ("proxied-to-nobody", "07", {"nginx-forge.conf": [(":3000", ":3001§")]}),
+    ("proxy-wrong-backend-port", "07", {"nginx-forge.conf": [(":3000", ":3001§")]}),
     (
         "starts-before-its-disk",
         "07",
@@ -1023,7 +1023,7 @@ SEEDED_DEFECTS = [
         },
     ),
     (
-        "samba-shut-in",
+        "samba-not-listening-on-vip",
         "01",
         {
             "smb.conf": [
@@ -1044,7 +1044,7 @@ SEEDED_DEFECTS = [
         },
     ),
     (
-        "started-beside",
+        "started-outside-cluster",
         "01",
         {
             "httpd": [
@@ -1113,7 +1113,7 @@ SEEDED_DEFECTS = [
     ),
     ("page-not-there", "01", {"crm.txt": [("http://127.0.0.1", "http://alpha§")]}),
     (
-        "filtered-out",
+        "firewall-blocks-cluster-traffic",
         "01",
         {
             "rules.v4": [
@@ -1126,7 +1126,7 @@ SEEDED_DEFECTS = [
         },
     ),
     (
-        "filtered-out",
+        "firewall-blocks-cluster-traffic",
         "02",
         {
             "nftables.conf": [
@@ -1139,11 +1139,11 @@ SEEDED_DEFECTS = [
         },
     ),
     (
-        "nodes-alike",
+        "duplicate-node-identity",
         "01",
         {f"{node}/initiatorname.iscsi": [("$", "InitiatorName=iqn.2020-01.net.x:1§\n")] for node in ("alpha", "beta")},
     ),
-    ("folder-misspelt", "08", {"vsftpd.conf": [("/srv/ftp", "§/srv/ftpp")]}),
+    ("misspelt-application-path", "08", {"vsftpd.conf": [("/srv/ftp", "§/srv/ftpp")]}),
     *(
         ("value-voids", "01", {"crm.txt": [("\tstonith-enabled", f"\t{option} §stonith-enabled")]})
         for option in ("cluster-recheck-interval=0", "cluster-recheck-interval=0min", "stonith-max-attempts=1")
@@ -1207,7 +1207,7 @@ SEEDED_DEFECTS = [
         {"postgresql.conf": [("$", "archive_command = 'test ! -f /var/lib/wal/%f && cp %p /var/lib/wal/%f'§\n")]},
     ),
     (
-        "port-twice",
+        "port-conflict",
         "07",
         {
             "crm.txt": [
@@ -1221,8 +1221,8 @@ SEEDED_DEFECTS = [
             "ports.conf": [("$", "# /etc/apache2/ports.conf\nListen 80§\n")],
         },
     ),
-    ("proxied-to-one-node", "07", {"nginx-forge.conf": [("127.0.0.1", "10.50.1.11§")]}),
-    ("galera-of-two", "01", {"crm.txt": [("location l-fence-alpha", GALERA.replace("two_node_mode=true", "§"))]}),
+    ("proxy-backend-fixed-address", "07", {"nginx-forge.conf": [("127.0.0.1", "10.50.1.11§")]}),
+    ("galera-two-node-no-arbitrator", "01", {"crm.txt": [("location l-fence-alpha", GALERA.replace("two_node_mode=true", "§"))]}),
     (
         "not-on-its-disk",
         "01",
@@ -1238,9 +1238,9 @@ SEEDED_DEFECTS = [
             "smb.conf": [("$", "# /etc/samba/smb.conf\n[global]\nprivate dir = /var/lib/samba/private§\n")],
         },
     ),
-    ("node-file-wrong", "02", {"postgresql.conf": [("$", "recovery_target_timeline = 'current'§\n")]}),
+    ("harmful-node-setting", "02", {"postgresql.conf": [("$", "recovery_target_timeline = 'current'§\n")]}),
     (
-        "port-twice",
+        "port-conflict",
         "07",
         {
             "crm.txt": [("systemd:gitea", "systemd:tomcat9")],
@@ -1248,8 +1248,8 @@ SEEDED_DEFECTS = [
             "server.xml": [("$", '<Server port="8005" shutdown="SHUTDOWN">§\n<Connector port="8080"/>\n</Server>\n')],
         },
     ),
-    ("nobody-let-in", "08", {"vsftpd.conf": [("=30100", "=3010§"), ("pasv_min", "¤pasv_min")]}),
-    ("nobody-let-in", "08", {"vsftpd.conf": [("listen=YES", "listen=NO§")]}),
+    ("unusable-listen-settings", "08", {"vsftpd.conf": [("=30100", "=3010§"), ("pasv_min", "¤pasv_min")]}),
+    ("unusable-listen-settings", "08", {"vsftpd.conf": [("listen=YES", "listen=NO§")]}),
     ("value-voids", "01", {"crm.txt": [("pcmk_host_list=beta", "pcmk_reboot_action=status pcmk_host_list=beta§")]}),
     (
         "colocation-without-order",
@@ -1263,22 +1263,22 @@ SEEDED_DEFECTS = [
     ),
     ("sbd-disks", "06", {"sysconfig-sbd": [("sbd0c", "sbd0b§")]}),
     *(
-        ("address-wrong", "01", {"crm.txt": [("params ip=10.20.4.80", f"params ip=10.20.4.{last}§")]})
+        ("invalid-address-or-netmask", "01", {"crm.txt": [("params ip=10.20.4.80", f"params ip=10.20.4.{last}§")]})
         for last in (0, 255)
     ),
     ("drbd-words", "02", {"drbd.d/pgdata.res": [("cram-hmac-alg", "ko-count 0;§ cram-hmac-alg")]}),
     ("drbd-hosts", "02", {"drbd.d/pgdata.res": [("172.20.20.2:7788;", "127.0.0.1:7788;§")]}),
     (
-        "cman-value-voids",
+        "cman-harmful-value",
         "10",
         {"cluster.conf": [('"192.168.10.210/24" monitor_link="1"', '§"192.168.10.210/24" monitor_link="0"')]},
     ),
     *(
-        ("node-file-wrong", "03", {"60-ha.cnf": [("$", f"{line}§\n")]})
+        ("harmful-node-setting", "03", {"60-ha.cnf": [("$", f"{line}§\n")]})
         for line in ("innodb_force_recovery = 4", "read_only = ON")
     ),
     (
-        "node-file-wrong",
+        "harmful-node-setting",
         "05",
         {"setup.sh": [("# job", "mkfs.gfs2 -p lock_nolock -j 3 -t render:scratch /dev/x§\n# job")]},
     ),

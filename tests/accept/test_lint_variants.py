@@ -113,9 +113,9 @@ DEFECT_VARIANTS = [
             ]
         },
     ),
-    ("directors-differ", "keepalived", {"lb2/keepalived.conf": [("advert_int 1", "advert_int 3")]}),
+    ("keepalived-instances-differ", "keepalived", {"lb2/keepalived.conf": [("advert_int 1", "advert_int 3")]}),
     (
-        "directors-differ",
+        "keepalived-instances-differ",
         "keepalived",
         {
             "lb2/keepalived.conf": [
@@ -130,7 +130,7 @@ DEFECT_VARIANTS = [
     ("database-not-durable", "database", {"postgresql.conf": [("fsync = on", "synchronous_commit = 'off'")]}),
     # Directors match instances by router id, whatever their names.
     (
-        "weight-cannot-matter",
+        "keepalived-ineffective-weight",
         "keepalived",
         {
             "lb2/keepalived.conf": [("vrrp_instance V", "vrrp_instance W")],
@@ -138,11 +138,11 @@ DEFECT_VARIANTS = [
         },
     ),
     (
-        "directors-differ",
+        "keepalived-instances-differ",
         "keepalived",
         {"lb2/keepalived.conf": [("vrrp_instance V", "vrrp_instance W"), ("10.1.4.80", "10.1.4.81")]},
     ),
-    ("unknown-check", "keepalived", {"lb1/keepalived.conf": [("vrrp_script web", "vrrp_script www")]}),
+    ("keepalived-undefined-check", "keepalived", {"lb1/keepalived.conf": [("vrrp_script web", "vrrp_script www")]}),
     ("colocation-without-role", "drbd", {"crm.txt": [("inf: g ms:Promoted", "inf: ( g ) ( ms )")]}),
     ("promoted-without-order", "drbd", {"crm.txt": [("ms:promote g:start", "( ms ) ( g )")]}),
     (
@@ -716,14 +716,14 @@ def test_a_line_that_affects_many_resources_is_reported_once():
 
 def test_a_single_keepalived_file_implies_an_identical_peer():
     text = KEEPALIVED.replace("state BACKUP", "state BACKUP\n    nopreempt")
-    assert [diagnostic.rule for diagnostic in diagnose({"keepalived.conf": text})] == ["weight-cannot-matter"]
+    assert [diagnostic.rule for diagnostic in diagnose({"keepalived.conf": text})] == ["keepalived-ineffective-weight"]
     assert diagnose({"keepalived.conf": KEEPALIVED}) == []
 
 
 def test_a_conditional_line_implies_a_second_director():
     text = KEEPALIVED.replace("priority 150", "priority 100\n    @first priority 150").replace("-60", "-20")
     assert len(parse_config({"keepalived.conf": text}).keepalived) == 2
-    assert [diagnostic.rule for diagnostic in diagnose({"keepalived.conf": text})] == ["weight-cannot-matter"]
+    assert [diagnostic.rule for diagnostic in diagnose({"keepalived.conf": text})] == ["keepalived-ineffective-weight"]
 
 
 @pytest.mark.parametrize(
@@ -966,9 +966,9 @@ def test_a_check_that_stops_keepalived_needs_no_weight():
     files = with_changes(
         "keepalived", {f"lb{number}/keepalived.conf": [("weight -60", "weight -5")] for number in (1, 2)}
     )
-    assert "weight-cannot-matter" in {diagnostic.rule for diagnostic in diagnose(files)}
+    assert "keepalived-ineffective-weight" in {diagnostic.rule for diagnostic in diagnose(files)}
     files["lb1/check"] = files["lb2/check"] = "#!/bin/sh\npidof mysqld || systemctl stop keepalived\n"
-    assert "weight-cannot-matter" not in {diagnostic.rule for diagnostic in diagnose(files)}
+    assert "keepalived-ineffective-weight" not in {diagnostic.rule for diagnostic in diagnose(files)}
 
 
 def test_a_check_of_the_floating_address_is_reported():
@@ -976,9 +976,9 @@ def test_a_check_of_the_floating_address_is_reported():
         "keepalived",
         {f"lb{number}/keepalived.conf": [("/bin/check", "/usr/bin/curl -f http://10.1.4.80/")] for number in (1, 2)},
     )
-    assert "check-pings-itself" in {diagnostic.rule for diagnostic in diagnose(files)}
+    assert "keepalived-check-targets-cluster" in {diagnostic.rule for diagnostic in diagnose(files)}
     files = {name: text.replace("http://10.1.4.80/", "http://127.0.0.1/") for name, text in files.items()}
-    assert "check-pings-itself" not in {diagnostic.rule for diagnostic in diagnose(files)}
+    assert "keepalived-check-targets-cluster" not in {diagnostic.rule for diagnostic in diagnose(files)}
 
 
 def test_the_same_unit_in_two_services_is_in_both_of_them():
@@ -990,7 +990,7 @@ def test_the_same_unit_in_two_services_is_in_both_of_them():
 
 def test_a_director_that_starts_the_service_need_not_track_it():
     files = with_changes("keepalived", {"lb2/keepalived.conf": [("    track_script {\n        web\n    }\n", "")]})
-    assert "check-on-some-only" in {diagnostic.rule for diagnostic in diagnose(files)}
+    assert "keepalived-tracked-checks-differ" in {diagnostic.rule for diagnostic in diagnose(files)}
     files = with_changes(
         "keepalived",
         {
@@ -999,7 +999,7 @@ def test_a_director_that_starts_the_service_need_not_track_it():
             ]
         },
     )
-    assert "check-on-some-only" not in {diagnostic.rule for diagnostic in diagnose(files)}
+    assert "keepalived-tracked-checks-differ" not in {diagnostic.rule for diagnostic in diagnose(files)}
 
 
 def test_a_truncated_device_address_is_not_taken_for_swapped():

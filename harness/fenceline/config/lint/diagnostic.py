@@ -41,7 +41,7 @@ SHOWN_BY_COLD_START = "all nodes lose their power, and one starts alone"
 SHOWN_BY_NOTHING = "no scenario: all nodes of the test cluster use the first file"
 
 #: Rules that report only that two files differ.
-_DIFFERENCE_RULES = ("copies-differ", "corosync-differs", "haresources-differ")
+_DIFFERENCE_RULES = ("file-copies-differ", "corosync-differs", "haresources-differ")
 _RULE_SEPARATOR = ", "
 
 Severity = Literal["error", "note"]

@@ -137,7 +137,7 @@ def crm_rejection_reason(statement: str) -> str:
     if keyword not in _CRM_STATEMENTS:
         return f"the statement {keyword!r} is not on the allow list"
     if not statement.replace("\t", " ").isprintable() or statement.rstrip().endswith("\\"):
-        return "it does not end with its line"
+        return "it has a control character or continues on the next line"
     if keyword == "xml":
         return _xml_rejection_reason(statement.strip().removeprefix("xml"))
     if keyword in ("primitive", "rsc_template"):

@@ -46,7 +46,7 @@ _ATTRIBUTES_BY_TAG = {
 }
 
 
-@rule("cman-told-less", "cluster.conf(5); the agents' metadata: required parameters", SHOWN_BY_POWER_LOSS)
+@rule("cman-missing-attribute", "cluster.conf(5); the agents' metadata: required parameters", SHOWN_BY_POWER_LOSS)
 def check_required_attributes(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A resource or fence device in cluster.conf lacks a required attribute, or has force_unmount off."""
     if config.cluster_conf is None:
@@ -92,7 +92,7 @@ def check_required_attributes(config: SourceConfig, _budget: float) -> Iterator[
             )
 
 
-@rule("cman-word-unknown", "cluster.conf(5); ccs_config_validate(8)", SHOWN_BY_POWER_LOSS)
+@rule("cman-unknown-attribute", "cluster.conf(5); ccs_config_validate(8)", SHOWN_BY_POWER_LOSS)
 def check_cman_attributes(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """An attribute in cluster.conf is misspelt."""
     if config.cluster_conf is None:

@@ -26,7 +26,7 @@ def cman_unknown_domain(config: SourceConfig, _budget: float) -> Iterator[Diagno
             )
     known = {element.get("name") for element in root.walk() if element.tag == "clusternode"}
     for element in domains.values() if known else ():
-        # cman-one-node checks restricted domains
+        # cman-single-node-domain checks restricted domains
         for node in element.all("failoverdomainnode") if element.get("restricted") != "1" else ():
             if node.get("name") not in known:
                 yield diagnostic_at(
@@ -38,7 +38,7 @@ def cman_unknown_domain(config: SourceConfig, _budget: float) -> Iterator[Diagno
                 )
 
 
-@rule("cman-one-node", "Red Hat, Cluster Administration (RHEL 6), failover domains: restricted", SHOWN_BY_POWER_LOSS)
+@rule("cman-single-node-domain", "Red Hat, Cluster Administration (RHEL 6), failover domains: restricted", SHOWN_BY_POWER_LOSS)
 def check_restricted_domains(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A restricted failover domain allows a service on only one node.
 

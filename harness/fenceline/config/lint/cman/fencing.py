@@ -62,7 +62,7 @@ def cman_not_fenced(config: SourceConfig, _budget: float) -> Iterator[Diagnostic
 
 
 @rule(
-    "cman-no-delay",
+    "cman-no-fencing-delay",
     "Red Hat, Cluster Administration (RHEL 6), two-node clusters: delay of a fence device",
     SHOWN_BY_PARTITION,
 )
@@ -110,7 +110,7 @@ def check_fencing_delay(config: SourceConfig, _budget: float) -> Iterator[Diagno
 
 
 @rule(
-    "cman-supplies-apart",
+    "cman-dual-power-supply-order",
     "Red Hat, Cluster Administration (RHEL 6), dual power supplies: all outlets off, then all on",
     SHOWN_BY_NOTHING,
 )
@@ -217,7 +217,7 @@ def cman_wrong_bmc(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]
                 )
 
 
-@rule("cman-incomplete", "cluster.conf(5): fencedevice, altname", SHOWN_BY_POWER_LOSS)
+@rule("cman-incomplete-fencing-or-link", "cluster.conf(5): fencedevice, altname", SHOWN_BY_POWER_LOSS)
 def check_fence_devices_and_links(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A fence device is undefined or lacks its agent or outlet, or a node lacks the second link."""
     if config.cluster_conf is None:

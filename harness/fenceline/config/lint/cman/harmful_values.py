@@ -27,7 +27,7 @@ _CMAN_ATTRIBUTES = {
 
 
 @rule(
-    "cman-value-voids",
+    "cman-harmful-value",
     "the fencing agent's manual: action; cluster.conf(5): totem; ip.sh: monitor_link",
     SHOWN_BY_POWER_LOSS,
 )

@@ -11,7 +11,7 @@ from fenceline.config.source.source_config import SourceConfig
 _MAX_CLUSTER_NAME_LENGTH = 15
 
 
-@rule("cman-refuses", "cluster.conf(5): name, nodeid", SHOWN_BY_NOTHING)
+@rule("cman-invalid-name-or-nodeid", "cluster.conf(5): name, nodeid", SHOWN_BY_NOTHING)
 def check_cman_node_list(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """cman rejects cluster.conf: a node name or nodeid is duplicated or missing, or the cluster name is too long."""
     if config.cluster_conf is None:
@@ -51,7 +51,7 @@ def check_cman_node_list(config: SourceConfig, _budget: float) -> Iterator[Diagn
                 )
 
 
-@rule("cman-no-multicast", "cluster.conf(5), multicast: addr", SHOWN_BY_PARTITION)
+@rule("cman-invalid-multicast-address", "cluster.conf(5), multicast: addr", SHOWN_BY_PARTITION)
 def check_multicast_address(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """cman's multicast address is not a multicast group."""
     if config.cluster_conf is None:

@@ -42,7 +42,7 @@ def cman_two_node(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
         )
 
 
-@rule("quorum-disk-never-votes", "qdisk(5): min_score, heuristic", SHOWN_BY_PARTITION)
+@rule("quorum-disk-min-score-too-high", "qdisk(5): min_score, heuristic", SHOWN_BY_PARTITION)
 def check_min_score(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """The heuristics of a quorum disk cannot reach min_score."""
     if config.cluster_conf is None:
@@ -62,7 +62,7 @@ def check_min_score(config: SourceConfig, _budget: float) -> Iterator[Diagnostic
             )
 
 
-@rule("quorum-disk-slower", "qdisk(5), Quorum Disk Timings", SHOWN_BY_PARTITION)
+@rule("quorum-disk-slower-than-token", "qdisk(5), Quorum Disk Timings", SHOWN_BY_PARTITION)
 def check_token_timeout(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """The token timeout is shorter than the time that the quorum disk needs to decide."""
     if config.cluster_conf is None:

@@ -38,7 +38,7 @@ def _integer(element: Element, attribute: str, default: int) -> int:
 
 
 @rule(
-    "quorum-disk-asks-itself",
+    "quorum-disk-misconfigured",
     "qdisk(5), heuristic: ping a host outside the cluster, such as a router",
     SHOWN_BY_PARTITION,
 )
@@ -169,7 +169,7 @@ def check_unfence_missing(config: SourceConfig, _budget: float) -> Iterator[Diag
 
 
 @rule(
-    "cman-path-left",
+    "cman-storage-path-not-fenced",
     "Red Hat, Cluster Administration (RHEL 6), fabric fencing with redundant paths",
     SHOWN_BY_PARTITION,
 )
@@ -230,7 +230,7 @@ _STORAGE_SCRIPT = re.compile("clvm|lvm|gfs|dlm|iscsi|multipath|drbd|rpc|mount|ra
 
 
 @rule(
-    "cman-inside-out",
+    "cman-resource-nesting",
     "Red Hat, Cluster Administration (RHEL 6), HA resource behaviour: a parent starts first",
     SHOWN_BY_POWER_LOSS,
 )
@@ -296,7 +296,7 @@ def check_domain_ordered(config: SourceConfig, _budget: float) -> Iterator[Diagn
             )
 
 
-@rule("cman-service-words", "Red Hat, Cluster Administration (RHEL 6), HA services: recovery, depend", SHOWN_BY_KILL)
+@rule("cman-invalid-service-attribute", "Red Hat, Cluster Administration (RHEL 6), HA services: recovery, depend", SHOWN_BY_KILL)
 def check_service_attributes(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A service has an invalid recovery policy or dependency, or is exclusive without a spare node."""
     source, elements = _elements(config)
@@ -332,7 +332,7 @@ def check_service_attributes(config: SourceConfig, _budget: float) -> Iterator[D
             )
 
 
-@rule("cman-other-disk", "a service's files must be on the storage that moves with it", SHOWN_BY_POWER_LOSS)
+@rule("cman-service-storage-mismatch", "a service's files must be on the storage that moves with it", SHOWN_BY_POWER_LOSS)
 def check_service_storage(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A service uses files on another service's disk, or mounts a volume that it does not activate."""
     source, elements = _elements(config)
@@ -414,7 +414,7 @@ def check_duplicate_fsid(config: SourceConfig, _budget: float) -> Iterator[Diagn
             )
 
 
-@rule("cman-guest-of-another", "fence_vmware_soap(8): uuid, port", SHOWN_BY_POWER_LOSS)
+@rule("cman-duplicate-vm-uuid", "fence_vmware_soap(8): uuid, port", SHOWN_BY_POWER_LOSS)
 def check_duplicate_uuid(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """The fence devices of two nodes name the same virtual machine."""
     source, elements = _elements(config)

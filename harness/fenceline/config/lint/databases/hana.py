@@ -40,7 +40,7 @@ def check_replication_hook(config: CibConfig, _budget: float) -> Iterator[Diagno
             )
 
 
-@cib_rule("hana-hook-not-allowed", _HOOK_REFERENCE, SHOWN_BY_REPLICATION_LOSS)
+@cib_rule("hana-hook-sudoers", _HOOK_REFERENCE, SHOWN_BY_REPLICATION_LOSS)
 def check_hook_sudoers(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     """The sudoers entry for the replication hook names a different SAP system."""
     systems = {

@@ -11,7 +11,7 @@ from fenceline.config.source.source_config import CibConfig
 
 
 @cib_rule(
-    "listener-of-another",
+    "oracle-listener-mismatch",
     "ocf_heartbeat_oralsnr(7): sid, home, listener; Oracle Net: listener.ora",
     SHOWN_BY_POWER_LOSS,
 )

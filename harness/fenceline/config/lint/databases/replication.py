@@ -28,7 +28,7 @@ _NEEDS_NOTIFY = ("pgsql", "pgsqlms", "mysql", "mariadb", "redis", "rabbitmq-clus
 _SINGLE_PRIMARY = ("pgsql", "pgsqlms", "mysql", "mariadb", "redis", "db2", "SAPHana", "SAPHanaController")
 
 
-@cib_rule("replicas-not-told", "the agent's metadata: notify=true, node_list", SHOWN_BY_POWER_LOSS)
+@cib_rule("promotable-database-settings", "the agent's metadata: notify=true, node_list", SHOWN_BY_POWER_LOSS)
 def check_promotable_database_settings(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     """A promotable database lacks notify=true, a replication mode, or a correct node_list."""
     cib = config.cib
@@ -68,7 +68,7 @@ def check_promotable_database_settings(config: CibConfig, _budget: float) -> Ite
             )
 
 
-@cib_rule("promoted-twice", "the agent's metadata: one instance is promoted, the others follow it", SHOWN_BY_POWER_LOSS)
+@cib_rule("database-multiple-primaries", "the agent's metadata: one instance is promoted, the others follow it", SHOWN_BY_POWER_LOSS)
 def check_single_primary(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     """A database that supports only one primary is promoted on several nodes."""
     cib = config.cib
@@ -88,7 +88,7 @@ def check_single_primary(config: CibConfig, _budget: float) -> Iterator[Diagnost
 
 
 @cib_rule(
-    "galera-not-whole",
+    "galera-missing-members",
     "ocf_heartbeat_galera(7): wsrep_cluster_address; all instances are promoted",
     SHOWN_BY_POWER_LOSS,
 )
@@ -138,7 +138,7 @@ def check_galera_membership(config: CibConfig, _budget: float) -> Iterator[Diagn
                 )
 
 
-@cib_rule("galera-of-two", "ocf_heartbeat_galera(7): two_node_mode; Galera: pc.weight, garbd", SHOWN_BY_POWER_LOSS)
+@cib_rule("galera-two-node-no-arbitrator", "ocf_heartbeat_galera(7): two_node_mode; Galera: pc.weight, garbd", SHOWN_BY_POWER_LOSS)
 def check_two_node_galera(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     """A two-node Galera cluster has no arbitrator, so the surviving node has no majority."""
     has_tie_breaker = any(re.search(r"\bpc\.(weight|ignore_)|\bgarbd?\b", file.source.text) for file in config.files)
@@ -175,7 +175,7 @@ def _primary_conninfo(line: str) -> dict[str, str]:
 
 
 @cib_rule(
-    "replica-follows-nobody",
+    "postgresql-replication-source",
     "PostgreSQL, Replication: primary_conninfo, wal_level, hot_standby; PAF",
     SHOWN_BY_POWER_LOSS,
 )
@@ -223,7 +223,7 @@ def check_replication_source(config: CibConfig, _budget: float) -> Iterator[Diag
                 )
 
 
-@cib_rule("replica-called-otherwise", "PAF (PostgreSQL Automatic Failover), Quick start: application_name is the node's name", SHOWN_BY_POWER_LOSS)
+@cib_rule("postgresql-application-name", "PAF (PostgreSQL Automatic Failover), Quick start: application_name is the node's name", SHOWN_BY_POWER_LOSS)
 def check_replica_application_name(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     """A replica's application_name is not its node name, so the pgsqlms agent gives it no promotion score."""
     if not any(resource.type == "pgsqlms" for resource in promotable_postgresql(config)):
@@ -256,7 +256,7 @@ def check_replica_application_name(config: CibConfig, _budget: float) -> Iterato
             seen[name] = location
 
 
-@cib_rule("replica-allows-less", "PostgreSQL, Hot Standby, Administrator's Overview", SHOWN_BY_POWER_LOSS)
+@cib_rule("postgresql-limits-differ", "PostgreSQL, Hot Standby, Administrator's Overview", SHOWN_BY_POWER_LOSS)
 def check_replica_limits(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     """A PostgreSQL limit such as max_connections differs between nodes, so one node cannot start as a replica."""
     limits: dict[str, dict[int, str]] = {}
@@ -282,7 +282,7 @@ def check_replica_limits(config: CibConfig, _budget: float) -> Iterator[Diagnost
             )
 
 
-@rule("galera-not-one", "MariaDB, Galera Cluster: wsrep_cluster_name", SHOWN_BY_REAL_SERVER_LOSS)
+@rule("galera-cluster-name-differs", "MariaDB, Galera Cluster: wsrep_cluster_name", SHOWN_BY_REAL_SERVER_LOSS)
 def check_galera_cluster_name(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """The nodes have different values of wsrep_cluster_name."""
     cluster_names = {
@@ -298,7 +298,7 @@ def check_galera_cluster_name(config: SourceConfig, _budget: float) -> Iterator[
 
 
 @rule(
-    "galera-starts-alone",
+    "galera-cluster-address",
     "MariaDB, Galera Cluster: wsrep_cluster_address",
     "all nodes lose their power, and one starts alone",
 )
@@ -348,7 +348,7 @@ def _has_shared_datadir(config: SourceConfig) -> bool:
     )
 
 
-@rule("replicas-alike", "MySQL, Replication: server_id, auto_increment_offset", SHOWN_BY_POWER_LOSS)
+@rule("mysql-replica-identity", "MySQL, Replication: server_id, auto_increment_offset", SHOWN_BY_POWER_LOSS)
 def check_mysql_replica_identity(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """Two replicating MySQL servers have the same server_id or auto_increment_offset, or one lacks log_bin."""
     seen: dict[tuple[str, str], tuple[str, str]] = {}
@@ -413,7 +413,7 @@ def _mysql_settings(config: SourceConfig) -> dict[str, dict[str, tuple[str, str]
 
 
 @rule(
-    "replicas-number-alike", "MySQL, Replication: auto_increment_increment, auto_increment_offset", SHOWN_BY_POWER_LOSS
+    "mysql-auto-increment-collision", "MySQL, Replication: auto_increment_increment, auto_increment_offset", SHOWN_BY_POWER_LOSS
 )
 def check_auto_increment_collision(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """Several MySQL servers accept writes and generate the same auto-increment values."""

@@ -60,7 +60,7 @@ def replica_follows_itself(config: SourceConfig, _budget: float) -> Iterator[Dia
             )
 
 
-@rule("replica-without-password", "redis.conf: requirepass, masterauth", SHOWN_BY_POWER_LOSS)
+@rule("redis-missing-masterauth", "redis.conf: requirepass, masterauth", SHOWN_BY_POWER_LOSS)
 def replica_without_password(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """Redis has requirepass without masterauth, so the primary rejects its replicas."""
     if config.cib is None and any(
@@ -87,7 +87,7 @@ def _server_ports(
     } or {default_port}
 
 
-@rule("check-asks-other-port", "the client's manual: the port; the daemon's own file", SHOWN_BY_KILL)
+@rule("database-check-wrong-port", "the client's manual: the port; the daemon's own file", SHOWN_BY_KILL)
 def check_health_check_port(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A health check connects to a port on which the database does not listen."""
     for client, port_option, file_name, port_setting, default_port in _CLIENTS if config.cib is None else ():

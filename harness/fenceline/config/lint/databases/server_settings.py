@@ -31,7 +31,7 @@ _GALERA_REQUIREMENTS = {
 }
 
 
-@rule("galera-refuses", "MariaDB, Galera Cluster: mandatory options", SHOWN_BY_POWER_LOSS)
+@rule("galera-required-option", "MariaDB, Galera Cluster: mandatory options", SHOWN_BY_POWER_LOSS)
 def check_galera_options(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A MySQL or MariaDB option makes Galera nodes, or statement-based replicas, diverge."""
     has_replicas = config.cib is not None and any(
@@ -54,7 +54,7 @@ def check_galera_options(config: SourceConfig, _budget: float) -> Iterator[Diagn
                 )
 
 
-@rule("galera-for-itself", "MariaDB: bind-address", SHOWN_BY_REAL_SERVER_LOSS)
+@rule("galera-loopback-only", "MariaDB: bind-address", SHOWN_BY_REAL_SERVER_LOSS)
 def check_galera_bind_address(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A proxy connects to database nodes that listen only on loopback."""
     is_proxied = any(
@@ -73,7 +73,7 @@ def check_galera_bind_address(config: SourceConfig, _budget: float) -> Iterator[
 
 
 @cib_rule(
-    "replica-not-let-in",
+    "postgresql-replica-rejected",
     "PostgreSQL: pg_hba.conf, replication; max_wal_senders, synchronous_standby_names",
     SHOWN_BY_POWER_LOSS,
 )
@@ -89,14 +89,15 @@ def check_postgresql_replication(config: CibConfig, _budget: float) -> Iterator[
         entries = [
             (source.at(number), line.partition("#")[0].split()) for source, number, line in numbered_lines([file])
         ]
-        hosts = [
+        # pg_hba.conf: TYPE DATABASE USER ADDRESS METHOD. A local entry has no address.
+        hba_entries = [
             (location, fields)
             for location, fields in entries
-            if len(fields) > 4 and re.match("host", fields[0]) or fields[:1] == ["local"]
+            if (len(fields) > 4 and re.match("host", fields[0])) or fields[:1] == ["local"]
         ]
         replication_entries = [
             (location, fields)
-            for location, fields in hosts
+            for location, fields in hba_entries
             if fields[0] != "local" and "replication" in fields[1].split(",")
         ]
         if databases and len(hba_entries) > 1 and not replication_entries:
@@ -150,7 +151,7 @@ def check_postgresql_replication(config: CibConfig, _budget: float) -> Iterator[
                     )
 
 
-@cib_rule("redis-for-itself", "redis.conf: bind, port; ocf_heartbeat_redis(7): port", SHOWN_BY_POWER_LOSS)
+@cib_rule("redis-harmful-setting", "redis.conf: bind, port; ocf_heartbeat_redis(7): port", SHOWN_BY_POWER_LOSS)
 def check_redis_settings(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     """redis.conf breaks replication, persistence, client access or the agent's monitor."""
     resource = next((candidate for candidate in config.cib.resources if candidate.type == "redis"), None)

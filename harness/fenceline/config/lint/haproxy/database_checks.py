@@ -36,7 +36,7 @@ def _check_paths(section: Section) -> list[tuple[str, str]]:
 
 
 @rule(
-    "proxy-check-of-no-http", "HAProxy, Configuration Manual: option httpchk; server, port", SHOWN_BY_REAL_SERVER_LOSS
+    "haproxy-httpchk-on-database-port", "HAProxy, Configuration Manual: option httpchk; server, port", SHOWN_BY_REAL_SERVER_LOSS
 )
 def check_http_check_on_database_port(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """HAProxy sends an HTTP check to a database port, so it marks all servers as down."""
@@ -68,7 +68,7 @@ def check_http_check_on_database_port(config: SourceConfig, _budget: float) -> I
             )
 
 
-@rule("proxy-writes-to-replicas", "Patroni, REST API: GET /primary", SHOWN_BY_REAL_SERVER_LOSS)
+@rule("haproxy-writes-to-replicas", "Patroni, REST API: GET /primary", SHOWN_BY_REAL_SERVER_LOSS)
 def proxy_writes_to_replicas(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """HAProxy checks only that Patroni members are alive, not which one is the primary."""
     for file in sections(config):

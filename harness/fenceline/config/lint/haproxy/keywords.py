@@ -11,7 +11,7 @@ from fenceline.config.source.source_config import SourceConfig
 from fenceline.config.source.typos import intended_name
 
 
-@rule("proxy-word-unknown", "HAProxy, Configuration Manual: keywords", SHOWN_BY_POWER_LOSS)
+@rule("haproxy-unknown-keyword", "HAProxy, Configuration Manual: keywords", SHOWN_BY_POWER_LOSS)
 def check_haproxy_keywords(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A keyword in haproxy.cfg is misspelt."""
     for section in (

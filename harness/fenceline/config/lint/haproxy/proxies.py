@@ -61,7 +61,7 @@ _SECTIONS = frozenset(
 
 
 @rule(
-    "proxy-not-ready", "HAProxy, Configuration Manual: bind, transparent; ip(7): ip_nonlocal_bind", SHOWN_BY_POWER_LOSS
+    "haproxy-nonlocal-bind", "HAProxy, Configuration Manual: bind, transparent; ip(7): ip_nonlocal_bind", SHOWN_BY_POWER_LOSS
 )
 def check_nonlocal_bind(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A proxy runs on all nodes, but cannot bind to a floating address that its node does not hold.
@@ -164,7 +164,7 @@ def _all_sections(config: SourceConfig) -> Iterator[Section]:
     return (section for file in sections(config) for section in file)
 
 
-@rule("proxy-without-check", "HAProxy, Configuration Manual: server, check", SHOWN_BY_REAL_SERVER_LOSS)
+@rule("haproxy-server-without-check", "HAProxy, Configuration Manual: server, check", SHOWN_BY_REAL_SERVER_LOSS)
 def check_servers_checked(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A server in a backend with several servers has no health check."""
     for section in _all_sections(config):
@@ -182,7 +182,7 @@ def check_servers_checked(config: SourceConfig, _budget: float) -> Iterator[Diag
                 )
 
 
-@rule("proxy-server-twice", "HAProxy, Configuration Manual: server, cookie", SHOWN_BY_REAL_SERVER_LOSS)
+@rule("haproxy-duplicate-server", "HAProxy, Configuration Manual: server, cookie", SHOWN_BY_REAL_SERVER_LOSS)
 def check_duplicate_server(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """Two servers of a backend have the same address or cookie."""
     for section in _all_sections(config):
@@ -203,7 +203,7 @@ def check_duplicate_server(config: SourceConfig, _budget: float) -> Iterator[Dia
                     )
 
 
-@rule("proxy-refuses", "HAProxy, Configuration Manual: use_backend, server, peers", SHOWN_BY_POWER_LOSS)
+@rule("haproxy-invalid-config", "HAProxy, Configuration Manual: use_backend, server, peers", SHOWN_BY_POWER_LOSS)
 def check_references(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """haproxy.cfg has an undefined reference, a duplicate server name, or TLS without a certificate.
 
@@ -299,7 +299,7 @@ def _acls_used(tokens: tuple[str, ...]) -> list[str]:
     return [name.lstrip("!") for name in text.split() if name not in ("or", "||", "!", "and") and '"' not in text]
 
 
-@rule("proxy-modes", "HAProxy, Configuration Manual: mode, bind, timeout, http-check expect", SHOWN_BY_KILL)
+@rule("haproxy-harmful-setting", "HAProxy, Configuration Manual: mode, bind, timeout, http-check expect", SHOWN_BY_KILL)
 def check_modes_and_timeouts(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """HAProxy has mismatched modes, a duplicate bind, a timeout without its unit, or an inverted check."""
     for file in sections(config):
@@ -347,7 +347,7 @@ def check_modes_and_timeouts(config: SourceConfig, _budget: float) -> Iterator[D
 
 
 @rule(
-    "proxy-peer-unknown",
+    "haproxy-unknown-peer",
     "HAProxy, Configuration Manual: peers; -L: a peer is named after its host",
     SHOWN_BY_POWER_LOSS,
 )
@@ -373,7 +373,7 @@ def check_peer_names(config: SourceConfig, _budget: float) -> Iterator[Diagnosti
             )
 
 
-@rule("proxy-asks-itself", "HAProxy, Configuration Manual: bind, server", SHOWN_BY_POWER_LOSS)
+@rule("haproxy-bind-conflict", "HAProxy, Configuration Manual: bind, server", SHOWN_BY_POWER_LOSS)
 def check_proxy_loop(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """HAProxy forwards to itself, competes with a local server for a port, or listens only on loopback."""
     floating, fixed = floating_addresses(config), node_addresses(config)
@@ -441,7 +441,7 @@ def check_proxy_loop(config: SourceConfig, _budget: float) -> Iterator[Diagnosti
             )
 
 
-@rule("proxy-speaks-otherwise", "HAProxy, Configuration Manual: mode, server, ssl", SHOWN_BY_POWER_LOSS)
+@rule("haproxy-protocol-mismatch", "HAProxy, Configuration Manual: mode, server, ssl", SHOWN_BY_POWER_LOSS)
 def check_server_protocol(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """HAProxy speaks HTTP to a non-HTTP server, or plain text to a TLS port."""
     for section in _all_sections(config):
@@ -466,7 +466,7 @@ def check_server_protocol(config: SourceConfig, _budget: float) -> Iterator[Diag
                 )
 
 
-@rule("proxy-left-disabled", "HAProxy, Configuration Manual: server, disabled", SHOWN_BY_REAL_SERVER_LOSS)
+@rule("haproxy-disabled-servers", "HAProxy, Configuration Manual: server, disabled", SHOWN_BY_REAL_SERVER_LOSS)
 def check_disabled_servers(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """Disabled servers leave a backend without redundancy."""
     for section in _all_sections(config):
@@ -487,7 +487,7 @@ def check_disabled_servers(config: SourceConfig, _budget: float) -> Iterator[Dia
             )
 
 
-@rule("proxy-slow-check", "HAProxy, Configuration Manual: server, inter, fall", SHOWN_BY_REAL_SERVER_LOSS)
+@rule("haproxy-slow-check", "HAProxy, Configuration Manual: server, inter, fall", SHOWN_BY_REAL_SERVER_LOSS)
 def check_detection_time(config: SourceConfig, budget: float) -> Iterator[Diagnostic]:
     """HAProxy takes longer to detect a dead server than the failover budget allows."""
     for section in _all_sections(config):
@@ -513,7 +513,7 @@ def _seconds(text: str) -> float:
 
 
 @rule(
-    "proxy-several-writers",
+    "haproxy-multiple-writers",
     "MariaDB, Galera Cluster, known limitations: conflicting writes are rolled back",
     SHOWN_BY_REAL_SERVER_LOSS,
 )
@@ -550,7 +550,7 @@ def check_single_writer(config: SourceConfig, _budget: float) -> Iterator[Diagno
             )
 
 
-@rule("proxy-check-of-a-port", "HAProxy, Configuration Manual: option httpchk; clustercheck", SHOWN_BY_REAL_SERVER_LOSS)
+@rule("haproxy-clustercheck-tcp-only", "HAProxy, Configuration Manual: option httpchk; clustercheck", SHOWN_BY_REAL_SERVER_LOSS)
 def check_clustercheck_port(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """HAProxy checks Galera's clustercheck port by TCP only, and so ignores its HTTP 503 reply."""
     for section in _all_sections(config):

@@ -265,8 +265,8 @@ def heartbeat_not_fenced(config: SourceConfig, _budget: float) -> Iterator[Diagn
             if other != name
         )
     ]
-    # A misspelled node name also leaves a node unfenced, and node-misspelt reports that.
-    if unfenced and next(RULES["node-misspelt"](config, _budget), None) is None:
+    # A misspelled node name also leaves a node unfenced, and heartbeat-misspelt-node reports that.
+    if unfenced and next(RULES["heartbeat-misspelt-node"](config, _budget), None) is None:
         yield diagnostic_at(
             *locations,
             message=(
@@ -300,7 +300,7 @@ def _fence_targets(config: SourceConfig, name: str) -> set[str] | None:
     return targets if is_certain or targets & {member.split(".")[0] for member in config.members} else None
 
 
-@rule("heartbeat-deaf", "ha.cf(5): ucast names the other node's address", SHOWN_BY_LINK_LOSS)
+@rule("heartbeat-no-working-link", "ha.cf(5): ucast names the other node's address", SHOWN_BY_LINK_LOSS)
 def check_heartbeat_links(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """ha.cf defines no heartbeat link, or both nodes send their unicast heartbeats to the same address."""
     for file in config.ha_cf:
@@ -332,7 +332,7 @@ def check_heartbeat_links(config: SourceConfig, _budget: float) -> Iterator[Diag
             )
 
 
-@rule("heartbeat-other-group", "ha.cf(5), mcast: group and port are the same on all nodes", SHOWN_BY_LINK_LOSS)
+@rule("heartbeat-multicast-differs", "ha.cf(5), mcast: group and port are the same on all nodes", SHOWN_BY_LINK_LOSS)
 def check_multicast_groups(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """The nodes use different multicast groups or ports."""
     groups = [(file.at(line), arguments[1:3]) for file in config.ha_cf for line, arguments in file.all("mcast")]
@@ -348,7 +348,7 @@ def check_multicast_groups(config: SourceConfig, _budget: float) -> Iterator[Dia
 
 
 @rule(
-    "heartbeat-toy", "the plugin's own description: for tests only", "no scenario: the test cluster uses external/ipmi"
+    "heartbeat-test-only-stonith", "the plugin's own description: for tests only", "no scenario: the test cluster uses external/ipmi"
 )
 def check_test_only_stonith(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """The STONITH plugin is meant for tests, or needs a person to confirm."""

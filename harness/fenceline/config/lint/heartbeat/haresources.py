@@ -57,7 +57,7 @@ def misspelled_nodes(config: SourceConfig) -> dict[str, str]:
     return intended
 
 
-@rule("node-misspelt", "ha.cf(5), node: the name that uname -n prints", SHOWN_BY_POWER_LOSS)
+@rule("heartbeat-misspelt-node", "ha.cf(5), node: the name that uname -n prints", SHOWN_BY_POWER_LOSS)
 def check_node_names(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """ha.cf misspells or omits a node that the other files name."""
     for name, intended in misspelled_nodes(config).items():
@@ -86,7 +86,7 @@ def check_node_names(config: SourceConfig, _budget: float) -> Iterator[Diagnosti
 
 
 @rule(
-    "haresources-node", "heartbeat's documentation: haresources names a node as uname -n and ha.cf do", SHOWN_BY_NOTHING
+    "haresources-unknown-node", "heartbeat's documentation: haresources names a node as uname -n and ha.cf do", SHOWN_BY_NOTHING
 )
 def check_haresources_node(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """haresources names a node that is not in ha.cf."""
@@ -184,7 +184,7 @@ def _drbd_resource_of(config: SourceConfig, device: str) -> str:
 
 
 @rule(
-    "haresources-words", "heartbeat's documentation: two colons precede each argument of an agent", SHOWN_BY_POWER_LOSS
+    "haresources-syntax", "heartbeat's documentation: two colons precede each argument of an agent", SHOWN_BY_POWER_LOSS
 )
 def check_argument_separators(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A haresources entry separates its arguments with one colon instead of two."""
@@ -204,7 +204,7 @@ def check_argument_separators(config: SourceConfig, _budget: float) -> Iterator[
 
 
 @rule(
-    "haresources-twice",
+    "haresources-duplicate-address",
     "heartbeat's documentation: each resource is in exactly one line of haresources",
     SHOWN_BY_POWER_LOSS,
 )
@@ -230,7 +230,7 @@ def check_duplicate_address(config: SourceConfig, _budget: float) -> Iterator[Di
 
 
 @rule(
-    "haresources-shared",
+    "haresources-duplicate-resource",
     "heartbeat's documentation: each resource is in exactly one line of haresources",
     SHOWN_BY_POWER_LOSS,
 )
@@ -287,7 +287,7 @@ def check_volume_group(config: SourceConfig, _budget: float) -> Iterator[Diagnos
                 )
 
 
-@rule("ipfail-alone", "ha.cf(5): respawn ipfail; ping, ping_group", SHOWN_BY_NOTHING)
+@rule("heartbeat-ipfail-incomplete", "ha.cf(5): respawn ipfail; ping, ping_group", SHOWN_BY_NOTHING)
 def check_ipfail(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """ipfail has no ping node, or a ping node is set without ipfail."""
     for file in config.ha_cf:
@@ -307,7 +307,7 @@ def check_ipfail(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
             )
 
 
-@rule("ping-itself", "ha.cf(5), ping: a host outside the cluster, such as a router", SHOWN_BY_NOTHING)
+@rule("heartbeat-ping-targets-cluster", "ha.cf(5), ping: a host outside the cluster, such as a router", SHOWN_BY_NOTHING)
 def check_ping_node(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A ping node is a cluster node or a floating address."""
     floating = {
@@ -328,7 +328,7 @@ def check_ping_node(config: SourceConfig, _budget: float) -> Iterator[Diagnostic
                     )
 
 
-@rule("no-such-key", "authkeys(5): auth NUMBER, and a line with that number", SHOWN_BY_NOTHING)
+@rule("heartbeat-auth-key-missing", "authkeys(5): auth NUMBER, and a line with that number", SHOWN_BY_NOTHING)
 def check_auth_key(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """authkeys selects no key, or selects a key that is not defined."""
     for file in config.authkeys:

@@ -18,7 +18,7 @@ _VALUE_PATTERNS = {
 }
 
 
-@rule("heartbeat-word-unknown", "ha.cf(5); heartbeat's source, config.c: Illegal directive", SHOWN_BY_POWER_LOSS)
+@rule("heartbeat-unknown-keyword", "ha.cf(5); heartbeat's source, config.c: Illegal directive", SHOWN_BY_POWER_LOSS)
 def check_heartbeat_keywords(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A keyword in ha.cf is misspelt, or has an invalid value."""
     for file in config.ha_cf:

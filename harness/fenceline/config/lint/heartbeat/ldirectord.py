@@ -62,7 +62,7 @@ def virtual_servers(config: SourceConfig) -> Iterator[VirtualServer]:
             yield current
 
 
-@rule("ldirectord-elsewhere", "ldirectord(8): virtual; haresources: ldirectord::FILE", SHOWN_BY_POWER_LOSS)
+@rule("ldirectord-wrong-address-or-file", "ldirectord(8): virtual; haresources: ldirectord::FILE", SHOWN_BY_POWER_LOSS)
 def check_virtual_address(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A virtual server has an address that the cluster does not manage, or haresources misspells the file name."""
     floating = floating_addresses(config)

@@ -32,7 +32,7 @@ _LISTEN_PATTERNS = (
 
 
 @rule(
-    "address-of-other-family", "keepalived.conf(5): virtual_ipaddress, virtual_ipaddress_excluded", SHOWN_BY_POWER_LOSS
+    "keepalived-mixed-address-families", "keepalived.conf(5): virtual_ipaddress, virtual_ipaddress_excluded", SHOWN_BY_POWER_LOSS
 )
 def check_address_family(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A VRRP instance mixes IPv4 and IPv6 addresses.
@@ -56,7 +56,7 @@ def check_address_family(config: SourceConfig, _budget: float) -> Iterator[Diagn
                 )
 
 
-@rule("listens-by-ipv4-only", "the application's manual: bind, listen, inet_protocols, interface", SHOWN_BY_POWER_LOSS)
+@rule("listens-on-ipv4-only", "the application's manual: bind, listen, inet_protocols, interface", SHOWN_BY_POWER_LOSS)
 def check_listens_on_ipv6(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """The cluster has a floating IPv6 address, but the application listens only on IPv4."""
     ipv6_addresses = sorted(

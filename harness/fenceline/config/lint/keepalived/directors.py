@@ -49,7 +49,7 @@ def _interface_prefix(name: str) -> str:
 
 
 @rule(
-    "directors-apart",
+    "keepalived-networks-differ",
     "keepalived.conf(5), vrrp_instance: interface; RFC 5798: a virtual router belongs to one network",
     SHOWN_BY_POWER_LOSS,
 )
@@ -85,7 +85,7 @@ def check_same_network(config: SourceConfig, _budget: float) -> Iterator[Diagnos
 
 
 @rule(
-    "tracks-no-card", "keepalived.conf(5), track_interface: an interface that is down is a fault", SHOWN_BY_POWER_LOSS
+    "keepalived-wrong-tracked-interface", "keepalived.conf(5), track_interface: an interface that is down is a fault", SHOWN_BY_POWER_LOSS
 )
 def check_tracked_interface(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """An instance tracks an interface whose naming scheme differs from that of its own, such as eth0 and ens3."""
@@ -103,7 +103,7 @@ def check_tracked_interface(config: SourceConfig, _budget: float) -> Iterator[Di
                 )
 
 
-@rule("address-in-two-instances", "keepalived.conf(5), virtual_ipaddress", SHOWN_BY_REJOIN)
+@rule("keepalived-duplicate-address", "keepalived.conf(5), virtual_ipaddress", SHOWN_BY_REJOIN)
 def check_duplicate_address(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """Two VRRP instances of one director manage the same address."""
     seen: dict[tuple[int, str], tuple[str, str]] = {}
@@ -124,7 +124,7 @@ def check_duplicate_address(config: SourceConfig, _budget: float) -> Iterator[Di
                     )
 
 
-@rule("preempt-delay-void", "keepalived.conf(5), preempt_delay: the initial state must be BACKUP", SHOWN_BY_REJOIN)
+@rule("keepalived-preempt-delay-ignored", "keepalived.conf(5), preempt_delay: the initial state must be BACKUP", SHOWN_BY_REJOIN)
 def check_preempt_delay(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """preempt_delay has no effect, because the initial state is MASTER."""
     for name, peers in instances(config).items():
@@ -138,7 +138,7 @@ def check_preempt_delay(config: SourceConfig, _budget: float) -> Iterator[Diagno
 
 
 @rule(
-    "virtual-server-elsewhere",
+    "lvs-address-not-a-vip",
     "keepalived.conf(5), virtual_server: its address must be a virtual address",
     SHOWN_BY_POWER_LOSS,
 )
@@ -161,7 +161,7 @@ def check_virtual_server_address(config: SourceConfig, _budget: float) -> Iterat
                 )
 
 
-@rule("sync-group-unknown", "keepalived.conf(5), vrrp_sync_group", SHOWN_BY_REJOIN)
+@rule("keepalived-sync-group-unknown-member", "keepalived.conf(5), vrrp_sync_group", SHOWN_BY_REJOIN)
 def check_sync_group_members(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A sync group names an undefined VRRP instance."""
     known = {block.value for file in config.keepalived for block in file.root.all("vrrp_instance")}
@@ -178,7 +178,7 @@ def check_sync_group_members(config: SourceConfig, _budget: float) -> Iterator[D
                     )
 
 
-@rule("sync-group-alone", "keepalived.conf(5), vrrp_sync_group", SHOWN_BY_REJOIN)
+@rule("keepalived-sync-group-single-member", "keepalived.conf(5), vrrp_sync_group", SHOWN_BY_REJOIN)
 def check_single_member_sync_group(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A sync group has one member, while another instance that prefers the same director is in no group."""
     preferred_director = {
@@ -238,7 +238,7 @@ def _check_scripts(config: SourceConfig) -> Iterator[tuple[str, str, InputFile |
             yield path, file.at(command or block), find_script(config, path)
 
 
-@rule("check-of-nothing", "keepalived.conf(5), vrrp_script: a check fails by its exit code", SHOWN_BY_KILL)
+@rule("keepalived-broken-check", "keepalived.conf(5), vrrp_script: a check fails by its exit code", SHOWN_BY_KILL)
 def check_script_commands(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A health check can never fail, can never succeed, or disrupts the service that it checks."""
     for command, location in _commands(config):
@@ -311,7 +311,7 @@ def check_script_commands(config: SourceConfig, _budget: float) -> Iterator[Diag
                 )
 
 
-@rule("real-server-wrong", "keepalived.conf(5), virtual_server: lb_kind, real_server", SHOWN_BY_POWER_LOSS)
+@rule("lvs-invalid-real-server", "keepalived.conf(5), virtual_server: lb_kind, real_server", SHOWN_BY_POWER_LOSS)
 def check_real_servers(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A real server is a duplicate or is the virtual server itself, or the directors forward differently."""
     kinds: dict[tuple[str, ...], tuple[str, str]] = {}

@@ -18,7 +18,7 @@ _SLOW_ADVERT_S = 10.0  # the default is 1 s
 
 
 @rule(
-    "not-announced",
+    "keepalived-no-gratuitous-arp",
     "keepalived.conf(5): garp_master_repeat, vrrp_garp_master_repeat",
     SHOWN_BY_POWER_LOSS,
     severity="note",
@@ -45,7 +45,7 @@ def check_gratuitous_arp(config: SourceConfig, _budget: float) -> Iterator[Diagn
 
 
 @rule(
-    "director-value-voids",
+    "keepalived-harmful-value",
     "keepalived.conf(5): interface, accept, advert_int, script, enable_script_security",
     SHOWN_BY_POWER_LOSS,
 )

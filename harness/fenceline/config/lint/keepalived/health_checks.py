@@ -89,7 +89,7 @@ def _check_commands(config: SourceConfig) -> Iterator[tuple[BlockFile, Directive
 
 
 @rule(
-    "check-pings-itself",
+    "keepalived-check-targets-cluster",
     "keepalived.conf(5), vrrp_script: ping a host outside the cluster, such as a router",
     SHOWN_BY_POWER_LOSS,
 )
@@ -120,7 +120,7 @@ def check_probe_target(config: SourceConfig, _budget: float) -> Iterator[Diagnos
             )
 
 
-@rule("check-of-no-daemon", "killall(1), pidof(8); keepalived.conf(5), vrrp_track_process: process", SHOWN_BY_KILL)
+@rule("keepalived-check-misspelt-process", "killall(1), pidof(8); keepalived.conf(5), vrrp_track_process: process", SHOWN_BY_KILL)
 def check_process_name(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A health check looks for a misspelt process name, so it always fails."""
     for _, block, location, text in _check_commands(config):
@@ -141,7 +141,7 @@ def check_process_name(config: SourceConfig, _budget: float) -> Iterator[Diagnos
 
 
 @rule(
-    "check-of-what-is-stopped",
+    "keepalived-checked-service-stopped",
     "keepalived.conf(5), notify_backup; track_script: a failed check without a weight puts the instance in FAULT",
     SHOWN_BY_POWER_LOSS,
 )
@@ -220,7 +220,7 @@ def _check_text(config: SourceConfig, check: Directive) -> str:
     return f"{command.value if command else ''} {script.source.text if script else ''}"
 
 
-@rule("check-on-some-only", "keepalived.conf(5), track_script: of each director", SHOWN_BY_KILL)
+@rule("keepalived-tracked-checks-differ", "keepalived.conf(5), track_script: of each director", SHOWN_BY_KILL)
 def check_tracked_everywhere(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A director lacks a health check that all other directors track."""
     for name, peers in instances(config).items():
@@ -250,7 +250,7 @@ def check_tracked_everywhere(config: SourceConfig, _budget: float) -> Iterator[D
 
 
 @rule(
-    "condition-unknown", "keepalived.conf(5), conditional configuration: @config-id; keepalived -i", SHOWN_BY_POWER_LOSS
+    "keepalived-unknown-config-id", "keepalived.conf(5), conditional configuration: @config-id; keepalived -i", SHOWN_BY_POWER_LOSS
 )
 def check_config_id(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A conditional line names a misspelt config id, so no director reads it."""
@@ -262,7 +262,7 @@ def check_config_id(config: SourceConfig, _budget: float) -> Iterator[Diagnostic
             )
 
 
-@rule("slow-check", "keepalived.conf(5), vrrp_script: interval, fall; virtual_server: delay_loop", SHOWN_BY_KILL)
+@rule("keepalived-slow-check", "keepalived.conf(5), vrrp_script: interval, fall; virtual_server: delay_loop", SHOWN_BY_KILL)
 def check_detection_time(config: SourceConfig, budget: float) -> Iterator[Diagnostic]:
     """A health check takes longer to detect a failure than the failover budget allows."""
     tracked = {

@@ -24,7 +24,7 @@ _KEYWORD_VALUES = {
 _KEYWORD_RANGES = {"priority": (1, 255)}
 
 
-@rule("keepalived-refuses", "keepalived.conf(5); keepalived --config-test", SHOWN_BY_POWER_LOSS)
+@rule("keepalived-invalid-value", "keepalived.conf(5); keepalived --config-test", SHOWN_BY_POWER_LOSS)
 def check_keyword_values(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A keepalived keyword has an invalid value, so keepalived uses its default or skips the block."""
 
@@ -61,7 +61,7 @@ def check_keyword_values(config: SourceConfig, _budget: float) -> Iterator[Diagn
                     )
 
 
-@rule("keepalived-word-unknown", "keepalived.conf(5)", SHOWN_BY_POWER_LOSS)
+@rule("keepalived-unknown-keyword", "keepalived.conf(5)", SHOWN_BY_POWER_LOSS)
 def check_keepalived_keywords(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A keyword in keepalived.conf is misspelt."""
     for file in config.keepalived:

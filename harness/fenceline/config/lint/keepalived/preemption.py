@@ -10,7 +10,7 @@ from fenceline.config.source.source_config import SourceConfig
 
 
 @rule(
-    "nopreempt-of-the-lower",
+    "keepalived-nopreempt-lower-priority",
     "keepalived.conf(5): nopreempt belongs on the node with the higher priority",
     SHOWN_BY_REJOIN,
 )

@@ -18,7 +18,7 @@ from fenceline.config.source.source_config import SourceConfig
 _ROUTER_MARKER = re.compile(r"^\s*(?:Sync\s*\{|.*\b(?:MASQUERADE|SNAT|masquerade|snat to)\b)", re.MULTILINE)
 
 
-@rule("router-forwards-nothing", "ip(7): ip_forward", SHOWN_BY_POWER_LOSS)
+@rule("ip-forwarding-off", "ip(7): ip_forward", SHOWN_BY_POWER_LOSS)
 def check_ip_forwarding(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """IP forwarding is off on a router."""
     if config.keepalived and any(_ROUTER_MARKER.search(file.source.text) for file in config.service_files):
@@ -30,7 +30,7 @@ def check_ip_forwarding(config: SourceConfig, _budget: float) -> Iterator[Diagno
                 )
 
 
-@rule("connections-not-copied", "conntrackd.conf(5), UDP: IPv4_address, IPv4_Destination_Address", SHOWN_BY_POWER_LOSS)
+@rule("conntrackd-wrong-peer", "conntrackd.conf(5), UDP: IPv4_address, IPv4_Destination_Address", SHOWN_BY_POWER_LOSS)
 def check_conntrackd_peer(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """conntrackd sends its connection table to its own address, or to an address that is not the peer's."""
     all_settings: list[dict[str, tuple[str, str]]] = []  # For each conntrackd.conf: {keyword: (value, location)}.
@@ -71,7 +71,7 @@ def check_conntrackd_peer(config: SourceConfig, _budget: float) -> Iterator[Diag
                 )
 
 
-@rule("route-leads-nowhere", "keepalived.conf(5): virtual_routes; ip-route(8): via", SHOWN_BY_POWER_LOSS)
+@rule("keepalived-invalid-route-gateway", "keepalived.conf(5): virtual_routes; ip-route(8): via", SHOWN_BY_POWER_LOSS)
 def check_virtual_route_gateway(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """The gateway of a virtual route is a VIP of the cluster, or is outside the director's networks."""
     vips = floating_addresses(config)
@@ -104,7 +104,7 @@ def check_virtual_route_gateway(config: SourceConfig, _budget: float) -> Iterato
                     )
 
 
-@rule("routes-differ", "keepalived.conf(5): virtual_routes, of each director", SHOWN_BY_POWER_LOSS)
+@rule("keepalived-routes-differ", "keepalived.conf(5): virtual_routes, of each director", SHOWN_BY_POWER_LOSS)
 def routes_differ(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A virtual route exists on one director but not on another.
 
@@ -142,7 +142,7 @@ def _destination(route: Directive) -> str:
     return "default" if target.endswith("/0") else re.sub(r"/(32|128)$", "", target)
 
 
-@rule("answers-go-past", "LVS-HOWTO, LVS-NAT: the real servers' default gateway is the director", SHOWN_BY_POWER_LOSS)
+@rule("lvs-nat-wrong-gateway", "LVS-HOWTO, LVS-NAT: the real servers' default gateway is the director", SHOWN_BY_POWER_LOSS)
 def check_nat_default_gateway(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A real server behind LVS-NAT does not use the VIP as its default gateway."""
     real_addresses = {

@@ -41,7 +41,7 @@ def _are_swapped(commands: dict[str, Directive]) -> bool:
     )
 
 
-@rule("roles-exchanged", "keepalived.conf(5): notify_master, notify_backup", SHOWN_BY_POWER_LOSS)
+@rule("keepalived-notify-scripts-swapped", "keepalived.conf(5): notify_master, notify_backup", SHOWN_BY_POWER_LOSS)
 def check_swapped_notify_scripts(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """The notify_master and notify_backup commands are swapped."""
     for file in config.keepalived:
@@ -74,7 +74,7 @@ def _minimum_duration_s(script: str) -> float:
     return sum(durations_s)
 
 
-@rule("check-never-ends", "keepalived.conf(5), vrrp_script: timeout; MISC_CHECK: misc_timeout", SHOWN_BY_POWER_LOSS)
+@rule("keepalived-check-timeout-too-short", "keepalived.conf(5), vrrp_script: timeout; MISC_CHECK: misc_timeout", SHOWN_BY_POWER_LOSS)
 def check_script_timeout(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """The timeout of a check is shorter than a successful run of its script."""
     for file in config.keepalived:
@@ -107,7 +107,7 @@ def _tracked(block: Directive, *keywords: str) -> set[str]:
     return {entry.name for entry in block.inside(*keywords)}
 
 
-@rule("nothing-tracked", "keepalived.conf(5): track_script, track_process", SHOWN_BY_KILL)
+@rule("keepalived-check-not-tracked", "keepalived.conf(5): track_script, track_process", SHOWN_BY_KILL)
 def check_untracked_scripts(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A VRRP instance does not track a check that its sibling tracks, or no instance tracks any check."""
     all_instances = [instance for peers in instances(config).values() for instance in peers]

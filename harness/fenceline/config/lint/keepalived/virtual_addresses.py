@@ -14,7 +14,7 @@ _OPTIONS_WITH_ADDRESS = ("broadcast", "brd", "peer", "netmask", "mask")
 
 
 @rule(
-    "address-ignored",
+    "keepalived-address-ignored",
     "keepalived.conf(5), virtual_ipaddress: one address per line, with its options",
     SHOWN_BY_POWER_LOSS,
 )

@@ -34,7 +34,7 @@ def _weight(real: Directive) -> int:
 
 
 @rule(
-    "pool-never-up", "keepalived.conf(5), virtual_server: quorum is a sum of the servers' weights", SHOWN_BY_REAL_SERVER_LOSS
+    "lvs-quorum-or-sorry-server", "keepalived.conf(5), virtual_server: quorum is a sum of the servers' weights", SHOWN_BY_REAL_SERVER_LOSS
 )
 def check_quorum_and_sorry_server(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A virtual server's quorum exceeds its total weight, or its sorry_server is one of its real servers."""
@@ -60,7 +60,7 @@ def check_quorum_and_sorry_server(config: SourceConfig, _budget: float) -> Itera
             )
 
 
-@rule("asked-by-tcp", "keepalived.conf(5), virtual_server: protocol", SHOWN_BY_POWER_LOSS)
+@rule("lvs-protocol-mismatch", "keepalived.conf(5), virtual_server: protocol", SHOWN_BY_POWER_LOSS)
 def check_virtual_server_protocol(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A virtual server for HTTP or SMTP uses UDP.
 
@@ -86,7 +86,7 @@ def check_virtual_server_protocol(config: SourceConfig, _budget: float) -> Itera
             )
 
 
-@rule("server-left-out", "keepalived.conf(5), real_server: weight", SHOWN_BY_REAL_SERVER_LOSS)
+@rule("lvs-zero-weight", "keepalived.conf(5), real_server: weight", SHOWN_BY_REAL_SERVER_LOSS)
 def check_zero_weight(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A real server has weight 0 and gets no clients."""
     for file, server in _virtual_servers(config):
@@ -102,7 +102,7 @@ def check_zero_weight(config: SourceConfig, _budget: float) -> Iterator[Diagnost
                 )
 
 
-@rule("checked-elsewhere", "keepalived.conf(5), real_server: connect_port", SHOWN_BY_REAL_SERVER_LOSS)
+@rule("lvs-check-port-differs", "keepalived.conf(5), real_server: connect_port", SHOWN_BY_REAL_SERVER_LOSS)
 def check_health_check_port(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """One real server is checked on a different port than all the others."""
     for file, server in _virtual_servers(config):
@@ -124,7 +124,7 @@ def check_health_check_port(config: SourceConfig, _budget: float) -> Iterator[Di
                     )
 
 
-@rule("checks-another", "keepalived.conf(5), MISC_CHECK: misc_path; connect_ip", SHOWN_BY_REAL_SERVER_LOSS)
+@rule("lvs-check-wrong-server", "keepalived.conf(5), MISC_CHECK: misc_path; connect_ip", SHOWN_BY_REAL_SERVER_LOSS)
 def check_health_check_target(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """The health check of a real server tests a different real server."""
     for file, server in _virtual_servers(config):
@@ -147,7 +147,7 @@ def check_health_check_target(config: SourceConfig, _budget: float) -> Iterator[
                     )
 
 
-@rule("group-of-servers-unknown", "keepalived.conf(5), virtual_server_group", SHOWN_BY_POWER_LOSS)
+@rule("lvs-unknown-server-group", "keepalived.conf(5), virtual_server_group", SHOWN_BY_POWER_LOSS)
 def check_unknown_virtual_server_group(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A virtual server names a virtual_server_group that does not exist."""
     known = {group.value for file in config.keepalived for group in file.root.all("virtual_server_group")}
@@ -254,7 +254,7 @@ def real_server_answers_arp(config: SourceConfig, _budget: float) -> Iterator[Di
                 )
 
 
-@rule("sync-daemon-unknown", "keepalived.conf(5), lvs_sync_daemon: interface, vrrp_instance", SHOWN_BY_POWER_LOSS)
+@rule("lvs-sync-daemon-unknown-instance", "keepalived.conf(5), lvs_sync_daemon: interface, vrrp_instance", SHOWN_BY_POWER_LOSS)
 def check_sync_daemon_instance(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """lvs_sync_daemon names a VRRP instance that does not exist."""
     for file in config.keepalived:
@@ -273,7 +273,7 @@ def check_sync_daemon_instance(config: SourceConfig, _budget: float) -> Iterator
                 )
 
 
-@rule("server-not-checked", "keepalived.conf(5), real_server: its checkers", SHOWN_BY_REAL_SERVER_LOSS)
+@rule("lvs-real-server-check-or-port", "keepalived.conf(5), real_server: its checkers", SHOWN_BY_REAL_SERVER_LOSS)
 def check_real_server_check_and_port(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A real server has no health check, or has a port that direct routing or tunneling cannot map to."""
     for file, server in _virtual_servers(config):

@@ -187,7 +187,7 @@ def check_master_nopreempt(config: SourceConfig, _budget: float) -> Iterator[Dia
         )
 
 
-@rule("two-masters", "keepalived.conf(5), state, priority", SHOWN_BY_REJOIN)
+@rule("keepalived-priority-conflict", "keepalived.conf(5), state, priority", SHOWN_BY_REJOIN)
 def check_priorities(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """Directors have equal priorities, or the initial MASTER has the lower priority."""
     for name, peers in instances(config).items():
@@ -246,7 +246,7 @@ def _outranked_master(peers: list[Instance]) -> tuple[Instance, Instance] | None
     return None
 
 
-@rule("sync-group-torn", "keepalived.conf(5), vrrp_sync_group", SHOWN_BY_REJOIN)
+@rule("keepalived-sync-group-mismatch", "keepalived.conf(5), vrrp_sync_group", SHOWN_BY_REJOIN)
 def check_sync_groups_match(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """The directors have different sync groups, or a group's members prefer different directors."""
     # For each director's file: {names of a sync group's instances: (location of the group, its instances)}.
@@ -265,7 +265,7 @@ def check_sync_groups_match(config: SourceConfig, _budget: float) -> Iterator[Di
     first, *others = [
         {names: entry for names, entry in file_groups.items() if len(names) > 1} for file_groups in groups.values()
     ] or [{}]
-    has_single_member_group = next(RULES["sync-group-alone"](config, _budget), None) is not None
+    has_single_member_group = next(RULES["keepalived-sync-group-single-member"](config, _budget), None) is not None
     for other in others:
         if first.keys() != other.keys() and not has_single_member_group:
             unmatched = [
@@ -299,7 +299,7 @@ def check_sync_groups_match(config: SourceConfig, _budget: float) -> Iterator[Di
 
 
 @rule(
-    "weight-cannot-matter",
+    "keepalived-ineffective-weight",
     "keepalived.conf(5), vrrp_script: weight; nopreempt; sync_group_tracking_weight",
     SHOWN_BY_KILL,
 )
@@ -393,7 +393,7 @@ def check_weight_effective(config: SourceConfig, _budget: float) -> Iterator[Dia
 
 
 @rule(
-    "directors-differ",
+    "keepalived-instances-differ",
     "keepalived.conf(5): the same virtual_router_id, advert_int and addresses on all",
     SHOWN_BY_NOTHING,
 )
@@ -485,7 +485,7 @@ def _unlisted_unicast_sources(peers: list[Instance]) -> Iterator[tuple[list[str]
         yield locations, f"{source} is not in the other director's unicast_peer"
 
 
-@rule("no-router-id", "keepalived.conf(5), virtual_router_id: from 1 to 255", SHOWN_BY_POWER_LOSS)
+@rule("keepalived-invalid-router-id", "keepalived.conf(5), virtual_router_id: from 1 to 255", SHOWN_BY_POWER_LOSS)
 def check_router_id(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A VRRP instance has a missing or invalid virtual_router_id."""
     for instance in (instance for peers in instances(config).values() for instance in peers):
@@ -500,7 +500,7 @@ def check_router_id(config: SourceConfig, _budget: float) -> Iterator[Diagnostic
             )
 
 
-@rule("router-id-twice", "keepalived.conf(5), virtual_router_id: unique on an interface", SHOWN_BY_POWER_LOSS)
+@rule("keepalived-duplicate-router-id", "keepalived.conf(5), virtual_router_id: unique on an interface", SHOWN_BY_POWER_LOSS)
 def check_duplicate_router_id(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """Two VRRP instances of one director have the same virtual_router_id on one interface."""
     seen: dict[tuple[int, str, str, bool], Instance] = {}
@@ -520,7 +520,7 @@ def check_duplicate_router_id(config: SourceConfig, _budget: float) -> Iterator[
             seen.setdefault(key, instance)
 
 
-@rule("strict", "keepalived.conf(5), vrrp_strict, accept", SHOWN_BY_POWER_LOSS)
+@rule("keepalived-vrrp-strict", "keepalived.conf(5), vrrp_strict, accept", SHOWN_BY_POWER_LOSS)
 def check_vrrp_strict(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """Strict VRRP mode rejects unicast peers, or drops client traffic to the virtual addresses."""
     locations: list[str] = []
@@ -546,7 +546,7 @@ def check_vrrp_strict(config: SourceConfig, _budget: float) -> Iterator[Diagnost
         yield diagnostic_at(*locations, message=f"vrrp_strict: {reason}")
 
 
-@rule("unknown-check", "keepalived.conf(5), track_script", SHOWN_BY_KILL)
+@rule("keepalived-undefined-check", "keepalived.conf(5), track_script", SHOWN_BY_KILL)
 def check_tracked_defined(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """An instance tracks a script or process that is not defined."""
     has_included_files = any(map(_is_included_file, config.keepalived))

@@ -107,7 +107,7 @@ def samba_not_clustered(config: SourceConfig, _budget: float) -> Iterator[Diagno
             )
 
 
-@rule("samba-shut-in", "smb.conf(5): interfaces, bind interfaces only", SHOWN_BY_POWER_LOSS)
+@rule("samba-not-listening-on-vip", "smb.conf(5): interfaces, bind interfaces only", SHOWN_BY_POWER_LOSS)
 def check_samba_interfaces(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """Samba binds only to interfaces that do not include the VIP."""
     vips = floating_addresses(config)
@@ -273,7 +273,7 @@ def ctdb_addresses(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]
                     )
 
 
-@rule("share-not-shared", "smb.conf(5), path; Samba wiki, CTDB and Clustered Samba", SHOWN_BY_POWER_LOSS)
+@rule("samba-share-on-local-disk", "smb.conf(5), path; Samba wiki, CTDB and Clustered Samba", SHOWN_BY_POWER_LOSS)
 def check_share_storage(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A Samba share is on the node's local disk, not on a file system of the cluster."""
     resources = config.cib.resources if config.cib else []

@@ -18,7 +18,7 @@ from fenceline.config.source.source_config import SourceConfig
 _DOTTED_QUAD = re.compile(r"(?<![\w.:-])\d{1,3}(?:\.\d{1,3}){3}(?![\w.-])")
 
 
-@rule("address-wrong", "ocf_heartbeat_IPaddr2(7): ip; cluster.conf(5): ip address", SHOWN_BY_POWER_LOSS)
+@rule("invalid-address-or-netmask", "ocf_heartbeat_IPaddr2(7): ip; cluster.conf(5): ip address", SHOWN_BY_POWER_LOSS)
 def check_address_values(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """An address or netmask is invalid, or a VIP is the network or broadcast address."""
     vips = [

@@ -55,7 +55,7 @@ def _first_difference(
     return file.source.at(min(line_number, len(file.source.text.splitlines())))
 
 
-@rule("copies-differ", "drbd.conf(5), sbd(8), cluster.conf(5), exports(5): the same on all nodes", SHOWN_BY_NOTHING)
+@rule("file-copies-differ", "drbd.conf(5), sbd(8), cluster.conf(5), exports(5): the same on all nodes", SHOWN_BY_NOTHING)
 def check_copies_match(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """Two nodes have different versions of a file that must be the same everywhere."""
     first: dict[tuple[str, str], InputFile] = {}

@@ -53,7 +53,7 @@ _WEB_LISTEN_DIRECTIVE = re.compile(r"\s*listen\s+(\S+:)?\d+\b", re.IGNORECASE)
 _WEB_LOOPBACK_ONLY = re.compile(r"\s*listen\s+(127\.\d+\.\d+\.\d+|localhost|\[::1\]):\d+\b", re.IGNORECASE)
 
 
-@rule("listens-elsewhere", "the application's manual: bind-address, listen_addresses, listen", SHOWN_BY_POWER_LOSS)
+@rule("listens-on-wrong-address", "the application's manual: bind-address, listen_addresses, listen", SHOWN_BY_POWER_LOSS)
 def check_listen_address(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """An application that fails over listens on, or advertises, an address that does not move with it."""
     floating, fixed = floating_addresses(config), node_addresses(config)
@@ -106,7 +106,7 @@ def check_listen_address(config: SourceConfig, _budget: float) -> Iterator[Diagn
 
 
 @cib_rule(
-    "listens-too-early",
+    "listens-before-address-starts",
     "Pacemaker Explained, groups: members start in the listed order; ip(7): ip_nonlocal_bind",
     SHOWN_BY_POWER_LOSS,
 )
@@ -141,7 +141,7 @@ def check_listener_start_order(config: CibConfig, _budget: float) -> Iterator[Di
                     )
 
 
-@rule("listens-for-itself", "the database's manual: bind-address, listen_addresses", SHOWN_BY_MOVE)
+@rule("database-loopback-only", "the database's manual: bind-address, listen_addresses", SHOWN_BY_MOVE)
 def check_database_loopback_only(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A database listens only on loopback, although clients use a floating address."""
     cib = config.cib
@@ -176,7 +176,7 @@ def check_database_loopback_only(config: SourceConfig, _budget: float) -> Iterat
                 )
 
 
-@rule("serves-its-own-node", "the application's manual: interface, bind, listen-on", SHOWN_BY_MOVE)
+@rule("application-loopback-only", "the application's manual: interface, bind, listen-on", SHOWN_BY_MOVE)
 def check_application_loopback_only(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """The only application behind a floating address listens only on loopback.
 

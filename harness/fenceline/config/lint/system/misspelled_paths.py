@@ -15,7 +15,7 @@ from fenceline.config.source.typos import intended_name
 
 
 @cib_rule(
-    "agents-folder-misspelt", "the agent's metadata; data must be on the storage that fails over", SHOWN_BY_POWER_LOSS
+    "misspelt-parameter-path", "the agent's metadata; data must be on the storage that fails over", SHOWN_BY_POWER_LOSS
 )
 def check_parameter_paths(config: CibConfig, budget: float) -> Iterator[Diagnostic]:
     """A path in a resource parameter looks like a typo for a mount point in the same group."""
@@ -57,7 +57,7 @@ def _is_typo_for_mount(path: str, mount: str, mounts: Collection[str]) -> bool:
 
 
 @rule(
-    "folder-misspelt",
+    "misspelt-application-path",
     "the application's configuration; data must be on the storage that fails over",
     SHOWN_BY_POWER_LOSS,
 )

@@ -30,7 +30,7 @@ _UNIQUE_SETTINGS = (
 )
 
 
-@rule("nodes-alike", "iscsid(8): InitiatorName; fence_mpath(8); lvmsystemid(7)", _SHOWN_BY_START)
+@rule("duplicate-node-identity", "iscsid(8): InitiatorName; fence_mpath(8); lvmsystemid(7)", _SHOWN_BY_START)
 def check_duplicate_node_identity(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """Two nodes have the same initiator name, reservation key, LVM system ID or Galera address.
 
@@ -48,7 +48,7 @@ def check_duplicate_node_identity(config: SourceConfig, _budget: float) -> Itera
 
 
 @rule(
-    "name-of-another-address", "hosts(5); corosync.conf(5), ring0_addr: a name that all nodes resolve alike", _SHOWN_BY_START
+    "hosts-file-wrong-address", "hosts(5); corosync.conf(5), ring0_addr: a name that all nodes resolve alike", _SHOWN_BY_START
 )
 def check_hosts_file(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """/etc/hosts maps a node name to the loopback address or to the address of another node."""

@@ -146,7 +146,7 @@ _HARMFUL_SETTINGS = (
 )
 
 
-@rule("node-file-wrong", "logind.conf(5), dlm.conf(5), iscsid.conf, global.ini, sbd(8)", SHOWN_BY_POWER_LOSS)
+@rule("harmful-node-setting", "logind.conf(5), dlm.conf(5), iscsid.conf, global.ini, sbd(8)", SHOWN_BY_POWER_LOSS)
 def check_node_settings(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A setting on the nodes keeps fencing, storage or a database from working as the cluster expects."""
     for source, number, line in numbered_lines(config.files):

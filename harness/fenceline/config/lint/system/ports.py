@@ -36,7 +36,7 @@ _LISTENERS = (
 _WILDCARD_ADDRESSES = ("", "*", "0.0.0.0", None)
 
 
-@cib_rule("port-twice", "bind(2): EADDRINUSE", SHOWN_BY_POWER_LOSS)
+@cib_rule("port-conflict", "bind(2): EADDRINUSE", SHOWN_BY_POWER_LOSS)
 def check_port_conflicts(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     """Two services that can share a node listen on the same port, or one service uses a port twice."""
     sockets = []
@@ -84,7 +84,7 @@ def check_port_conflicts(config: CibConfig, _budget: float) -> Iterator[Diagnost
             )
 
 
-@rule("nobody-let-in", "vsftpd.conf(5): listen, pasv_min_port, pasv_max_port", SHOWN_BY_MOVE)
+@rule("unusable-listen-settings", "vsftpd.conf(5): listen, pasv_min_port, pasv_max_port", SHOWN_BY_MOVE)
 def check_unusable_listener(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A port range is empty, or vsftpd is configured for an inetd that does not exist."""
     for file in config.service_files:

@@ -67,7 +67,7 @@ def _backends(config: CibConfig) -> list[Primitive]:
     ]
 
 
-@cib_rule("proxied-to-one-node", "nginx: proxy_pass, upstream; Apache HTTP Server: ProxyPass", SHOWN_BY_POWER_LOSS)
+@cib_rule("proxy-backend-fixed-address", "nginx: proxy_pass, upstream; Apache HTTP Server: ProxyPass", SHOWN_BY_POWER_LOSS)
 def check_proxy_backend_address(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     """A proxy points to one node's fixed address, although its backend moves with the proxy."""
     fixed_addresses, backends = node_addresses(config), _backends(config)
@@ -98,7 +98,7 @@ def check_proxy_backend_address(config: CibConfig, _budget: float) -> Iterator[D
         )
 
 
-@cib_rule("proxied-to-nobody", "nginx: proxy_pass; Apache HTTP Server: ProxyPass", SHOWN_BY_KILL)
+@cib_rule("proxy-wrong-backend-port", "nginx: proxy_pass; Apache HTTP Server: ProxyPass", SHOWN_BY_KILL)
 def check_proxy_backend_port(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     """A proxy points to a local port on which its backend does not listen."""
     proxied_ports: dict[int, str] = {}
@@ -143,7 +143,7 @@ def check_proxy_backend_port(config: CibConfig, _budget: float) -> Iterator[Diag
         )
 
 
-@rule("proxied-to-unknown", "nginx: upstream, proxy_pass: host not found in upstream", SHOWN_BY_POWER_LOSS)
+@rule("nginx-unknown-upstream", "nginx: upstream, proxy_pass: host not found in upstream", SHOWN_BY_POWER_LOSS)
 def check_misspelled_upstream(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """An nginx proxy_pass directive misspells the name of an upstream, so nginx does not start."""
     upstreams = {
