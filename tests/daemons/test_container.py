@@ -10,7 +10,7 @@ import pytest
 
 from fenceline.daemons import container, ledger
 from fenceline.daemons.seeding import agent_parameters, seed_daemon
-from fenceline.guest.seed import Seed
+from fenceline.guest.seed import SeedDisk
 from fenceline.model.load import load_topology
 from tests.checks import assert_shell
 from tests.clocks import WAIT_TIMEOUT_S
@@ -19,7 +19,7 @@ OCFS2, GFS2 = load_topology("kvm-ocfs2"), load_topology("gfs2-iscsi")
 
 
 def seeded(service):
-    seed = Seed()
+    seed = SeedDisk()
     seed_daemon(seed, "x", service)
     return seed.files
 

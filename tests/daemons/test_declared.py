@@ -9,8 +9,8 @@ import pytest
 
 from fenceline.daemons.resource_agent import prepare_agent
 from fenceline.daemons.seeding import seed_daemon
-from fenceline.guest.base_seed import base_seed
-from fenceline.guest.seed import Seed
+from fenceline.guest.common_setup import create_seed_disk
+from fenceline.guest.seed import SeedDisk
 from fenceline.guest.ssh import make_key
 from fenceline.model.common_impacts import services_on
 from fenceline.model.load import load_topology, parse_topology
@@ -39,7 +39,7 @@ def test_postgresql_in_the_cib():
 
 @pytest.mark.parametrize(("name", "service"), [("pgsql-iscsi", "pgsql"), ("apache-iscsi", "web")])
 def test_all_placeholders_are_filled(name, service):
-    seed = Seed()
+    seed = SeedDisk()
     topology = load_topology(name)
     seed_daemon(seed, service, topology.services[service])
     conf = "".join(text for path, (text, _) in seed.files.items() if path.startswith("/etc")) + "".join(seed.setup)
@@ -134,7 +134,7 @@ def test_every_disk_and_every_address_is_watched():
         services__web__group__4={"kind": "vip", "address": "192.168.98.245"},
     )
     topology = parse_topology(document, "x")
-    seed = base_seed(topology, "rs-01", make_key(b"a" * 32), make_key(b"b" * 32))
+    seed = create_seed_disk(topology, "rs-01", make_key(b"a" * 32), make_key(b"b" * 32))
     agent_settings = json.loads(seed.files["/etc/fenceline/agent.json"][0])
     assert agent_settings["mountpoints"] == ["/srv/www", "/srv/more"]
     assert agent_settings["addresses"] == ["192.168.98.244", "192.168.98.245"]

@@ -6,7 +6,7 @@ from xml.etree import ElementTree as ET
 
 from fenceline.daemons import mariadb
 from fenceline.daemons.seeding import agent_parameters, seed_daemon
-from fenceline.guest.seed import Seed
+from fenceline.guest.seed import SeedDisk
 from fenceline.model.load import load_topology, merged, parse_topology
 from fenceline.stacks.pacemaker.cib import cib_xml
 
@@ -26,7 +26,7 @@ def test_defaults_and_overrides():
 
 
 def test_seeded_files(web):
-    seed = Seed()
+    seed = SeedDisk()
     seed_daemon(seed, "mysql", topology().services["mysql"])
     conf = seed.files["/etc/mysql/my.cnf"][0].splitlines()
     assert {
@@ -37,7 +37,7 @@ def test_seeded_files(web):
     } <= set(conf)
     assert all(line.endswith(";") for line in seed.files["/etc/mysql/fenceline.sql"][0].splitlines())
     assert "/etc/nginx/fenceline-mysql.conf" not in seed.files
-    other = Seed()
+    other = SeedDisk()
     seed_daemon(other, "web", web.services["web"])
     assert "/etc/mysql/my.cnf" not in other.files and "/etc/nginx/fenceline-web.conf" in other.files
 

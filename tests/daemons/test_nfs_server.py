@@ -7,7 +7,7 @@ import pytest
 from fenceline.core.errors import FaultError
 from fenceline.daemons import nfs_server
 from fenceline.faults import make_fault
-from fenceline.guest.seed import Seed
+from fenceline.guest.seed import SeedDisk
 from fenceline.judge.exemptions.survivability import exemption_reason
 from fenceline.model.impact import Impact
 from fenceline.model.load import load_topology, merged, parse_topology
@@ -65,15 +65,15 @@ def test_the_new_disk_has_the_folder_that_is_exported(tmp_path):
 
 
 def test_the_client_mounts_the_address_and_keeps_a_ledger_there():
-    seed = Seed()
+    seed = SeedDisk()
     nfs_server.seed_client(TOPOLOGY, "app-01", seed)
     mount, ledger = seed.late
     assert "vers=4.2,hard,timeo=10,retrans=2,noatime,retry=0 192.168.72.244:/srv/nfs/export /mnt/nfs" in mount
     assert "/mnt/nfs/ledger.txt 80 " in ledger
-    soft = Seed()
+    soft = SeedDisk()
     nfs_server.seed_client(changed(services={"nfs": {"client": {"hard": False}}}), "app-01", soft)
     assert ",soft," in soft.late[0]
-    non_client = Seed()
+    non_client = SeedDisk()
     nfs_server.seed_client(TOPOLOGY, "san-01", non_client)
     assert (non_client.late, non_client.files) == ([], {})
 

@@ -17,7 +17,7 @@ from fenceline.daemons.seeding import agent_parameters, seed_daemon
 from fenceline.daemons.virtual_machine import machine
 from fenceline.daemons.virtual_machine.program import program
 from fenceline.daemons.virtual_machine.watch import MachineWatch, parse
-from fenceline.guest.seed import Seed
+from fenceline.guest.seed import SeedDisk
 from fenceline.model.load import TopologyError, load_topology, parse_topology
 from tests.checks import assert_shell, free_port
 from tests.clocks import WAIT_TIMEOUT_S, eventually
@@ -150,7 +150,7 @@ def test_memory_written_during_a_migration_arrives(disks):
 
 
 def test_only_machine_services_get_the_libvirt_files():
-    seed, other = Seed(), Seed()
+    seed, other = SeedDisk(), SeedDisk()
     for name, service in TOPOLOGY.services.items():
         seed_daemon(seed, name, service)
     seed_daemon(other, "guest-1", load_topology("kvm-ocfs2").services["guest-1"])

@@ -6,7 +6,7 @@ import pytest
 
 from fenceline.core.errors import FaultError
 from fenceline.faults import make_fault
-from fenceline.guest.seed import Seed
+from fenceline.guest.seed import SeedDisk
 from fenceline.machines.protocol import Power
 from fenceline.model.load import load_topology
 from fenceline.storage.iscsi.device_mapper import device
@@ -180,6 +180,6 @@ def test_unknown_lun_is_refused(cluster, disk):
 
 
 def test_the_target_exports_the_device_not_the_disk():
-    seed = Seed()
+    seed = SeedDisk()
     seed_target(load_topology("web-iscsi"), seed)
     assert f"echo udev_path={device('www')} >" in "\n".join(seed.setup)

@@ -9,9 +9,9 @@ import tarfile
 
 import pytest
 
-from fenceline.guest import base_seed as base
-from fenceline.guest.base_seed import base_seed
-from fenceline.guest.seed import Seed
+from fenceline.guest import common_setup as base
+from fenceline.guest.common_setup import create_seed_disk
+from fenceline.guest.seed import SeedDisk
 from fenceline.guest.ssh import make_key, write_private_key
 from fenceline.model.addressing import mac
 from fenceline.model.load import load_topology
@@ -35,7 +35,7 @@ def unpacked_of(data: bytes) -> dict[str, tuple[str, int]]:
 
 
 def test_files_scripts_and_units(tmp_path):
-    seed = Seed()
+    seed = SeedDisk()
     seed.add("/etc/x", "ü\n", 0o600)
     seed.setup.append("first")
     seed.late.append("second")
@@ -54,7 +54,7 @@ def test_files_scripts_and_units(tmp_path):
 def test_only_the_first_boot_writes_files_other_than_fencelines(tmp_path):
     root = tmp_path / "root"
     (root / "etc").mkdir(parents=True)
-    seed = Seed()
+    seed = SeedDisk()
     for name in ("/etc/corosync.conf", "/etc/fenceline/agent.json", "/usr/lib/fenceline/agent.py"):
         seed.add(name, "as seeded")
     seed.write(tmp_path / "seed")
@@ -77,13 +77,13 @@ def test_only_the_first_boot_writes_files_other_than_fencelines(tmp_path):
 
 
 def test_no_late_unit_is_started_without_late_commands(tmp_path):
-    seed = Seed()
+    seed = SeedDisk()
     seed.write(tmp_path / "seed")
     assert "fenceline-late.service" not in unpacked(tmp_path / "seed")["etc/fenceline/units"][0]
 
 
 def test_a_seed_is_reproducible(tmp_path):
-    seed = Seed()
+    seed = SeedDisk()
     seed.add("/b", "2")
     seed.add("/a", "1")
     for name in ("one", "two"):
@@ -98,7 +98,7 @@ def keys():
 
 def test_every_node_gets_the_common_files(keys):
     topology = load_topology("web-iscsi")
-    seed = base_seed(topology, "rs-02", *keys)
+    seed = create_seed_disk(topology, "rs-02", *keys)
     assert seed.files["/etc/hostname"][0] == "rs-02\n"
     assert seed.files["/root/.ssh/authorized_keys"] == (keys[0].public + "\n", 0o600)
     assert seed.files["/etc/ssh/ssh_host_ed25519_key"] == (keys[1].private, 0o600)
@@ -111,7 +111,7 @@ def test_every_node_gets_the_common_files(keys):
 
 def test_addresses_go_to_the_card_with_the_right_mac(keys):
     topology = load_topology("web-iscsi")
-    lines = base_seed(topology, "san-01", *keys).setup
+    lines = create_seed_disk(topology, "san-01", *keys).setup
     for name, network, address in (("eth0", "storage", "10.71.3.41/24"), ("eth1", "management", "10.71.4.41/24")):
         assert any(mac(topology, "san-01", network) in line and f"= {name} ]" in line for line in lines)
         assert f"ip addr add {address} brd + dev {name}" in lines
@@ -136,7 +136,7 @@ def test_addresses_go_to_the_card_with_the_right_mac(keys):
     ],
 )
 def test_the_agent_configuration_lists_the_watched_resources(keys, node, wanted):
-    seed = base_seed(load_topology("web-iscsi"), node, *keys)
+    seed = create_seed_disk(load_topology("web-iscsi"), node, *keys)
     settings = json.loads(seed.files["/etc/fenceline/agent.json"][0])
     assert {key: settings[key] for key in wanted} == wanted
 
@@ -144,8 +144,8 @@ def test_the_agent_configuration_lists_the_watched_resources(keys, node, wanted)
 def test_a_failing_line_of_rc_local_is_reported(monkeypatch, tmp_path):
     failed = tmp_path / "failed"
     monkeypatch.setattr(base, "_RC_LOCAL_HEADER", base._RC_LOCAL_HEADER.replace(base._RC_FAILED, str(failed)))
-    seed = Seed()
-    base.seed_rc_local(
+    seed = SeedDisk()
+    base.add_rc_local(
         seed,
         [
             "no-such-program -x",
@@ -176,8 +176,8 @@ def test_a_failing_line_of_rc_local_is_reported(monkeypatch, tmp_path):
 def test_a_persistent_journal_survives_reboots(keys):
     topology = load_topology("web-iscsi")
     config_path = "/etc/systemd/journald.conf.d/persistent.conf"
-    assert config_path not in base_seed(topology, "rs-01", *keys).files
-    seed = base_seed(topology.model_copy(update={"journal": "persistent"}), "rs-01", *keys)
+    assert config_path not in create_seed_disk(topology, "rs-01", *keys).files
+    seed = create_seed_disk(topology.model_copy(update={"journal": "persistent"}), "rs-01", *keys)
     assert "Storage=persistent" in seed.files[config_path][0] and seed.units[-1] == "systemd-journal-flush.service"
 
 

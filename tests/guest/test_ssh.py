@@ -184,7 +184,7 @@ class LastMoment:
 @pytest.mark.parametrize("stderr", [False, True])
 def test_output_that_arrives_with_the_end_is_not_lost(stderr):
     """Regression: the result was "" with status 0."""
-    result = Session._collect(LastMoment(stderr), time.monotonic() + WAIT_TIMEOUT_S, "true", HOST_CLOCK)
+    result = Session._read_output(LastMoment(stderr), time.monotonic() + WAIT_TIMEOUT_S, "true", HOST_CLOCK)
     assert result == (("", "all of it") if stderr else ("all of it", ""))
 
 

@@ -12,7 +12,7 @@ from fenceline.host.packages import host_packages
 from fenceline.machines.doctor import checks
 from fenceline.machines.doctor.checks import GIB, State
 from fenceline.machines.doctor.host_info import HostInfo
-from fenceline.machines.doctor.report import all_checks, examine, format_report, missing_packages
+from fenceline.machines.doctor.report import all_checks, run_checks, format_report, missing_packages
 from fenceline.machines.libvirt import checks as libvirt_checks
 from fenceline.machines.virtual import checks as virtual_checks
 from fenceline.machines.virtual.kernel_build import VirtualKernel
@@ -113,7 +113,7 @@ def folders(monkeypatch):
 
 
 def test_a_good_host_is_ready_with_all_drivers():
-    results = examine(FakeHost())
+    results = run_checks(FakeHost())
     assert results.is_ready
     assert results.drivers == ("libvirt (kvm)", "uml", "virtual")
     assert {check.state for check in results.checks} == {State.OK}
@@ -122,7 +122,7 @@ def test_a_good_host_is_ready_with_all_drivers():
 
 @pytest.mark.parametrize("euid", [1000, 0])
 def test_an_ordinary_user_is_ready_if_the_host_supports_rootless_mode(euid):
-    results = examine(FakeHost(euid=euid, capabilities=0))
+    results = run_checks(FakeHost(euid=euid, capabilities=0))
     assert results.is_ready and "not needed: UML clusters run in user namespaces" in format_report(results)
 
 
@@ -223,7 +223,7 @@ RED = [
 
 @pytest.mark.parametrize(("name", "changes", "state", "text", "fix", "drivers"), RED)
 def test_a_missing_requirement_is_reported_with_its_fix(name, changes, state, text, fix, drivers):
-    results = examine(FakeHost(**changes))
+    results = run_checks(FakeHost(**changes))
     check = next(check for check in results.checks if check.name == name)
     assert check.state == state
     assert text in check.text
@@ -236,20 +236,20 @@ def test_a_missing_requirement_is_reported_with_its_fix(name, changes, state, te
 
 
 def test_every_check_has_a_failing_case():
-    assert {red[0] for red in RED} == {check.name for check in examine(FakeHost()).checks}
+    assert {red[0] for red in RED} == {check.name for check in run_checks(FakeHost()).checks}
 
 
 def test_every_missing_requirement_has_a_fix():
     worst = FakeHost(
         euid=1,
         tun="no",
-        missing=tuple(check.name for check in examine(FakeHost()).checks),
+        missing=tuple(check.name for check in run_checks(FakeHost()).checks),
         image=None,
         memory=0,
         requirements=None,
         free={p: -1 for p in ("/cache", "/tmp", "/state")},
     )
-    assert [check for check in examine(worst).checks if check.state is State.MISSING and not check.fix] == []
+    assert [check for check in run_checks(worst).checks if check.state is State.MISSING and not check.fix] == []
 
 
 def test_bootstrap_installs_everything_that_a_bare_host_lacks():
@@ -259,7 +259,7 @@ def test_bootstrap_installs_everything_that_a_bare_host_lacks():
         def which(self, program):
             return None
 
-    bare = examine(BareHost(image=None, kernel=None, kvm_device=False))
+    bare = run_checks(BareHost(image=None, kernel=None, kvm_device=False))
     named = missing_packages(bare)
     assert {"bison", "iproute2", "qemu-utils"} <= set(named)
     assert f"apt-get install {' '.join(named)}\n" in format_report(bare)  # all packages in one line
@@ -270,7 +270,7 @@ def test_bootstrap_installs_everything_that_a_bare_host_lacks():
 def test_examining_the_real_host_is_quick():
     before = os.times()
     # Skip the KVM probe, which runs once per boot.
-    results = examine(HostInfo(), [check for check in all_checks() if check is not libvirt_checks.check_kvm])
+    results = run_checks(HostInfo(), [check for check in all_checks() if check is not libvirt_checks.check_kvm])
     assert format_report(results)
     assert sum(os.times()[:4]) - sum(before[:4]) < 3  # CPU seconds, since a busy host may stretch real time
 

@@ -18,7 +18,7 @@ import pytest
 from fenceline.cluster.guests import versions_in
 from fenceline.core.errors import HostError, MachineError
 from fenceline.core.trust import NO_SANDBOX
-from fenceline.guest.seed import Seed
+from fenceline.guest.seed import SeedDisk
 from fenceline.host import process
 from fenceline.journal.journal import Journal, open_entries
 from fenceline.machines.console import last_lines
@@ -136,7 +136,7 @@ def test_the_compiled_kernel_is_booted_if_selected_and_recorded_in_the_run(machi
     assert machine.command(7)[0] == "/cache/linux"
     assert versions_in(rig.image, "uml") == {"image": "k", "kernel": "7.2.13-1 abc"}
     for driver, is_own in ((UmlDriver(rig.context), True), (rig.driver, False)):
-        driver.seed(seed := Seed())
+        driver.seed(seed := SeedDisk())
         assert ("/usr/local/sbin/modprobe" in seed.files) is (driver.boot_time > 0) is is_own
 
 

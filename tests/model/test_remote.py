@@ -2,7 +2,7 @@
 
 import pytest
 
-from fenceline.guest.base_seed import base_seed
+from fenceline.guest.common_setup import create_seed_disk
 from fenceline.guest.ssh import make_key
 from fenceline.model.addressing import bmc_address
 from fenceline.model.load import TopologyError, load_topology, merged, parse_topology
@@ -44,7 +44,7 @@ def test_unsupported_configurations_are_refused(changes, words):
 def test_the_seed_of_a_remote_node():
     stack = make_stack(TOPOLOGY, {}, "secret", lambda node: True)
     key = make_key(bytes(32))
-    seeds = {node: base_seed(TOPOLOGY, node, key, key) for node in ("node1", "remote1")}
+    seeds = {node: create_seed_disk(TOPOLOGY, node, key, key) for node in ("node1", "remote1")}
     stack.seed_member("node1", seeds["node1"])
     stack.seed_helper("remote1", seeds["remote1"])
     assert seeds["node1"].files["/etc/pacemaker/authkey"] == seeds["remote1"].files["/etc/pacemaker/authkey"]

@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from fenceline.core.errors import ClusterError
-from fenceline.guest.seed import Seed
+from fenceline.guest.seed import SeedDisk
 from fenceline.model.load import load_topology
 from fenceline.stacks.base import ABILITIES, SessionStack, make_stack, require_ability
 from fenceline.stacks.state import ClusterState, MemberState
@@ -114,7 +114,7 @@ class Result:
 
 def test_heartbeat_unit_survives_a_self_restart():
     topology = load_topology("mysql-drbd-heartbeat")
-    seed = Seed()
+    seed = SeedDisk()
     make_stack(topology, {}, "pw", lambda name: True).seed_member("vm01", seed)
     assert seed.files["/etc/systemd/system/heartbeat.service.d/fenceline.conf"][0] == "[Service]\nRemainAfterExit=yes\n"
     assert seed.files["/etc/ha.d/haresources"][0] == (

@@ -3,7 +3,7 @@
 import pytest
 
 from fenceline.core.errors import FencelineError
-from fenceline.guest.seed import Seed
+from fenceline.guest.seed import SeedDisk
 from fenceline.model.addressing import bmc_address, management_address
 from fenceline.model.load import load_topology, parse_topology
 from fenceline.stacks.base import make_stack
@@ -20,13 +20,13 @@ def topology(tmp_path):
     (tmp_path / "files" / "usr" / "sbin" / "fence_x").write_text("#!/bin/sh\n")
     (tmp_path / "files" / "usr" / "sbin" / "fence_x").chmod(0o755)
     raw = load_topology("web-iscsi").model_dump(mode="json", exclude_unset=True)
-    raw["stack"] |= {"config": str(tmp_path), "ids": {"web": "grp_web"}}
+    raw["stack"] |= {"config": str(tmp_path), "resource_ids": {"web": "grp_web"}}
     return parse_topology(raw, "own")
 
 
 def test_members_get_the_files_with_placeholders_filled(topology):
     stack = make_stack(topology, {}, "secret", lambda node: True)
-    seed = Seed()
+    seed = SeedDisk()
     stack.seed_member("rs-01", seed)
     bmc, management = bmc_address(topology, "rs-02"), management_address(topology, "rs-01")
     assert seed.files["/etc/fenceline/cib.xml"][0] == (f"<cib>{bmc} fenceline secret {management} @bmc moon@</cib>")
@@ -37,7 +37,7 @@ def test_members_get_the_files_with_placeholders_filled(topology):
 
 def test_configuration_is_generated_without_stack_config():
     stack = make_stack(load_topology("web-iscsi"), {}, "secret", lambda node: True)
-    seed = Seed()
+    seed = SeedDisk()
     stack.seed_member("rs-01", seed)
     assert "fence-rs-02" in seed.files["/etc/fenceline/cib.xml"][0]
 
@@ -45,7 +45,7 @@ def test_configuration_is_generated_without_stack_config():
 def test_missing_cib_is_an_error(topology, tmp_path):
     (tmp_path / "cib.xml").unlink()
     with pytest.raises(FencelineError, match="which stack.config names"):
-        make_stack(topology, {}, "secret", lambda node: True).seed_member("rs-01", Seed())
+        make_stack(topology, {}, "secret", lambda node: True).seed_member("rs-01", SeedDisk())
 
 
 def test_cib_ids_are_mapped_to_service_names(topology):

@@ -5,7 +5,7 @@ import subprocess
 import pytest
 
 from fenceline.daemons.nginx import seed_real_server
-from fenceline.guest.seed import Seed
+from fenceline.guest.seed import SeedDisk
 from fenceline.model.load import TopologyError, load_topology, merged, parse_topology
 from fenceline.stacks.keepalived import config
 from fenceline.stacks.keepalived.stack import KeepalivedStack
@@ -132,7 +132,7 @@ def test_sync_group():
 @pytest.mark.parametrize(("port", "started"), [(80, [80]), (8080, [80, 8080])])
 def test_a_real_server_of_two_services_starts_each_port_once(port, started):
     shop = SHOP | {"group": [*SHOP["group"], {"kind": "virtual-server", "port": port, "real_servers": ["www1"]}]}
-    seed = Seed()
+    seed = SeedDisk()
     seed_real_server(changed(services={"shop": shop}), "www1", seed)
     assert seed.late == [f"/usr/sbin/nginx -c /etc/nginx/fenceline-{port}.conf" for port in started]
     assert all(f"listen {port};" in seed.files[f"/etc/nginx/fenceline-{port}.conf"][0] for port in started)
@@ -170,7 +170,7 @@ def group_with(forwarding):
 def test_return_path_of_each_forwarding_method(forwarding, has, has_not):
     topology = changed(services={"web": {"group": group_with(forwarding)}})
     assert f"    lb_kind {forwarding.upper()}\n" in config.keepalived_conf(topology, "lb1")
-    seed, director = Seed(), Seed()
+    seed, director = SeedDisk(), SeedDisk()
     seed_real_server(topology, "www1", seed)
     assert has in "\n".join(seed.setup)
     assert has_not not in "\n".join(seed.setup)

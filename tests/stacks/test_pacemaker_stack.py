@@ -7,7 +7,7 @@ import subprocess
 import pytest
 
 from fenceline.core.errors import ClusterError, ClusterSilent, CommandFailed, MachineError, Timeout, UnreadableOutput
-from fenceline.guest.seed import Seed
+from fenceline.guest.seed import SeedDisk
 from fenceline.model.load import load_topology
 from fenceline.stacks.pacemaker.stack import LOGS, PacemakerStack
 from tests.fakes import FakeSession
@@ -217,7 +217,7 @@ def test_configured_ban_survives_a_move(stack, sessions, monkeypatch):
 
 
 def test_seed_of_a_member(stack):
-    seed = Seed()
+    seed = SeedDisk()
     stack.seed_member("rs-01", seed)
     assert seed.files["/etc/corosync/authkey"][1] == 0o400 and len(seed.files["/etc/corosync/authkey"][0]) == 256
     assert seed.files["/etc/fenceline/cib.xml"][1] == 0o600
@@ -228,7 +228,7 @@ def test_seed_of_a_member(stack):
     assert "primary component" in seed.late[-2], (
         "without this wait, a new cluster can lose all its members while it forms"
     )
-    other = Seed()
+    other = SeedDisk()
     stack.seed_member("rs-02", other)
     assert other.files["/etc/corosync/authkey"] == seed.files["/etc/corosync/authkey"]
 
@@ -243,7 +243,7 @@ def test_seed_of_a_member(stack):
 )
 @pytest.mark.parametrize("next_line", ["Pacemaker CIB manager successfully started and accepting connections", "Exiting"])
 def test_cib_manager_has_priority_only_until_it_listens(web, tmp_path, forked, next_line):
-    seed = Seed()
+    seed = SeedDisk()
     PacemakerStack(web, {}, "secret", lambda node: True).seed_member("rs-01", seed)
     script = seed.files["/etc/fenceline/cib-manager-first"][0].replace(LOGS[1], str(tmp_path / "log"))
     (tmp_path / "tail").write_text(
@@ -261,7 +261,7 @@ def test_cib_manager_has_priority_only_until_it_listens(web, tmp_path, forked, n
 def test_seeds_of_the_quorum_device_client_and_server():
     topology = load_topology("web-iscsi-qdevice")
     stack = PacemakerStack(topology, {}, "secret", lambda node: True)
-    member, device, storage = Seed(), Seed(), Seed()
+    member, device, storage = SeedDisk(), SeedDisk(), SeedDisk()
     stack.seed_member("rs-01", member)
     stack.seed_helper("qnet-01", device)
     stack.seed_helper("san-01", storage)

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from fenceline.guest.seed import Seed
+from fenceline.guest.seed import SeedDisk
 from fenceline.model.load import load_topology, load_with_overrides, parse_topology
 from fenceline.stacks.capabilities import capabilities_of, missing_capabilities_reason
 from fenceline.stacks.pacemaker import sbd
@@ -30,7 +30,7 @@ def diskless():
 
 
 def seeds(topology, node):
-    stack, seed = PacemakerStack(topology, {}, "secret", lambda name: True), Seed()
+    stack, seed = PacemakerStack(topology, {}, "secret", lambda name: True), SeedDisk()
     (stack.seed_member if topology.nodes[node].role == "cluster" else stack.seed_helper)(node, seed)
     return seed
 

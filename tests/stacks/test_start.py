@@ -2,7 +2,7 @@
 
 import pytest
 
-from fenceline.guest.seed import Seed
+from fenceline.guest.seed import SeedDisk
 from fenceline.model.load import TopologyError, load_with_overrides
 from fenceline.scenario.step_requirements import topology_of
 from fenceline.stacks.base import make_stack
@@ -12,7 +12,7 @@ from tests.fakes import SimpleNamespace
 def started(name, start):
     """Return the units of the stack that the first member of the topology ``name`` starts at boot."""
     topology = load_with_overrides(name, (), {"stack": {"start": start}}, "a test")
-    seed = Seed()
+    seed = SeedDisk()
     make_stack(topology, {}, "secret", lambda node: True).seed_member(topology.cluster_nodes[0], seed)
     boot_commands = "\n".join(seed.units + [line for line in seed.late if "start" in line])
     return {unit for unit in topology.stack.units(topology) if unit in boot_commands}

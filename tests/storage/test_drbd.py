@@ -7,7 +7,7 @@ import subprocess
 
 import pytest
 
-from fenceline.guest.seed import Seed
+from fenceline.guest.seed import SeedDisk
 from fenceline.model.load import load_topology, parse_topology
 from fenceline.model.storage import Mount
 from fenceline.storage.drbd import resources as drbd
@@ -97,7 +97,7 @@ def test_every_node_gets_the_same_bytes(ledger, tmp_path):
 
 
 def test_the_seed_makes_metadata_only_where_there_is_none(ledger):
-    seed = Seed()
+    seed = SeedDisk()
     drbd.seed_node(ledger, "node1", seed, "abc")
     script = "\n".join(seed.setup)
     assert_shell(script)
@@ -112,7 +112,7 @@ class TestClusterFilesystem:
     @pytest.fixture
     def lines(self):
         topology = load_topology("gfs2-drbd")
-        seeds = {node: Seed() for node in topology.cluster_nodes}
+        seeds = {node: SeedDisk() for node in topology.cluster_nodes}
         for node, seed in seeds.items():
             drbd.seed_node(topology, node, seed, "abc")
         # This runs before the guest agent and the cluster start, so it does not count as a promotion.

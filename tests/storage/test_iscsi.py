@@ -8,7 +8,7 @@ import subprocess
 import pytest
 
 from fenceline.core.errors import HostError
-from fenceline.guest.seed import Seed
+from fenceline.guest.seed import SeedDisk
 from fenceline.model.load import load_topology, parse_topology
 from fenceline.storage.iscsi import clustered_lvm
 from fenceline.storage.iscsi import target as iscsi
@@ -27,14 +27,14 @@ def two_luns():
 
 @pytest.fixture
 def target(two_luns):
-    seed = Seed()
+    seed = SeedDisk()
     iscsi.seed_target(two_luns, seed)
     return "\n".join(seed.setup)
 
 
 @pytest.fixture
 def initiator(two_luns):
-    seed = Seed()
+    seed = SeedDisk()
     iscsi.seed_initiator(two_luns, "rs-01", seed)
     return seed
 
@@ -81,7 +81,7 @@ def test_timeouts_come_from_the_topology():
         ),
         "x",
     )
-    seed = Seed()
+    seed = SeedDisk()
     iscsi.seed_initiator(topology, "rs-01", seed)
     record = next(text for path, (text, _) in seed.files.items() if path.endswith("/default"))
     for line in (
@@ -125,7 +125,7 @@ def test_target_creates_a_cluster_file_system_once_before_exporting_it(filesyste
     document = load_topology("gfs2-iscsi").model_dump(mode="json", exclude_unset=True)
     document["storage"]["iscsi"]["luns"][0]["filesystem"] = filesystem
     topology = parse_topology(document, "x")
-    seed = Seed()
+    seed = SeedDisk()
     iscsi.seed_target(topology, seed)
     (line,) = [number for number, text in enumerate(seed.setup) if command in text]
     assert seed.setup[line].startswith("blkid -p /dev/mapper/fl-shared >/dev/null || mkfs")
@@ -142,7 +142,7 @@ def clustered():
 
 
 def test_target_creates_a_shared_volume_group_with_dlm_metadata(clustered):
-    seed = Seed()
+    seed = SeedDisk()
     iscsi.seed_target(clustered, seed)
     (line,) = [text for text in seed.setup if "vgcreate" in text]
     assert any(text.startswith("L=") and "/dev/mapper/" in text for text in seed.setup)
@@ -162,11 +162,11 @@ def test_target_creates_a_shared_volume_group_with_dlm_metadata(clustered):
 
 def test_clustered_lvm_mounts_the_logical_volume(clustered):
     assert mount_of(clustered, clustered.services["farm"].filesystem).device == "/dev/vg-shared/shared"
-    seed = Seed()
+    seed = SeedDisk()
     clustered_lvm.seed_node(clustered, seed)
     assert any("use_lvmlockd = 1" in line for line in seed.setup)
     # A link to a single device would be removed for good when libdlm removes its lockspace.
     assert any("ln -s . /dev/misc" in line for line in seed.setup)
-    seed = Seed()
+    seed = SeedDisk()
     clustered_lvm.seed_node(load_topology("gfs2-iscsi"), seed)
     assert not seed.setup

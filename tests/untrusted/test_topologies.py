@@ -10,7 +10,7 @@ from fenceline.cli import main
 from fenceline.core.errors import FencelineError
 from fenceline.core.trust import ALLOW_PATH
 from fenceline.daemons import tables
-from fenceline.guest.seed import Seed
+from fenceline.guest.seed import SeedDisk
 from fenceline.machines.image import rootfs
 from fenceline.machines.image.guest_image import ImageError, ensure_image
 from fenceline.model.declared_daemons import DAEMONS
@@ -121,7 +121,7 @@ def test_a_link_that_appears_in_the_configuration_later_is_not_followed(name, pr
     link.parent.mkdir(parents=True)
     link.symlink_to(host if name == "files" else host / "secret")
     with pytest.raises(FencelineError, match="symbolic link"):
-        custom_config.seed_files(topology, Seed(), "password")
+        custom_config.seed_files(topology, SeedDisk(), "password")
 
 
 @pytest.mark.parametrize("kind", ["home", "temporary", "sticky"])

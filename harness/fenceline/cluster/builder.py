@@ -21,9 +21,9 @@ from fenceline.core.paths import remove_folder
 from fenceline.daemons import tables
 from fenceline.fencing.bmc import bmc_settings
 from fenceline.guest import fence
-from fenceline.guest.base_seed import base_seed, seed_rc_local
-from fenceline.guest.foreign import seed_foreign
-from fenceline.guest.seed import Seed
+from fenceline.guest.common_setup import create_seed_disk, add_rc_local
+from fenceline.guest.user_image import add_user_image_files
+from fenceline.guest.seed import SeedDisk
 from fenceline.guest.ssh import KEY_BYTES, KeyPair, Session, make_key, write_private_key
 from fenceline.journal.journal import Journal, open_entries, state_dir
 from fenceline.machines.image.guest_image import GuestImage
@@ -181,10 +181,10 @@ class MachinePlan:
             settings.role == "storage",
         )
 
-    def _seed(self, node: str) -> Seed:
+    def _seed(self, node: str) -> SeedDisk:
         topology, settings, kinds = self.topology, self.topology.nodes[node], storage_kinds_in(self.topology)
         agent_settings = {name: value for kind in kinds for name, value in kind.agent_settings(topology, node).items()}
-        seed = base_seed(topology, node, self.secrets.key, self.secrets.host_key, agent_settings)
+        seed = create_seed_disk(topology, node, self.secrets.key, self.secrets.host_key, agent_settings)
         for daemon in DAEMON_KINDS.values():
             daemon.seed_helper(topology, node, seed)
         for kind in kinds:
@@ -198,7 +198,7 @@ class MachinePlan:
             seed.add("/usr/sbin/fence_fenceline", _FENCE_AGENT.read_text(), 0o755)
             seed.add("/etc/fenceline/bmcs.json", json.dumps(bmcs), 0o600)
         if self.images[node].boots_itself:
-            seed_foreign(topology, node, seed)
-        seed_rc_local(seed, settings.rc_local)
+            add_user_image_files(topology, node, seed)
+        add_rc_local(seed, settings.rc_local)
         self.driver.seed(seed)
         return seed

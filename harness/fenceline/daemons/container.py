@@ -9,7 +9,7 @@ from __future__ import annotations
 
 from fenceline.daemons.ledger import FILE, PROGRAM, PROGRAM_SOURCE
 from fenceline.daemons.resource_agent import process_agent
-from fenceline.guest.seed import Seed
+from fenceline.guest.seed import SeedDisk
 from fenceline.model.topology import Service
 
 AGENT = "ocf:fenceline:container"
@@ -56,7 +56,7 @@ def is_container(service: Service) -> bool:
     return service.daemon is not None and service.daemon.agent == AGENT
 
 
-def seed_container(seed: Seed, service: Service) -> None:
+def seed_container(seed: SeedDisk, service: Service) -> None:
     """Add to ``seed`` the files that run the container of ``service``, if it has one."""
     if is_container(service):
         seed.add(PROGRAM, PROGRAM_SOURCE.read_text(), 0o755)

@@ -9,7 +9,7 @@ from __future__ import annotations
 import shlex
 
 from fenceline.daemons.resource_agent import prepare_agent
-from fenceline.guest.seed import Seed
+from fenceline.guest.seed import SeedDisk
 from fenceline.model.declared_daemons import AgentResource, fill_markers
 from fenceline.model.topology import Service
 
@@ -32,7 +32,7 @@ def placeholder_values(name: str, service: Service, resource: AgentResource) -> 
     return values
 
 
-def seed_declared(seed: Seed, name: str, service: Service) -> None:
+def seed_declared(seed: SeedDisk, name: str, service: Service) -> None:
     """Add the files and boot commands of the declared applications of ``service`` to ``seed``."""
     for resource in service.group:
         if not isinstance(resource, AgentResource):

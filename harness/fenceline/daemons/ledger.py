@@ -9,7 +9,7 @@ from __future__ import annotations
 from pathlib import Path
 
 from fenceline.daemons.resource_agent import process_agent
-from fenceline.guest.seed import Seed
+from fenceline.guest.seed import SeedDisk
 from fenceline.model.daemon import DAEMON_KINDS, DaemonKind
 from fenceline.model.topology import Service
 
@@ -41,7 +41,7 @@ class Ledger(DaemonKind):
     supports_appends = True
     runs_bare = True
 
-    def seed(self, seed: Seed, name: str, service: Service) -> None:
+    def seed(self, seed: SeedDisk, name: str, service: Service) -> None:
         seed.add(PROGRAM, PROGRAM_SOURCE.read_text(), 0o755)
         seed.add("/usr/lib/ocf/resource.d/fenceline/ledger", _SCRIPT, 0o755)
 

@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from typing import cast
 
-from fenceline.guest.seed import Seed
+from fenceline.guest.seed import SeedDisk
 from fenceline.model.daemon import DAEMON_KINDS, DATABASE_USER, RECORDS_TABLE, DaemonKind
 from fenceline.model.topology import Service, Topology
 from fenceline.model.topology_view import TopologyView
@@ -75,7 +75,7 @@ class MariaDB(DaemonKind):
             )
         return messages
 
-    def seed(self, seed: Seed, name: str, service: Service) -> None:
+    def seed(self, seed: SeedDisk, name: str, service: Service) -> None:
         seed.add(CONF, my_cnf(service))
         seed.add(INIT, _INIT_SQL)
         seed.setup += ["install -d -o mysql -g mysql /run/mysqld /var/log/mysql"]

@@ -9,7 +9,7 @@ from __future__ import annotations
 from typing import cast
 
 from fenceline.daemons.ledger import FILE, PROGRAM, PROGRAM_SOURCE
-from fenceline.guest.seed import Seed
+from fenceline.guest.seed import SeedDisk
 from fenceline.model.addressing import service_subnet
 from fenceline.model.daemon import DAEMON_KINDS, DaemonKind
 from fenceline.model.filesystems import EXPORT_DIRECTORY
@@ -43,7 +43,7 @@ class NfsServer(DaemonKind):
             messages += _client_problems(topology, name)
         return messages
 
-    def seed(self, seed: Seed, name: str, service: Service) -> None:
+    def seed(self, seed: SeedDisk, name: str, service: Service) -> None:
         grace = round(service.builtin_daemon.grace)
         seed.add(
             CONF,
@@ -61,7 +61,7 @@ class NfsServer(DaemonKind):
             "rpc-svcgssd.service auth-rpcgss-module.service; do ln -sfn /dev/null /etc/systemd/system/$u; done",
         ]
 
-    def seed_helper(self, topology: TopologyView, node: str, seed: Seed) -> None:
+    def seed_helper(self, topology: TopologyView, node: str, seed: SeedDisk) -> None:
         seed_client(cast(Topology, topology), node, seed)
 
     def parameters(self, name: str, service: Service) -> dict[str, str]:
@@ -134,7 +134,7 @@ def export_path(service: Service) -> str:
     return f"{service.required_filesystem.mountpoint}/{EXPORT_DIRECTORY}"
 
 
-def seed_client(topology: Topology, node: str, seed: Seed) -> None:
+def seed_client(topology: Topology, node: str, seed: SeedDisk) -> None:
     """Make ``node`` the client of the services that name it: it mounts the export and runs the append server on it."""
     for name, service in topology.services.items():
         client = service.client

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import cast
 
-from fenceline.guest.seed import Seed
+from fenceline.guest.seed import SeedDisk
 from fenceline.model.addressing import harness_address, router_address
 from fenceline.model.daemon import DAEMON_KINDS, DaemonKind
 from fenceline.model.topology import Daemon, Service, Topology
@@ -25,7 +25,7 @@ class Nginx(DaemonKind):
     is_default = True
     agent = "ocf:heartbeat:nginx"
 
-    def seed(self, seed: Seed, name: str, service: Service) -> None:
+    def seed(self, seed: SeedDisk, name: str, service: Service) -> None:
         daemon = service.builtin_daemon
         root = daemon.document_root or service.required_filesystem.mountpoint
         # With an OCF agent, each service gets its own process.
@@ -36,7 +36,7 @@ class Nginx(DaemonKind):
             seed.add(f"{root}/index.html", f"{name}\n")
         seed.setup.append("mkdir -p /var/lib/nginx /var/log/nginx")
 
-    def seed_helper(self, topology: TopologyView, node: str, seed: Seed) -> None:
+    def seed_helper(self, topology: TopologyView, node: str, seed: SeedDisk) -> None:
         if topology.nodes[node].role == "real-server":
             seed_real_server(cast(Topology, topology), node, seed)
 
@@ -47,7 +47,7 @@ class Nginx(DaemonKind):
 DAEMON_KINDS.register(Nginx.name, Nginx())
 
 
-def seed_real_server(topology: Topology, node: str, seed: Seed) -> None:
+def seed_real_server(topology: Topology, node: str, seed: SeedDisk) -> None:
     """Make ``node`` serve the services that list it as a real server."""
     roots: dict[int, str] = {}
     for name, service in topology.services.items():

@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from fenceline.daemons import container, declared, nfs_server
 from fenceline.daemons.virtual_machine import machine
-from fenceline.guest.seed import Seed
+from fenceline.guest.seed import SeedDisk
 from fenceline.model.declared_daemons import AgentResource
 from fenceline.model.topology import Daemon, Service, Topology
 from fenceline.model.virtual_machines import is_virtual_machine
@@ -16,7 +16,7 @@ from fenceline.model.virtual_machines import is_virtual_machine
 EXPORT_AGENT = nfs_server.AGENT
 
 
-def seed_daemon(seed: Seed, name: str, service: Service) -> None:
+def seed_daemon(seed: SeedDisk, name: str, service: Service) -> None:
     """Add to ``seed`` what the application of ``service`` needs, if it has one."""
     if isinstance(service.daemon, Daemon):
         service.daemon.daemon_kind.seed(seed, name, service)

@@ -1,1 +1,1 @@
-"""The seed that configures a guest, SSH access to it, and the programs that run inside it."""
+"""The seed disk that configures a guest at boot, SSH access to the guest, and the programs that run inside it."""

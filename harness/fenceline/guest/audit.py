@@ -73,8 +73,10 @@ def parse(node: str, text: str) -> Audit:
             cores.append(rest)
         elif tag == "crash":
             crashes.append(rest)
-        elif tag == "df" and len(fields) >= 6 and fields[4].rstrip("%").isdigit():
-            free[fields[5]] = 100 - int(fields[4].rstrip("%"))
+        elif tag == "df" and len(fields) >= 6:
+            used_percent, mountpoint = fields[4].rstrip("%"), fields[5]
+            if used_percent.isdigit():  # not the heading
+                free[mountpoint] = 100 - int(used_percent)
         elif tag == "log" and len(fields) == 2:
             logs[fields[0]] = int(fields[1])
     if not free:

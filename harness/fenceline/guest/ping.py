@@ -8,7 +8,7 @@ from itertools import pairwise
 
 _SEQUENCE = re.compile(r"icmp_seq=(\d+)")
 _TOTALS = re.compile(r"(\d+) packets transmitted, (\d+) received")
-_TIMES = re.compile(r"= [\d.]+/([\d.]+)/[\d.]+/([\d.]+) ms")
+_TIMES = re.compile(r"= [\d.]+/([\d.]+)/[\d.]+/([\d.]+) ms")  # avg and mdev of "rtt min/avg/max/mdev = ..."
 
 
 @dataclass(frozen=True, slots=True)
@@ -38,8 +38,10 @@ class Ping:
 
 
 def ping_command(address: str, count: int, interval: float) -> list[str]:
-    """Return the command that pings ``address`` ``count`` times, every ``interval`` s. It waits 1 s for the last
-    reply."""
+    """Return the command that pings ``address`` ``count`` times, every ``interval`` seconds.
+
+    The command waits 1 s for the last reply.
+    """
     return ["ping", "-n", "-c", str(count), "-i", f"{interval:g}", "-W", "1", address]
 
 
@@ -59,13 +61,13 @@ def parse_ping(text: str) -> Ping:
         if "bytes from" in line and "DUP!" not in line and (match := _SEQUENCE.search(line))
     ]
     return Ping(
-        int(totals[1]),
-        int(totals[2]),
-        text.count("(DUP!)"),
-        sum(later < earlier for earlier, later in pairwise(sequences)),
-        float(times[1]) if times else None,
-        float(times[2]) if times else None,
-        _gaps(int(totals[1]), set(sequences)),
+        sent=int(totals[1]),
+        received=int(totals[2]),
+        duplicates=text.count("(DUP!)"),
+        reordered=sum(later < earlier for earlier, later in pairwise(sequences)),
+        mean_ms=float(times[1]) if times else None,
+        deviation_ms=float(times[2]) if times else None,
+        gaps=_gaps(int(totals[1]), set(sequences)),
     )
 
 

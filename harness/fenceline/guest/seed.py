@@ -1,8 +1,9 @@
-"""The seed: the files that turn the shared image into one particular node.
+"""The seed disk: the files and boot commands that turn the shared guest image into one particular node.
 
-It is a tar archive on the node's second disk, unpacked over / at boot. Every boot restores Fenceline's own files
-(``RESTORED_PREFIXES``) and runs the seed's shell commands. All other files are in a nested archive that only the first
-boot unpacks, so later changes to them persist.
+The term comes from cloud-init and has nothing to do with random numbers. The disk is a tar archive, attached as the
+node's second disk and unpacked over / at boot. Every boot restores Fenceline's own files (``RESTORED_PREFIXES``) and
+runs the boot commands. All other files are in a nested archive that only the first boot unpacks, so later changes to
+them persist.
 """
 
 from __future__ import annotations
@@ -21,7 +22,7 @@ _FIRST_BOOT = f"""\
 if [ ! -e var/lib/fenceline/seeded ]; then
     tar -xp --keep-directory-symlink -f .{_FIRST_BOOT_ARCHIVE} && sync && mkdir -p var/lib/fenceline && : >var/lib/fenceline/seeded
 fi"""  # noqa: E501
-_BLOCK = 64 * 1024
+_BLOCK_BYTES = 64 * 1024
 _LATE_UNIT = """\
 [Unit]
 Description=Fenceline: what waits for other machines
@@ -35,7 +36,7 @@ ExecStart=/bin/sh -x /etc/fenceline/late.sh
 
 
 @dataclass
-class Seed:
+class SeedDisk:
     """The files of one node, and the commands that its boot runs.
 
     Attributes:
@@ -70,7 +71,7 @@ class Seed:
         )
         with path.open("wb") as file:
             file.write(_tar(packed))
-            file.truncate(-(-file.tell() // _BLOCK) * _BLOCK)
+            file.truncate(file.tell() + -file.tell() % _BLOCK_BYTES)
 
 
 def _tar(files: Mapping[str, tuple[bytes, int]]) -> bytes:

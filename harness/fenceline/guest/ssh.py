@@ -35,20 +35,22 @@ class KeyPair:
 
 
 def make_key(secret: bytes) -> KeyPair:
-    """Return the Ed25519 key for ``secret`` (``KEY_BYTES`` long). Keys are made per run and never stored in the
-    image."""
+    """Return the Ed25519 key for ``secret``, which is ``KEY_BYTES`` long.
+
+    Keys are made for each run, and never stored in the guest image.
+    """
     key = Ed25519PrivateKey.from_private_bytes(secret)
     public = key.public_key().public_bytes(serialization.Encoding.OpenSSH, serialization.PublicFormat.OpenSSH)
     blob = base64.b64decode(public.split()[1])
     raw = key.public_key().public_bytes(serialization.Encoding.Raw, serialization.PublicFormat.Raw)
     # Encoded by hand: the library picks a random check number, so the same secret would give a different text.
     private_section = _CHECK_NUMBER * 2 + b"".join(map(_ssh_string, (b"ssh-ed25519", raw, secret + raw, b"")))
-    private_section += bytes(range(1, 1 + -len(private_section) % 8))
+    private_section += bytes(range(1, 1 + -len(private_section) % 8))  # padded with 1, 2, 3 ... to a multiple of 8
     encoded = (
         b"openssh-key-v1\0"
-        + _ssh_string(b"none") * 2
+        + _ssh_string(b"none") * 2  # no cipher, no key derivation
         + _ssh_string(b"")
-        + (1).to_bytes(4, "big")
+        + (1).to_bytes(4, "big")  # the number of keys
         + _ssh_string(blob)
         + _ssh_string(private_section)
     )
@@ -63,8 +65,11 @@ def _ssh_string(data: bytes) -> bytes:
 
 @dataclass(frozen=True, slots=True)
 class Result:
-    """The result of a command. ``status`` is its exit status, or -1 if the connection was lost; ``seconds`` its
-    duration.
+    """The result of a command.
+
+    Attributes:
+        status: The exit status, or -1 if the connection was lost.
+        seconds: How long the command took.
     """
 
     command: str
@@ -90,7 +95,7 @@ class Result:
 class Session:
     """Runs commands on one guest. It connects on demand and reconnects after a reboot. Thread-safe.
 
-    ``connect`` takes a timeout in seconds and returns a TCP connection to the guest inside the fabric.
+    ``connect`` takes a timeout in seconds and returns a TCP connection to the guest's SSH port.
     """
 
     def __init__(
@@ -126,14 +131,14 @@ class Session:
         line = command if isinstance(command, str) else shlex.join(command)
         start_s = self._clock.now()
         deadline = start_s + within
-        transport, channel = self._channel(deadline)
+        transport, channel = self._open_channel(deadline)
         try:
             channel.settimeout(max(0.1, deadline - self._clock.now()))
             channel.exec_command(line)
             if text is not None:
                 channel.sendall(text.encode())
             channel.shutdown_write()
-            out, err = self._collect(channel, deadline, line, self._clock)
+            out, err = self._read_output(channel, deadline, line, self._clock)
             if not channel.status_event.wait(max(0.05, deadline - self._clock.now())):
                 raise Timeout(f"{self.node}: `{line}` did not end within {within:g} s", self._clock.now() - start_s)
             result = Result(line, channel.exit_status, out, err, self._clock.now() - start_s)
@@ -148,7 +153,7 @@ class Session:
         return result.checked(self.node) if check else result
 
     @staticmethod
-    def _collect(channel: paramiko.Channel, deadline: float, line: str, clock: Clock) -> tuple[str, str]:
+    def _read_output(channel: paramiko.Channel, deadline: float, line: str, clock: Clock) -> tuple[str, str]:
         out, err = [], []
         while True:
             # Read the flag first: all data that preceded the end is then already buffered.
@@ -171,9 +176,9 @@ class Session:
                         out.append(data)
         return b"".join(out).decode(errors="replace"), b"".join(err).decode(errors="replace")
 
-    def _channel(self, deadline: float) -> tuple[paramiko.Transport, paramiko.Channel]:
+    def _open_channel(self, deadline: float) -> tuple[paramiko.Transport, paramiko.Channel]:
         for attempt in (1, 2):
-            transport = self._connected(deadline)
+            transport = self._ensure_transport(deadline)
             try:
                 return transport, transport.open_session(timeout=max(0.5, deadline - self._clock.now()))
             except (paramiko.SSHException, EOFError, OSError) as error:
@@ -183,7 +188,7 @@ class Session:
                     raise MachineError(f"{self.node}: no SSH session: {error!r}") from error
         raise AssertionError("unreachable")
 
-    def _connected(self, deadline: float) -> paramiko.Transport:
+    def _ensure_transport(self, deadline: float) -> paramiko.Transport:
         """Return the connection, and open it if necessary. One caller connects while the others wait."""
         if not self._connecting.acquire(timeout=max(0.0, deadline - self._clock.now())):
             raise MachineError(f"{self.node}: no SSH: another command is still connecting")

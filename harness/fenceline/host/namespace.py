@@ -61,7 +61,7 @@ def entered_namespace(fd: int) -> Iterator[None]:
 
 def _setns(fd: int) -> None:
     if _libc.setns(fd, _CLONE_NEWNET):
-        raise HostError(f"can't enter the fabric's namespace: {os.strerror(ctypes.get_errno())}")
+        raise HostError(f"can't enter the cluster's network namespace: {os.strerror(ctypes.get_errno())}")
 
 
 def create_anonymous_namespace() -> int:

@@ -26,6 +26,8 @@ from fenceline.core.wait import Deadline
 #: free its memory.
 SIGNAL_TIMEOUT_S = 60.0
 _PR_SET_CHILD_SUBREAPER = 36  # linux/prctl.h
+#: Process states in /proc/PID/stat (proc(5)): zombie and dead; stopped, and stopped under a tracer.
+_DEAD_STATES, _STOPPED_STATES = "ZX", "Tt"
 
 
 def adopt_orphans() -> None:
@@ -116,7 +118,7 @@ def _pinned_counts(allowed_cpus: set[int]) -> dict[int, int]:
             if not is_pinned or os.getpgid(pid) == 0:  # group 0: a kernel thread
                 continue
             is_inherited = os.sched_getaffinity(parent(pid)) == affinity
-            # Skip zombies: a stopped machine leaves about a hundred of them to init for 2 s.
+            # Skip zombies: a stopped User-Mode Linux machine leaves about a hundred of them to init for 2 s.
             if not is_inherited and start_time(pid) is not None:
                 counts[min(affinity)] += 1
     return counts
@@ -135,9 +137,15 @@ def on_one_cpu() -> Iterator[None]:
         os.sched_setaffinity(0, allowed_cpus)
 
 
+def _stat_fields(path: str) -> list[str]:
+    """Return the fields of a ``stat`` file in /proc after the command name: state, parent pid, process group, ..."""
+    # The command name, in parentheses, may contain spaces, so count fields from its end.
+    return Path(path).read_text().rpartition(")")[2].split()
+
+
 def parent(pid: int) -> int:
-    """Return the parent of ``pid`` (/proc/PID/stat, proc(5)). Raise OSError if the process does not exist."""
-    return int(Path(f"/proc/{pid}/stat").read_text().rpartition(")")[2].split()[1])
+    """Return the parent of ``pid``. Raise OSError if the process does not exist."""
+    return int(_stat_fields(f"/proc/{pid}/stat")[1])
 
 
 def children(pid: int) -> list[int]:
@@ -155,11 +163,10 @@ def start_time(pid: int) -> int | None:
     The value is field 22 of /proc/PID/stat (proc(5)).
     """
     try:
-        # The command name, in parentheses, may contain spaces, so count fields from its end.
-        fields = Path(f"/proc/{pid}/stat").read_text().rpartition(")")[2].split()
+        fields = _stat_fields(f"/proc/{pid}/stat")
     except (FileNotFoundError, ProcessLookupError):
         return None
-    return None if fields[0] in "ZX" else int(fields[19])
+    return None if fields[0] in _DEAD_STATES else int(fields[19])
 
 
 def is_same_process(pid: int, started: int) -> bool:
@@ -173,10 +180,10 @@ def group_members(group: int) -> list[int]:
     for entry in os.listdir("/proc"):
         if entry.isdigit():
             try:
-                fields = Path(f"/proc/{entry}/stat").read_text().rpartition(")")[2].split()
+                state, _, process_group, *_ = _stat_fields(f"/proc/{entry}/stat")
             except (FileNotFoundError, ProcessLookupError):
                 continue
-            if int(fields[2]) == group and fields[0] not in "ZX":
+            if int(process_group) == group and state not in _DEAD_STATES:
                 members.append(int(entry))
     return members
 
@@ -223,14 +230,14 @@ def stop_group(group: int, timeout_s: float = SIGNAL_TIMEOUT_S) -> None:
 
 
 def _is_executing(pid: int) -> bool:
-    """Return whether a thread of ``pid`` is neither stopped (state T, or t under a tracer) nor dead."""
+    """Return whether a thread of ``pid`` is neither stopped nor dead."""
     try:
         threads = os.listdir(f"/proc/{pid}/task")
     except (FileNotFoundError, ProcessLookupError):
         return False
     for thread in threads:
         with contextlib.suppress(FileNotFoundError, ProcessLookupError):
-            if Path(f"/proc/{pid}/task/{thread}/stat").read_text().rpartition(")")[2].split()[0] not in "TtZX":
+            if _stat_fields(f"/proc/{pid}/task/{thread}/stat")[0] not in _STOPPED_STATES + _DEAD_STATES:
                 return True
     return False
 
@@ -293,7 +300,8 @@ def kill(pid: int, started: int | None, timeout_s: float = SIGNAL_TIMEOUT_S) -> 
         MachineError: If the process survives for ``timeout_s``.
     """
     with _open_pidfd(pid) as fd:
-        if fd is None or started is None or not is_same_process(pid, started) or not _send_signal(fd, signal.SIGKILL):
+        is_intended = fd is not None and started is not None and is_same_process(pid, started)
+        if fd is None or not is_intended or not _send_signal(fd, signal.SIGKILL):
             return False
         if not _wait_for_pidfd(fd, timeout_s):
             raise MachineError(f"process {pid} survives SIGKILL for {timeout_s:g} s")
@@ -334,8 +342,10 @@ def kill_all(find: Callable[[], Collection[int]], timeout_s: float = SIGNAL_TIME
 
 
 def wait_exit(pid: int, timeout_s: float, reap: bool = False) -> bool:
-    """Wait up to ``timeout_s`` for ``pid`` to exit, and return whether it did. With ``reap``, reap it if it is a
-    child."""
+    """Wait up to ``timeout_s`` for ``pid`` to exit, and return whether it did.
+
+    With ``reap``, also collect its exit status if it is a child of this process.
+    """
     with _open_pidfd(pid) as fd:
         if fd is None:
             return True

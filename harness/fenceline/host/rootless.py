@@ -2,7 +2,8 @@
 
 This serves ordinary users, and root of an unprivileged container. Inside the namespace the program can create network
 namespaces, bridges, taps, firewall rules and private mounts; from outside, its processes still belong to the user. Two
-features need real root and are unavailable: a raised priority for the observers, and a private libvirtd.
+features need real root and are unavailable: a raised priority for the thread that takes measurements, and a private
+libvirtd.
 """
 
 from __future__ import annotations
@@ -49,6 +50,7 @@ rmdir "$old"
 mkdir /run/netns
 exec "$@"
 """
+#: Templates for ``enter_script``. "The fabric" is the cluster's network namespace; ``words`` is the command prefix.
 _ENTER = """\
 #!/bin/sh
 # Runs a command inside the fabric: enter COMMAND ...
@@ -126,13 +128,13 @@ def has_subordinate_ids() -> bool:
         return False
 
 
-def in_user_namespace(program: Sequence[str], network: bool = False) -> list[str]:
+def in_user_namespace(program: Sequence[str], keeps_network: bool = False) -> list[str]:
     """Return the command line that runs ``program`` as root of a new user namespace.
 
-    With ``network`` the program keeps the host's network. It must give that up if it is to enter other network
-    namespaces and return from them.
+    With ``keeps_network`` the program stays in the host's network namespace. It then cannot return from other network
+    namespaces that it enters.
     """
-    options = [*(["--map-auto"] if has_subordinate_ids() else []), *([] if network else ["--net"])]
+    options = [*(["--map-auto"] if has_subordinate_ids() else []), *([] if keeps_network else ["--net"])]
     return [
         "unshare",
         "--user",

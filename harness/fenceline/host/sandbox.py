@@ -1,4 +1,4 @@
-"""The sandbox for everything that executes foreign content: guest kernels, QEMU, crmsh and pcs, image builds, probes.
+"""The sandbox for everything that runs untrusted code: guest kernels, QEMU, crmsh, pcs, image builds, probe commands.
 
 bubblewrap (bwrap(1)) gives the program an empty root with the system's programs and the files that it was granted.
 util-linux then removes its privileges. docs/explanation/security.md says what this does and does not stop.
@@ -24,7 +24,7 @@ from fenceline.core.places import search_path
 from fenceline.core.trust import NO_SANDBOX
 from fenceline.host import process, rootless
 
-#: The user and group id of root's sandboxes. Debian Policy 9.2.2 reserves it, so no account or service has it.
+#: The user and group id of the sandboxes that root starts. Debian Policy 9.2.2 reserves it, so no account has it.
 SANDBOX_ID = 65533
 GIB = 2**30
 #: The programs that build the sandbox, and the Debian package of each.
@@ -71,7 +71,8 @@ _PRIVATE_MOUNTS_AND_PIDS = (
     "--kill-child",
     "--mount-proc",
 )
-#: System calls by their numbers on x86-64 (asm/unistd_64.h). Keyrings have no namespace: they would show the user's.
+#: Denied system calls, by their numbers on x86-64 (asm/unistd_64.h). Keyrings have no namespace, so the sandbox would
+#: see the user's keys.
 _KEYRING_CALLS = {"add_key": 248, "request_key": 249, "keyctl": 250}
 _GROUP_CALLS = {"setpgid": 109, "setsid": 112}
 
@@ -84,9 +85,9 @@ class Sandbox:
         readable: Files and folders to read. They must be readable by everyone.
         cached: Files and folders of Fenceline's cache to read. They are made readable by everyone.
         writable: Files and folders to write. They are given to the sandbox's user, without their contents.
-        devices: Device files beside /dev/null and its like. There is never a terminal.
-        scratch: Empty folders in memory, beside /tmp and /dev/shm.
-        environment: All variables but PATH. Nothing is inherited.
+        devices: Device files in addition to /dev/null, /dev/zero and the like. There is never a terminal.
+        scratch: Empty folders in memory, in addition to /tmp and /dev/shm.
+        environment: The environment variables, apart from PATH. Nothing is inherited.
         workdir: The working directory.
         system: The root folder whose programs it sees: the host's, or an unpacked guest image, with its /etc.
         memory_bytes: The limit on the address space of each process, and on each folder in memory.
@@ -94,8 +95,8 @@ class Sandbox:
         shares_network: Whether the program stays in the caller's network namespace. Otherwise it has only loopback.
         shares_pids: Whether the program keeps the host's process ids. It has no /proc then.
         keeps_group: Whether its processes are prevented from leaving their process group.
-        acts_as_root: Whether the program is root of a user namespace with a system's worth of ids, as dpkg needs.
-            None of these ids has any right on the host.
+        acts_as_root: Whether the program is root of a user namespace with 65535 user ids, as dpkg needs. None of
+            these ids has any right on the host.
     """
 
     readable: Sequence[Path] = ()
@@ -142,17 +143,17 @@ class Sandbox:
             )
         with contextlib.ExitStack() as descriptors:
             seccomp = descriptors.enter_context(_seccomp_filter(self.keeps_group))
-            passed = [*options.pop("pass_fds", ()), seccomp]
+            inherited_fds = [*options.pop("pass_fds", ()), seccomp]
             if self.acts_as_root:
-                passed.append(descriptors.enter_context(_user_namespace()))
-                as_user = ["nsenter", f"--user=/proc/self/fd/{passed[-1]}", "unshare", "--mount"]
+                inherited_fds.append(descriptors.enter_context(_user_namespace()))
+                as_user = ["nsenter", f"--user=/proc/self/fd/{inherited_fds[-1]}", "unshare", "--mount"]
             else:
                 as_user = self._drop_privileges()
             bubblewrap = [*self._bubblewrap(), "--seccomp", str(seccomp), *["--die-with-parent"] * dies_with_caller]
             return subprocess.Popen(
                 [*prefix, *bubblewrap, "--", *as_user, *self._limits(), *command],
                 env={"PATH": search_path()},
-                pass_fds=passed,
+                pass_fds=inherited_fds,
                 **options,
             )
 
@@ -213,7 +214,8 @@ class Sandbox:
 
     def _mounts(self) -> list[str]:
         arguments = ["--tmpfs", "/dev", "--dir", "/etc", "--dir", "/usr/local"]
-        for name in (*_PROGRAM_FOLDERS, *(_HOST_SETTINGS if self.system == Path("/") else ["etc"])):
+        settings = _HOST_SETTINGS if self.system == Path("/") else ("etc",)
+        for name in (*_PROGRAM_FOLDERS, *settings):
             source = self.system / name
             arguments += (
                 ["--symlink", os.readlink(source), f"/{name}"]
@@ -255,7 +257,7 @@ class Sandbox:
         ]
         # CAP_SYS_ADMIN lasts until the last step, for hosts that deny user namespaces to ordinary users.
         return [
-            *copies,
+            *device_copies,
             "setpriv",
             f"--reuid={SANDBOX_ID}",
             f"--regid={SANDBOX_ID}",
@@ -296,15 +298,14 @@ def sandbox_user_id() -> int:
 
 
 def require_sandbox() -> None:
-    """Check that foreign content may be executed: in the sandbox, or without it by the user's explicit option.
+    """Check that untrusted code may be executed: in the sandbox, or without it by the user's explicit option.
 
     Raises:
         HostError: If this host cannot provide the sandbox and the option was not given.
     """
     if not NO_SANDBOX.is_given and (problem := sandbox_problem()):
         raise HostError(
-            f"guests and other foreign content run only in a sandbox, which this host cannot provide: "
-            f"{problem}. If you trust all input, run without it: {NO_SANDBOX.usage}"
+            f"guests and other untrusted code run only in a sandbox, which this host cannot provide: {problem}. If you trust all input, run without it: {NO_SANDBOX.usage}"
         )
 
 
@@ -346,7 +347,10 @@ def _can_change_user() -> bool:
 
 
 def _first_foreign_id() -> int:
-    """The id that a sandbox's root has outside. Below a user namespace, it is the first subordinate id."""
+    """Return the user id that a sandbox's root has outside the sandbox.
+
+    If this process is itself in a user namespace, that is 1, the first of the user's subordinate ids.
+    """
     return _FOREIGN_IDS_START if _is_mapped(_FOREIGN_IDS_START) else 1
 
 
@@ -362,7 +366,7 @@ def _make_readable(path: Path) -> None:
 
 
 def _copy_of_device(device: Path) -> list[str]:
-    """Arguments that cover ``device``, which only root may open, with a copy for everyone. Only the sandbox sees it."""
+    """Return a command prefix that mounts a world-accessible copy over ``device``. Only the sandbox sees the copy."""
     number = device.stat().st_rdev
     script = (
         'mount -t tmpfs copy /tmp && mknod -m 666 /tmp/copy c "$1" "$2" && mount --bind /tmp/copy "$0" && '
@@ -403,7 +407,7 @@ def _seccomp_filter(keeps_group: bool) -> Iterator[int]:
 
     Calls through the 32-bit interfaces are denied too, because they have other numbers.
     """
-    load, if_equal, if_at_least, answer = 0x20, 0x15, 0x35, 0x06  # linux/bpf_common.h
+    load, if_equal, if_at_least, return_action = 0x20, 0x15, 0x35, 0x06  # linux/bpf_common.h
     number_offset, architecture_offset, allow, deny = 0, 4, 0x7FFF0000, 0x00050000 | errno.EPERM  # linux/seccomp.h
     x86_64, first_x32_call = 0xC000003E, 0x40000000  # linux/audit.h, asm/unistd.h
     denied = [*_KEYRING_CALLS.values(), *(_GROUP_CALLS.values() if keeps_group else ())]
@@ -411,14 +415,14 @@ def _seccomp_filter(keeps_group: bool) -> Iterator[int]:
     program = [
         (load, 0, 0, architecture_offset),
         (if_equal, 1, 0, x86_64),
-        (answer, 0, 0, deny),
+        (return_action, 0, 0, deny),
         (load, 0, 0, number_offset),
         (if_at_least, 0, 1, first_x32_call),
-        (answer, 0, 0, deny),
+        (return_action, 0, 0, deny),
     ]
     for number in denied:
-        program += [(if_equal, 0, 1, number), (answer, 0, 0, deny)]
-    program.append((answer, 0, 0, allow))
+        program += [(if_equal, 0, 1, number), (return_action, 0, 0, deny)]
+    program.append((return_action, 0, 0, allow))
     with open(os.memfd_create("seccomp"), "w+b") as file:
         file.write(b"".join(struct.pack("HBBI", *instruction) for instruction in program))
         file.seek(0)

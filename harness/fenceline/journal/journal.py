@@ -1,8 +1,9 @@
-"""The undo journal: each undo action is written to disk before the change that it reverses.
+"""The undo journal: before Fenceline changes the host, it writes to disk how to reverse the change.
 
 Each cluster has one append-only JSON-lines file in the state folder. A ``do`` line holds an undo action; a ``done``
-line records that the action has run. The owner of a journal keeps it locked for its whole life, so the reaper can
-distinguish a dead run from a live one without trusting a pid.
+line records that the action has run. The reaper (``fenceline reap``) runs the remaining actions of a run that was
+killed. The owner of a journal keeps it locked for its whole life, so the reaper can distinguish a dead run from a live
+one without trusting a pid.
 """
 
 from __future__ import annotations

@@ -31,11 +31,7 @@ class Cable:
 
 
 class MachineBase:
-    """Base class for implementations of ``protocol.Machine``.
-
-    A driver implements the hooks that start, cut, suspend and continue a machine. Each hook is called with the lock
-    held, and only in a state in which it applies.
-    """
+    """doc"""
 
     def __init__(self, spec: MachineSpec, context: DriverContext) -> None:
         self.spec, self.context = spec, context
@@ -104,7 +100,11 @@ class MachineBase:
         return stamp_ns
 
     def _handle_kernel_exit(self, status: int, console: FileTail | None, default_reason: str = "crash") -> None:
-        """Record that a User-Mode Linux kernel exited with ``status``, and restart the machine if that was a reset."""
+        """Record that a User-Mode Linux kernel exited with ``status``, and restart the machine if that was a reset.
+
+        The event's ``why`` is "sysrq" for a reset that left no message on the console, as after ``echo b
+        >/proc/sysrq-trigger``.
+        """
         why = shutdown_reason(console, "sysrq" if status == RESET_STATUS else default_reason)
         self._record_power_off(why, self.context.clock.now_ns())
         if status == RESET_STATUS or why == "watchdog":  # the kernel may panic during a watchdog reset

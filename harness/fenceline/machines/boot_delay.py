@@ -22,7 +22,7 @@ class BootDelay:
         self._lock = lock
         self._name = name
         self._clock = clock
-        self._was_on = False
+        self._has_started_before = False
         self._cancelled: Flag | None = None
 
     @property
@@ -32,7 +32,7 @@ class BootDelay:
 
     def defer(self, start: Callable[[], None]) -> bool:
         """Schedule ``start`` for later unless no delay applies, and return whether it was scheduled."""
-        is_first_start, self._was_on = not self._was_on, True
+        is_first_start, self._has_started_before = not self._has_started_before, True
         if is_first_start or not self._seconds:
             return False
         cancelled = self._cancelled = Flag(self._clock)

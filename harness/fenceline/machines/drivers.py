@@ -1,6 +1,7 @@
-"""Selects a machine driver and creates its clock, fabric and driver objects.
+"""Selects a machine driver, and creates its clock, its fabric (the cluster's networks) and the driver object.
 
 A driver is a module that registers one ``DriverKind``. It is found through the entry point group ``fenceline.drivers``.
+Throughout this module, ``uri`` is the libvirt URI that the user gave, if any.
 """
 
 from __future__ import annotations
@@ -26,15 +27,15 @@ AUTO = "auto"
 
 
 class DriverKind(Protocol):
-    """One kind of machine. A kind imports its dependencies lazily, because they may not be installed.
+    """Describes one machine driver, and creates it. It imports its dependencies lazily: they may not be installed.
 
     Optional capabilities are in ``fenceline.machines.kinds``.
 
     Attributes:
         title: The name in messages, as in "runs on ... only".
         has_bridges: Whether its networks are host bridges, which host programs can use.
-        has_own_time: Whether its machines have a clock other than the host's. Such a kind is never selected
-            automatically.
+        uses_virtual_time: Whether its machines have a simulated clock instead of the host's. Such a kind is never
+            selected automatically.
         panic_program: The host program that makes its machines panic, or an empty string.
     """
 
@@ -51,12 +52,10 @@ class DriverKind(Protocol):
         """Return the version of the kernel that its machines boot with ``image``, or an empty string if unknown."""
 
     def clock(self, seed: int) -> Clock:
-        """Return the clock for a new cluster: the host's, or a fresh simulation clock whose randomness comes from
-        ``seed``.
-        """
+        """Return the clock for a new cluster: the host's, or a new simulation clock with the random seed ``seed``."""
 
     def fabric(self, identity: str, topology: Topology, journal: Journal, clock: Clock) -> Networks:
-        """Return the networks for one cluster. They are not created yet."""
+        """Return the networks for the cluster with the unique id ``identity``. They are not created yet."""
 
     def checks(self) -> Sequence[Callable[[HostInfo], Check]]:
         """Return the kind's own checks for ``fenceline doctor``. They list the kind's name in ``needed_by``."""
@@ -100,7 +99,7 @@ def make_driver(name: str, context: DriverContext, uri: str | None = None) -> Dr
     Raises:
         HostError: If there is no such driver, or the host cannot run it.
     """
-    return _kind(name, uri).make(context, uri)
+    return _find_kind(name, uri).make(context, uri)
 
 
 def ensure_driver_kernel(name: str, uri: str | None, progress: Callable[[str], None]) -> None:
@@ -109,18 +108,19 @@ def ensure_driver_kernel(name: str, uri: str | None, progress: Callable[[str], N
     Raises:
         HostError: If there is no such driver, or the kernel cannot be compiled.
     """
-    if isinstance(kind := _kind(name, uri), CompilesKernel):
+    if isinstance(kind := _find_kind(name, uri), CompilesKernel):
         kind.compile_kernel(progress)
 
 
 def needs_network(name: str | None, uri: str | None = None) -> bool:
-    """Return whether the driver ``name`` (None means "auto") creates host networks, and so needs root or a user
-    namespace.
+    """Return whether the driver ``name`` creates host networks, and so needs root or a user namespace.
+
+    None means "auto".
 
     Raises:
         HostError: If there is no such driver.
     """
-    return _kind(name or AUTO, uri).has_bridges
+    return _find_kind(name or AUTO, uri).has_bridges
 
 
 def make_clock(name: str, uri: str | None = None, seed: int = 0) -> Clock:
@@ -129,7 +129,7 @@ def make_clock(name: str, uri: str | None = None, seed: int = 0) -> Clock:
     Raises:
         HostError: If there is no such driver.
     """
-    return _kind(name, uri).clock(seed)
+    return _find_kind(name, uri).clock(seed)
 
 
 def is_repeatable(name: str, uri: str | None = None) -> bool:
@@ -161,10 +161,10 @@ def make_fabric(
     Raises:
         HostError: If there is no such driver.
     """
-    return _kind(name, uri).fabric(identity, topology, journal, clock)
+    return _find_kind(name, uri).fabric(identity, topology, journal, clock)
 
 
-def _kind(name: str, uri: str | None) -> DriverKind:
+def _find_kind(name: str, uri: str | None) -> DriverKind:
     try:
         return DRIVERS.find(resolve_driver_name(name, uri))
     except KeyError as unknown:

@@ -19,7 +19,7 @@ from fenceline.host.sandbox import GIB, Sandbox
 #: The exit status of a kernel that reset itself.
 RESET_STATUS = 86
 #: Each address space in the guest is a process on the host.
-_PROCESSES = 4096
+_MAX_PROCESSES = 4096
 
 
 def write_reset_script(folder: Path) -> Path:
@@ -58,7 +58,7 @@ def start_kernel(
         environment={"TMPDIR": "/dev/shm", **access.environment},
         # The kernel maps the guest's memory a second time for vmalloc, and a guest process may map pages repeatedly.
         memory_bytes=2 * memory_bytes + 2 * GIB,
-        processes=_PROCESSES,
+        processes=_MAX_PROCESSES,
         # The kernel first calls setsid. A pause would then miss it, and the host would schedule it as a separate
         # session.
         keeps_group=True,

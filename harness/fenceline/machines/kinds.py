@@ -1,6 +1,7 @@
-"""The registry of driver kinds, and their optional capabilities.
+"""The registry of machine drivers, and their optional capabilities.
 
-Every kind implements ``DriverKind``. Each optional capability is a small protocol, tested with ``isinstance``.
+A *kind* is the object that a driver registers. Every kind implements ``fenceline.machines.drivers.DriverKind``. Each
+optional capability is a small protocol, tested with ``isinstance``.
 """
 
 from __future__ import annotations
@@ -34,17 +35,17 @@ class RealTimeKind:
         return HOST_CLOCK
 
     def fabric(self, identity: str, topology: Topology, journal: Journal, clock: Clock) -> Fabric:
-        """Return a fabric of bridges in a private network namespace.
+        """Return the cluster's networks as bridges in a private network namespace.
 
         Raises:
-            HostError: If a network sets ``line``, because a bridge has no configurable latency or bandwidth.
+            HostError: If a network sets ``line`` (its latency and bandwidth), which a bridge cannot provide.
         """
         from fenceline.machines.network.fabric import Fabric
 
         for name, network in topology.networks.items():
-            if network.line is not None:
+            if network.link_quality is not None:
                 raise HostError(
-                    f"networks.{name}.line: only a network in virtual time has a configurable latency and bandwidth: "
+                    f"networks.{name}.link_quality: only a network in virtual time has a configurable latency and bandwidth: "
                     "try another --driver, or the faults packet-delay and rate-limit"
                 )
         return Fabric(identity, topology, journal)

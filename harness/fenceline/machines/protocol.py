@@ -13,7 +13,7 @@ from fenceline.core.clock import HOST_CLOCK, Clock
 from fenceline.machines.image.guest_image import GuestImage
 
 if TYPE_CHECKING:
-    from fenceline.guest.seed import Seed
+    from fenceline.guest.seed import SeedDisk
     from fenceline.guest.ssh import Result
     from fenceline.journal.journal import Journal
     from fenceline.machines.network.fabric import Fabric
@@ -29,7 +29,7 @@ class Power(StrEnum):
 
 @dataclass(frozen=True, slots=True)
 class Nic:
-    """A network card, connected to the fabric's ``bridge`` through the host-side interface ``tap``."""
+    """A network card, connected to the cluster network's ``bridge`` through the host-side interface ``tap``."""
 
     network: str
     mac: str
@@ -43,7 +43,7 @@ class MachineSpec:
 
     Attributes:
         memory: Its memory in bytes.
-        seed: The tar archive that becomes its second disk.
+        seed_disk: The tar archive with its configuration (see ``SeedDisk``), which becomes its second disk.
         folder: Its private folder for disks and sockets.
         console: The file that receives its console output.
         disks: Raw images for the third and further disks. Shared disks are not among them.
@@ -133,15 +133,16 @@ class Machine(Protocol):
     def name(self) -> str: ...
     def start(self) -> None: ...
     def power_off(self, why: str = "power_off") -> int:
-        """Cut the power, and return the time (ns) by which execution had stopped. If already off, return the earlier
-        time.
+        """Cut the power, and return the time (ns) by which execution had stopped.
+
+        ``why`` is recorded in the power.off event. If the machine is already off, return the time at which it stopped.
         """
 
     def reset(self, why: str = "reset") -> None:
         """Cut the power and start again."""
 
     def reinstall(self, image: GuestImage) -> None:
-        """Replace the system of a powered-off machine with ``image``. Its seed and other disks are kept."""
+        """Replace the system of a powered-off machine with ``image``. Its seed disk and other disks are kept."""
 
     def pause(self, watchdog: float = 0.0) -> None:
         """Stop the CPUs. Unless ``watchdog`` is 0, a hardware watchdog resets the machine after that many seconds."""
@@ -154,8 +155,8 @@ class Machine(Protocol):
         """Make all CPU work take ``slowness`` times as long from now on. Virtual time only."""
 
     def fail_sectors(self, disk: int, sectors: range) -> None:
-        """Make all reads and writes of ``sectors`` fail on ``disk``, an index into ``spec.disks``. Virtual time
-        only."""
+        """Make all reads and writes of ``sectors`` fail. ``disk`` is an index into ``spec.disks``. Virtual time only.
+        """
 
     def tear_writes(self, survival_probability: float) -> None:
         """Cut the power so that each cached sector reaches its disk with ``survival_probability``. Virtual time only.
@@ -190,8 +191,8 @@ class Driver(Protocol):
     slowdown: float
     boot_time: float
 
-    def seed(self, seed: Seed) -> None:
-        """Add the files and commands that this driver's machines need to ``seed``."""
+    def seed(self, seed: SeedDisk) -> None:
+        """Add the files and boot commands that this driver's machines need to a node's seed disk."""
 
     def session(self, node: str) -> Session | None:
         """Return the driver's own session for ``node``, or None to use SSH over the management network."""
@@ -202,7 +203,14 @@ class Driver(Protocol):
 
 @dataclass(frozen=True, slots=True)
 class DriverContext:
-    """Everything a driver needs from its cluster. ``listener`` receives power events, timestamped by ``clock``."""
+    """Everything a driver needs from its cluster.
+
+    Attributes:
+        fabric: The cluster's networks.
+        journal: Records how to undo each change to the host.
+        listener: Receives power events, timestamped by ``clock``.
+        folder: The cluster's temporary folder.
+    """
 
     image: GuestImage
     fabric: Fabric

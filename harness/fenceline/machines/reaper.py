@@ -1,4 +1,7 @@
-"""Cleans up after runs that died, using only their journals."""
+"""The reaper (``fenceline reap``): removes the processes, namespaces and folders that killed runs left on the host.
+
+It uses only the runs' undo journals (``fenceline.journal.journal``).
+"""
 
 from __future__ import annotations
 
@@ -18,7 +21,7 @@ from fenceline.host.namespace import namespace_pids, remove_namespace
 from fenceline.journal.journal import Entry, open_entries, state_dir
 from fenceline.machines.kinds import HasUndoActions, kinds_with
 
-_NAMESPACE = re.compile(r"fl-[0-9a-f]{8}")
+_NAMESPACE = re.compile(r"fl-[0-9a-f]{8}")  # the name of a run's network namespace, and of its temporary folder
 
 
 @dataclass(frozen=True)
@@ -107,7 +110,7 @@ def _undo_folder(entry: Entry) -> str:
 
 
 def _undo_fault(entry: Entry) -> str:
-    # A fault exists only inside a machine or the fabric, and goes away with them.
+    # A fault exists only inside a machine or the cluster's network namespace, and goes away with them.
     return f"fault {entry.undo['name']} (with its machines)"
 
 

@@ -55,7 +55,7 @@ class DaemonKind:
     def seed(self, seed: Any, name: str, service: Any) -> None:
         """Add what a node needs to run the service ``name`` to ``seed``: its setup files and commands.
 
-        ``seed`` is a ``fenceline.guest.seed.Seed``.
+        ``seed`` is a ``fenceline.guest.seed.SeedDisk``.
         """
 
     def seed_helper(self, topology: TopologyView, node: str, seed: Any) -> None:

@@ -150,7 +150,7 @@ class StorageKind:
         return ()
 
     def seed(self, topology: TopologyView, node: str, seed: Any, secret: str) -> None:
-        """Configure ``node`` as the host or as a user of the storage, through ``seed`` (``fenceline.guest.seed.Seed``).
+        """Configure ``node`` as the host or as a user of the storage, through ``seed`` (``fenceline.guest.seed.SeedDisk``).
 
         ``secret`` is shared by all nodes of this cluster, and by no other cluster.
         """

@@ -11,7 +11,7 @@ from collections.abc import Callable, Mapping, Sequence
 from typing import Any, Protocol, TypeVar, runtime_checkable
 
 from fenceline.core.errors import ClusterError, ClusterSilent, FencelineError, MachineError, UnreadableOutput
-from fenceline.guest.seed import Seed
+from fenceline.guest.seed import SeedDisk
 from fenceline.guest.ssh import Session
 from fenceline.model.topology import Topology
 from fenceline.stacks.capabilities import stack_daemons
@@ -36,10 +36,10 @@ class Stack(Protocol):
     daemons: Mapping[str, str]
     logs: tuple[str, ...]
 
-    def seed_member(self, node: str, seed: Seed) -> None:
+    def seed_member(self, node: str, seed: SeedDisk) -> None:
         """Add to ``seed`` what makes ``node`` a cluster member that starts the stack at every boot."""
 
-    def seed_helper(self, node: str, seed: Seed) -> None:
+    def seed_helper(self, node: str, seed: SeedDisk) -> None:
         """Add to ``seed`` what the role of ``node`` needs. The node is not a cluster member."""
 
     def members_seen_by(self, node: str) -> frozenset[str]:

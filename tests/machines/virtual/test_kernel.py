@@ -12,7 +12,7 @@ from pathlib import Path
 
 import pytest
 
-from fenceline.guest.seed import Seed
+from fenceline.guest.seed import SeedDisk
 from fenceline.machines.image.guest_image import find_image
 from fenceline.machines.virtual.calendar import Calendar
 from fenceline.machines.virtual.clock import EPOCH, STRETCH
@@ -67,7 +67,7 @@ class Simulation:
         self.kernels = []
         switch, image = Switch(self.calendar, "lan"), find_image()
         for number, name in enumerate(("one", "two"), 1):
-            guest = Seed(setup=["ip link set lo up", "ip link set eth0 up", f"ip addr add 10.0.0.{number}/24 dev eth0"])
+            guest = SeedDisk(setup=["ip link set lo up", "ip link set eth0 up", f"ip addr add 10.0.0.{number}/24 dev eth0"])
             guest.add("/etc/fenceline/talk.sh", "#!/bin/bash\n" + (script if number == 1 else "sleep 1000\n"), 0o755)
             guest.add("/etc/systemd/system/talk.service", _UNIT)
             guest.units.append("talk.service")

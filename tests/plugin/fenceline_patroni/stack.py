@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from fenceline.core.errors import ClusterError
 from fenceline.daemons.seeding import seed_daemon
-from fenceline.guest.seed import Seed
+from fenceline.guest.seed import SeedDisk
 from fenceline.stacks.base import SessionStack
 from fenceline.stacks.state import ClusterState
 from fenceline_patroni import config, status
@@ -25,7 +25,7 @@ class PatroniStack(SessionStack):
     logs = ("/var/log/patroni/patroni.log",)
     _moved: str | None = None
 
-    def seed_member(self, node: str, seed: Seed) -> None:
+    def seed_member(self, node: str, seed: SeedDisk) -> None:
         """Add to ``seed`` what makes ``node`` a member that starts etcd and Patroni at every boot."""
         seed.add("/etc/default/etcd", config.etcd_environment(self.topology, node))
         seed.add("/etc/patroni/config.yml", config.patroni_yml(self.topology, node))
@@ -43,7 +43,7 @@ class PatroniStack(SessionStack):
         # etcd is ready only when a majority has started. Patroni waits for that by itself.
         seed.late += ["systemctl start --no-block etcd.service", "systemctl start --no-block patroni.service"]
 
-    def seed_helper(self, node: str, seed: Seed) -> None:
+    def seed_helper(self, node: str, seed: SeedDisk) -> None:
         """Do nothing: Patroni has no helper machines."""
 
     def state(self, node: str | None = None, within: float = 10.0) -> ClusterState:

@@ -14,9 +14,9 @@ from fenceline.lab import control
 def doctor(args: argparse.Namespace) -> int:
     """Print what this host supports and what is missing."""
     from fenceline.machines.doctor.host_info import HostInfo
-    from fenceline.machines.doctor.report import examine, format_report
+    from fenceline.machines.doctor.report import run_checks, format_report
 
-    diagnosis = examine(HostInfo())
+    diagnosis = run_checks(HostInfo())
     print(format_report(diagnosis))
     return 0 if diagnosis.is_ready else 1
 
@@ -84,9 +84,9 @@ def image_path(args: argparse.Namespace) -> int:
 
 def image_unit(args: argparse.Namespace) -> int:
     """Print the systemd unit that applies a node's configuration in a user's own image."""
-    from fenceline.guest.foreign import unit
+    from fenceline.guest.user_image import unpack_unit
 
-    print(unit(), end="")
+    print(unpack_unit(), end="")
     return 0
 
 

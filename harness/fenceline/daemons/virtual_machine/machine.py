@@ -14,7 +14,7 @@ from pathlib import Path
 from fenceline.core.qemu import QEMU_CONF
 from fenceline.daemons.virtual_machine import watch
 from fenceline.daemons.virtual_machine.program import program
-from fenceline.guest.seed import Seed
+from fenceline.guest.seed import SeedDisk
 from fenceline.model.topology import Service
 from fenceline.model.virtual_machines import is_virtual_machine
 
@@ -120,7 +120,7 @@ def _image_path(name: str, service: Service) -> str:
     return f"{service.builtin_daemon.document_root}/{name}.img"
 
 
-def seed_machine(seed: Seed, name: str, service: Service) -> None:
+def seed_machine(seed: SeedDisk, name: str, service: Service) -> None:
     """Add to ``seed`` what runs the virtual machine of ``service``, if it is one."""
     if not is_virtual_machine(service):
         return

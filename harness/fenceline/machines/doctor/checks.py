@@ -1,7 +1,8 @@
 """The checks of ``fenceline doctor``. They are quick and change nothing.
 
 Each check is a function that takes a ``HostInfo`` (which tests replace) and returns one ``Check``. Checks that concern
-only one driver come from that driver's kind (``fenceline.machines.drivers``).
+only one machine driver come from its ``DriverKind.checks``. In the messages, the "fabric" is a cluster's virtual
+network: a network namespace with bridges and taps.
 """
 
 from __future__ import annotations
@@ -21,10 +22,11 @@ from fenceline.machines.image.guest_image import SPACE_NEEDED, recipe_key
 from fenceline.machines.kinds import BootsOwnKernel, kinds_with
 
 GIB = 2**30
-MEMORY_NEEDED = 3 * GIB // 2  # web-iscsi: two nodes of 512 MiB, a storage host of 256 MiB, and the harness
-_MEMORY_RECOMMENDED = 3 * GIB
-_TMP_NEEDED = GIB
-_STATE_NEEDED = 16 * 2**20
+# for the topology web-iscsi: two nodes of 512 MiB, a storage host of 256 MiB, the harness
+MEMORY_NEEDED = 3 * GIB // 2
+_MEMORY_RECOMMENDED_BYTES = 3 * GIB
+_TMP_NEEDED_BYTES = GIB
+_STATE_NEEDED_BYTES = 16 * 2**20
 
 #: Values of ``Check.needed_by``: every run, and building an image. A driver's name is a valid value too.
 RUN, BUILD = "run", "build"
@@ -91,19 +93,19 @@ def check_tun(host: HostInfo) -> Check:
 
 
 def check_sandbox(host: HostInfo) -> Check:
-    """Check for the sandbox, in which guests and other foreign content run unless the user opts out."""
+    """Check for the sandbox, in which guests and other untrusted code run unless the user opts out."""
     if NO_SANDBOX.is_given:
         return Check("sandbox", State.NOTE, "switched off: guests and commands from input have all of your rights")
     if problem := host.sandbox_problem():
         return Check(
             "sandbox",
             State.MISSING,
-            "not available: guests and other foreign content are refused",
+            "not available: guests and other untrusted code are refused",
             f"{problem}; or, only for input that you trust: {NO_SANDBOX.usage}",
             (RUN,),
             () if host.which("bwrap") else ("bubblewrap",),
         )
-    return Check("sandbox", State.OK, "guests and other foreign content run unprivileged, in bubblewrap")
+    return Check("sandbox", State.OK, "guests and other untrusted code run unprivileged, in bubblewrap")
 
 
 def program_check(name: str, package: str, purpose: str, *needed_by: str) -> Callable[[HostInfo], Check]:
@@ -153,6 +155,7 @@ def check_image(host: HostInfo) -> Check:
 def _space_check(
     name: str, folder: Callable[[], Path], needed: Callable[[HostInfo], int], variable: str, *needed_by: str
 ) -> Callable[[HostInfo], Check]:
+    """Return a check that ``folder`` has the ``needed`` bytes free. The environment ``variable`` moves the folder."""
     def check(host: HostInfo) -> Check:
         path, needed_bytes = folder(), needed(host)
         free = host.free_bytes(path)
@@ -191,8 +194,8 @@ SPACE_CHECKS = (
         "FENCELINE_CACHE",
         BUILD,
     ),
-    _space_check("temporary folder", lambda: Path(tempfile.gettempdir()), lambda _: _TMP_NEEDED, "TMPDIR", RUN),
-    _space_check("state folder", state_dir, lambda _: _STATE_NEEDED, "FENCELINE_STATE", RUN),
+    _space_check("temporary folder", lambda: Path(tempfile.gettempdir()), lambda _: _TMP_NEEDED_BYTES, "TMPDIR", RUN),
+    _space_check("state folder", state_dir, lambda _: _STATE_NEEDED_BYTES, "FENCELINE_STATE", RUN),
 )
 
 
@@ -207,7 +210,7 @@ def check_memory(host: HostInfo) -> Check:
             "stop other programs, or use a larger machine",
             (RUN,),
         )
-    if available < _MEMORY_RECOMMENDED:
+    if available < _MEMORY_RECOMMENDED_BYTES:
         return Check("memory", State.NOTE, f"{format_size(available)} available: enough for two nodes, not for more")
     return Check("memory", State.OK, f"{format_size(available)} available")
 

@@ -73,6 +73,7 @@ class HostInfo:
         return shutil.disk_usage(path).free if os.access(path, os.W_OK) else -1
 
     def memory_available(self) -> int:
+        """Return the available memory in bytes, or 0 if that is unknown."""
         for line in self.read("/proc/meminfo").splitlines():
             if line.startswith("MemAvailable:"):
                 return int(line.split()[1]) * 1024
@@ -89,7 +90,8 @@ class HostInfo:
         )
 
     def dead_journals(self) -> list[str]:
-        """Return the names of the journals that no live run has locked."""
+        """Return the names of the undo journals that killed runs have left behind. A live run keeps its journal locked.
+        """
         names = []
         for path in sorted((state_dir() / "journal").glob("*.jsonl")):
             try:

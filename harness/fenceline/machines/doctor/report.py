@@ -31,7 +31,7 @@ def all_checks() -> tuple[Callable[[HostInfo], Check], ...]:
 
 
 @dataclass(frozen=True, slots=True)
-class Examination:
+class DoctorReport:
     """The results of all checks.
 
     Attributes:
@@ -44,30 +44,31 @@ class Examination:
     is_ready: bool
 
 
-def examine(host: HostInfo, checks: Iterable[Callable[[HostInfo], Check]] | None = None) -> Examination:
+def run_checks(host: HostInfo, checks: Iterable[Callable[[HostInfo], Check]] | None = None) -> DoctorReport:
     """Run ``checks``, by default all of them. The build tools are not required if the image already exists."""
     results = [check(host) for check in (all_checks() if checks is None else checks)]
     if host.image() is not None:
         results = [replace(check, needed_by=()) if check.needed_by == (BUILD,) else check for check in results]
     blocked = {activity for check in results if check.state is State.MISSING for activity in check.needed_by}
-    working = [] if blocked & {RUN, BUILD} else [kind for name, kind in DRIVERS.items() if name not in blocked]
-    return Examination(
-        tuple(results),
-        tuple(kind.describe_mode(results) for kind in working),
-        not all(kind.has_own_time for kind in working),
+    usable_drivers = [] if blocked & {RUN, BUILD} else [kind for name, kind in DRIVERS.items() if name not in blocked]
+    return DoctorReport(
+        checks=tuple(results),
+        drivers=tuple(kind.describe_mode(results) for kind in usable_drivers),
+        # A driver in virtual time is never selected automatically.
+        is_ready=not all(kind.uses_virtual_time for kind in usable_drivers),
     )
 
 
-def missing_packages(examination: Examination) -> list[str]:
+def missing_packages(report: DoctorReport) -> list[str]:
     """Return the Debian packages that supply the missing requirements."""
-    return sorted({name for check in examination.checks if check.state is State.MISSING for name in check.packages})
+    return sorted({name for check in report.checks if check.state is State.MISSING for name in check.packages})
 
 
-def format_report(examination: Examination) -> str:
+def format_report(report: DoctorReport) -> str:
     """Format the report: one line per check, then a summary."""
-    width = max(len(check.name) for check in examination.checks)
+    width = max(len(check.name) for check in report.checks)
     lines = []
-    for check in examination.checks:
+    for check in report.checks:
         lines.append(f"{check.state:<8} {check.name:<{width}}  {check.text}")
         if check.fix:
             scope_note = (
@@ -77,9 +78,9 @@ def format_report(examination: Examination) -> str:
             )
             lines.append(f"{'':<8} {'':<{width}}  -> {check.fix}{scope_note}")
     lines.append("")
-    if len(packages := missing_packages(examination)) > 1:
+    if len(packages := missing_packages(report)) > 1:
         lines.append(f"to install all missing Debian packages: apt-get install {' '.join(packages)}")
-    lines.append(f"drivers that work: {', '.join(examination.drivers) or 'none'}")
-    if not examination.is_ready:
+    lines.append(f"drivers that work: {', '.join(report.drivers) or 'none'}")
+    if not report.is_ready:
         lines.append("not ready: see the missing items above; each line with -> gives the fix")
     return "\n".join(lines)

@@ -18,7 +18,7 @@ from fenceline.core.errors import HostError
 KEYRING = Path("/usr/share/keyrings/debian-archive-keyring.gpg")
 #: The environment variable that names a Debian mirror, for hosts whose apt has none.
 MIRROR_VARIABLE = "FENCELINE_MIRROR"
-_ROLLING = ("sid", "unstable")
+_ROLLING_RELEASES = ("sid", "unstable")
 
 
 @dataclass(frozen=True)
@@ -78,8 +78,8 @@ def _parse_deb822(text: str) -> list[AptSource]:
                 uri,
                 tuple(stanza.get("Suites", "").split()),
                 tuple(stanza.get("Components", "").split()),
-                signed_by if signed_by.startswith("/") else "",
-            )  # otherwise it is an inline key
+                signed_by if signed_by.startswith("/") else "",  # otherwise it is an inline key
+            )
             for uri in stanza.get("URIs", "").split()
         ]
     return sources
@@ -96,8 +96,9 @@ def debian_source(sources: Iterable[AptSource]) -> AptSource:
         HostError: If there is none.
     """
     for source in sources:
-        main_suites = [suite for suite in source.suites if not re.search(r"[-/]", suite)]
-        if main_suites and "main" in source.components and not _is_security(source) and "ubuntu" not in source.uri:
+        has_main_suite = any(not re.search(r"[-/]", suite) for suite in source.suites)  # not NAME-updates or NAME/...
+        is_debian_archive = not _is_security(source) and "ubuntu" not in source.uri
+        if has_main_suite and "main" in source.components and is_debian_archive:
             return source
     raise HostError(
         "no Debian archive among the host's apt sources (/etc/apt): add one, or name a mirror of Debian in "
@@ -119,7 +120,7 @@ def release_sources(release: str, sources: Iterable[AptSource]) -> list[str]:
     keyring = next((path for path in keyrings if path and Path(path).is_file()), "")
     option = f"[signed-by={keyring}] " if keyring else ""
     lines = [f"deb {option}{main.uri} {release} main"]
-    if release not in _ROLLING:
+    if release not in _ROLLING_RELEASES:
         if any(suite.endswith("-updates") for source in sources if source.uri == main.uri for suite in source.suites):
             lines.append(f"deb {option}{main.uri} {release}-updates main")
         security = next((source for source in sources if _is_security(source) and "ubuntu" not in source.uri), None)

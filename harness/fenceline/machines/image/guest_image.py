@@ -43,7 +43,7 @@ from fenceline.model.guest import Guest
 
 FORMAT = 1  # increase it when the layout of a finished image folder changes
 SPACE_NEEDED = 6 * 2**30  # free bytes that a build needs in the cache
-DRAFT_PREFIX = "build-"  # of temporary folders
+DRAFT_PREFIX = "build-"  # of the temporary folders of unfinished builds
 _QCOW2_MAGIC = b"QFI\xfb"  # QEMU, docs/interop/qcow2
 _EXTERNAL_DATA_FILE = 1 << 2  # a bit of qcow2's incompatible features
 DEFAULT_GUEST = Guest()
@@ -117,7 +117,7 @@ def _is_complete(folder: Path, facts: Mapping[str, Any]) -> bool:
         return False
     if "sizes" in facts:
         return has_sizes(folder, facts["sizes"])
-    # built before sizes were recorded
+    # The image was built before sizes were recorded.
     rootfs = folder / "rootfs.ext4"
     is_rootfs_truncated = rootfs.exists() and rootfs.stat().st_size < ROOTFS_SIZE
     return not is_rootfs_truncated and not any(is_truncated(folder / name) for name in OUTPUTS)
@@ -212,8 +212,9 @@ def unpacked_programs(image: GuestImage) -> Path:
 
 
 def _user_supplied_image(guest: Guest) -> GuestImage:
-    """Describe a user-supplied disk. Its key comes from its name, size and mtime, since the contents are too large to
-    hash.
+    """Describe a user-supplied disk.
+
+    Its key comes from its name, size and mtime, because the contents are too large to hash.
     """
     assert guest.image is not None
     path = Path(guest.image).expanduser().absolute()
@@ -221,7 +222,7 @@ def _user_supplied_image(guest: Guest) -> GuestImage:
         raise ImageError(f"guest.image: packages can't be added to {path}: install them in the disk, or omit --deb")
     try:
         with path.open("rb") as file:
-            header = file.read(80)
+            header = file.read(80)  # as much of a qcow2 header as ``_refers_to_other_file`` reads
         status = path.stat()
     except OSError as error:
         raise ImageError(
@@ -229,7 +230,7 @@ def _user_supplied_image(guest: Guest) -> GuestImage:
             f"{documentation('how-to/own-image.md')}"
         ) from error
     disk_format = "qcow2" if header.startswith(_QCOW2_MAGIC) else "raw"
-    if disk_format == "qcow2" and _names_other_file(header):
+    if disk_format == "qcow2" and _refers_to_other_file(header):
         raise ImageError(
             f"guest.image: {path} has a backing file or an external data file, through which the guest "
             "would read a host file; if you trust it, make it self-contained: qemu-img convert -O qcow2"
@@ -238,7 +239,7 @@ def _user_supplied_image(guest: Guest) -> GuestImage:
     return GuestImage(key, path, None, None, None, {"format": disk_format})
 
 
-def _names_other_file(header: bytes) -> bool:
+def _refers_to_other_file(header: bytes) -> bool:
     """Return whether a qcow2 header has a backing file or an external data file (QEMU, docs/interop/qcow2)."""
     version, backing_file_offset, incompatible_features = (
         int.from_bytes(field, "big") for field in (header[4:8], header[8:16], header[72:80])
@@ -331,31 +332,31 @@ def _build(key: str, guest: Guest, store: Path, progress: Callable[[str], None])
     work_folder = Path(tempfile.mkdtemp(prefix=DRAFT_PREFIX, dir=store))
     log = store / f"{key}.log"  # outlives a failed build
     log.write_text("")
-    final = _image_folder(key)
+    final_folder = _image_folder(key)
     try:
         progress(f"building the guest image {key}, {guest.release} (once, some minutes); log: {log}")
-        result = work_folder / "result"
-        result.mkdir()
-        kernels = [kind.install_kernel(result, final, log, progress) for kind in kinds_with(BootsOwnKernel).values()]
-        make_rootfs(work_folder, result, kernels, log, progress, guest)
+        result_folder = work_folder / "result"
+        result_folder.mkdir()
+        kernels = [kind.install_kernel(result_folder, final_folder, log, progress) for kind in kinds_with(BootsOwnKernel).values()]
+        make_rootfs(work_folder, result_folder, kernels, log, progress, guest)
         facts = {
             "key": key,
             "guest": guest.model_dump(mode="json", exclude_defaults=True),
             **{name: fact for kernel in kernels for name, fact in kernel.facts.items()},
-            "sizes": file_sizes(result, OUTPUTS),
+            "sizes": file_sizes(result_folder, OUTPUTS),
             "build_seconds": round(HOST_CLOCK.now() - start_s, 1),
         }
-        (result / "image.json").write_text(json.dumps(facts, indent=2) + "\n")
+        (result_folder / "image.json").write_text(json.dumps(facts, indent=2) + "\n")
         for kernel in kernels:
             shutil.rmtree(kernel.modules)  # they are in the root file system
-        result.chmod(0o755)
+        result_folder.chmod(0o755)
         # Flush before the rename, so that a power cut cannot leave an incomplete image under a valid name.
-        for path in result.iterdir():
+        for path in result_folder.iterdir():
             if path.is_file():
                 _flush(path)
-        if final.exists():  # it is incomplete, or find_image would have returned it
-            remove_tree(final)
-        result.rename(final)
+        if final_folder.exists():  # it is incomplete, or find_image would have returned it
+            remove_tree(final_folder)
+        result_folder.rename(final_folder)
     except ImageError:
         raise
     except HostError as error:
@@ -364,8 +365,8 @@ def _build(key: str, guest: Guest, store: Path, progress: Callable[[str], None])
         raise ImageError(f"can't build the guest image: {error}; log: {log}") from error
     finally:
         remove_tree(work_folder)
-    progress(f"guest image ready after {HOST_CLOCK.now() - start_s:.0f} s: {final}")
-    image = _load(final)
+    progress(f"guest image ready after {HOST_CLOCK.now() - start_s:.0f} s: {final_folder}")
+    image = _load(final_folder)
     assert image is not None
     return image
 

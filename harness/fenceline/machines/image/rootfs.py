@@ -114,11 +114,11 @@ def make_rootfs(
 ) -> None:
     """Build the files of an image into ``result``, using the empty folder ``work``.
 
-    Packages and ``guest.run`` are foreign programs, so every stage runs in a sandbox of its own. Only the first has the
-    host's network. Only the last can write to ``result``, and by then no foreign process is left.
+    Packages and ``guest.run`` are untrusted code, so every stage runs in a sandbox of its own. Only the first has the
+    host's network. Only the last can write to ``result``, and by then no untrusted process is left.
 
     Raises:
-        ImageError: it failed; or the host's apt knows no mirror of Debian.
+        ImageError: If the build fails, or the host's apt sources have no Debian mirror.
     """
     packages = packages_for(guest.release)
     layer, scratch = work / "layer", work / "scratch"
@@ -148,10 +148,10 @@ def make_rootfs(
     exporting = replace(offline, readable=[Path("/etc/mke2fs.conf")], writable=[scratch, *outputs])
     build_progress = _BuildProgress(progress)
     _run_logged(online, _mmdebstrap(guest, packages, layer / "hook.sh", sources), log, build_progress)
-    name_root = f"root={shlex.quote(str(scratch / 'root'))}\n"
+    root_assignment = f"root={shlex.quote(str(scratch / 'root'))}\n"
     if customize_script:
-        _run_logged(offline, ["sh", "-euc", name_root + customize_script], log, build_progress)
-    _run_logged(exporting, ["sh", "-euc", name_root + _export_script(result)], log, build_progress)
+        _run_logged(offline, ["sh", "-euc", root_assignment + customize_script], log, build_progress)
+    _run_logged(exporting, ["sh", "-euc", root_assignment + _export_script(result)], log, build_progress)
     for path in outputs:
         os.chown(path, os.geteuid(), os.getegid())
         path.chmod(0o444 if path.suffix == ".ext4" else 0o644)
@@ -282,8 +282,10 @@ def _prepare_layer(layer: Path, guest: Guest, packages: PackageList) -> tuple[st
 
 
 def _hook(layer: Path, scratch: Path, kernels: Sequence[ImageKernel], packages: PackageList, install: str) -> str:
-    """Return the script that mmdebstrap runs on the installed packages in $1. It copies the system to
-    ``scratch``/root."""
+    """Return mmdebstrap's customize hook, which gets the new system's folder as $1.
+
+    The hook applies the recipe, runs the script ``install``, and copies the system to ``scratch``/root.
+    """
     modules = "\n".join(
         f'cp -r --no-preserve=ownership {shlex.quote(str(kernel.modules))} "$root/usr/lib/modules/{kernel.version}"'
         for kernel in kernels
@@ -347,11 +349,13 @@ class _BuildProgress:
         self.first_error = ""
 
     def line(self, text: str) -> None:
+        """Process one line of the build's output."""
+        # A stage is announced by mmdebstrap ("I: ..."), by the scripts of this module, or by those of the recipe.
         if match := re.match(r"I: (?!success)(.+?)\.*$|fenceline: (.+)|(initrd: .+|modules of .+)", text):
-            self._stage = next(g for g in match.groups() if g)
+            self._stage = next(group for group in match.groups() if group)
             self._progress(f"{self._elapsed()} {self._stage}")
         elif re.match(r"E:|W: Failed|mkfs|sh:|cp:|.*[Nn]o space left", text) or "error:" in text:
-            self.first_error = text.strip() if not self.first_error else self.first_error
+            self.first_error = self.first_error or text.strip()
 
     def tick(self) -> None:
         self._progress(f"{self._elapsed()} still {self._stage}")
@@ -392,7 +396,7 @@ def _run_logged(sandbox: Sandbox, command: list[str], log: Path, build_progress:
 
 def _failure_message(code: int, error: str, log: Path) -> str:
     text = log.read_text(errors="replace")
-    tail = error or f"exit status {code}"
+    cause = error or f"exit status {code}"
     if re.search(r"NO_PUBKEY|EXPKEYSIG|is not signed", text):
         return (
             "can't build the guest image: this host's keyring does not know the keys of the guest's release; "
@@ -405,4 +409,4 @@ def _failure_message(code: int, error: str, log: Path) -> str:
         )
     if "No space left on device" in text:
         return f"can't build the guest image: the disk is full; free some space; log: {log}"
-    return f"can't build the guest image: {tail}; log: {log}"
+    return f"can't build the guest image: {cause}; log: {log}"

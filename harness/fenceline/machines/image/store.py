@@ -81,15 +81,16 @@ def _is_locked(path: Path) -> bool:
 
 
 def list_images(wanted: Collection[str]) -> list[CachedImage]:
-    """Return the cached images, most recently used first. Images in use, or with a key in ``wanted``, are marked to
-    keep.
+    """Return the cached images, most recently used first.
+
+    An image gets a ``keep_reason`` if it is in use or its key is in ``wanted``.
     """
     images = []
-    for record in (cache_dir() / "images").glob("*/image.json"):
-        folder = record.parent
+    for metadata_file in (cache_dir() / "images").glob("*/image.json"):
+        folder = metadata_file.parent
         try:
-            facts = json.loads(record.read_text())
-            used_ns = record.stat().st_mtime_ns
+            metadata = json.loads(metadata_file.read_text())
+            used_ns = metadata_file.stat().st_mtime_ns
         except (OSError, ValueError):
             continue
         keep_reason = "wanted here" if folder.name in wanted else "in use" if is_in_use(folder) else ""
@@ -97,7 +98,7 @@ def list_images(wanted: Collection[str]) -> list[CachedImage]:
             CachedImage(
                 folder.name,
                 folder,
-                facts.get("guest", {}).get("release", "bookworm"),
+                metadata.get("guest", {}).get("release", "bookworm"),
                 disk_usage(folder),
                 used_ns,
                 keep_reason,

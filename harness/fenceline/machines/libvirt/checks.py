@@ -6,7 +6,7 @@ from fenceline.machines.doctor.checks import Check, State, program_check
 from fenceline.machines.doctor.host_info import HostInfo
 from fenceline.machines.libvirt.kvm import DEVICE, EMULATOR, kvm_usable
 
-_NAME = "libvirt"
+_DRIVER_NAME = "libvirt"
 
 
 def check_kvm(host: HostInfo) -> Check:
@@ -23,8 +23,8 @@ def check_kvm(host: HostInfo) -> Check:
 
 
 CHECKS = (
-    program_check("libvirtd", "libvirt-daemon", "runs QEMU machines", _NAME),
-    program_check(EMULATOR, "qemu-system-x86", "runs QEMU machines", _NAME),
-    program_check("qemu-img", "qemu-utils", "creates the disks of QEMU machines", _NAME),
+    program_check("libvirtd", "libvirt-daemon", "runs QEMU machines", _DRIVER_NAME),
+    program_check(EMULATOR, "qemu-system-x86", "runs QEMU machines", _DRIVER_NAME),
+    program_check("qemu-img", "qemu-utils", "creates the disks of QEMU machines", _DRIVER_NAME),
     check_kvm,
 )

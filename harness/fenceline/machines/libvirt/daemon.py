@@ -1,4 +1,4 @@
-"""A private libvirtd that runs inside the fabric's namespace and leaves nothing behind.
+"""A private libvirtd that runs inside the cluster's network namespace (the fabric) and leaves nothing behind.
 
 When run by root, libvirtd uses fixed folders (/run/libvirt, /var/lib/libvirt, ...), which it would share with the
 host's libvirtd and with other runs. `ip netns exec` gives it a private mount namespace, so private folders are mounted
@@ -36,7 +36,8 @@ _LIBVIRTD_CONF = """\
 unix_sock_dir = "/run/libvirt"
 auth_unix_rw = "none"
 """
-_SCRIPT = """\
+#: Mounts the private folders and starts libvirtd. $1 is the daemon's folder, $2 the cache that all runs share.
+_START_SCRIPT = """\
 set -e
 own=$1; cache=$2
 mkdir -p /run/libvirt /var/lib/libvirt /var/log/libvirt /var/cache/libvirt /etc/libvirt
@@ -108,7 +109,7 @@ class Libvirtd:
         self._journal = journal
         self.folder = folder
         self._process: subprocess.Popen | None = None
-        self._entries: list[int] = []
+        self._journal_entries: list[int] = []
         self._mount_namespace = ""
         self._log = folder / "libvirtd.log"
         #: The emulator that its domains must name. It is set by ``start``.
@@ -128,7 +129,7 @@ class Libvirtd:
         require_programs()
         if len(str(self.folder / "run/libvirt-admin-sock")) > 107:  # sizeof(sockaddr_un.sun_path) - 1
             raise HostError(f"{self.folder} is too long a path for a Unix socket: set TMPDIR to a shorter one")
-        self._entries.append(self._journal.begin("folder", path=str(self.folder)))
+        self._journal_entries.append(self._journal.begin("folder", path=str(self.folder)))
         cache = self._make_files()
         qemu = shutil.which("qemu-system-x86_64", path=search_path())
         assert qemu is not None  # require_programs found it
@@ -138,7 +139,7 @@ class Libvirtd:
         with self._log.open("ab") as log:
             # `ip netns exec` and sh both exec, so the pid is libvirtd's. Its domains leave its session by themselves.
             self._process = subprocess.Popen(
-                self._fabric.command(["sh", "-c", _SCRIPT, "libvirtd", str(self.folder), str(cache)]),
+                self._fabric.command(["sh", "-c", _START_SCRIPT, "libvirtd", str(self.folder), str(cache)]),
                 stdin=subprocess.DEVNULL,
                 stdout=log,
                 stderr=log,
@@ -148,7 +149,7 @@ class Libvirtd:
                 env={"PATH": search_path(), "LANG": "C.UTF-8", "DBUS_SYSTEM_BUS_ADDRESS": "unix:path=/nonexistent"},
             )
         pid = self._process.pid
-        self._entries.append(self._journal.begin("process", pid=pid, start_time=process.start_time(pid), group=False))
+        self._journal_entries.append(self._journal.begin("process", pid=pid, start_time=process.start_time(pid), group=False))
         self._wait_for_socket()
         self._mount_namespace = os.readlink(f"/proc/{pid}/ns/mnt")
 
@@ -162,6 +163,7 @@ class Libvirtd:
             connection.getDomainCapabilities(str(self.emulator), "x86_64", None, kind)
 
     def _make_files(self) -> Path:
+        """Create the daemon's folders and configuration, and return its cache folder."""
         for name in ("run", "lib", "log", "etc"):
             (self.folder / name).mkdir(parents=True, exist_ok=True)
         (self.folder / "etc/qemu.conf").write_text(QEMU_CONF)
@@ -215,8 +217,8 @@ class Libvirtd:
             self._process = None
             self._kill_children()
         shutil.rmtree(self.folder, ignore_errors=True)
-        while self._entries:
-            self._journal.done(self._entries.pop())
+        while self._journal_entries:
+            self._journal.done(self._journal_entries.pop())
 
     def _kill_children(self) -> None:
         """Kill the daemon's remaining descendants, which are identified by its private mount namespace."""

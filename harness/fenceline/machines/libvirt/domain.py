@@ -8,7 +8,7 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Literal
 
-from fenceline.guest.foreign import credentials
+from fenceline.guest.user_image import smbios_credentials
 from fenceline.machines.protocol import MachineSpec, Nic
 
 #: The domain type: QEMU with KVM, QEMU with emulation (TCG), or libvirt's test driver.
@@ -37,6 +37,7 @@ class DomainSettings:
 
     Attributes:
         kernel: The kernel for direct boot, or None to boot from the disk.
+        overlay: The qcow2 file that receives the machine's changes to the guest image.
         agent: The FIFO that receives the guest's second serial port (/dev/ttyS1).
         unplugged: The networks whose cable is disconnected at the start.
         environment: Additional variables for the emulator.
@@ -118,7 +119,7 @@ def _add_boot(domain: ET.Element, settings: DomainSettings) -> None:
         ET.SubElement(boot, "boot", dev="hd")
         ET.SubElement(boot, "smbios", mode="sysinfo")
         strings = ET.SubElement(ET.SubElement(domain, "sysinfo", type="smbios"), "oemStrings")
-        for credential in credentials():
+        for credential in smbios_credentials():
             _add_text(strings, "entry", credential)
         return
     _add_text(boot, "kernel", str(settings.kernel))

@@ -17,7 +17,7 @@ except ImportError as missing:
         "libvirt-dev gcc pkg-config python3-dev, then pip install libvirt-python"
     ) from missing
 
-from fenceline.guest.seed import Seed
+from fenceline.guest.seed import SeedDisk
 from fenceline.machines.libvirt.daemon import Libvirtd, ensure_event_loop, open_connection
 from fenceline.machines.libvirt.domain import Hypervisor
 from fenceline.machines.libvirt.kvm import kvm_usable
@@ -32,8 +32,8 @@ EMULATION_SLOWDOWN = 5.0
 class LibvirtDriver:
     """Creates libvirt machines; see ``protocol.Driver``.
 
-    Without ``uri``, a private libvirtd is started inside the fabric. A libvirt at a given ``uri`` must also run inside
-    the fabric's namespace, because the machines' taps are there.
+    Without ``uri``, a private libvirtd is started inside the cluster's network namespace (the fabric). A libvirt at a
+    given ``uri`` must also run inside that namespace, because the machines' taps are there.
 
     Raises:
         HostError: If libvirt or QEMU is not installed or cannot be reached.
@@ -53,6 +53,7 @@ class LibvirtDriver:
         self._clock = context.clock
         self._machines: dict[str, LibvirtMachine] = {}
         self._by_uuid: dict[str, LibvirtMachine] = {}
+        # (machine, boot, reason, time in ns), or None to end the worker thread
         self._stop_events: queue.SimpleQueue[tuple[LibvirtMachine, Boot, str, int] | None] = queue.SimpleQueue()
         self._daemon: Libvirtd | None = None
         self._connection: libvirt.virConnect | None = None
@@ -65,18 +66,18 @@ class LibvirtDriver:
                 self._daemon.start()
             connection_uri = uri or self._private_uri()
             self._connection = open_connection(connection_uri)
-            kind = self._kind(context)
+            kind = self._select_hypervisor(context)
             if self._daemon is not None:
                 self._daemon.probe_capabilities(self._connection, kind)
             self.slowdown = EMULATION_SLOWDOWN if kind == "qemu" else 1.0
             self._host = HypervisorConnection(
                 context, self._connection, kind, connection_uri, self.slowdown, self._daemon
             )
-            for kind, listener in (
+            for event_id, listener in (
                 (libvirt.VIR_DOMAIN_EVENT_ID_LIFECYCLE, self._on_lifecycle),
                 (libvirt.VIR_DOMAIN_EVENT_ID_REBOOT, self._on_reboot),
             ):
-                self._callbacks.append(self._connection.domainEventRegisterAny(None, kind, listener, None))
+                self._callbacks.append(self._connection.domainEventRegisterAny(None, event_id, listener, None))
         except libvirt.libvirtError as error:
             self.close()
             raise HostError(f"libvirt at {uri or 'the private daemon'}: {error}") from error
@@ -90,14 +91,14 @@ class LibvirtDriver:
         assert self._daemon is not None
         return self._daemon.uri
 
-    def _kind(self, context: DriverContext) -> Hypervisor:
+    def _select_hypervisor(self, context: DriverContext) -> Hypervisor:
         assert self._connection is not None
         if self._connection.getType() == "TEST":
             return "test"
         return "kvm" if kvm_usable(context.image)[0] else "qemu"
 
-    def seed(self, seed: Seed) -> None:
-        """Do nothing: libvirt machines need no additions to their seed."""
+    def seed(self, seed: SeedDisk) -> None:
+        """Do nothing: libvirt machines need no additions to their seed disk."""
 
     def session(self, node: str) -> None:
         """Return None: commands run over SSH."""

@@ -14,11 +14,14 @@ if TYPE_CHECKING:
     from fenceline.machines.protocol import Driver, DriverContext
 
 _KERNEL_PACKAGE_PREFIX = "linux-image-"
+_PREFERRED_TO_UML = 2  # the UML driver's preference is 1
 
 
 class Libvirt(RealTimeKind):
-    """See ``DriverKind`` and ``HasUndoActions``. It is selected automatically only with working KVM or a libvirt
-    URI."""
+    """The libvirt driver's ``DriverKind``, which also implements ``BootsDisks`` and ``HasUndoActions``.
+
+    It is selected automatically only with working KVM or a libvirt URI.
+    """
 
     name = "libvirt"
     title = "libvirt machines"
@@ -32,11 +35,11 @@ class Libvirt(RealTimeKind):
         from fenceline.machines.libvirt.kvm import kvm_usable
 
         if uri:
-            return 2
+            return _PREFERRED_TO_UML
         if rootless.is_inside():  # a private libvirtd needs real root
             return 0
         image = find_image()
-        return 2 if image is not None and kvm_usable(image)[0] else 0
+        return _PREFERRED_TO_UML if image is not None and kvm_usable(image)[0] else 0
 
     def kernel(self, image: GuestImage) -> str:
         return next(

@@ -48,11 +48,11 @@ def kvm_usable(image: GuestImage) -> tuple[bool, str]:
         return False, "it cannot be tried without the sandbox"
     kernel = image.qemu_kernel
     assert kernel is not None  # only an image that boots itself has none
-    cache_file = cache_dir() / "kvm" / f"{_key(kernel, Path(emulator))}.json"
+    cache_file = cache_dir() / "kvm" / f"{_cache_key(kernel, Path(emulator))}.json"
     with contextlib.suppress(OSError, ValueError, KeyError):
         cached = json.loads(cache_file.read_text())
         return bool(cached["usable"]), str(cached["reason"])
-    usable, reason = probe([emulator, *_arguments(kernel)], PROBE_TIMEOUT_S, Sandbox(cached=[kernel], devices=[DEVICE]))
+    usable, reason = probe([emulator, *_qemu_arguments(kernel)], PROBE_TIMEOUT_S, Sandbox(cached=[kernel], devices=[DEVICE]))
     with contextlib.suppress(OSError):  # if the result cannot be cached, the next call probes again
         cache_file.parent.mkdir(parents=True, exist_ok=True)
         for old in cache_file.parent.glob("*.json"):  # from earlier boots of the host
@@ -63,13 +63,13 @@ def kvm_usable(image: GuestImage) -> tuple[bool, str]:
     return usable, reason
 
 
-def _key(kernel: Path, emulator: Path) -> str:
+def _cache_key(kernel: Path, emulator: Path) -> str:
     stats = [path.stat() for path in (kernel, emulator)]
     facts = [_BOOT_ID.read_text().strip(), str(kernel), *(f"{stat.st_size} {stat.st_mtime_ns}" for stat in stats)]
     return hashlib.sha256("\n".join(facts).encode()).hexdigest()[:16]
 
 
-def _arguments(kernel: Path) -> list[str]:
+def _qemu_arguments(kernel: Path) -> list[str]:
     return [
         "-nodefaults",
         "-no-user-config",

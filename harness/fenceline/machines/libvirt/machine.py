@@ -1,4 +1,4 @@
-"""A libvirt machine. Its domain is transient, so nothing remains of it after it stops."""
+"""A QEMU machine under libvirt. Its domain is transient, so nothing remains of it after it stops."""
 
 from __future__ import annotations
 
@@ -36,7 +36,7 @@ from fenceline.machines.protocol import AgentStream, FileStream, MachineSpec, Ni
 
 _PANIC_TIMEOUT_S = 10.0  # multiplied by the driver's slowdown
 _PANIC_MESSAGE = b"Kernel panic - not syncing"
-_AGENT_BUFFER = 2**20  # bytes
+_AGENT_BUFFER_BYTES = 2**20
 
 
 class LibvirtMachine(MachineBase):
@@ -49,7 +49,7 @@ class LibvirtMachine(MachineBase):
     def __init__(self, spec: MachineSpec, host: HypervisorConnection) -> None:
         super().__init__(spec, host.context)
         self.host = host
-        self.run: Boot | None = None
+        self.run: Boot | None = None  # None while the machine is off
         self.last: Boot | None = None  # the current boot, or the previous one while libvirt may still know it
         self._agent_read_fd: int | None = None
         self._agent_write_fd: int | None = None
@@ -57,7 +57,7 @@ class LibvirtMachine(MachineBase):
         self.domain_name = f"{host.context.fabric.namespace}-{spec.name}"
         self.uuid = str(uuid.uuid5(uuid.NAMESPACE_DNS, f"{self.domain_name}.fenceline"))
         self.overlay = spec.folder / "root.qcow2"
-        self._agent = spec.folder / "agent"
+        self._agent = spec.folder / "agent"  # the FIFO for the guest agent's serial port
         self._launcher = spec.folder / "launcher"
 
     def xml(self) -> str:
@@ -85,9 +85,8 @@ class LibvirtMachine(MachineBase):
             return str(self.host.daemon.emulator)
         return shutil.which("qemu-system-x86_64") or "/usr/bin/qemu-system-x86_64"
 
-    def _access(self) -> Sandbox:
-        """Return the sandbox grants: the files that QEMU opens itself. libvirt opens the taps and serial lines for
-        it."""
+    def _sandbox_grants(self) -> Sandbox:
+        """Return a sandbox with the files that QEMU opens itself. libvirt opens the taps and serial lines for it."""
         image = self.image
         system = (
             Sandbox(readable=[image.rootfs])
@@ -108,7 +107,7 @@ class LibvirtMachine(MachineBase):
             base = image.rootfs if image.boots_itself else base_image(image.rootfs)
             make_overlay(self.overlay, base, image.facts["format"] if image.boots_itself else "raw")
         if self.host.daemon is not None:
-            write_launcher(self._launcher, self.spec.memory, self._access())
+            write_launcher(self._launcher, self.spec.memory, self._sandbox_grants())
         self._open_agent()
         with self._launch_errors(f"{self.name} does not start"):
             self.launch(lambda: self.host.connection.createXML(self.xml(), self._start_flags))
@@ -138,7 +137,7 @@ class LibvirtMachine(MachineBase):
         os.set_blocking(self._agent_read_fd, True)
         # A full pipe would stall the guest's serial port. The agent's bursts fit into a megabyte.
         with contextlib.suppress(OSError):
-            fcntl.fcntl(self._agent_read_fd, fcntl.F_SETPIPE_SZ, _AGENT_BUFFER)
+            fcntl.fcntl(self._agent_read_fd, fcntl.F_SETPIPE_SZ, _AGENT_BUFFER_BYTES)
 
     def close_agent(self) -> None:
         """Close both of this process's ends of the agent's FIFO."""
@@ -169,8 +168,10 @@ class LibvirtMachine(MachineBase):
             threading.Thread(target=self._watch, args=(boot, launcher), name=f"qemu-{self.name}", daemon=True).start()
 
     def _create_when_name_is_free(self, create: Callable[[], libvirt.virDomain]) -> libvirt.virDomain:
-        """Call ``create``, and retry until the domain name is free. libvirt reports a stop before it releases the
-        name."""
+        """Call ``create``, and retry until the domain name is free.
+
+        libvirt reports that a domain has stopped before it releases the name.
+        """
         deadline = Deadline(HOST_CLOCK, process.SIGNAL_TIMEOUT_S)
         while True:
             try:
@@ -290,7 +291,7 @@ class LibvirtMachine(MachineBase):
     def set_plugged(self, network: str, plugged: bool) -> None:
         with self.lock:
             if self.run is not None and self.host.kind != "test":
-                with machine_errors(f"{self.name}'s cable in {network} can't be moved"):
+                with machine_errors(f"{self.name}: can't change the link state in {network}"):
                     self.run.domain.updateDeviceFlags(
                         interface_xml(self._nic(network), plugged), libvirt.VIR_DOMAIN_AFFECT_LIVE
                     )
@@ -331,9 +332,8 @@ class LibvirtMachine(MachineBase):
                 return
             why = shutdown_reason(boot.console, "sysrq")
             self._record_power_off(why, self._cut_power())
-            with contextlib.suppress(
-                HostError, MachineError
-            ):  # if the start fails, the log already shows the machine as off
+            # If the start fails, the log already shows the machine as off.
+            with contextlib.suppress(HostError, MachineError):
                 self.start()
 
     def close(self) -> None:

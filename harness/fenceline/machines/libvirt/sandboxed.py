@@ -1,7 +1,8 @@
 """Makes the private libvirtd run each QEMU in the sandbox.
 
-libvirt keeps what it learned about an emulator by the emulator's path, and learning takes seconds. So all domains name
-one wrapper as their emulator, and each names its own launcher in an environment variable.
+Two scripts do this. The *launcher* of a machine starts QEMU in a sandbox with that machine's files. The *wrapper* runs
+the launcher that an environment variable names. All domains have the one wrapper as their emulator, because libvirt
+probes each new emulator path for its capabilities, which takes seconds.
 """
 
 from __future__ import annotations
@@ -18,8 +19,8 @@ from fenceline.host.sandbox import GIB, Sandbox
 LAUNCHER_VARIABLE = "FENCELINE_LAUNCHER"
 #: libvirt keeps a folder for each domain here. It is QEMU's HOME, and has a key that QEMU reads at its start.
 _DOMAIN_FOLDERS = Path("/var/lib/libvirt/qemu")
-#: Beside the guest's memory: the code cache of emulation takes 1 GiB, and each thread has a stack.
-_OWN_MEMORY_BYTES = 4 * GIB
+#: In addition to the guest's memory: the code cache of emulation takes 1 GiB, and each thread has a stack.
+_QEMU_OVERHEAD_BYTES = 4 * GIB
 
 _WRAPPER = f"""\
 #!/bin/sh
@@ -57,7 +58,7 @@ def write_launcher(path: Path, memory_bytes: int, access: Sandbox) -> None:
         access,
         readable=[*access.readable, _DOMAIN_FOLDERS],
         environment={"MALLOC_ARENA_MAX": "2"},
-        memory_bytes=memory_bytes + _OWN_MEMORY_BYTES,
+        memory_bytes=memory_bytes + _QEMU_OVERHEAD_BYTES,
         # `fenceline reap` finds leftover processes by the fabric's namespace.
         shares_network=True,
         # libvirt asks QEMU for the ids of its CPU threads, and then changes the host's threads with those ids.

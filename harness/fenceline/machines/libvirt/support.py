@@ -44,7 +44,7 @@ class Boot:
         console: Its console output.
         pid: QEMU's pid, or None if unknown.
         started: QEMU's start time in clock ticks, or None if unknown.
-        entries: Its open journal entries.
+        entries: The ids of its open entries in the undo journal.
         gone: Set by libvirt's event thread when the domain has stopped.
         panicked: Set by libvirt's event thread when the guest has panicked.
     """

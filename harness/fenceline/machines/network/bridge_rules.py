@@ -1,4 +1,4 @@
-"""Packet faults on the fabric's bridges, implemented with nftables tables and tc queueing disciplines."""
+"""Packet faults on the bridges of a cluster's network namespace (the fabric), made with nftables and tc."""
 
 from __future__ import annotations
 
@@ -10,8 +10,10 @@ from fenceline.machines.network.packets import Drop, Shaping, parse_nft_counters
 
 
 class BridgeRules:
-    """The mixin of ``fenceline.machines.network.fabric.Fabric`` that manages rules. Each named rule set has its own
-    table."""
+    """The mixin of ``fenceline.machines.network.fabric.Fabric`` that manages rules.
+
+    Each named rule set has its own nftables table.
+    """
 
     def run(self, arguments: Sequence[str], text: str | None = None) -> str:
         """Run a command in the namespace."""
@@ -45,14 +47,14 @@ class BridgeRules:
 
     def drop_frames(self, name: str, links: Sequence[tuple[str, str, str]], percent: float = 100.0) -> None:
         """Drop ``percent`` % of the frames on each link (network, sender, receiver)."""
-        lost = ", ".join(
+        tap_pairs = ", ".join(
             f"{self.tap(sender, network)} . {self.tap(receiver, network)}" for network, sender, receiver in links
         )
         self.run(
             ["nft", "-f", "-"],
             f"""
 table bridge {name} {{
-    set lost {{ type ifname . ifname; elements = {{ {lost} }} }}
+    set lost {{ type ifname . ifname; elements = {{ {tap_pairs} }} }}
     chain links {{ type filter hook forward priority -200; iifname . oifname @lost {_probability_match(percent)}drop; }}
 }}
 """,
@@ -70,7 +72,7 @@ table bridge {name} {{
             f"add chain bridge {name} machines {{ type filter hook prerouting priority 0; }}",
         ]
         if any(drop.senders is None for drop in drops):
-            # The harness's own packets enter the bridge through the output hook.
+            # The harness's packets enter the bridge through the output hook. The chain "own" is for them.
             lines.append(f"add chain bridge {name} own {{ type filter hook output priority 0; }}")
         for drop in drops:
             taps = (
@@ -124,13 +126,11 @@ table bridge {name} {{
     def count_frames(
         self, watches: Sequence[Watch], seconds: float, provoke: Callable[[], None] | None = None
     ) -> list[int]:
-        """Return the number of frames that each of ``watches`` matches during ``provoke`` and the ``seconds`` after
-        it."""
+        """Return how many frames each of ``watches`` matches while ``provoke`` runs and for ``seconds`` after it."""
         return count_frames(self, watches, seconds, provoke)
 
     def flood(self, node: str, network: str, rate: float, seconds: float, size: int) -> tuple[int, int]:
-        """Send frames of ``size`` bytes to ``node`` at ``rate`` bytes/s. Return the bytes sent and the bytes
-        delivered."""
+        """Send frames of ``size`` bytes to ``node`` at ``rate`` bytes/s. Return the bytes (sent, delivered)."""
         return flood(self, network, self.mac(node, network), self.tap(node, network), rate, seconds, size)
 
     def plug_in(self, name: str, network: str) -> ExternalHost:
@@ -148,6 +148,7 @@ table bridge {name} {{
 
 
 def _probability_match(percent: float) -> str:
+    """Return an nft expression that matches ``percent`` % of the packets at random, followed by a space."""
     # nft rejects a comparison that is always true.
     threshold = round(percent * 100)
     return f"numgen random mod 10000 < {threshold} " if threshold < 10000 else ""

@@ -1,5 +1,4 @@
-"""Queries the devices of the fabric (the network between the machines) through netlink, instead of through ip and
-tc."""
+"""Queries the devices in a cluster's network namespace (the fabric) through netlink, without running ip or tc."""
 
 from __future__ import annotations
 

@@ -8,7 +8,7 @@ from fenceline.machines.network.sockets import ETH_P_ARP
 
 
 class ExternalHost:
-    """The port ``name`` in ``network`` of ``fabric``. It receives only ARP frames.
+    """The switch port ``name`` in ``network``. ``fabric`` is the cluster's ``Fabric``. It receives only ARP frames.
 
     Its socket is closed when the object is garbage-collected. ``BridgeRules.unplug`` removes the port.
     """

@@ -52,7 +52,7 @@ class Fabric(HostSockets, HostDevices, BridgeRules):
         self.namespace = f"fl-{identity}"
         self.topology = topology
         self._journal = journal
-        self._entry: int | None = None
+        self._entry: int | None = None  # the namespace's entry in the undo journal
         self._fd = -1
 
     def create(self) -> None:
@@ -123,9 +123,7 @@ class Fabric(HostSockets, HostDevices, BridgeRules):
         run_command(["ip", "-n", self.namespace, "-batch", "-"], "\n".join(lines) + "\n")
 
     def command(self, arguments: Sequence[str]) -> list[str]:
-        """Return the command line that runs ``arguments`` inside the fabric, with the same pid (``ip netns exec``
-        execs).
-        """
+        """Return the command line that runs ``arguments`` inside the fabric. The program keeps the command's pid."""
         return ["ip", "netns", "exec", self.namespace, *arguments]
 
     def run(self, arguments: Sequence[str], text: str | None = None) -> str:
@@ -184,7 +182,8 @@ class Fabric(HostSockets, HostDevices, BridgeRules):
                         packet = Ether(sock.recv(2048))
                     except TimeoutError:
                         break
-                    if ARP in packet and packet[ARP].op == 2 and packet[ARP].psrc == node_address:
+                    is_reply = ARP in packet and packet[ARP].op == 2  # "is-at"
+                    if is_reply and packet[ARP].psrc == node_address:
                         return True
         return False
 

@@ -16,6 +16,7 @@ from typing import Any, cast
 
 from fenceline.core.clock import HOST_CLOCK
 from fenceline.core.wait import Deadline
+from fenceline.machines.network import frame_layout as layout
 from fenceline.machines.network.packets import Packets
 
 MARKER_ETHERTYPE = b"\x88\xb5"  # for local experiments (IEEE 802), so guests ignore it
@@ -38,11 +39,11 @@ class Watch:
 
     def counts(self, frame: bytes) -> bool:
         """Return whether ``frame``, seen at the tap, counts."""
-        if frame[6:12] != mac_bytes(self.source):
+        if frame[layout.SOURCE_MAC] != mac_bytes(self.source):
             return False
         is_multicast = bool(frame[0] & 1)
-        is_for_target = self.target is None or frame[:6] == mac_bytes(self.target) or is_multicast
-        return is_for_target and self.packets.matches(frame, len(frame) - 14)
+        is_for_target = self.target is None or frame[layout.DESTINATION_MAC] == mac_bytes(self.target) or is_multicast
+        return is_for_target and self.packets.matches(frame, len(frame) - layout.ETHERNET_HEADER_BYTES)
 
 
 @functools.cache
@@ -54,10 +55,11 @@ def mac_bytes(text: str) -> bytes:
 def count_frames(
     fabric: Any, watches: Sequence[Watch], seconds: float, provoke: Callable[[], None] | None = None
 ) -> list[int]:
-    """Return the number of frames that each of ``watches`` matches during ``provoke`` and the ``seconds`` after it.
+    """Return how many frames each of ``watches`` matches while ``provoke`` runs and for ``seconds`` after it.
 
-    A tap that is listed earlier is opened earlier and closed later. List the receivers first, so that they miss no
-    frame that was counted at its sender.
+    ``fabric`` is the cluster's ``Fabric``, and ``provoke`` is a function that causes traffic. A tap that is listed
+    earlier is opened earlier and closed later. List the receivers first, so that they miss no frame that was counted at
+    its sender.
     """
     counts = [0] * len(watches)
     by_tap: dict[str, list[tuple[int, Watch]]] = {}
@@ -103,7 +105,8 @@ def flood(
     """
     # The frames are sent from the bridge device itself, which is the harness's side of the switch.
     with fabric.packet_socket(fabric.bridge(network)) as sender, fabric.packet_socket(tap) as receiver:
-        frame = mac_bytes(target) + sender.getsockname()[4] + MARKER_ETHERTYPE + bytes(size - 14)
+        sender_mac = sender.getsockname()[4]
+        frame = mac_bytes(target) + sender_mac + MARKER_ETHERTYPE + bytes(size - layout.ETHERNET_HEADER_BYTES)
         deadline = Deadline(HOST_CLOCK, seconds)
         sent = delivered = 0
         while (elapsed_s := deadline.elapsed_s) < seconds:
@@ -120,7 +123,7 @@ def _drain_marked_bytes(sock: socket.socket, size: int) -> int:
     count = 0
     while True:
         try:
-            if sock.recv(64, socket.MSG_DONTWAIT)[12:14] == MARKER_ETHERTYPE:
+            if sock.recv(64, socket.MSG_DONTWAIT)[layout.ETHERTYPE] == MARKER_ETHERTYPE:
                 count += size
         except BlockingIOError:
             return count

@@ -11,7 +11,7 @@ import json
 from collections.abc import Sequence
 from dataclasses import dataclass
 
-_ARP, _IPV4 = b"\x08\x06", b"\x08\x00"
+from fenceline.machines.network import frame_layout as layout
 #: Protocol numbers of IPv4 (IANA).
 _PROTOCOLS = {"icmp": 1, "tcp": 6, "udp": 17, "vrrp": 112}
 _ECHO_REQUEST = 8
@@ -26,10 +26,10 @@ class Packets:
 
     Attributes:
         protocol: One of arp, tcp, udp, vrrp and ping.
-        ports: Ranges (first, last) of destination ports, or of source ports if ``sender`` is true.
+        ports: Ranges (first, last) of destination ports, or of source ports if ``by_source_port`` is true.
         to: The destination IPv4 address.
         announces: The IPv4 address that a gratuitous ARP packet announces.
-        above: A length in bytes, including the IP header, that the packet must exceed.
+        longer_than: A length in bytes, including the IP header, that the packet must exceed.
     """
 
     protocol: str = ""
@@ -55,10 +55,8 @@ class Packets:
             terms.append("icmp type echo-request")
         if self.ports:
             ports = [str(first) if first == last else f"{first}-{last}" for first, last in self.ports]
-            terms.append(
-                f"{self.protocol} {'sport' if self.sender else 'dport'} "
-                f"{ports[0] if len(ports) == 1 else '{ ' + ', '.join(ports) + ' }'}"
-            )
+            port_set = ports[0] if len(ports) == 1 else "{ " + ", ".join(ports) + " }"
+            terms.append(f"{self.protocol} {'sport' if self.sender else 'dport'} {port_set}")
         if self.above:
             terms.append(f"meta length > {self.above}")
         return " ".join(terms)
@@ -71,19 +69,21 @@ class Packets:
         if self.above and length <= self.above:
             return False
         if self.protocol == "arp":
-            return frame[12:14] == _ARP and (
-                not self.announces or (frame[28:32] == frame[38:42] == _ip_bytes(self.announces))
-            )
+            if frame[layout.ETHERTYPE] != layout.ARP:
+                return False
+            sender_ip, target_ip = frame[layout.ARP_SENDER_IP], frame[layout.ARP_TARGET_IP]
+            return not self.announces or sender_ip == target_ip == _ip_bytes(self.announces)
         if not self.protocol and not self.to:
             return True
-        if frame[12:14] != _IPV4 or len(frame) < 38 or (self.to and frame[30:34] != _ip_bytes(self.to)):
+        if frame[layout.ETHERTYPE] != layout.IPV4 or len(frame) < layout.MIN_BYTES_WITH_PORTS:
             return False
-        payload_offset = 14 + (frame[14] & 15) * 4
-        # later fragments have no ports or ICMP type
-        is_first_fragment = not int.from_bytes(frame[20:22], "big") & 0x1FFF
+        if self.to and frame[layout.IP_DESTINATION] != _ip_bytes(self.to):
+            return False
+        ip_protocol, payload_offset = frame[layout.IP_PROTOCOL], layout.ip_payload_offset(frame)
+        is_first_fragment = layout.is_first_fragment(frame)
         if self.protocol == "ping":
-            return frame[23] == _PROTOCOLS["icmp"] and is_first_fragment and frame[payload_offset] == _ECHO_REQUEST
-        if self.protocol and frame[23] != _PROTOCOLS[self.protocol]:
+            return ip_protocol == _PROTOCOLS["icmp"] and is_first_fragment and frame[payload_offset] == _ECHO_REQUEST
+        if self.protocol and ip_protocol != _PROTOCOLS[self.protocol]:
             return False
         if not self.ports:
             return True
@@ -99,8 +99,10 @@ def _ip_bytes(text: str) -> bytes:
 
 @dataclass(frozen=True, slots=True)
 class Drop:
-    """The ``packets`` to drop if one of the cards ``senders`` sends them. None means any sender, including the
-    harness."""
+    """The ``packets`` to drop if one of the network cards ``senders`` sends them.
+
+    If ``senders`` is None, any sender counts, including the harness.
+    """
 
     packets: Packets
     senders: Sequence[Card] | None = None
@@ -128,8 +130,8 @@ class Shaping:
     period: float = 0.0
     rate: float = 0.0
 
-    BURST = 6000  # bytes that pass at once
-    QUEUE = 0.1  # s
+    BURST = 6000  # bytes that pass the rate limit at once
+    QUEUE = 0.1  # seconds that a packet may wait for the rate limit
 
     @property
     def discipline(self) -> str:

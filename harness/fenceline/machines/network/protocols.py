@@ -38,7 +38,7 @@ class Networks(Sockets, Protocol):
     """The networks of one cluster: one switch each, and the machines' cables. Call ``create`` first.
 
     Rules and extra ports are removed by the ``name`` that they were created with. ``is_on_host`` is true for
-    implementations of ``HostNetworks``.
+    implementations of ``HostNetworks``. Other modules call an object of this type the cluster's *fabric*.
     """
 
     is_on_host: bool
@@ -112,12 +112,10 @@ class Networks(Sockets, Protocol):
     def count_frames(
         self, watches: Sequence[Watch], seconds: float, provoke: Callable[[], None] | None = None
     ) -> list[int]:
-        """Return the number of frames that each of ``watches`` matches during ``provoke`` and the ``seconds`` after
-        it."""
+        """Return how many frames each of ``watches`` matches while ``provoke`` runs and for ``seconds`` after it."""
 
     def flood(self, node: str, network: str, rate: float, seconds: float, size: int) -> tuple[int, int]:
-        """Send frames of ``size`` bytes to ``node`` at ``rate`` bytes/s. Return the bytes sent and the bytes
-        delivered."""
+        """Send frames of ``size`` bytes to ``node`` at ``rate`` bytes/s. Return the bytes (sent, delivered)."""
 
 
 class HostNetworks(Networks, Protocol):
@@ -129,6 +127,8 @@ class HostNetworks(Networks, Protocol):
         """Return the command line that runs ``arguments`` inside the namespace, with the same pid."""
 
     def run(self, arguments: Sequence[str], text: str | None = None) -> str:
-        """Run a command inside the namespace with the input ``text``, and return its output. Raise HostError on
-        failure.
+        """Run a command inside the namespace with the input ``text``, and return its output.
+
+        Raises:
+            HostError: If the command fails.
         """

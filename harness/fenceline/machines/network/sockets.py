@@ -14,25 +14,27 @@ from dataclasses import dataclass
 
 from fenceline.core.clock import HOST_CLOCK, Clock
 from fenceline.core.errors import HostError
+from fenceline.machines.network import frame_layout as layout
 
 ETH_P_ALL, _ETH_P_IP, ETH_P_ARP = 0x0003, 0x0800, 0x0806  # linux/if_ether.h
 _SO_TIMESTAMPNS = 35  # asm-generic/socket.h, the form with 64-bit time on 64-bit machines
 _SO_ATTACH_FILTER, _SO_RCVBUFFORCE = 26, 33
-_PACKET_ADD_MEMBERSHIP, _PACKET_MR_PROMISC = 1, 1
-_SOL_PACKET = 263
-_SIOCGIFINDEX = 0x8933
+_PACKET_ADD_MEMBERSHIP, _PACKET_MR_PROMISC = 1, 1  # linux/if_packet.h
+_SOL_PACKET = 263  # linux/socket.h
+_SIOCGIFINDEX = 0x8933  # linux/sockios.h
 _RECEIVE_BUFFER_BYTES = 8 << 20
 _MAX_FRAME_BYTES = 65600  # with segmentation offload a guest sends frames above the MTU
 _MAX_SAMPLE_GAP_NS = 100_000  # two clock readings this close count as simultaneous
 _SAMPLE_ATTEMPTS = 20  # attempts to read both clocks simultaneously
+_MAX_AGE_NS = 5_000_000_000  # limits the effect of a step of the wall clock on a frame's timestamp
 
 #: Instructions of classic BPF: code, jump if true, jump if false, value.
 BpfProgram = tuple[tuple[int, int, int, int], ...]
 #: A program prefix that rejects frames going to the machine (outgoing, from the switch's side).
 _FROM_MACHINE: BpfProgram = (
     (0x20, 0, 0, 0xFFFFF004),  # load the packet's type
-    (0x15, 0, 1, 4),  # outgoing
-    (0x06, 0, 0, 0),
+    (0x15, 0, 1, 4),  # is it PACKET_OUTGOING?
+    (0x06, 0, 0, 0),  # reject
 )
 
 
@@ -47,13 +49,13 @@ class ArpFrames:
         return (
             (0x28, 0, 0, 12),  # load the EtherType
             (0x15, 0, 1, ETH_P_ARP),  # drop any other type
-            (0x06, 0, 0, 0xFFFF),
-            (0x06, 0, 0, 0),
+            (0x06, 0, 0, 0xFFFF),  # accept
+            (0x06, 0, 0, 0),  # reject
         )
 
     def matches(self, frame: bytes) -> bool:
         """Return whether the filter accepts ``frame``."""
-        return frame[12:14] == b"\x08\x06"
+        return frame[layout.ETHERTYPE] == layout.ARP
 
 
 @dataclass(frozen=True, slots=True)
@@ -68,27 +70,28 @@ class TcpTo:
         """The program that `tcpdump -dd` generates for: tcp dst port A or B or ..."""
         count = len(self.ports)
         return (
-            (0x28, 0, 0, 12),
-            (0x15, 0, count + 7, _ETH_P_IP),
-            (0x30, 0, 0, 23),
-            (0x15, 0, count + 5, 6),
-            (0x28, 0, 0, 20),
-            (0x45, count + 3, 0, 0x1FFF),
-            (0xB1, 0, 0, 14),
-            (0x48, 0, 0, 16),
+            (0x28, 0, 0, 12),  # load the EtherType
+            (0x15, 0, count + 7, _ETH_P_IP),  # reject all but IPv4
+            (0x30, 0, 0, 23),  # load the IP protocol
+            (0x15, 0, count + 5, 6),  # reject all but TCP
+            (0x28, 0, 0, 20),  # load the fragment offset
+            (0x45, count + 3, 0, 0x1FFF),  # reject later fragments
+            (0xB1, 0, 0, 14),  # load the length of the IP header
+            (0x48, 0, 0, 16),  # load the destination port
             *(
-                (0x15, remaining, int(not remaining), port)
+                (0x15, remaining, int(not remaining), port)  # accept on a match; reject if the last port differs too
                 for remaining, port in zip(range(count)[::-1], self.ports, strict=True)
             ),
-            (0x06, 0, 0, 0x40000),
-            (0x06, 0, 0, 0),
+            (0x06, 0, 0, 0x40000),  # accept
+            (0x06, 0, 0, 0),  # reject
         )
 
     def matches(self, frame: bytes) -> bool:
         """Return whether the filter accepts ``frame``."""
-        if frame[12:14] != b"\x08\x00" or len(frame) < 38 or frame[23] != 6:
+        is_ipv4 = frame[layout.ETHERTYPE] == layout.IPV4 and len(frame) >= layout.MIN_BYTES_WITH_PORTS
+        if not is_ipv4 or frame[layout.IP_PROTOCOL] != socket.IPPROTO_TCP:
             return False
-        port_offset = 14 + (frame[14] & 15) * 4 + 2
+        port_offset = layout.ip_payload_offset(frame) + 2
         return int.from_bytes(frame[port_offset : port_offset + 2], "big") in self.ports
 
 
@@ -114,7 +117,7 @@ class HostSockets:
 
     def tcp_socket(self) -> socket.socket:
         """Return an unconnected TCP socket in the cluster's networks."""
-        with self.entered():  # 16 us
+        with self.entered():  # entering takes only 16 microseconds
             return socket.socket(socket.AF_INET, socket.SOCK_STREAM)
 
     def udp_socket(self, local_address: str, port: int) -> socket.socket:
@@ -151,8 +154,9 @@ class HostSockets:
         return FrameSocket(sock)
 
     def packet_socket(self, device: str, protocol: int = ETH_P_ALL, program: BpfProgram = ()) -> socket.socket:
-        """Return a socket for the frames of ``protocol`` on ``device`` that ``program`` accepts, with kernel
-        timestamps.
+        """Return a socket for the frames of ``protocol`` on ``device`` that ``program`` accepts.
+
+        The kernel timestamps each frame.
 
         Raises:
             OSError: If the process may not open packet sockets, or the device does not exist.
@@ -185,8 +189,7 @@ class FrameSocket:
 
     @property
     def mac(self) -> bytes:
-        """The device's MAC address. It is not cached, because a bridge's address changes when it gets its first
-        port."""
+        """The device's MAC address. It is not cached: a bridge's address changes when it gets its first port."""
         return self._socket.getsockname()[4]
 
     def read(self) -> tuple[bytes, int] | None:
@@ -238,7 +241,7 @@ def kernel_timestamp_ns(ancillary: list[tuple[int, int, bytes]], clock: Clock = 
                 if after - before < _MAX_SAMPLE_GAP_NS:
                     break
             age_ns = realtime_ns - (seconds * 1_000_000_000 + nanoseconds)
-            return after - min(max(age_ns, 0), 5_000_000_000)
+            return after - min(max(age_ns, 0), _MAX_AGE_NS)
     return clock.now_ns()
 
 

@@ -1,8 +1,8 @@
 """A router whose ARP cache never expires, like the router in front of most clients, which keeps entries for minutes.
 
-It has its own network stack in an unnamed namespace. The namespace and its cable to the fabric vanish when the last
-descriptor is closed, even after ``kill -9``. A cache entry changes only when the router receives a gratuitous ARP, or
-an ARP request from the address's new owner.
+It has its own network stack in an unnamed namespace. The namespace and its cable to the cluster's networks (the fabric)
+vanish when the last descriptor is closed, even after ``kill -9``. A cache entry changes only when the router receives a
+gratuitous ARP, or an ARP request from the address's new owner.
 """
 
 from __future__ import annotations
@@ -44,24 +44,24 @@ class StickyRouter(HostSockets):
 
     def _plug_in(self) -> None:
         topology, fabric = self._fabric.topology, self._fabric
-        outside, inside = [], ["link set lo up"]
+        fabric_commands, router_commands = [], ["link set lo up"]
         cards = {network: f"{_CARD}{number}" for number, network in enumerate(topology.networks_with("service"))}
         for network, card in cards.items():
             # The namespace has no name, so ip finds it through this process's descriptor.
-            outside += [
+            fabric_commands += [
                 f"link add {card} type veth peer name in-{card} netns /proc/{os.getpid()}/fd/{self._fd}",
                 f"link set {card} addrgenmode none",
                 f"link set {card} master {fabric.bridge(network)} up",
             ]
-            inside += [
+            router_commands += [
                 f"link set in-{card} addrgenmode none",
                 f"addr add {router_address(topology, network)}/{topology.networks[network].subnet.prefixlen} "
                 f"dev in-{card}",
                 f"link set in-{card} up",
             ]
-        fabric.ip_batch(outside)
+        fabric.ip_batch(fabric_commands)
         with self.entered():
-            run_command(["ip", "-batch", "-"], "\n".join(inside) + "\n")
+            run_command(["ip", "-batch", "-"], "\n".join(router_commands) + "\n")
             for card in cards.values():
                 folder = Path(f"/proc/sys/net/ipv4/neigh/in-{card}")
                 (folder / "base_reachable_time_ms").write_text(_NEVER_EXPIRES_MS)

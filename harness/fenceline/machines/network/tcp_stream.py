@@ -8,6 +8,12 @@ from dataclasses import dataclass
 from typing import Any
 
 
+from fenceline.machines.network import frame_layout as layout
+
+_TCP_HEADER_BYTES = 20  # without options
+_SYN = 0x02
+
+
 @dataclass(frozen=True, slots=True)
 class Segment:
     """A TCP segment sent to the server's ``port``. ``is_start`` is true for a SYN."""
@@ -25,21 +31,21 @@ def dissect(frame: bytes, *ports: int) -> Segment | None:
 
     A SYN has no payload, but gives the initial sequence number.
     """
-    if len(frame) < 54 or frame[12:14] != b"\x08\x00" or frame[14] >> 4 != 4 or frame[23] != socket.IPPROTO_TCP:
+    if len(frame) < layout.ETHERNET_HEADER_BYTES + layout.IP_HEADER_BYTES + _TCP_HEADER_BYTES:
         return None
-    ip_length = (frame[14] & 15) * 4
-    (total,) = struct.unpack_from("!H", frame, 16)
-    tcp = 14 + ip_length
-    if len(frame) < tcp + 20 or struct.unpack_from("!H", frame, 20)[0] & 0x1FFF:
+    is_ipv4 = frame[layout.ETHERTYPE] == layout.IPV4 and frame[layout.ETHERNET_HEADER_BYTES] >> 4 == 4
+    if not is_ipv4 or frame[layout.IP_PROTOCOL] != socket.IPPROTO_TCP:
         return None
-    source_port, target_port, sequence = struct.unpack_from("!HHI", frame, tcp)
+    tcp_offset = layout.ip_payload_offset(frame)
+    if len(frame) < tcp_offset + _TCP_HEADER_BYTES or not layout.is_first_fragment(frame):
+        return None
+    source_port, target_port, sequence, _, data_offset, flags = struct.unpack_from("!HHIIBB", frame, tcp_offset)
     if target_port not in ports:
         return None
-    begin = tcp + (frame[tcp + 12] >> 4) * 4
-    is_start = bool(frame[tcp + 13] & 0x02)
-    return Segment(
-        socket.inet_ntoa(frame[26:30]), source_port, sequence, frame[begin : 14 + total], is_start, target_port
-    )
+    (packet_length,) = struct.unpack_from("!H", frame, layout.ETHERNET_HEADER_BYTES + 2)
+    payload = frame[tcp_offset + (data_offset >> 4) * 4 : layout.ETHERNET_HEADER_BYTES + packet_length]
+    source = socket.inet_ntoa(frame[layout.IP_SOURCE])
+    return Segment(source, source_port, sequence, payload, bool(flags & _SYN), target_port)
 
 
 class StreamParser:
@@ -63,7 +69,7 @@ class StreamParser:
         if not data:
             return []
         if self._next is not None:
-            ahead = (segment.sequence - self._next) & 0xFFFFFFFF
+            ahead = (segment.sequence - self._next) & 0xFFFFFFFF  # sequence numbers wrap at 2**32
             if ahead >= 0x80000000:  # a full or partial retransmission
                 data = data[0x100000000 - ahead :]
                 if not data:

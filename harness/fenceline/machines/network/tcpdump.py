@@ -1,4 +1,4 @@
-"""Captures the traffic of a fabric bridge with tcpdump."""
+"""Captures the traffic of a bridge in a cluster's network namespace (the fabric) with tcpdump."""
 
 from __future__ import annotations
 
@@ -29,32 +29,18 @@ class Tcpdump:
     ) -> None:
         path.parent.mkdir(parents=True, exist_ok=True)
         # tcpdump must die with this process, or its open socket would keep the namespace alive.
+        command = [
+            "setpriv", "--pdeathsig", "KILL",
+            "tcpdump", "-i", bridge, "-n", "-q",
+            "-U",  # write each packet at once
+            "-s", str(snap_length),
+            "-B", "2048",  # the kernel's buffer, in KiB
+            "-C", str(size // 1_000_000), "-W", "2",  # rotate between two files of this many MB
+            "-Z", "root",  # do not change to the user tcpdump
+            "-w", str(path),
+        ]  # fmt: skip
         self._process = subprocess.Popen(
-            in_fabric(
-                [
-                    "setpriv",
-                    "--pdeathsig",
-                    "KILL",
-                    "tcpdump",
-                    "-i",
-                    bridge,
-                    "-n",
-                    "-q",
-                    "-U",
-                    "-s",
-                    str(snap_length),
-                    "-B",
-                    "2048",
-                    "-C",
-                    str(size // 1_000_000),
-                    "-W",
-                    "2",
-                    "-Z",
-                    "root",
-                    "-w",
-                    str(path),
-                ]
-            ),
+            in_fabric(command),
             stdin=subprocess.DEVNULL,
             stdout=subprocess.DEVNULL,
             stderr=subprocess.DEVNULL,

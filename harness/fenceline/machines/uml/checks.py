@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from fenceline.machines.doctor.checks import program_check
 
-_NAME = "uml"
+_DRIVER_NAME = "uml"
 
 CHECKS = (
     program_check("linux.uml", "user-mode-linux", "the fallback kernel if no newer one can be fetched"),
-    program_check("uml_mconsole", "uml-utilities", "makes UML machines panic", _NAME),
+    program_check("uml_mconsole", "uml-utilities", "makes UML machines panic", _DRIVER_NAME),
 )

@@ -12,8 +12,8 @@ from pathlib import Path
 
 from fenceline.core.errors import HostError, MachineError
 from fenceline.core.places import search_path
-from fenceline.guest.base_seed import seed_modprobe_stub
-from fenceline.guest.seed import Seed
+from fenceline.guest.common_setup import add_modprobe_stub
+from fenceline.guest.seed import SeedDisk
 from fenceline.host import process
 from fenceline.host.sandbox import Sandbox
 from fenceline.machines.base import MachineBase
@@ -37,7 +37,7 @@ class UmlMachine(MachineBase):
     def __init__(self, spec: MachineSpec, context: DriverContext) -> None:
         super().__init__(spec, context)
         self._process: subprocess.Popen | None = None
-        self._entry: int | None = None
+        self._entry: int | None = None  # its entry in the undo journal
         self._agent_fd: int | None = None
         self._console_tail: FileTail | None = None
         self._cow_file = spec.folder / "root.cow"  # the copy-on-write layer over the image; UML creates it
@@ -77,8 +77,8 @@ class UmlMachine(MachineBase):
             f"lpj={_LOOPS_PER_JIFFY}",
         ]
 
-    def _access(self) -> Sandbox:
-        """Return the sandbox grants: the machine's folder and disks, and the fabric with its taps."""
+    def _sandbox_grants(self) -> Sandbox:
+        """Return a sandbox with the machine's folder and disks, and the cluster's network namespace with its taps."""
         spec = self.spec
         return Sandbox(
             cached=[self.image.rootfs],
@@ -113,7 +113,7 @@ class UmlMachine(MachineBase):
                         self.command(write_end),
                         self._reset_script,
                         self.spec.memory,
-                        self._access(),
+                        self._sandbox_grants(),
                         prefix=self.context.fabric.command([]),
                         stdout=console,
                         stderr=subprocess.STDOUT,
@@ -224,10 +224,11 @@ class UmlDriver:
         # The compiled kernel boots in a second. A node would be back before a slow fencing device reports it as off.
         self.boot_time = 3.0 if self._uses_compiled_kernel else 0.0
 
-    def seed(self, seed: Seed) -> None:
-        """Prepare the guest for the compiled kernel. Debian's kernel needs nothing."""
+    def seed(self, seed: SeedDisk) -> None:
+        """Prepare the guest for the kernel from ``fenceline kernel build``, if selected. Debian's kernel needs nothing.
+        """
         if self._uses_compiled_kernel:
-            seed_modprobe_stub(seed)
+            add_modprobe_stub(seed)
 
     def session(self, node: str) -> None:
         """Return None: commands run over SSH."""

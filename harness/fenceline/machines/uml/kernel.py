@@ -33,7 +33,7 @@ FOLDER = "uml"  # inside a guest image
 HOST_BINARY = Path("/usr/bin/linux.uml")
 HOST_MODULES = Path("/usr/lib/uml/modules")
 KERNEL_VARIABLE = "FENCELINE_UML_KERNEL"
-_DEBIAN, _OWN = "debian", "own"
+_DEBIAN, _COMPILED = "debian", "own"
 _DRAFT_PREFIX = "draft-"
 _LOADER = "lib/ld-linux-x86-64.so.2"  # relative to the kernel's folder
 
@@ -46,7 +46,7 @@ class UmlKernel:
     modules: Path  # holds kernel/, modules.dep, ...: goes to the guest's /usr/lib/modules
     version: str  # the output of `uname -r` in the guest
     package: str  # Debian's version of user-mode-linux
-    source: str  # "unstable", "kept" (an earlier download), "host" or "own"
+    source: str  # "unstable", "kept" (an earlier download), "host" or "own" (compiled here)
     seccomp: bool  # True if it was seen to boot with seccomp=on
 
 
@@ -70,9 +70,9 @@ def is_compiled_kernel_selected() -> bool:
         HostError: If the variable has an invalid value.
     """
     choice = os.environ.get(KERNEL_VARIABLE) or _DEBIAN
-    if choice not in (_DEBIAN, _OWN):
-        raise HostError(f"{KERNEL_VARIABLE}={choice}: expected {_DEBIAN} or {_OWN}")
-    return choice == _OWN
+    if choice not in (_DEBIAN, _COMPILED):
+        raise HostError(f"{KERNEL_VARIABLE}={choice}: expected {_DEBIAN} or {_COMPILED}")
+    return choice == _COMPILED
 
 
 def kernel_for(image: GuestImage) -> UmlKernel:
@@ -90,14 +90,14 @@ def kernel_for(image: GuestImage) -> UmlKernel:
     compiled = kernel_compiler().compiled_kernel()
     if compiled is None:
         raise HostError(
-            f"{KERNEL_VARIABLE}={_OWN}: it is not built yet: fenceline kernel build (10 to 30 minutes, once)"
+            f"{KERNEL_VARIABLE}={_COMPILED}: it is not built yet: fenceline kernel build (10 to 30 minutes, once)"
         )
     return replace(
         debian_kernel,
         binary=compiled.binary,
         version=f"{compiled.source} {compiled.recipe}",
         package="",
-        source=_OWN,
+        source=_COMPILED,
         seccomp=True,
     )
 
@@ -151,9 +151,9 @@ def _fetch(work: Path, log: Path) -> tuple[Path, str]:
 def _assemble(root: Path, folder: Path, log: Path) -> None:
     """Arrange the kernel and its C library in ``folder``, so that it runs from there."""
     shutil.move(root / "usr/bin/linux.uml", folder / "linux.uml")
-    libs = next(p for p in root.glob("**/libc.so.6")).parent
+    libs = next(path for path in root.glob("**/libc.so.6")).parent
     shutil.copytree(libs, folder / "lib", symlinks=False, ignore=shutil.ignore_patterns("gconv"))
-    (modules,) = [p for p in (root / "usr/lib/uml/modules").iterdir() if p.is_dir()]
+    (modules,) = [path for path in (root / "usr/lib/uml/modules").iterdir() if path.is_dir()]
     shutil.move(modules, folder / "modules")
     _set_library_path(folder, folder, log)
 
@@ -213,7 +213,7 @@ def fetch_uml_kernel(folder: Path, final: Path, log: Path, progress: Callable[[s
         (folder / "uml-kernel.json").write_text(json.dumps(record, indent=2) + "\n")
         return kernel
     raise UmlKernelError(
-        f"no UML kernel: {'; '.join(reasons)}; install the host's own, too: apt-get install user-mode-linux"
+        f"no UML kernel: {'; '.join(reasons)}; install the host's package as a fallback: apt-get install user-mode-linux"
     )
 
 
@@ -227,21 +227,21 @@ def _from_unstable(folder: Path, log: Path) -> str:
     return package
 
 
-def _store() -> Path:
+def _fallback_store() -> Path:
     return cache_dir() / "uml"
 
 
 def _save_as_fallback(folder: Path, package: str) -> None:
     """Keep a working kernel (50 MB) in the cache, replacing the previous one."""
-    draft = Path(tempfile.mkdtemp(prefix=_DRAFT_PREFIX, dir=_ensure_folder(_store())))
+    draft = Path(tempfile.mkdtemp(prefix=_DRAFT_PREFIX, dir=_ensure_folder(_fallback_store())))
     for part in ("linux.uml", "lib", "modules"):
         source = folder / part
         (shutil.copytree if source.is_dir() else shutil.copy2)(source, draft / part)
     (draft / "package").write_text(package + "\n")
-    others = [path for path in _store().iterdir() if path.is_dir() and path != draft]
+    others = [path for path in _fallback_store().iterdir() if path.is_dir() and path != draft]
     for path in others:
         shutil.rmtree(path, ignore_errors=True)
-    draft.rename(_store() / "last")
+    draft.rename(_fallback_store() / "last")
 
 
 def _ensure_folder(folder: Path) -> Path:
@@ -250,7 +250,7 @@ def _ensure_folder(folder: Path) -> Path:
 
 
 def _from_fallback(folder: Path, log: Path) -> str:
-    last = _store() / "last"
+    last = _fallback_store() / "last"
     if not (last / "package").is_file():
         raise UmlKernelError("no earlier download worked here")
     shutil.copytree(last, folder, dirs_exist_ok=True)

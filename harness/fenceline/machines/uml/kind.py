@@ -16,7 +16,10 @@ if TYPE_CHECKING:
 
 
 class Uml(RealTimeKind):
-    """See ``DriverKind`` and ``BootsOwnKernel``. UML runs on every supported host, and is faster than emulation."""
+    """The UML driver's ``DriverKind``, which also implements ``BootsOwnKernel``.
+
+    UML runs on every supported host, and is faster than emulation.
+    """
 
     name = "uml"
     title = "User-Mode Linux"

@@ -16,8 +16,8 @@ from pathlib import Path
 from fenceline.core.clock import Clock
 from fenceline.core.errors import MachineError, Timeout
 from fenceline.core.wait import Deadline
-from fenceline.guest.base_seed import seed_modprobe_stub
-from fenceline.guest.seed import Seed
+from fenceline.guest.common_setup import add_modprobe_stub
+from fenceline.guest.seed import SeedDisk
 from fenceline.guest.ssh import Result, wait_until_reachable
 from fenceline.machines.virtual.devices.console import Console
 from fenceline.model.documents import parse_json
@@ -36,9 +36,9 @@ OOMScoreAdjust=-900
 """
 
 
-def seed_shell(seed: Seed) -> None:
+def seed_shell(seed: SeedDisk) -> None:
     """Make the machine serve commands on its console from boot, and stub out modprobe."""
-    seed_modprobe_stub(seed)
+    add_modprobe_stub(seed)
     seed.add(_PROGRAM, Path(__file__).with_name("shell.py").read_text(), 0o755)
     seed.add("/etc/systemd/system/fenceline-shell.service", _UNIT)
     seed.units.append("fenceline-shell.service")

@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING, cast
 
 from fenceline.core.clock import SECOND
 from fenceline.core.errors import FencelineError, MachineError
-from fenceline.guest.seed import Seed
+from fenceline.guest.seed import SeedDisk
 from fenceline.host import process
 from fenceline.machines.base import MachineBase
 from fenceline.machines.console import SOFTDOG_MESSAGE, FileTail
@@ -90,7 +90,7 @@ class VirtualMachine(MachineBase):
             self.spec.console,
             devices,
             self.spec.memory,
-            work=PROFILES[fabric.topology.work],
+            work=PROFILES[fabric.topology.cpu_cost],
         )
 
     @property
@@ -274,7 +274,7 @@ class VirtualDriver:
             self._last_burst_ns[client.name] = now
             self._context.listener(client.name, "burst", now, {})
 
-    def seed(self, seed: Seed) -> None:
+    def seed(self, seed: SeedDisk) -> None:
         """Add the console shell to ``seed``."""
         seed_shell(seed)
 

@@ -6,7 +6,7 @@ from collections.abc import Callable, Mapping
 
 from fenceline.core.key_derivation import derive_bytes
 from fenceline.daemons.seeding import agent_parameters, seed_daemon
-from fenceline.guest.seed import Seed
+from fenceline.guest.seed import SeedDisk
 from fenceline.guest.ssh import Session
 from fenceline.model.storage import storage_kinds_in
 from fenceline.model.topology import Topology
@@ -39,7 +39,7 @@ class HeartbeatStack(SessionStack):
         self._moved: dict[str, str] = {}  # {service: the target of its last move}
         self._on_standby: set[str] = set()
 
-    def seed_member(self, node: str, seed: Seed) -> None:
+    def seed_member(self, node: str, seed: SeedDisk) -> None:
         """Add to ``seed`` what makes ``node`` a cluster member that starts Heartbeat at every boot."""
         topology = self.topology
         seed.add("/etc/ha.d/ha.cf", config.ha_cf(topology, node, self._bmc_password), 0o600)
@@ -64,7 +64,7 @@ class HeartbeatStack(SessionStack):
         if topology.stack.start == "boot":
             seed.late.append("systemctl start heartbeat.service")
 
-    def seed_helper(self, node: str, seed: Seed) -> None:
+    def seed_helper(self, node: str, seed: SeedDisk) -> None:
         """Do nothing: a ping node needs no configuration."""
 
     def state(self, node: str | None = None, within: float = 10.0) -> ClusterState:

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping
 
 from fenceline.core.errors import ClusterError
-from fenceline.guest.seed import Seed
+from fenceline.guest.seed import SeedDisk
 from fenceline.guest.ssh import Session
 from fenceline.model.topology import Topology
 from fenceline.stacks.base import SessionStack
@@ -36,7 +36,7 @@ class KeepalivedStack(SessionStack):
         super().__init__(topology, sessions, is_reachable, slowdown)
         self._moved: dict[str, str] = {}  # {service: the target of its last move}
 
-    def seed_member(self, node: str, seed: Seed) -> None:
+    def seed_member(self, node: str, seed: SeedDisk) -> None:
         """Add to ``seed`` what makes ``node`` a director that starts keepalived and its proxies at every boot."""
         topology = self.topology
         seed.add("/etc/keepalived/keepalived.conf", config.keepalived_conf(topology, node))
@@ -69,7 +69,7 @@ class KeepalivedStack(SessionStack):
         if topology.stack.start == "boot":
             seed.late.append("systemctl start keepalived.service")
 
-    def seed_helper(self, node: str, seed: Seed) -> None:
+    def seed_helper(self, node: str, seed: SeedDisk) -> None:
         """Do nothing: the nginx application sets up the real servers, which are the same behind any director."""
 
     def members_seen_by(self, node: str) -> frozenset[str]:

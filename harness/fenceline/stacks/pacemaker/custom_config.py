@@ -15,7 +15,7 @@ from pathlib import Path
 
 from fenceline.core.errors import FencelineError
 from fenceline.core.paths import confined
-from fenceline.guest.seed import Seed
+from fenceline.guest.seed import SeedDisk
 from fenceline.model.addressing import bmc_address, management_address, pdu_address
 from fenceline.model.documents import regular_file
 from fenceline.model.fencing import BMC_USER
@@ -48,7 +48,7 @@ def read_file(topology: Topology, name: str, bmc_password: str) -> str | None:
         raise FencelineError(f"{path} is not UTF-8 text: convert it, or remove it from stack.config") from error
 
 
-def seed_files(topology: Topology, seed: Seed, bmc_password: str) -> None:
+def seed_files(topology: Topology, seed: SeedDisk, bmc_password: str) -> None:
     """Add the contents of ``files/`` to ``seed``, and run ``setup.sh`` at boot."""
     root = confined(_folder(topology), FILES)
     for path in sorted(root.rglob("*")) if root.is_dir() else ():
@@ -81,12 +81,12 @@ def _fill_placeholders(topology: Topology, template: str, bmc_password: str) -> 
 
 def resource_id(topology: Topology, service: str) -> str:
     """Return the CIB id of ``service``."""
-    return settings_of(topology).ids.get(service, service)
+    return settings_of(topology).resource_ids.get(service, service)
 
 
 def with_service_names(topology: Topology, state: ClusterState) -> ClusterState:
     """Return ``state`` with the CIB ids replaced by the topology's service names."""
-    names = {cib_id: service for service, cib_id in settings_of(topology).ids.items()}
+    names = {cib_id: service for service, cib_id in settings_of(topology).resource_ids.items()}
     if not names:
         return state
     return dataclasses.replace(

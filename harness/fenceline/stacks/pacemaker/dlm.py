@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from xml.etree import ElementTree as ET
 
-from fenceline.guest.seed import Seed
+from fenceline.guest.seed import SeedDisk
 from fenceline.model.managed_resources import AgentOperation, ManagedResource
 from fenceline.model.storage import storage_kinds_in
 from fenceline.model.topology import Topology
@@ -49,7 +49,7 @@ def add_constraints(constraints: ET.Element, resource: str) -> None:
     )
 
 
-def seed_lock_manager(topology: Topology, seed: Seed) -> None:
+def seed_lock_manager(topology: Topology, seed: SeedDisk) -> None:
     """Add dlm.conf to ``seed`` and load the kernel modules. The guests have no udev to load them."""
     settings = settings_of(topology).dlm
     seed.add(

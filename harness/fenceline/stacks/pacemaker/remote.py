@@ -8,7 +8,7 @@ from __future__ import annotations
 from xml.etree import ElementTree as ET
 
 from fenceline.daemons.seeding import seed_daemon
-from fenceline.guest.seed import Seed
+from fenceline.guest.seed import SeedDisk
 from fenceline.model.addressing import address
 from fenceline.model.topology import Topology
 from fenceline.stacks.pacemaker.elements import add_attributes, add_operation
@@ -16,14 +16,14 @@ from fenceline.stacks.pacemaker.elements import add_attributes, add_operation
 _AUTHKEY = "/etc/pacemaker/authkey"
 
 
-def seed_authkey(topology: Topology, secret: str, seed: Seed) -> None:
+def seed_authkey(topology: Topology, secret: str, seed: SeedDisk) -> None:
     """Add the key that members and remote nodes share. The controller reads it as the user hacluster."""
     if topology.nodes_with("remote"):
         seed.add(_AUTHKEY, secret, 0o640)
         seed.setup.append(f"chgrp haclient {_AUTHKEY}")
 
 
-def seed_remote(topology: Topology, secret: str, seed: Seed) -> None:
+def seed_remote(topology: Topology, secret: str, seed: SeedDisk) -> None:
     """Add to ``seed`` what makes its node a remote node that waits for the cluster at every boot."""
     seed_authkey(topology, secret, seed)
     for name, service in topology.services.items():

@@ -5,7 +5,7 @@ The watchdog resets a node that can neither read the disks nor see its cluster.
 
 from __future__ import annotations
 
-from fenceline.guest.seed import Seed
+from fenceline.guest.seed import SeedDisk
 from fenceline.model.storage import scsi_storage_kind
 from fenceline.model.topology import Topology
 
@@ -24,7 +24,7 @@ for try in 1 2 3; do systemctl restart corosync.service; for look in $(seq POLLS
 case $(systemctl is-active sbd.service) in active) break 2;; failed) break;; esac; sleep 0.1; done; done"""
 
 
-def seed_member(topology: Topology, node: str, seed: Seed) -> None:
+def seed_member(topology: Topology, node: str, seed: SeedDisk) -> None:
     """Add the SBD configuration to ``seed``. Corosync starts late, because sbd starts with it and needs its disks."""
     sbd = topology.fencing.required_sbd
     delay = f"{sbd.delay_start:.0f}" if sbd.delay_start else "no"
@@ -63,7 +63,7 @@ def seed_member(topology: Topology, node: str, seed: Seed) -> None:
         seed.late.append(_START_SCRIPT.replace("POLLS", polls) if sbd.luns else "systemctl start corosync.service")
 
 
-def seed_storage(topology: Topology, seed: Seed) -> None:
+def seed_storage(topology: Topology, seed: SeedDisk) -> None:
     """Add the commands that initialize the SBD disks, once, to the seed of the storage machine."""
     sbd = topology.fencing.required_sbd
     for lun in sbd.luns:

@@ -10,7 +10,7 @@ from xml.etree import ElementTree as ET
 from fenceline.core.errors import CommandFailed, FencelineError, UnreadableOutput
 from fenceline.core.key_derivation import derive_bytes
 from fenceline.daemons.seeding import seed_daemon
-from fenceline.guest.seed import Seed
+from fenceline.guest.seed import SeedDisk
 from fenceline.guest.ssh import Session
 from fenceline.model.fencing import SBD
 from fenceline.model.storage import scsi_storage_kind
@@ -72,7 +72,7 @@ class PacemakerStack(SessionStack):
         self._authkey = derive_bytes(bmc_password, "corosync", AUTHKEY_BYTES // 2).hex()
         self._remote_authkey = derive_bytes(bmc_password, "pacemaker-remote", AUTHKEY_BYTES).hex()
 
-    def seed_member(self, node: str, seed: Seed) -> None:
+    def seed_member(self, node: str, seed: SeedDisk) -> None:
         """Add to ``seed`` what makes ``node`` a cluster member that starts the stack at every boot."""
         custom_conf = (
             custom_config.read_file(self.topology, custom_config.COROSYNC, self._bmc_password)
@@ -132,7 +132,7 @@ class PacemakerStack(SessionStack):
             )
         return xml
 
-    def seed_helper(self, node: str, seed: Seed) -> None:
+    def seed_helper(self, node: str, seed: SeedDisk) -> None:
         """Set up ``node`` for its role: a remote node, the quorum device server, or the host of the SBD disks."""
         topology = self.topology
         if SBD in topology.fencing.devices and node == scsi_storage_kind().host(topology):

@@ -20,7 +20,7 @@ from fenceline.model.storage import STORAGE, Disk, Mount, StorageKind, duplicate
 from fenceline.storage.drbd.model import Drbd
 
 if TYPE_CHECKING:
-    from fenceline.guest.seed import Seed
+    from fenceline.guest.seed import SeedDisk
     from fenceline.model.topology import Filesystem, Topology
 
 _WATCH = Path(__file__).with_name("watch.py")
@@ -137,7 +137,7 @@ class DrbdKind(StorageKind):
 
         return resources.make_disks(topology, node, folder) if node in topology.cluster_nodes else ()
 
-    def seed(self, topology: Topology, node: str, seed: Seed, secret: str) -> None:
+    def seed(self, topology: Topology, node: str, seed: SeedDisk, secret: str) -> None:
         from fenceline.storage.drbd import resources
 
         if node in topology.cluster_nodes:

@@ -9,7 +9,7 @@ from __future__ import annotations
 import subprocess
 from pathlib import Path
 
-from fenceline.guest.seed import Seed
+from fenceline.guest.seed import SeedDisk
 from fenceline.model.addressing import address
 from fenceline.model.filesystems import CLUSTER_FILESYSTEMS
 from fenceline.model.topology import Topology
@@ -131,7 +131,7 @@ def resource_file(topology: Topology, name: str, secret: str) -> str:
     return "\n".join([*lines, "}", ""])
 
 
-def seed_node(topology: Topology, node: str, seed: Seed, secret: str) -> None:
+def seed_node(topology: Topology, node: str, seed: SeedDisk, secret: str) -> None:
     """Add the resources and their metadata to ``seed``, ready for ``drbdadm up``."""
     seed.add("/etc/drbd.d/global_common.conf", "global { usage-count no; }\ncommon { }\n")
     seed.setup.append("modprobe drbd")

@@ -6,7 +6,7 @@ is not a member, creates a local group and then edits its metadata to make it sh
 
 from __future__ import annotations
 
-from fenceline.guest.seed import Seed
+from fenceline.guest.seed import SeedDisk
 from fenceline.model.managed_resources import AgentOperation, ManagedResource
 from fenceline.model.topology import Topology
 from fenceline.storage.iscsi.model import Lun
@@ -61,7 +61,7 @@ def activation(lun: str) -> ManagedResource:
     )
 
 
-def seed_node(topology: Topology, seed: Seed) -> None:
+def seed_node(topology: Topology, seed: SeedDisk) -> None:
     """Configure LVM to use lvmlockd if any LUN needs it."""
     if luns(topology):
         # libdlm waits for udev to create the lockspace device in /dev/misc. Without udev, /dev/misc must be /dev

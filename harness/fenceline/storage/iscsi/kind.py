@@ -18,7 +18,7 @@ from fenceline.model.storage import STORAGE, Disk, Mount, StorageKind, WireProto
 from fenceline.storage.iscsi.model import Iscsi, Lun
 
 if TYPE_CHECKING:
-    from fenceline.guest.seed import Seed
+    from fenceline.guest.seed import SeedDisk
     from fenceline.model.topology import Filesystem, Topology
 
 
@@ -82,7 +82,7 @@ class IscsiKind(StorageKind):
 
         return target.make_disks(topology, folder) if node == self.host(topology) else ()
 
-    def seed(self, topology: Topology, node: str, seed: Seed, secret: str) -> None:
+    def seed(self, topology: Topology, node: str, seed: SeedDisk, secret: str) -> None:
         from fenceline.storage.iscsi import clustered_lvm, target
 
         if node == self.host(topology):

@@ -9,7 +9,7 @@ from __future__ import annotations
 from pathlib import Path
 from typing import Any
 
-from fenceline.guest.seed import Seed
+from fenceline.guest.seed import SeedDisk
 from fenceline.model.addressing import address
 from fenceline.model.filesystems import CLUSTER_FILESYSTEMS
 from fenceline.model.storage import reserved_disks
@@ -60,7 +60,7 @@ def make_disks(topology: Topology, folder: Path) -> tuple[Path, ...]:
     )
 
 
-def seed_target(topology: Topology, seed: Seed) -> None:
+def seed_target(topology: Topology, seed: SeedDisk) -> None:
     """Add to ``seed`` what makes its node the iSCSI target."""
     iscsi = topology.storage.iscsi
     name = target_name(topology)
@@ -119,7 +119,7 @@ def watched_keys(topology: Topology) -> dict[str, Any]:
     }
 
 
-def seed_initiator(topology: Topology, node: str, seed: Seed) -> None:
+def seed_initiator(topology: Topology, node: str, seed: SeedDisk) -> None:
     """Add to ``seed`` the login at boot. The commands in ``seed.late`` continue once every LUN is present."""
     iscsi = topology.storage.iscsi
     seed.add("/etc/iscsi/initiatorname.iscsi", f"InitiatorName={initiator_name(topology, node)}\n", 0o600)

@@ -15,7 +15,7 @@ from fenceline.model.storage import STORAGE, Disk, Mount, StorageKind, WireProto
 from fenceline.storage.nfs.model import Nfs
 
 if TYPE_CHECKING:
-    from fenceline.guest.seed import Seed
+    from fenceline.guest.seed import SeedDisk
     from fenceline.model.topology import Filesystem, Topology
 
 
@@ -57,7 +57,7 @@ class NfsKind(StorageKind):
 
         return server.make_disks(topology, folder) if node == self.host(topology) else ()
 
-    def seed(self, topology: Topology, node: str, seed: Seed, secret: str) -> None:
+    def seed(self, topology: Topology, node: str, seed: SeedDisk, secret: str) -> None:
         from fenceline.storage.nfs import server
 
         if node == self.host(topology):

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from pathlib import Path
 
-from fenceline.guest.seed import Seed
+from fenceline.guest.seed import SeedDisk
 from fenceline.model.addressing import address
 from fenceline.model.topology import Topology
 from fenceline.storage.disks import FIRST_DISK, initial_content, make_disk
@@ -66,7 +66,7 @@ def make_disks(topology: Topology, folder: Path) -> tuple[Path, ...]:
 _AWAIT_FIRST_SECOND = 'until read -r up _ </proc/uptime && [ "${up%%.*}" -ge 1 ]; do sleep 0.1; done'
 
 
-def seed_server(topology: Topology, seed: Seed) -> None:
+def seed_server(topology: Topology, seed: SeedDisk) -> None:
     """Add to ``seed`` what makes its node the NFS server."""
     nfs = topology.storage.nfs
     seed.add(
@@ -105,7 +105,7 @@ def start_command(nfs: Nfs) -> str:
     return f"rpc.nfsd {'-N 4' if nfs.version == '3' else '-N 3'} 8"
 
 
-def seed_client(seed: Seed) -> None:
+def seed_client(seed: SeedDisk) -> None:
     """Load the NFS client modules. The cluster does the mounting."""
     seed.setup.append("modprobe -a nfs nfsv4 nfsv3")
 

@@ -1,6 +1,7 @@
-"""The part of the seed that every node gets, whatever its role: host name, addresses, SSH keys and the guest agent.
+"""The setup that every node gets, whatever its role: host name, addresses, SSH keys and the guest agent.
 
-A seed is the set of files and setup commands that a node receives at boot. It is unrelated to a random seed.
+The files and boot commands go on the node's ``SeedDisk``, a configuration disk like cloud-init's. The guest agent
+(``agent.py``) reports the node's mounts, addresses, ports and quorum to the host.
 """
 
 from __future__ import annotations
@@ -11,7 +12,7 @@ from pathlib import Path
 from types import MappingProxyType
 from typing import Any
 
-from fenceline.guest.seed import Seed
+from fenceline.guest.seed import SeedDisk
 from fenceline.guest.ssh import KeyPair
 from fenceline.model.addressing import address, device, mac
 from fenceline.model.service import Service
@@ -26,10 +27,10 @@ _ALLOW_SERVICE_STARTS = (
 )
 _AGENT = Path(__file__).with_name("agent.py")
 _RC_FAILED = "/run/fenceline-rc-failed"
-#: Records each command of ``rc_local`` that fails with an unchecked exit status. These do not count as failures: a
-#: command ended by a signal or by shutdown; a command whose object already exists in the cluster's configuration
-#: (Pacemaker's CRM_EX_EXISTS), as happens at every boot but the first; and a test that is merely false, as in a loop
-#: that waits for something.
+#: Records each command of the topology's ``rc_local`` that fails with an unchecked exit status. These do not count as
+#: failures: a command ended by a signal (status above 128) or by shutdown; a command whose object already exists in the
+#: CIB (108, Pacemaker's CRM_EX_EXISTS), as happens at every boot but the first; and a test command (the pattern
+#: ``asks``) that is merely false, as in a loop that waits for something.
 _RC_LOCAL_HEADER = f"""\
 #!/bin/bash
 asks='^(\\[|test |\\(\\(|let |[a-z]*grep |pidof |mountpoint |fuser |p?kill |killall )'
@@ -44,24 +45,30 @@ trap failed ERR
 """
 
 
-def base_seed(
-    topology: Topology, node: str, key: KeyPair, host_key: KeyPair, watched: Mapping[str, Any] = MappingProxyType({})
-) -> Seed:
-    """Return the seed of ``node`` before storage and cluster software add to it. ``watched`` adds agent settings."""
-    seed = Seed()
+def create_seed_disk(
+    topology: Topology, node: str, login_key: KeyPair, host_key: KeyPair, extra_agent_settings: Mapping[str, Any] = MappingProxyType({})
+) -> SeedDisk:
+    """Return the seed disk of ``node``, before storage and cluster software add their files.
+
+    Args:
+        key: The SSH key with which the harness logs in as root.
+        host_key: The node's SSH host key.
+        extra_agent_settings: Merged into the guest agent's configuration.
+    """
+    seed = SeedDisk()
     seed.add("/etc/hostname", node + "\n")
-    seed.add("/etc/hosts", _hosts(topology))
-    seed.add("/root/.ssh/authorized_keys", key.public + "\n", 0o600)
+    seed.add("/etc/hosts", _etc_hosts(topology))
+    seed.add("/root/.ssh/authorized_keys", login_key.public + "\n", 0o600)
     seed.add("/etc/ssh/ssh_host_ed25519_key", host_key.private, 0o600)
     seed.add("/etc/ssh/ssh_host_ed25519_key.pub", host_key.public + "\n")
     seed.add("/usr/lib/fenceline/agent.py", _AGENT.read_text(), 0o755)
     if topology.stack.membership is not None:
         seed.add("/usr/lib/fenceline/membership.py", topology.stack.membership.read_text())
-    seed.add("/etc/fenceline/agent.json", json.dumps({**_agent_settings(topology, node), **watched}))
+    seed.add("/etc/fenceline/agent.json", json.dumps({**_agent_settings(topology, node), **extra_agent_settings}))
     seed.setup += [f"hostname {node}", "chmod 700 /root /root/.ssh", _ALLOW_SERVICE_STARTS]
-    # pvpanic reports a guest's panic to QEMU at once. UML does not need it.
+    # pvpanic reports a guest's panic to QEMU at once. User-Mode Linux, whose root disk is /dev/ubda, does not need it.
     seed.setup.append("[ -e /dev/ubda ] || modprobe -q pvpanic-mmio")
-    seed.setup += _address_lines(topology, node)
+    seed.setup += _network_commands(topology, node)
     seed.units += ["ssh.service", "fenceline-agent.service"]
     if topology.journal == "persistent":
         seed.add("/etc/systemd/journald.conf.d/persistent.conf", "[Journal]\nStorage=persistent\nSystemMaxUse=64M\n")
@@ -70,14 +77,14 @@ def base_seed(
     return seed
 
 
-def seed_rc_local(seed: Seed, lines: Sequence[str]) -> None:
+def add_rc_local(seed: SeedDisk, lines: Sequence[str]) -> None:
     """Run the shell ``lines`` at the end of each boot. The agent reports the commands that fail."""
     if lines:
         seed.add("/etc/fenceline/rc.local", _RC_LOCAL_HEADER + "\n".join((*lines, "")))
         seed.late.append("bash /etc/fenceline/rc.local")
 
 
-def _hosts(topology: Topology) -> str:
+def _etc_hosts(topology: Topology) -> str:
     # A cluster node's name resolves to its heartbeat address, as cluster software expects. Other names resolve to the
     # management address.
     lines = ["127.0.0.1 localhost"]
@@ -89,7 +96,7 @@ def _hosts(topology: Topology) -> str:
     return "\n".join(lines) + "\n"
 
 
-def _address_lines(topology: Topology, node: str) -> list[str]:
+def _network_commands(topology: Topology, node: str) -> list[str]:
     lines = ["ip link set lo up"]
     for network in topology.networks_of(node):
         node_address = address(topology, node, network)
@@ -106,13 +113,14 @@ def _address_lines(topology: Topology, node: str) -> list[str]:
     return lines
 
 
-def _machine_settings(service: Service) -> dict[str, Any]:
-    """Return where the agent probes the virtual machine ``service``."""
+def _virtual_machine_settings(service: Service) -> dict[str, Any]:
+    """Return the address and port that the agent reports while the virtual machine ``service`` runs on its node."""
     assert service.vip is not None
     return {"ip": str(service.vip.address), "port": service.port}
 
 
 def _agent_settings(topology: Topology, node: str) -> dict:
+    """Return the configuration of the guest agent on ``node``. The keys are described in ``agent.py``."""
     is_member = topology.nodes[node].role == "cluster"
     all_services = topology.services if node in topology.service_nodes else {}
     services = [service for service in all_services.values() if not is_virtual_machine(service)]
@@ -122,7 +130,7 @@ def _agent_settings(topology: Topology, node: str) -> dict:
         "addresses": [str(resource.address) for service in services for resource in service.vips],
         "ports": [application.port for service in services for application in service.daemons],
         "machines": {
-            name: _machine_settings(service) for name, service in all_services.items() if is_virtual_machine(service)
+            name: _virtual_machine_settings(service) for name, service in all_services.items() if is_virtual_machine(service)
         },
         "logs": [topology.stack.log_file] if is_member else [],
         "lines": _log_patterns(topology, node),
@@ -150,7 +158,7 @@ def _log_patterns(topology: Topology, node: str) -> dict[str, tuple[str, str]]:
     return patterns
 
 
-def seed_modprobe_stub(seed: Seed) -> None:
+def add_modprobe_stub(seed: SeedDisk) -> None:
     """Replace modprobe with a stub that always succeeds.
 
     This is for a kernel that has all its features built in and no modules in the image. A missing feature then fails
