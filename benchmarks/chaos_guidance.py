@@ -204,7 +204,7 @@ def main(arguments: Sequence[str]) -> int:
     repeats, episodes = (int(arguments[0]) if arguments else 10), (int(arguments[1]) if len(arguments) > 1 else 300)
     generator = ScheduleGenerator(load_topology("web-iscsi"), load_profile("everything"), title="everything")
     single_fault_generators = {
-        name: ScheduleGenerator(generator.topology, Profile(ground="any", faults={name: 1})) for name in generator.names
+        name: ScheduleGenerator(generator.topology, Profile(mode="any", faults={name: 1})) for name in generator.names
     }
     first_episodes = {
         strategy: [

@@ -24,6 +24,7 @@ from functools import cached_property
 from itertools import pairwise, product
 from pathlib import Path
 
+from fenceline.core.aliases import current_invariant
 from fenceline.chaos.campaign_store import STORE_FILE, CampaignStore
 from fenceline.chaos.confirmation import Confirmation, ConfirmPlan
 from fenceline.chaos.generation.generator import ScheduleGenerator
@@ -45,7 +46,7 @@ from fenceline.model.impact import Impact
 
 _DRIVER, _PROFILE = "virtual", "everything"
 _CAMPAIGN_EPISODES, _LENGTH_S = 1000, 45.0
-_PLAN = ConfirmPlan(_DRIVER, _LENGTH_S, disk=10 * 2**30, hang=900.0)
+_PLAN = ConfirmPlan(_DRIVER, _LENGTH_S, disk=10 * 2**30, hang_timeout=900.0)
 #: The seeds of a campaign's episodes, in order.
 _SEEDS = [seed for _, _, seed in map(Plan(topologies=("any",)).episode_settings, range(_CAMPAIGN_EPISODES))]
 
@@ -172,7 +173,7 @@ def seeded_defects(runs: Path) -> Iterator[SeededDefect]:
     for path in sorted(runs.rglob("run.json")):
         facts, (events, _) = json.loads(path.read_text()), load_run(path.parent)
         invariants = frozenset(
-            event.data["break"] for event in events if event.kind == "expect" and "break" in event.data
+            current_invariant(event.data["break"]) for event in events if event.kind == "expect" and "break" in event.data
         )
         if not invariants:
             continue

@@ -51,10 +51,10 @@ _TOPOLOGY, _DRIVER, _LENGTH_S = "web-iscsi", "virtual", 25.0
 _ALL_STRATEGIES = (*STRATEGIES, _SINGLE, _TARGETED)
 #: Few faults, so that a one-hour campaign is meaningful. Short deadlines, because a damaged cluster never recovers.
 _PROFILE = Profile(
-    ground="any",
-    at_once=3,
-    lasts=(3, 15),
-    rest=(2, 8),
+    mode="any",
+    max_active=3,
+    duration=(3, 15),
+    interval=(2, 8),
     faults=dict.fromkeys(("reset", "stun", "service-kill", "standby", "move", "clock-step", "dns-gone", "cpu-slow"), 1),
 )
 _OVERRIDES = {"boot_deadline": "20s", "form_deadline": "20s", "services": {"web": {"failover_budget": "20s"}}}
@@ -122,7 +122,7 @@ def _single_fault_schedules() -> list[Schedule]:
     for seed in range(200):
         schedule = _generator().generate(seed, _LENGTH_S, _DRIVER)
         for action in schedule.actions[:1]:
-            alone = action.model_copy(update={"lasts": action.lasts and _PROFILE.lasts[1]})
+            alone = action.model_copy(update={"lasts": action.lasts and _PROFILE.duration[1]})
             node = action.parameters["node"].replace(ACTIVE_NODE_NOW, "rs-01")
             schedules.setdefault((action.fault, node), schedule.with_actions([alone]))
     return [schedules[key] for key in sorted(schedules)]

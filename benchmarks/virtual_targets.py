@@ -43,11 +43,11 @@ Feature: Many members
 #: One fault per episode, shortly before the end of its hour.
 _HOURLY_PROFILE = {
     "faults": dict.fromkeys(("power-off", "hang", "panic", "service-kill", "standby"), 1),
-    "at_once": 1,
-    "lasts": ["20s", "60s"],
-    "rest": ["3480s", "3540s"],
-    "anchored": 0,
-    "moving": 0.7,
+    "max_active": 1,
+    "duration": ["20s", "60s"],
+    "interval": ["3480s", "3540s"],
+    "share_during_failover": 0,
+    "share_on_active_node": 0.7,
 }
 #: Returns the Python interpreter's arguments, given the working folder and the seed.
 Command = Callable[[Path, int], list[str]]

@@ -1,4 +1,4 @@
-"""A step parser that also accepts the former step texts in ``fenceline.core.aliases``."""
+"""A step parser that also accepts the former step texts and invariant names in ``fenceline.core.aliases``."""
 
 from __future__ import annotations
 
@@ -7,7 +7,7 @@ import re
 
 from pytest_bdd import parsers
 
-from fenceline.core.aliases import STEP_TEXTS
+from fenceline.core.aliases import STEP_TEXTS, current_invariant
 
 _FORMER_PATTERNS = [
     (re.compile("(.+?)".join(map(re.escape, former.split("{}")))), current) for former, current in STEP_TEXTS.items()
@@ -33,4 +33,7 @@ class AliasingParser(parsers.re):
         return super().is_matching(self._matching_text(name))
 
     def parse_arguments(self, name: str) -> dict[str, str] | None:
-        return super().parse_arguments(self._matching_text(name))
+        arguments = super().parse_arguments(self._matching_text(name))
+        if arguments and "invariant" in arguments:
+            arguments["invariant"] = current_invariant(arguments["invariant"])
+        return arguments

@@ -7,7 +7,7 @@ from fenceline.scenario.context import ScenarioContext
 from fenceline.steps.assertions import assert_invariant
 from fenceline.steps.patterns import phrase, then, when
 
-_INVARIANT = "no lost acknowledgement"
+_INVARIANT = "durability"
 
 
 def _acknowledged(service: str, count: int):

@@ -136,7 +136,7 @@ def _read_lost_records(context: ScenarioContext, service: str) -> list[Event]:
 def lost_at_most(context: ScenarioContext, count: str, service: str) -> None:
     lost = _read_lost_records(context, service)
     assert len(lost) <= int(count), f"{len(lost)} acknowledged records of {service} are lost, at most {count} may be"
-    assert_invariant(context, "no lost acknowledgement")
+    assert_invariant(context, "durability")
 
 
 @then(phrase(r"every acknowledged record of <service> that is lost was written by <node>"))

@@ -80,10 +80,10 @@ def _with_context_fixture(function: Callable[..., Any]) -> Callable[..., Any]:
     context, *others = signature.parameters.values()
 
     @functools.wraps(function)
-    def step(fenceline_scene: Any, *args: Any, **kwargs: Any) -> Any:
-        return function(fenceline_scene, *args, **kwargs)
+    def step(fenceline_context: Any, *args: Any, **kwargs: Any) -> Any:
+        return function(fenceline_context, *args, **kwargs)
 
-    vars(step)["__signature__"] = signature.replace(parameters=[context.replace(name="fenceline_scene"), *others])
+    vars(step)["__signature__"] = signature.replace(parameters=[context.replace(name="fenceline_context"), *others])
     return step
 
 

@@ -18,7 +18,7 @@ Feature: Heartbeat loss on libvirt machines
           group:
             - {kind: filesystem, lun: www, mountpoint: /srv/www, monitor: 30s, extra: &patient {operations: {start: {timeout: 120s}, monitor: {timeout: 150s}}}}
             - {kind: vip, address: 192.168.98.244, monitor: 30s, extra: *patient}
-            - {kind: daemon, name: nginx, monitor: 30s, every: 100ms, extra: *patient}
+            - {kind: daemon, name: nginx, monitor: 30s, probe_interval: 100ms, extra: *patient}
       """
     When the heartbeat network of the active node is cut
     Then the active node is fenced within 90 seconds

@@ -22,8 +22,8 @@ Feature: Simulated hardware
     Given the topology "ledger-drbd" is up and "ledger" is answering, with
       """
       networks:
-        heartbeat: {line: {latency: 10ms, jitter: 2ms, bandwidth: 100Mbit}}
-        storage:   {line: {latency: 10ms, jitter: 2ms, bandwidth: 100Mbit}}
+        heartbeat: {link_quality: {latency: 10ms, jitter: 2ms, bandwidth: 100Mbit}}
+        storage:   {link_quality: {latency: 10ms, jitter: 2ms, bandwidth: 100Mbit}}
       """
     When 50 records have been acknowledged by "ledger" within 30 seconds
     And the power of the active node is cut

@@ -11,7 +11,7 @@ Feature: Cluster file system without effective fencing
       """
     And the invariant "cluster file system freezes" is expected to be violated
     And the invariant "same on every node" is expected to be violated
-    And the invariant "no lost acknowledgement" is expected to be violated
+    And the invariant "durability" is expected to be violated
     When 20 records have been acknowledged by "farm" on every node within 60 seconds
     And the heartbeat network of the second node is cut
     Then the invariant "cluster file system freezes" is violated within 15 seconds
@@ -53,7 +53,7 @@ Feature: Cluster file system without effective fencing
       """
     And the invariant "cluster file system freezes" is expected to be violated
     And the invariant "same on every node" is expected to be violated
-    And the invariant "no lost acknowledgement" is expected to be violated
+    And the invariant "durability" is expected to be violated
     When 20 records have been acknowledged by "farm" on every node within 60 seconds
     And the heartbeat network of the second node is cut
     And the storage network of the second node is cut
@@ -77,7 +77,7 @@ Feature: Cluster file system without effective fencing
       services:
         images: {group: [{kind: filesystem, lun: images, mountpoint: /srv/images, monitor_depth: 0}]}
       """
-    And the invariant "no lost acknowledgement" is expected to be violated
+    And the invariant "durability" is expected to be violated
     When 20 records have been acknowledged by "guest-1" within 30 seconds
     And the power of the storage host is cut
     And the power of all cluster nodes is cut at once

@@ -4,7 +4,7 @@ Feature: Diverging DRBD replicas
   @known_bad @fencing
   Scenario: A stale replica is promoted without resource fencing and loses records
     Given the topology "ledger-drbd" is up and "ledger" is answering
-    And the invariant "no lost acknowledgement" is expected to be violated
+    And the invariant "durability" is expected to be violated
     When the replication link of "r0" is cut
     And the replica is 5 blocks behind within 30 seconds
     And the power of the active node is cut
@@ -25,7 +25,7 @@ Feature: Diverging DRBD replicas
     And the invariant "one instance" is expected to be violated
     And the invariant "fence before takeover" is expected to be violated
     And the invariant "no split brain" is expected to be violated
-    And the invariant "no lost acknowledgement" is expected to be violated
+    And the invariant "durability" is expected to be violated
     When 20 records have been acknowledged by "ledger" within 30 seconds
     And the network "storage" of the standby is cut
     And the heartbeat network of the standby is cut
@@ -45,7 +45,7 @@ Feature: Diverging DRBD replicas
   @known_bad
   Scenario: An outdated replica becomes current when the only good disk fails
     Given the topology "mysql-drbd" is up and "mysql" is answering
-    And the invariant "no lost acknowledgement" is expected to be violated
+    And the invariant "durability" is expected to be violated
     When the standby is put into standby
     And 5 seconds pass
     And the disk of "r" on the active node fails

@@ -105,9 +105,9 @@ Feature: Incidents reported from the field
       """
       boot_deadline: 60s
       form_deadline: 30s
-      fencing: {watch: 10s}
+      fencing: {monitor_interval: 10s}
       """
-    And the invariant "whole again" is expected to be violated
+    And the invariant "recovery" is expected to be violated
     When the fencing device of the active node stops answering
     Then nobody is fenced for 90 seconds
 
@@ -116,7 +116,7 @@ Feature: Incidents reported from the field
     Given the topology "web-iscsi" is up and "web" is answering, with
       """
       stack: {resource_defaults: {failure-timeout: 20s}, properties: {cluster-recheck-interval: 15s}}
-      fencing: {watch: 10s}
+      fencing: {monitor_interval: 10s}
       """
     When the fencing device of the active node stops answering
     Then nobody is fenced for 90 seconds

@@ -42,7 +42,7 @@ Feature: Unsafe NFS exports
             - {kind: vip, address: 192.168.97.244}
             - {kind: daemon, name: ledger, agent: "ocf:fenceline:ledger", monitor: 0s}
       """
-    And the invariant "no lost acknowledgement" is expected to be violated
+    And the invariant "durability" is expected to be violated
     When 500 records have been acknowledged by "ledger" within 90 seconds
     And the power of the storage host is cut
     And the storage host is switched on
@@ -64,7 +64,7 @@ Feature: Unsafe NFS exports
             - {kind: export, sync: false}
             - {kind: vip, address: 192.168.72.244}
       """
-    And the invariant "no lost acknowledgement" is expected to be violated
+    And the invariant "durability" is expected to be violated
     When 500 records have been acknowledged by "nfs" within 90 seconds
     And the power of the active node is cut
     Then "nfs" relocates to the standby within 45 seconds

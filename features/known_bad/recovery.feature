@@ -10,7 +10,7 @@ Feature: Clusters that do not fully recover
       nodes: {rs-01: {rc_local: ["[ ! -e /var/lib/again ] || systemctl stop pacemaker corosync",
                                  "touch /var/lib/again; sync"]}}
       """
-    And the invariant "whole again" is expected to be violated
+    And the invariant "recovery" is expected to be violated
     When the power of the active node is cut
     Then "web" relocates to the standby within 30 seconds
 
@@ -33,7 +33,7 @@ Feature: Clusters that do not fully recover
       form_deadline: 30s
       fencing: {sbd: {delay_start: 0s}}
       """
-    And the invariant "whole again" is expected to be violated
+    And the invariant "recovery" is expected to be violated
     When the heartbeat network of the active node is cut
     Then the active node is fenced within 15 seconds
     When the networks of the active node are restored

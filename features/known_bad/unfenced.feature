@@ -45,7 +45,7 @@ Feature: Fencing disabled
     And the invariant "fence before takeover" is expected to be violated
     And the invariant "single VIP owner" is expected to be violated
     And the invariant "one instance" is expected to be violated
-    And the invariant "no lost acknowledgement" may also be violated
+    And the invariant "durability" may also be violated
     And an outage of "guest-1" is expected: its address is on two machines
     When 20 records have been acknowledged by "guest-1" within 30 seconds
     And the heartbeat network of the active node is cut

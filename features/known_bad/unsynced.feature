@@ -12,7 +12,7 @@ Feature: Writes acknowledged before they are synced
             - {kind: vip, address: 192.168.97.244}
             - {kind: daemon, name: ledger, agent: "ocf:fenceline:ledger", sync: false}
       """
-    And the invariant "no lost acknowledgement" is expected to be violated
+    And the invariant "durability" is expected to be violated
     When 50 records have been acknowledged by "ledger" within 30 seconds
     And the power of the active node is cut
     Then "ledger" relocates to the standby within 30 seconds
@@ -29,7 +29,7 @@ Feature: Writes acknowledged before they are synced
             - {kind: filesystem, lun: data, mountpoint: /data}
             - {kind: daemon, name: mariadb, sync: false}
       """
-    And the invariant "no lost acknowledgement" is expected to be violated
+    And the invariant "durability" is expected to be violated
     When 50 records have been acknowledged by "mysql" within 30 seconds
     And the power of the active node is cut
     Then "mysql" relocates to the standby within 30 seconds
@@ -46,7 +46,7 @@ Feature: Writes acknowledged before they are synced
             - {kind: vip, address: 192.168.62.150}
             - {kind: daemon, name: mariadb, sync: false}
       """
-    And the invariant "no lost acknowledgement" is expected to be violated
+    And the invariant "durability" is expected to be violated
     When 50 records have been acknowledged by "mysql" within 30 seconds
     And the power of the active node is cut
     Then "mysql" relocates to the standby within 60 seconds

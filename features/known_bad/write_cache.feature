@@ -4,7 +4,7 @@ Feature: Storage array with a volatile write cache
   @known_bad @storage
   Scenario: Synced records are lost when the storage host loses power
     Given the topology "ledger-iscsi" is up and "ledger" is answering
-    And the invariant "no lost acknowledgement" is expected to be violated
+    And the invariant "durability" is expected to be violated
     And an outage of "ledger" is expected: the whole room is without power
     And the disk behind the LUN "data" has a write cache that lies
     When 50 records have been acknowledged by "ledger" within 30 seconds

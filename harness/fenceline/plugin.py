@@ -309,7 +309,13 @@ def fenceline_pool(request: pytest.FixtureRequest) -> Iterator[ClusterPool]:
 
 
 @pytest.fixture
-def fenceline_scene(request: pytest.FixtureRequest, fenceline_pool: ClusterPool) -> Iterator[ScenarioContext]:
+def fenceline_scene(fenceline_context: ScenarioContext) -> ScenarioContext:
+    """The former name of ``fenceline_context``."""
+    return fenceline_context
+
+
+@pytest.fixture
+def fenceline_context(request: pytest.FixtureRequest, fenceline_pool: ClusterPool) -> Iterator[ScenarioContext]:
     """The ``ScenarioContext`` of the current scenario: its run, and its cluster once a step has brought one up."""
     from fenceline.scenario.context import ScenarioContext
     from fenceline.scenario.run import Run, RunInfo

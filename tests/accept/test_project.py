@@ -211,7 +211,7 @@ def test_fully_qualified_names_are_shortened_everywhere():
     assert project.topology.cluster_nodes == ("db1", "db2")
     assert "db1.example.net" not in project.files["adopted/cib.xml"][0]
     assert "name: db1\n" in project.files["adopted/corosync.conf"][0]
-    assert project.topology.stack.ids == {"grp-mariadb": "grp.mariadb"}
+    assert project.topology.stack.resource_ids == {"grp-mariadb": "grp.mariadb"}
     assert "mariadb 3306 1 30" in project.files["adopted/files/etc/fenceline/standins"][0]
 
 
@@ -279,7 +279,7 @@ def test_stub_can_be_forced():
     project = adopted("01-web-iscsi-lvm", forced_stubs=frozenset({"p-apache"}))
     assert "adopted/files/usr/lib/ocf/resource.d/heartbeat/apache" in project.files
     assert not project.topology.packages
-    with pytest.raises(FencelineError, match="--stand-in apche: no such resource; there are"):
+    with pytest.raises(FencelineError, match="--stub apche: no such resource; there are"):
         adopted("01-web-iscsi-lvm", forced_stubs=frozenset({"apche"}))
 
 

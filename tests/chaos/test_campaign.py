@@ -107,7 +107,7 @@ def test_a_worker_crash_breaks_only_its_episode(tmp_path):
 
 def test_a_hung_worker_is_killed(tmp_path):
     campaign = ScriptedCampaign(
-        tmp_path / "night", {"1": "hang"}, PLAN.model_copy(update={"length": 1.0, "hang": 19.0})
+        tmp_path / "night", {"1": "hang"}, PLAN.model_copy(update={"length": 1.0, "hang_timeout": 19.0})
     )
     outcomes = campaign.run()
     assert outcomes[1].verdict is Verdict.BROKEN and "it hung" in outcomes[1].reason and campaign.reaped == 1
@@ -306,7 +306,7 @@ def test_too_few_decided_episodes_are_inconclusive(tmp_path):
     campaign = ScriptedCampaign(
         tmp_path / "night",
         {str(number): "die" for number in (0, 3)},
-        PLAN.model_copy(update={"episodes": 1, "least": 1}),
+        PLAN.model_copy(update={"episodes": 1, "min_decided": 1}),
     )
     campaign.run()
     with open_chaos_history(tmp_path / "history.sqlite") as history:

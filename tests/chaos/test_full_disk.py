@@ -90,11 +90,11 @@ def fills():
     fill(DISK)
 
 @when("the disk is full for a moment")
-def full_for_a_moment(fenceline_scene):
-    eventually(lambda: fenceline_scene.run.log.path.stat().st_size)
+def full_for_a_moment(fenceline_context):
+    eventually(lambda: fenceline_context.run.log.path.stat().st_size)
     fill(DISK)
-    fenceline_scene.run.log.record("scenario", None, "note", {"text": "x" * 100_000})
-    fenceline_scene.run.log.close()
+    fenceline_context.run.log.record("scenario", None, "note", {"text": "x" * 100_000})
+    fenceline_context.run.log.close()
     (DISK / "filler").unlink()
 
 @when(parsers.parse("the disk fills before {function}"))

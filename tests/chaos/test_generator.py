@@ -57,7 +57,7 @@ def test_ten_thousand_seeds_give_the_same_bytes_under_different_hash_seeds():
 
 def test_faults_stay_active_if_the_profile_asks_unless_they_end_by_themselves(web):
     def generate(staying):
-        profile = Profile(ground="any", faults={"power-off": 1, "service-kill": 1}, staying=staying)
+        profile = Profile(mode="any", faults={"power-off": 1, "service-kill": 1}, share_unhealed=staying)
         return [action for seed in range(30) for action in ScheduleGenerator(web, profile).generate(seed, 60).actions]
 
     assert {action.fault for action in generate(0.5) if action.lasts is None} == {"power-off"}
@@ -75,7 +75,7 @@ def test_the_footprint_of_an_unhealed_fault_lasts_until_the_end(web):
 
 
 def test_an_application_is_killed_on_the_active_node(web):
-    generator = ScheduleGenerator(web, Profile(ground="any", faults={"service-kill": 1}, moving=0))
+    generator = ScheduleGenerator(web, Profile(mode="any", faults={"service-kill": 1}, share_on_active_node=0))
     assert {action.parameters["node"] for seed in range(20) for action in generator.generate(seed, 60).actions} == {
         ACTIVE_NODE_NOW
     }
@@ -107,7 +107,7 @@ def test_another_seed_topology_or_profile_gives_another_schedule(web):
             (web, network, 1),
             (web, network, 2),
             (load_topology("web-iscsi-3"), network, 1),
-            (web, network.model_copy(update={"at_once": 3}), 1),
+            (web, network.model_copy(update={"max_active": 3}), 1),
         )
     }
     assert len(texts) == 4
@@ -158,9 +158,9 @@ def test_a_survivable_schedule_never_exempts_a_service(topology):
 
 def test_a_survivable_schedule_never_takes_both_nodes_down(web):
     """Without the survivability check, the second node would go down while the first still boots."""
-    profile = Profile(families={"node": 1}, rest=(1, 3), at_once=8, anchored=0, moving=0)
+    profile = Profile(families={"node": 1}, interval=(1, 3), max_active=8, share_during_failover=0, share_on_active_node=0)
     assert _clashes(web, profile) == 0
-    assert _clashes(web, profile.model_copy(update={"ground": "any"})) > 20
+    assert _clashes(web, profile.model_copy(update={"mode": "any"})) > 20
 
 
 def _clashes(topology, profile) -> int:
@@ -180,7 +180,7 @@ def _clashes(topology, profile) -> int:
 
 
 def test_the_profile_limits_the_number_of_active_faults(web):
-    profile = Profile(ground="any", families={"network": 1}, rest=(1, 2), lasts=(20, 30), at_once=2, anchored=0)
+    profile = Profile(mode="any", families={"network": 1}, interval=(1, 2), duration=(20, 30), max_active=2, share_during_failover=0)
     for seed in range(4):
         actions = ScheduleGenerator(web, profile).generate(seed, 120).actions
         for action in actions:
@@ -188,11 +188,11 @@ def test_the_profile_limits_the_number_of_active_faults(web):
 
 
 def test_faults_with_the_same_claim_do_not_overlap(web):
-    profile = Profile(ground="any", faults={"standby": 1}, rest=(1, 2), lasts=(20, 30), at_once=8, anchored=0)
+    profile = Profile(mode="any", faults={"standby": 1}, interval=(1, 2), duration=(20, 30), max_active=8, share_during_failover=0)
     for seed in range(10):
         standbys = sorted(
             (action.parameters["node"], action.at, action.lasts)
-            for action in ScheduleGenerator(web, profile.model_copy(update={"moving": 0})).generate(seed, 90).actions
+            for action in ScheduleGenerator(web, profile.model_copy(update={"share_on_active_node": 0})).generate(seed, 90).actions
         )
         assert all(
             earlier[0] != later[0] or later[1] >= earlier[1] + earlier[2]
@@ -201,7 +201,7 @@ def test_faults_with_the_same_claim_do_not_overlap(web):
 
 
 def test_maintenance_mode_allows_one_other_fault_at_a_time(web):
-    profile = Profile(ground="maintenance", families={"administration": 1, "node": 1}, rest=(1, 3), at_once=4)
+    profile = Profile(mode="maintenance", families={"administration": 1, "node": 1}, interval=(1, 3), max_active=4)
     generator = ScheduleGenerator(web, profile)
     for seed in range(20):
         for overlapping in overlapping_footprints(generator, generator.generate(seed, 120)):
@@ -219,7 +219,7 @@ def test_a_fault_on_the_active_node_has_an_impact_for_each_candidate(web):
 
 def test_a_service_is_never_moved_to_the_active_node(web):
     """Regression: three of the nine hours of a soak test were inconclusive."""
-    generator = ScheduleGenerator(web, Profile(ground="any", faults={"move": 1, "ban": 1}, moving=1))
+    generator = ScheduleGenerator(web, Profile(mode="any", faults={"move": 1, "ban": 1}, share_on_active_node=1))
     generated = {
         (action.fault, action.parameters["node"])
         for seed in range(20)
@@ -230,7 +230,7 @@ def test_a_service_is_never_moved_to_the_active_node(web):
 
 def test_the_first_action_does_not_move_a_service_to_its_initial_node(web):
     """Regression: the action was skipped, which made one episode in a hundred inconclusive."""
-    generator = ScheduleGenerator(web, Profile(ground="any", faults={"move": 1}))
+    generator = ScheduleGenerator(web, Profile(mode="any", faults={"move": 1}))
     generated = [[action.parameters["node"] for action in generator.generate(seed, 60.0).actions] for seed in range(40)]
     assert {nodes[0] for nodes in generated} == {"rs-02"} and any("rs-01" in nodes for nodes in generated)
 

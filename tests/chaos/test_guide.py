@@ -52,7 +52,7 @@ def test_guided_schedules_hit_more_transient_states(generator):
 
 
 def test_guided_schedules_do_not_wait_for_a_takeover_that_nothing_causes(web):
-    harmless = ScheduleGenerator(web, Profile(ground="any", faults={"config-change": 1, "dns-gone": 1}, anchored=1))
+    harmless = ScheduleGenerator(web, Profile(mode="any", faults={"config-change": 1, "dns-gone": 1}, share_during_failover=1))
     assert any(action.after for seed in range(20) for action in harmless.generate(seed, 60).actions)
     assert not any(action.after for seed in range(20) for action in Guide().schedule(harmless, seed, 60).actions)
 
@@ -133,7 +133,7 @@ def test_coverage_is_drawn_as_svg():
 
 
 def test_guided_actions_during_a_takeover_target_the_surviving_node(web):
-    generator = ScheduleGenerator(web, Profile(ground="any", faults={"power-off": 1, "dns-gone": 1}, anchored=1))
+    generator = ScheduleGenerator(web, Profile(mode="any", faults={"power-off": 1, "dns-gone": 1}, share_during_failover=1))
     targeted = [
         schedule.actions[1]
         for seed in range(60)
@@ -150,7 +150,7 @@ def test_guided_schedules_cover_more_ordered_pairs_of_faults(web):
     generator = ScheduleGenerator(
         web,
         Profile(
-            ground="any",
+            mode="any",
             faults=dict.fromkeys(("reset", "standby", "dns-gone", "clock-step", "service-kill", "stun"), 1),
         ),
     )

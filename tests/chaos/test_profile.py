@@ -32,9 +32,9 @@ def test_no_shipped_profile_selects_a_seeded_defect():
 
 def test_a_family_weight_is_divided_and_a_fault_weight_overrides_it(tmp_path):
     path = tmp_path / "mine.yaml"
-    path.write_text("families: {time: 3}\nfaults: {clock-step: 0, stun: 2}\nrest: [1s, 2s]\n")
+    path.write_text("families: {time: 3}\nfaults: {clock-step: 0, stun: 2}\ninterval: [1s, 2s]\n")
     assert load_profile(str(path)).weights() == {"clock-drift": 1.0, "clock-strobe": 1.0, "stun": 2.0}
-    assert load_profile("mine", [tmp_path]).rest == (1.0, 2.0)
+    assert load_profile("mine", [tmp_path]).interval == (1.0, 2.0)
 
 
 @pytest.mark.parametrize(
@@ -44,9 +44,9 @@ def test_a_family_weight_is_divided_and_a_fault_weight_overrides_it(tmp_path):
         ("faults: {stum: 1}\n", "faults: no fault 'stum'; the nearest: stun"),
         ("families: {time: -1}\n", "families: time: a weight is 0 or more"),
         ("families: {time: 0}\n", "the profile selects no fault"),
-        ("families: {time: 1}\nlasts: [5s, 2s]\n", "lasts: give a minimum and a maximum"),
-        ("families: {time: 1}\nground: soft\n", "ground:"),
-        ("families: {time: 1}\nat_once: 0\n", "at_once:"),
+        ("families: {time: 1}\nduration: [5s, 2s]\n", "duration: give a minimum and a maximum"),
+        ("families: {time: 1}\nmode: soft\n", "mode:"),
+        ("families: {time: 1}\nmax_active: 0\n", "max_active:"),
         ("families: [time]\n", "families:"),
     ],
 )

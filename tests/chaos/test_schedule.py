@@ -123,4 +123,4 @@ def test_only_node_parameters_are_resolved_as_roles(handwritten):
 def test_a_new_field_with_its_default_does_not_change_the_topology_key(web):
     """Regression: after two fields were added, no saved schedule matched its topology."""
     assert topology_key(web) == "2b296e8038c4"
-    assert topology_key(web.model_copy(update={"side_by_side": True})) != topology_key(web)
+    assert topology_key(web.model_copy(update={"parallel_machines": True})) != topology_key(web)

@@ -42,7 +42,7 @@ def faults(schedule: Schedule) -> list[str]:
 
 def long_schedule(web, *culprits: dict) -> Schedule:
     """Generate a long schedule that also contains the actions ``culprits``."""
-    profile = load_profile("network").model_copy(update={"anchored": 0.0})
+    profile = load_profile("network").model_copy(update={"share_during_failover": 0.0})
     generated = ScheduleGenerator(web, profile).generate(11, 200)
     extra_actions = parse_schedule({"topology": "web-iscsi", "actions": list(culprits)}, "planted").actions
     actions = sorted([*generated.actions, *extra_actions], key=lambda action: action.at)

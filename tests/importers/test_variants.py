@@ -499,7 +499,7 @@ def test_fence_device_monitor_interval():
         "</primitive>", op("60s", ' timeout="9" on-fail="ignore"')
     )
     topology, draft = imported(_cib(devices + _vip("v")))
-    assert topology.fencing.watch == 60.0
+    assert topology.fencing.monitor_interval == 60.0
     for words in ("s: monitor interval 300s", "t: monitor timeout=9", "monitor on-fail=ignore"):
         assert _has_note(draft, words), words
 

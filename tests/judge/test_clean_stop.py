@@ -1,4 +1,4 @@
-"""Tests of the invariant "stops when told"."""
+"""Tests of the invariant "stack stops on request"."""
 
 from __future__ import annotations
 
@@ -59,6 +59,6 @@ def test_a_stack_that_does_not_stop_is_a_violation(what, log, verdict):
     assert judgement.verdict is verdict, judgement.reason
     if verdict is Verdict.FAIL:
         assert judgement.reason == (
-            f"stops when told: software-stop on {A}: requested at 20.000 s, the cluster had not "
+            f"stack stops on request: software-stop on {A}: requested at 20.000 s, the cluster had not "
             f"done it 90.0 s later ({WAITED})"
         )

@@ -189,7 +189,7 @@ def test_there_is_no_outage_while_another_node_accepts_writes():
 
 def test_only_sequential_records_of_two_nodes_must_be_in_order():
     log = Log(farm()).ready(1).append(2, 1, A, took=0.5, to=A).append(2.1, 2, B, to=B).append(3, 3, A, to=A).end(30)
-    check = "no lost acknowledgement"
+    check = "durability"
     assert log.read_back(20, [2, B, 1], [1, A, 1], [3, A, 2]).check(check).verdict is PASS
     log = Log(farm()).ready(1).append(2, 1, A, took=0.5, to=A).append(2.1, 2, B, to=B).append(3, 3, A, to=A).end(30)
     result = log.read_back(20, [3, A, 2], [2, B, 1], [1, A, 1]).check(check)

@@ -189,7 +189,7 @@ def failed_over(protocol: str, kept: int = 7, power: bool = True, cut: float = 5
 
 
 def result_of(run_log: Log):
-    return run_log.check("no lost acknowledgement")
+    return run_log.check("durability")
 
 
 def test_protocol_a_may_lose_the_latest_records():

@@ -1,11 +1,11 @@
-"""Tests of the invariant "no lost acknowledgement"."""
+"""Tests of the invariant "durability"."""
 
 from __future__ import annotations
 
 from fenceline.model.verdict import Verdict
 from tests.judge.logs import A, B, Log, green, ns
 
-CHECK = "no lost acknowledgement"
+CHECK = "durability"
 
 
 def written() -> Log:

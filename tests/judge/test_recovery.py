@@ -1,4 +1,4 @@
-"""Tests of the invariant "whole again" and of the redundancy figures."""
+"""Tests of the invariant "recovery" and of the redundancy figures."""
 
 from __future__ import annotations
 
@@ -27,7 +27,7 @@ def closed(log: Log | None = None, problems: list[str] | None = None, **data) ->
 
 
 def test_a_recovered_cluster_passes():
-    result = closed().check("whole again")
+    result = closed().check("recovery")
     assert (result.verdict, result.reason) == (PASS, "the cluster recovered 1.0 s after the faults were healed")
 
 
@@ -37,7 +37,7 @@ def test_remaining_problems_are_a_violation_and_are_named():
     )
     assert judgement.verdict is FAIL
     assert judgement.reason == (
-        "whole again: not recovered 240.1 s after the faults were healed, 240 s are allowed: "
+        "recovery: not recovered 240.1 s after the faults were healed, 240 s are allowed: "
         "rs-01 is not online; r0 on rs-02 is StandAlone"
     )
 
@@ -46,12 +46,12 @@ def test_a_fencing_for_an_old_fault_after_the_recovery():
     """The heartbeat link was back before the fence request was sent, and the request was not cancelled."""
     log = closed(green())
     log.events = [event for event in log.events if event.kind != "scenario.end"]
-    result = log.bmc(23, A).off(23.1, A).end(25).check("whole again")
+    result = log.bmc(23, A).off(23.1, A).end(25).check("recovery")
     assert result.verdict is FAIL and f"lost {A} at 23.100 s, with no fault left" in result.reason
 
 
 def test_the_reason_lists_manual_actions():
-    result = closed(switched_on=[A], cleaned=["web-nginx_monitor_0 on rs-01: error"]).check("whole again")
+    result = closed(switched_on=[A], cleaned=["web-nginx_monitor_0 on rs-01: error"]).check("recovery")
     assert result.verdict is PASS
     assert result.reason.endswith(
         "rs-01 was left off and switched on by hand; failures were cleaned up: web-nginx_monitor_0 on rs-01: error"
@@ -63,7 +63,7 @@ def test_a_failed_heal_leaves_recovery_undecided_and_hides_no_violation():
         log.fault(20.5, "standby", B, id=7).add(21, "scenario", None, "healing", faults=["standby"])
         return log.add(21.5, "fault", None, "fault.unhealed", id=7, reason="rs-02 does not answer")
 
-    result = unhealed(green()).check("whole again")
+    result = unhealed(green()).check("recovery")
     assert result.verdict is UNKNOWN
     assert "the fault standby on rs-02 could not be healed: rs-02 does not answer" in result.reason
     assert judge(unhealed(green()).events, topology()).verdict is UNKNOWN
@@ -76,11 +76,11 @@ def test_a_failed_heal_leaves_recovery_undecided_and_hides_no_violation():
 def test_a_heal_that_succeeds_on_retry_does_not_leave_recovery_undecided():
     log = green().fault(20.5, "standby", B, id=7, healed=21.2)
     log.add(21, "fault", None, "fault.unhealed", id=7, reason="x")
-    assert closed(log).check("whole again").verdict is PASS
+    assert closed(log).check("recovery").verdict is PASS
 
 
 def test_a_log_that_ends_during_recovery_leaves_it_undecided():
-    result = green().add(21, "scenario", None, "healing", faults=[]).check("whole again")
+    result = green().add(21, "scenario", None, "healing", faults=[]).check("recovery")
     assert result.verdict is UNKNOWN and "does not say" in result.reason
 
 
@@ -95,15 +95,15 @@ def test_a_log_that_ends_during_recovery_leaves_it_undecided():
     ],
 )
 def test_the_reason_says_why_the_check_was_skipped(log, why):
-    result = log.check("whole again")
+    result = log.check("recovery")
     assert result.verdict is PASS and result.reason.startswith(f"not checked: {why}")
 
 
 def test_an_expected_violation():
-    assert judge(closed(problems=["x"]).expect_break("whole again").events, topology()).verdict is PASS
-    assert judge(closed().expect_break("whole again").events, topology()).verdict is FAIL
+    assert judge(closed(problems=["x"]).expect_break("recovery").events, topology()).verdict is PASS
+    assert judge(closed().expect_break("recovery").events, topology()).verdict is FAIL
     # it exempts nothing else
-    assert judge(closed(green().mount(16, A), ["x"]).expect_break("whole again").events, topology()).verdict is FAIL
+    assert judge(closed(green().mount(16, A), ["x"]).expect_break("recovery").events, topology()).verdict is FAIL
 
 
 def test_an_outage_during_healing_has_a_budget_but_is_not_a_failover():
@@ -224,4 +224,4 @@ def test_the_longest_loss_of_redundancy_counts():
 )
 def test_a_node_locked_out_of_its_disk_provides_no_redundancy(since, verdict):
     log = green().add(20, "storage", B, "scsi.key", lun="www", registered=False, writes=False, preempted=True)
-    assert closed(since(log)).check("whole again").verdict is verdict
+    assert closed(since(log)).check("recovery").verdict is verdict

@@ -20,7 +20,7 @@ REDIS = {
     "kind": "resource",
     "agent": "systemd:redis-server",
     "port": 6379,
-    "ask": {"redis": "PING"},
+    "probe": {"redis": "PING"},
     "packages": ["redis-server"],
 }
 
@@ -43,9 +43,9 @@ def test_every_protocol_has_a_prober():
     requests = {"http": "/", "tcp": "", "mysql": "select 1", "pgsql": "select 1", "redis": "PING", "command": "true"}
     assert set(requests) == set(PROBERS)
     for protocol, request in requests.items():
-        assert with_redis({"ask": {protocol: request}}).services["web"].protocol == protocol
-    with pytest.raises(TopologyError, match="ask"):
-        with_redis({"ask": {"gopher": "/"}})
+        assert with_redis({"probe": {protocol: request}}).services["web"].protocol == protocol
+    with pytest.raises(TopologyError, match="probe"):
+        with_redis({"probe": {"gopher": "/"}})
 
 
 def test_a_shipped_declaration_is_found_by_name_and_can_be_overridden():
@@ -165,7 +165,7 @@ def test_other_stacks_refuse_unsupported_resources(name, words):
 
 
 def test_a_daemon_can_set_its_probe_interval():
-    assert with_redis({"every": "1s"}).services["web"].probe_interval_s == 1.0
+    assert with_redis({"probe_interval": "1s"}).services["web"].probe_interval_s == 1.0
     assert (
         with_redis().services["web"].probe_interval_s
         is load_topology("web-iscsi").services["web"].probe_interval_s

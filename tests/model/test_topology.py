@@ -249,11 +249,11 @@ INCONSISTENT = {
     ),
     "ids without a configuration": (
         {"stack__ids": {"web": "g-web"}},
-        "stack.ids: have no meaning without stack.config",
+        "stack.resource_ids: have no meaning without stack.config",
     ),
     "ids of no service": (
         {"stack__ids": {"wbe": "g-web"}, "stack__config": "own"},
-        "stack.ids.wbe: there is no service 'wbe'",
+        "stack.resource_ids.wbe: there is no service 'wbe'",
     ),
     "VIP of another service": (
         {"services__second": {"group": [{"kind": "vip", "address": "192.168.98.244"}]}},
@@ -484,8 +484,8 @@ INCONSISTENT = {
         "fencing.delay: heartbeat's own STONITH has no delay",
     ),
     "heartbeat's fencing watch": (
-        {**HEARTBEAT, "fencing": {"watch": 5}},
-        "fencing.watch: heartbeat monitors its fence devices",
+        {**HEARTBEAT, "fencing": {"monitor_interval": 5}},
+        "fencing.monitor_interval: heartbeat monitors its fence devices",
     ),
     "mistakes of another stack": (
         {**HEARTBEAT, "services__web__mistakes": ["not-sticky"]},

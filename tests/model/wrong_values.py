@@ -148,7 +148,7 @@ WRONG_VALUES: dict[str, tuple[dict[str, Any], str]] = {
         "stack.ping.hosts: 'far' is in no network that all cluster nodes are in",
     ),
     "a ping for no service": (ping(services=["mail"]), "stack.ping.services: there is no service 'mail'"),
-    "more pings than hosts": (ping(least=2), "stack.ping.least: is 2, but only 1 hosts are pinged"),
+    "more pings than hosts": (ping(min_reachable=2), "stack.ping.min_reachable: is 2, but only 1 hosts are pinged"),
     "half a second's ping": (ping(timeout="1500ms"), "stack.ping.timeout: must be whole seconds"),
     "a priority of nobody": (
         keepalived(priorities={"rs-01": 9, "rs-02": 8, "x": 7}),

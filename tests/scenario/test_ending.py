@@ -236,7 +236,7 @@ def test_a_run_that_is_good_so_far_goes_on():
 
 
 def test_an_expected_violation_after_healing_does_not_skip_the_recovery():
-    for later in ("whole again", "failback"):  # a missing failback shows only after the healing
+    for later in ("recovery", "failback"):  # a missing failback shows only after the healing
         assert reason_to_skip_recovery(so_far(green().expect_break(later)), topology()) is None
 
 

@@ -115,15 +115,15 @@ def test_every_feature_in_a_feature_folder_is_collected(project):
 
 
 def test_steps_use_no_fixture_name_that_a_project_may_have(project):
-    """The project has its own fixture ``scene`` and uses it in a Fenceline feature."""
+    """The project has its own fixture ``context`` and uses it in a Fenceline feature."""
     project.write(
         ours_dot_feature=OURS.format(topology="web-iscsi"),
         conftest_dot_py="""
         import pytest
         @pytest.fixture
-        def scene(): raise RuntimeError("the project's own")
+        def context(): raise RuntimeError("the project's own")
         @pytest.fixture
-        def fenceline_scene():
+        def fenceline_context():
             class Scene:
                 def __getattr__(self, name): raise KeyboardInterrupt(f"asked for {name}")
             return Scene()

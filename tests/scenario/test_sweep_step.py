@@ -63,8 +63,8 @@ from fenceline.machines.drivers import make_clock
 fenceline.scenario.pool.make_clock = make_clock  # the real driver's clock, which is deterministic
 
 @when("the course is taken")
-def course(fenceline_scene):
-    log, clock = fenceline_scene.run.log, fenceline_scene.clock
+def course(fenceline_context):
+    log, clock = fenceline_context.run.log, fenceline_context.clock
     for node, kind, data in (("rs-01", "bmc.request", {"action": "off"}), ("rs-01", "power.off", {"why": "fence"}),
                              ("rs-02", "address", {"ip": "192.168.98.244", "device": "eth1", "present": True}),
                              ("rs-02", "listen", {"port": 80, "present": True})):
@@ -73,8 +73,8 @@ def course(fenceline_scene):
     clock.sleep(1)
 
 @when("more happens")
-def more(fenceline_scene):
-    fenceline_scene.run.log.record("scenario", None, "more", {})
+def more(fenceline_context):
+    fenceline_context.run.log.record("scenario", None, "more", {})
 """
 )
 

@@ -111,7 +111,7 @@ def test_large_clusters_do_not_probe_fence_devices(name, unprobed):
 
 
 def test_fence_device_with_a_monitor():
-    (operation,) = primitive(changed(fencing={"watch": "10s"}), "fence-rs-01").findall("operations/op")
+    (operation,) = primitive(changed(fencing={"monitor_interval": "10s"}), "fence-rs-01").findall("operations/op")
     assert (operation.get("name"), operation.get("interval")) == ("monitor", "10s")
 
 

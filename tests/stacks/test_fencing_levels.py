@@ -199,7 +199,7 @@ def test_services_that_a_lost_ping_node_stops():
         return topology.stack.stopped_without(topology, {"client"})
 
     assert stopped() == {"web"} and stopped(rule="prefer") == stopped(hosts=["client", "san-01"]) == frozenset()
-    assert stopped(hosts=["client", "san-01"], least=2) == {"web"}
+    assert stopped(hosts=["client", "san-01"], min_reachable=2) == {"web"}
 
 
 def test_pdus_need_the_snmp_package():

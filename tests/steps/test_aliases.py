@@ -12,7 +12,7 @@ from fenceline.steps.aliases import current_text
 FORMER_STEPS = [
     ("given", 'the promise "single mount" is expected to break', "violation_expected", ["single mount"]),
     ("given", 'the promise "single mount" may break, too', "violation_allowed", ["single mount"]),
-    ("then", 'the promise "whole again" is broken within 9 seconds', "invariant_violated", ["whole again", "9"]),
+    ("then", 'the promise "whole again" is broken within 9 seconds', "invariant_violated", ["recovery", "9"]),
     ("when", "the cluster is whole again within 9 seconds", "has_recovered", ["9"]),
     ("then", "the cluster is whole again within 1 second", "has_recovered", ["1"]),
     (

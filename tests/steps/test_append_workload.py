@@ -87,6 +87,6 @@ def test_nothing_and_something_lost(context, write):
         append_workload.nothing_lost,
         context,
         "web",
-        match="no lost acknowledgement: 1 acknowledged records of web were lost",
+        match="durability: 1 acknowledged records of web were lost",
     )
     green(append_workload.something_lost, context, "web")

@@ -51,7 +51,7 @@ RARE_FIELDS = [
         "upgrade": {"files": {"/etc/y": "y"}, "sources": ["deb file:PROJECT/build ./"]},
         "nodes": {"rs-01": {"rc_local": ["true"], "guest": {"files": {"/etc/z": "z"}}}},
         "storage": {"iscsi": {"luns": [{"name": "www", "files": {"a/b": "x"}}]}},
-        "stack": {"config": "adopted", "ids": {"web": "g"}, "down": ["x"], "properties": {"a": "b"}},
+        "stack": {"config": "adopted", "resource_ids": {"web": "g"}, "expected_down": ["x"], "properties": {"a": "b"}},
     },
     {
         "nodes": {"rs-01": {"guest": {"image": "adopted/cib.xml"}}},
@@ -64,7 +64,7 @@ RARE_FIELDS = [
                         "agent": "ocf:heartbeat:x",
                         "port": 80,
                         "process": "x",
-                        "ask": {"http": "/"},
+                        "probe": {"http": "/"},
                         "setup": ["true"],
                         "parameters": {"a": "b"},
                         "files": {"/etc/x": "x"},
@@ -164,6 +164,7 @@ FIELD_NAMES = _field_names() | {
     "fenceline",
     "topology_key",
     "ground",
+    "mode",
 }
 
 

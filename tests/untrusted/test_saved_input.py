@@ -24,13 +24,13 @@ from fenceline.report.acceptance import read_row
 from fenceline.report.run_page import write_run_page
 from tests.untrusted.inputs import SECRET, write_run, write_topology
 
-PROBE = {"kind": "resource", "agent": "lsb:x", "port": 80, "ask": {"command": "true"}}
+PROBE = {"kind": "resource", "agent": "lsb:x", "port": 80, "probe": {"command": "true"}}
 EXECUTABLE = {
     "guest.run": {"guest": {"run": ["true"]}},
     "guest.debs": {"guest": {"debs": "build"}},
     "upgrade.sources": {"upgrade": {"sources": ["deb http://example.invalid a main"]}},
     "nodes.rs-02.guest.run": {"nodes": {"rs-02": {"guest": {"run": ["true"]}}}},
-    "services.web.group.1.ask.command": {
+    "services.web.group.1.probe.command": {
         "services": {"web": {"group": [{"kind": "vip", "address": "192.168.98.244"}, PROBE]}}
     },
 }

@@ -179,7 +179,7 @@ class Campaign:
                 text,
                 self._episode_folder(number),
                 f"{self.origin}, episode {number}",
-                self.plan.length + self.plan.hang,
+                self.plan.length + self.plan.hang_timeout,
             ),
         )
 

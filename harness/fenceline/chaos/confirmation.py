@@ -30,7 +30,7 @@ class ConfirmPlan:
     driver: str
     length: float
     disk: int
-    hang: float
+    hang_timeout: float
     episodes: int = 0
     time: float = float("inf")
 

@@ -84,7 +84,7 @@ class ScheduleExecutor:
                 "schedule": schedule.key,
                 "seed": schedule.seed,
                 "profile": schedule.profile,
-                "ground": schedule.ground,
+                "ground": schedule.mode,
                 "actions": len(schedule.actions),
             },
         ).t_ns
@@ -147,7 +147,7 @@ class ScheduleExecutor:
         for anchored in armed:
             with contextlib.suppress(FaultError):  # The event that it waits for may never occur.
                 anchored.wait(remaining_s())
-        if self.schedule.stays:  # The episode lasts its full length.
+        if self.schedule.full_length:
             self.context.clock.sleep(remaining_s())
 
     def _stop(self, threads: list[Task], armed: list[AnchoredAction]) -> None:

@@ -14,6 +14,7 @@ from pathlib import Path
 
 import yaml
 
+from fenceline.core.aliases import current_invariant
 from fenceline.chaos.generation.generator import Situation
 from fenceline.chaos.outcome import Outcome
 from fenceline.chaos.schedule import Schedule, ScheduleError, dump_schedule, parse_schedule
@@ -125,11 +126,15 @@ class ChaosHistory:
 
     def findings(self) -> list[tuple[str, str, str, int, str]]:
         """Return (campaign, topology, kind, count, folder) for every finding of every campaign, oldest first."""
-        return list(
-            self._db.execute(
-                "SELECT night, topology, kind, count, folder FROM chaos_finding ORDER BY night, topology, kind"
-            )
-        )
+        rows = self._db.execute("SELECT night, topology, kind, count, folder FROM chaos_finding ORDER BY night, topology, kind")
+        findings = {}
+        for campaign, topology, saved_kind, count, folder in rows:
+            invariant, separator, circumstances = saved_kind.partition(" | ")
+            kind = current_invariant(invariant) + separator + circumstances
+            # A campaign that was resumed after the invariant's rename has a row for each name.
+            finding = (campaign, topology, kind, count, folder)
+            findings[campaign, topology, kind] = max(finding, findings.get((campaign, topology, kind), finding))
+        return sorted(findings.values())
 
     def failovers(self, topology: str, before: str) -> list[float]:
         """Return the failover times in seconds of the episodes on ``topology`` before the ISO time ``before``."""

@@ -8,6 +8,7 @@ from pathlib import Path
 
 from pydantic import TypeAdapter, ValidationError
 
+from fenceline.core.aliases import current_invariant
 from fenceline.model.verdict import Verdict
 from fenceline.report.untrusted import printable
 
@@ -82,7 +83,7 @@ def outcome_from_json(text: str) -> Outcome:
             **{
                 **raw,
                 "verdict": Verdict(raw["verdict"]),
-                "broken": tuple(raw["broken"]),
+                "broken": tuple(map(current_invariant, raw["broken"])),
                 "hits": tuple(tuple(injection) for injection in raw["hits"]),
                 "course": tuple(raw["course"]),
                 "failovers_s": tuple(raw["failovers_s"]),

@@ -18,8 +18,10 @@ import hashlib
 from pathlib import Path
 from typing import Protocol
 
-from pydantic import Field, ValidationError, field_validator
+from pydantic import Field, ValidationError, field_validator, model_validator
+from pydantic_core import to_json
 
+from fenceline.core.aliases import CHAOS_KEYS, with_current_keys, with_former_keys
 from fenceline.chaos.random_stream import RandomStream
 from fenceline.core.errors import FencelineError
 from fenceline.machines import drivers
@@ -46,7 +48,7 @@ class CampaignPlan(Protocol):
     @property
     def length(self) -> float: ...
     @property
-    def hang(self) -> float: ...
+    def hang_timeout(self) -> float: ...
     @property
     def disk(self) -> int: ...
 
@@ -76,14 +78,19 @@ class Plan(Strict):
         default_factory=dict, description="how often each finding is run again at the end, by driver"
     )
     disk: Size = Field(10 * 2**30, description="the limit for run folders, in bytes")
-    hang: Duration = Field(
+    hang_timeout: Duration = Field(
         900.0,
         gt=0,
         description=(
             "an episode that overruns its length by this much is killed; time spent waiting for a CPU does not count"
         ),
     )
-    least: int = Field(1, ge=0, description="the campaign is inconclusive if fewer episodes pass or fail")
+    min_decided: int = Field(1, ge=0, description="the campaign is inconclusive if fewer episodes pass or fail")
+
+    @model_validator(mode="before")
+    @classmethod
+    def _accept_former_keys(cls, raw: object) -> object:
+        return with_current_keys(raw, CHAOS_KEYS, "plan")
 
     @field_validator("driver", "confirm")
     @classmethod
@@ -96,9 +103,8 @@ class Plan(Strict):
     @property
     def key(self) -> str:
         """A hash that detects a resumption with a different plan."""
-        return hashlib.sha256(
-            self.model_dump_json(exclude={"time", "clusters", "disk", "hang", "confirm"}).encode()
-        ).hexdigest()[:12]
+        content = self.model_dump(mode="json", exclude={"time", "clusters", "disk", "hang_timeout", "confirm"})
+        return hashlib.sha256(to_json(with_former_keys(content, CHAOS_KEYS, "plan"))).hexdigest()[:12]
 
     def episode_settings(self, number: int) -> tuple[str, str, int]:
         """Return (topology, profile, seed) of the episode ``number``, counted from 0."""

@@ -3,12 +3,12 @@
 ::
 
     description: packet loss, delays and cuts that the services must survive
-    ground: survivable
+    mode: survivable
     families: {network: 3, "network service": 1}
     faults: {dns-gone: 0}
-    at_once: 2
-    lasts: [2s, 30s]
-    rest: [5s, 20s]
+    max_active: 2
+    duration: [2s, 30s]
+    interval: [5s, 20s]
 """
 
 from __future__ import annotations
@@ -20,7 +20,9 @@ from pathlib import Path
 from typing import Literal
 
 from pydantic import Field, ValidationError, field_validator, model_validator
+from pydantic_core import to_json
 
+from fenceline.core.aliases import CHAOS_KEYS, FAULT_FAMILIES, with_current_keys, with_former_keys
 from fenceline.core.errors import FencelineError
 from fenceline.faults import FAULTS
 from fenceline.faults.base import family_of
@@ -54,7 +56,7 @@ def families() -> list[str]:
 class Profile(Strict):
     """Which faults are generated, and how densely.
 
-    ``ground`` is the mode, which limits the combined impact of the faults:
+    ``mode`` limits the combined impact of the faults:
 
     - ``survivable``: some part of the cluster can always run every service.
     - ``any``: no limit. Services are required only while enough of the cluster is left.
@@ -62,23 +64,29 @@ class Profile(Strict):
     """
 
     description: str = ""
-    ground: Literal["survivable", "any", "maintenance"] = "survivable"
+    mode: Literal["survivable", "any", "maintenance"] = "survivable"
     families: dict[str, Weight] = Field(
         default_factory=dict, description="weights of fault families, divided among their faults"
     )
     faults: dict[str, Weight] = Field(default_factory=dict, description="weights of single faults; 0 excludes one")
-    at_once: int = Field(2, ge=1, le=8, description="the maximum number of active faults")
-    lasts: tuple[Duration, Duration] = Field((2.0, 30.0), description="the range of a fault's duration, in seconds")
-    rest: tuple[Duration, Duration] = Field(
+    max_active: int = Field(2, ge=1, le=8, description="the maximum number of active faults")
+    duration: tuple[Duration, Duration] = Field((2.0, 30.0), description="the range of a fault's duration, in seconds")
+    interval: tuple[Duration, Duration] = Field(
         (4.0, 20.0), description="the range of the time from one injection to the next, in seconds"
     )
-    anchored: float = Field(0.25, ge=0, le=1, description="the share of actions that wait for a moment of a failover")
-    staying: float = Field(0.0, ge=0, le=1, description="the share of faults that stay active until the episode ends")
-    moving: float = Field(0.3, ge=0, le=1, description="the share of faults that hit whichever node is active then")
+    share_during_failover: float = Field(0.25, ge=0, le=1, description="the share of actions that wait for a moment of a failover")
+    share_unhealed: float = Field(0.0, ge=0, le=1, description="the share of faults that stay active until the episode ends")
+    share_on_active_node: float = Field(0.3, ge=0, le=1, description="the share of faults that hit whichever node is active then")
+
+    @model_validator(mode="before")
+    @classmethod
+    def _accept_former_keys(cls, raw: object) -> object:
+        return with_current_keys(raw, CHAOS_KEYS, "profile")
 
     @field_validator("families")
     @classmethod
     def _check_families(cls, weights: dict[str, Weight]) -> dict[str, Weight]:
+        weights = with_current_keys(weights, FAULT_FAMILIES)
         _check_weights(weights, families(), "family")
         return weights
 
@@ -88,7 +96,7 @@ class Profile(Strict):
         _check_weights(weights, list(FAULTS), "fault")
         return weights
 
-    @field_validator("lasts", "rest")
+    @field_validator("duration", "interval")
     @classmethod
     def _check_range(cls, limits: tuple[float, float]) -> tuple[float, float]:
         if not 0 < limits[0] <= limits[1] <= 3600:
@@ -122,7 +130,9 @@ class Profile(Strict):
     @property
     def key(self) -> str:
         """A hash of the profile."""
-        return hashlib.sha256(self.model_dump_json().encode()).hexdigest()[:12]
+        content = with_former_keys(self.model_dump(mode="json"), CHAOS_KEYS, "profile")
+        content["families"] = with_former_keys(content["families"], FAULT_FAMILIES)
+        return hashlib.sha256(to_json(content)).hexdigest()[:12]
 
 
 def _check_weights(weights: dict[str, Weight], known_names: list[str], noun: str) -> None:

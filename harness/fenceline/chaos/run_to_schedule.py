@@ -57,7 +57,7 @@ def schedule_of_run(folder: Path) -> Schedule:
             "seed": facts.get("seed"),
             "driver": facts.get("driver_used", facts.get("driver")),
             "length": length_s,
-            "stays": True,  # Run for the full length.
+            "full_length": True,
             "actions": actions,
         },
         str(folder),

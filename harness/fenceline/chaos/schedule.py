@@ -24,6 +24,7 @@ from typing import Any, Literal
 import yaml
 from pydantic import Field, ValidationError, model_validator
 
+from fenceline.core.aliases import CHAOS_KEYS, TOPOLOGY_KEYS, with_current_keys, with_former_keys
 from fenceline.core.errors import FaultError, FencelineError
 from fenceline.faults import FAULTS, Fault, duration_of, make_fault
 from fenceline.faults.claims import OneShot
@@ -98,7 +99,7 @@ def _value_text(value: Any) -> str:
 class Schedule(Strict):
     """The faults of one episode, and the cluster that they are injected into.
 
-    Clients probe ``service``, or the topology's first service. ``ground`` is the mode of the profile.
+    Clients probe ``service``, or the topology's first service. ``mode`` is that of the profile.
     """
 
     fenceline: str | None = Field(None, description="the version that generated it")
@@ -109,15 +110,21 @@ class Schedule(Strict):
     driver: str = "auto"
     seed: int = Field(0, ge=0)
     profile: SingleLine | None = Field(None, description="the profile that it was generated from")
-    ground: Literal["survivable", "any", "maintenance"] = "any"
+    mode: Literal["survivable", "any", "maintenance"] = "any"
     length: Duration = Field(0.0, description="the duration in seconds")
-    stays: bool = Field(False, description="whether the episode lasts its full length even if all actions are done")
+    full_length: bool = Field(False, description="whether the episode lasts its full length even if all actions are done")
     actions: tuple[Action, ...] = ()
+
+    @model_validator(mode="before")
+    @classmethod
+    def _accept_former_keys(cls, raw: object) -> object:
+        return with_current_keys(raw, CHAOS_KEYS, "schedule")
 
     @property
     def key(self) -> str:
         """A hash of the topology, the service and the actions. It does not depend on the seed."""
         content = self.model_dump(mode="json", by_alias=True, include={"topology", "changes", "service", "actions"})
+        content["changes"] = with_former_keys(content["changes"], TOPOLOGY_KEYS)
         return hashlib.sha256(json.dumps(content, sort_keys=True).encode()).hexdigest()[:12]
 
     def with_actions(self, actions: Sequence[Action]) -> Schedule:
@@ -129,9 +136,9 @@ def topology_key(topology: Topology) -> str:
     """Return a hash of ``topology``.
 
     Newer fields are left out while they are unset. Saved schedules then still match, and a seed generates the same
-    schedule as before.
+    schedule as before. For the same reason, renamed keys are hashed under their former names.
     """
-    raw = json.loads(topology.model_dump_json())
+    raw = with_former_keys(json.loads(topology.model_dump_json()), TOPOLOGY_KEYS)
     newer_fields = [(raw, "side_by_side")] + [
         (resource, "every")
         for service in raw["services"].values()
@@ -218,9 +225,14 @@ def load_schedule(path: Path | str) -> Schedule:
     return parse_schedule(read_mapping(path, ScheduleError, "topology and actions"), str(path))
 
 
-def dump_schedule(schedule: Schedule) -> str:
-    """Return ``schedule`` as YAML for ``load_schedule``. Equal schedules give the same text."""
+def dump_schedule(schedule: Schedule, *, former_keys: bool = False) -> str:
+    """Return ``schedule`` as YAML for ``load_schedule``. Equal schedules give the same text.
+
+    With ``former_keys``, renamed keys have their former names. Hashes use that form.
+    """
     fields = schedule.model_dump(mode="json", by_alias=True, exclude_defaults=True)
+    if former_keys:
+        fields = with_former_keys(fields, CHAOS_KEYS, "schedule")
     actions = fields.pop("actions", [])
     lines = [yaml.safe_dump(fields, sort_keys=False, allow_unicode=True, width=10_000)]
     lines += ["actions:\n"] if actions else ["actions: []\n"]

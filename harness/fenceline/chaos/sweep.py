@@ -67,7 +67,7 @@ class SweepPlan:
     time: float = 3600.0
     episodes: int = 1
     disk: int = 10 * 2**30
-    hang: float = 1800.0
+    hang_timeout: float = 1800.0
     length: float = field(init=False)
 
     def __post_init__(self) -> None:
@@ -77,7 +77,7 @@ class SweepPlan:
     def key(self) -> str:
         """A hash that detects a resumption with a different plan."""
         content = [
-            dump_schedule(self.base),
+            dump_schedule(self.base, former_keys=True),
             self.second_fault,
             self.parameters,
             self.first_moment,

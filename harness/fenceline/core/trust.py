@@ -59,7 +59,7 @@ NO_SANDBOX = Permission(
     "all of your rights; only for input that you trust",
 )
 ALLOW_EXECUTABLE = Permission(
-    "allow-executable", "accept executable fields (such as ask.command and guest.run) in a schedule or a saved run"
+    "allow-executable", "accept executable fields (such as probe.command and guest.run) in a schedule or a saved run"
 )
 ALLOW_PATH = Permission(
     "allow-path", "let topologies read this file or folder outside their project; may be repeated", "PATH"

@@ -3,7 +3,7 @@ agent: ocf:heartbeat:apache
 port: 80
 process: apache2
 packages: [apache2]
-ask: {http: /}
+probe: {http: /}
 parameters:
   configfile: /etc/fenceline/apache.conf
   httpd: /usr/sbin/apache2

@@ -4,7 +4,7 @@ agent: ocf:heartbeat:podman
 port: 80
 process: conmon
 packages: [podman, crun, busybox-static]
-ask: {http: /cgi-bin/who}
+probe: {http: /cgi-bin/who}
 parameters:
   image: localhost/@service@
   name: "@service@"

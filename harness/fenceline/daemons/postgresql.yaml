@@ -3,7 +3,7 @@ agent: ocf:heartbeat:pgsql
 port: 5432
 process: postgres
 packages: [postgresql-15]
-ask: {pgsql: show cluster_name}
+probe: {pgsql: show cluster_name}
 parameters:
   pgctl: /usr/lib/postgresql/15/bin/pg_ctl
   psql: /usr/bin/psql

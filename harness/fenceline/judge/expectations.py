@@ -7,6 +7,7 @@ from __future__ import annotations
 
 from dataclasses import replace
 
+from fenceline.core.aliases import current_invariant
 from fenceline.judge.check_results import Tally, event_to_dict
 from fenceline.judge.evidence import check_evidence
 from fenceline.judge.registry import INVARIANTS, all_invariants
@@ -20,7 +21,7 @@ def check(name: str, history: History) -> CheckResult:
     Raises:
         KeyError: If there is no such invariant.
     """
-    run_check = check_evidence if name == "evidence" else INVARIANTS[name].check
+    run_check = check_evidence if name == "evidence" else INVARIANTS[current_invariant(name)].check
     return apply_expectations(run_check(history), history)
 
 
@@ -33,7 +34,7 @@ def apply_expectations(result: CheckResult, history: History) -> CheckResult:
     """
     if result.check == "evidence":
         return _validate_expectations(result, history)
-    expectations = [event for event in history.events_of("expect") if event.data.get("break") == result.check]
+    expectations = [event for event in history.events_of("expect") if current_invariant(event.data.get("break")) == result.check]
     if not expectations:
         return result
     if result.verdict is Verdict.FAIL:
@@ -65,7 +66,7 @@ def _validate_expectations(result: CheckResult, history: History) -> CheckResult
     """Make the evidence check INVALID if an expectation names an unknown invariant or service."""
     tally = Tally("evidence")
     for event in history.events_of("expect"):
-        if "break" in event.data and event.data["break"] not in INVARIANTS:
+        if "break" in event.data and current_invariant(event.data["break"]) not in INVARIANTS:
             tally.add(
                 Verdict.INVALID,
                 event.t_ns,

@@ -61,10 +61,10 @@ def _agent_problems(topology: TopologyFields, path: str, service: Service, resou
         problems.append(
             f"{path}.port: with heartbeat a group can have only one application, and it needs a port to be observed"
         )
-    if resource.ask and resource.port is None:
+    if resource.probe and resource.port is None:
         problems.append(f"{path}.port: required, because clients probe it (ask)")
-    if resource.ask and service.client is not None:
-        problems.append(f"{path}.ask: not allowed, because this service is probed through {service.client.node}")
+    if resource.probe and service.client is not None:
+        problems.append(f"{path}.probe: not allowed, because this service is probed through {service.client.node}")
     if resource.parameters and not resource.agent.startswith("ocf:"):
         problems.append(f"{path}.parameters: only OCF agents take parameters; configure {resource.agent} with files")
     if resource.unknown_markers:

@@ -14,6 +14,7 @@ from typing import Annotated, Any, ClassVar, Literal
 
 from pydantic import BeforeValidator, Field, model_validator
 
+from fenceline.core.aliases import TOPOLOGY_KEYS, with_current_keys
 from fenceline.core.errors import FencelineError
 from fenceline.core.registry import Registry
 from fenceline.model.documents import read_mapping
@@ -92,7 +93,7 @@ class AgentResource(Strict):
     process: Annotated[str, Field(pattern=r"^[^\s/]{1,15}$")] | None = Field(
         None, description="the process name for pgrep -x; default: the last part of the agent's name"
     )
-    ask: dict[Literal["http", "tcp", "mysql", "pgsql", "redis", "command"], str] = Field(
+    probe: dict[Literal["http", "tcp", "mysql", "pgsql", "redis", "command"], str] = Field(
         default_factory=dict,
         max_length=1,
         description=(
@@ -102,7 +103,7 @@ class AgentResource(Strict):
             "names the node)"
         ),
     )
-    every: ProbeInterval = None
+    probe_interval: ProbeInterval = None
     packages: tuple[Annotated[str, Field(pattern=r"^[a-z0-9][a-z0-9.+-]+$")], ...] = Field(
         (), description="additional Debian packages for the guest image"
     )
@@ -118,11 +119,11 @@ class AgentResource(Strict):
         if not isinstance(raw, dict) or not isinstance(raw.get("daemon"), str):
             return raw
         try:
-            declared = DAEMONS.find(raw["daemon"])
+            declared = with_current_keys(DAEMONS.find(raw["daemon"]), TOPOLOGY_KEYS, "services.*.group.*")
         except KeyError as error:
             if "agent" in raw:  # a saved run has all fields and needs no declaration
                 return raw
-            raise ValueError(f"daemon: {error.args[0]}; or set agent, port, ask and so on here") from None
+            raise ValueError(f"daemon: {error.args[0]}; or set agent, port, probe and so on here") from None
         merged = {
             key: {**declared[key], **raw[key]}
             for key in ("parameters", "files")
@@ -160,9 +161,9 @@ def declare(path: Path) -> None:
     Raises:
         FencelineError: If the file is not a YAML mapping with ``agent``, or the name is taken.
     """
-    raw = read_mapping(path, FencelineError, "agent, port, ask, ...")
+    raw = read_mapping(path, FencelineError, "agent, port, probe, ...")
     if "agent" not in raw:
-        raise FencelineError(f"{path}: a daemon is a mapping with agent, port, ask, ...")
+        raise FencelineError(f"{path}: a daemon is a mapping with agent, port, probe, ...")
     try:
         DAEMONS.register(path.stem, raw)
     except TypeError as error:

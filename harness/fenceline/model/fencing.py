@@ -103,7 +103,7 @@ class Fencing(Strict):
         ),
     )
     timeout: Duration = Field(60.0, description="Pacemaker's stonith-timeout")
-    watch: Duration = Field(0.0, description="monitor interval of the fence devices; 0: no monitor")
+    monitor_interval: Duration = Field(0.0, description="monitor interval of the fence devices; 0: no monitor")
     extra: dict[Name, Options] = Field(
         default_factory=dict,
         description="parameters of the fence agents by device (ipmi, sbd, scsi, or a PDU), passed through unchanged",

@@ -42,8 +42,8 @@ def executable_fields(topology: TopologyFields) -> dict[str, tuple[str, object]]
     }
     for name, service in topology.services.items():
         for index, resource in enumerate(service.group):
-            if isinstance(resource, AgentResource) and "command" in resource.ask:
-                fields[f"services.{name}.group.{index}.ask.command"] = ("command", resource.ask["command"])
+            if isinstance(resource, AgentResource) and "command" in resource.probe:
+                fields[f"services.{name}.group.{index}.probe.command"] = ("command", resource.probe["command"])
     return fields
 
 

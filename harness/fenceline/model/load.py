@@ -12,6 +12,7 @@ from typing import Any
 import yaml
 from pydantic import ValidationError
 
+from fenceline.core.aliases import TOPOLOGY_KEYS, with_current_keys
 from fenceline.core.errors import FencelineError
 from fenceline.core.places import shipped
 from fenceline.core.trust import ALLOW_EXECUTABLE, ALLOW_PATH, NAMED_TOPOLOGIES
@@ -260,11 +261,15 @@ def _friendly_message(item: Mapping[str, Any]) -> str | None:
 
 
 def merged(base: dict[str, Any], patch: dict[str, Any]) -> dict[str, Any]:
-    """Return ``base`` with ``patch`` merged over it recursively. An empty mapping clears the value that it replaces."""
+    """Return the topology ``base`` with ``patch`` merged over it. An empty mapping clears the value that it replaces."""
+    return _merge(with_current_keys(base, TOPOLOGY_KEYS), with_current_keys(patch, TOPOLOGY_KEYS))
+
+
+def _merge(base: dict[str, Any], patch: dict[str, Any]) -> dict[str, Any]:
     result = dict(base)
     for key, value in patch.items():
         are_mappings = value and isinstance(value, dict) and isinstance(result.get(key), dict)
-        result[key] = merged(result[key], value) if are_mappings else value
+        result[key] = _merge(result[key], value) if are_mappings else value
     return result
 
 

@@ -99,7 +99,7 @@ class Daemon(Strict):
     monitor: Duration = Field(
         2.0, description="the monitor interval; haproxy also checks its real servers at this interval"
     )
-    every: ProbeInterval = None
+    probe_interval: ProbeInterval = None
     extra: Extra = Extra()
 
     @model_validator(mode="before")
@@ -242,7 +242,7 @@ class Service(Strict):
         """The application that clients probe: the first that has a probe, otherwise the first. None if there is
         none."""
         return next(
-            (resource for resource in self.daemons if isinstance(resource, Daemon) or resource.ask),
+            (resource for resource in self.daemons if isinstance(resource, Daemon) or resource.probe),
             next(iter(self.daemons), None),
         )
 
@@ -303,18 +303,18 @@ class Service(Strict):
     def protocol(self) -> str:
         """The clients' protocol (http, mysql, ...): the name of a prober in ``fenceline.observe.probers``."""
         if isinstance(self.daemon, AgentResource):
-            return next(iter(self.daemon.ask), "tcp")
+            return next(iter(self.daemon.probe), "tcp")
         return self.daemon.daemon_kind.protocol if self.daemon else "http"
 
     @property
     def probe_request(self) -> str | None:
         """The clients' request in that protocol, or None for the protocol's default."""
-        return next(iter(self.daemon.ask.values()), None) if isinstance(self.daemon, AgentResource) else None
+        return next(iter(self.daemon.probe.values()), None) if isinstance(self.daemon, AgentResource) else None
 
     @property
     def probe_interval_s(self) -> float | None:
         """Seconds between two probes, or None for the protocol's default."""
-        return self.daemon.every if self.daemon else None
+        return self.daemon.probe_interval if self.daemon else None
 
     @property
     def supports_appends(self) -> bool:

@@ -10,8 +10,9 @@ from collections.abc import Iterable
 from ipaddress import IPv4Address, IPv4Network
 from typing import TYPE_CHECKING, Annotated, Any, Literal, Union
 
-from pydantic import Field
+from pydantic import Field, model_validator
 
+from fenceline.core.aliases import TOPOLOGY_KEYS, with_current_keys
 from fenceline.model.declared_daemons import AgentResource
 from fenceline.model.fencing import Fencing
 from fenceline.model.filesystems import CLUSTER_FILESYSTEMS
@@ -49,7 +50,7 @@ class Node(Strict):
     role: NodeRole = "cluster"
     votes: int = Field(1, ge=0, le=16, description="the node's quorum votes")
     memory: Size = Field(512 * 2**20, description="memory of the machine, for example 512M")
-    slowness: float = Field(
+    cpu_slowdown: float = Field(
         1.0,
         ge=0.1,
         le=1000,
@@ -100,7 +101,7 @@ class Network(Strict):
             "the name of the nodes' interface in this network; default: eth0, eth1, ... in the order of the file"
         ),
     )
-    line: LinkQuality | None = Field(
+    link_quality: LinkQuality | None = Field(
         None, description="latency, jitter and bandwidth, for example between two sites; virtual time only"
     )
 
@@ -142,14 +143,14 @@ class TopologyFields(Strict):
             "delay"
         ),
     )
-    work: Literal["free", "server"] = Field(
+    cpu_cost: Literal["free", "server"] = Field(
         "free",
         description=(
             "the time that CPU work takes in virtual time: free: almost none; server: as on a real server. Other "
             "drivers ignore this"
         ),
     )
-    side_by_side: bool | None = Field(
+    parallel_machines: bool | None = Field(
         None,
         description=(
             "in virtual time, run the machines in parallel on several host CPUs, with interrupts up to 1 ms late; "
@@ -162,6 +163,11 @@ class TopologyFields(Strict):
     form_deadline: Duration = Field(
         120.0, description="time within which the cluster must be healthy and answer (x 5 under emulation)"
     )
+
+    @model_validator(mode="before")
+    @classmethod
+    def _accept_former_keys(cls, raw: object) -> object:
+        return with_current_keys(raw, TOPOLOGY_KEYS)
 
     def nodes_with(self, role: NodeRole) -> tuple[str, ...]:
         """Return the names of the machines with ``role``, in the order of the file."""

@@ -10,12 +10,15 @@ import hashlib
 import json
 import sqlite3
 from collections.abc import Iterable, Iterator
-from contextlib import closing, contextmanager
+from contextlib import closing, contextmanager, suppress
 from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Any
 
-from fenceline.model.documents import parse_json
+import yaml
+
+from fenceline.core.aliases import TOPOLOGY_KEYS, with_former_keys
+from fenceline.model.documents import parse_json, parse_yaml
 from fenceline.model.run_folder import read_run_facts, read_run_file
 from fenceline.model.verdict import Verdict
 
@@ -137,6 +140,15 @@ def opened(path: Path | str) -> Iterator[sqlite3.Connection]:
             yield db
 
 
+def topology_series_key(content: bytes) -> str:
+    """Return the hash of the ``content`` of a run's topology.yaml. Former and current keys give the same hash."""
+    with suppress(yaml.YAMLError, ValueError):
+        document = parse_yaml(content.decode())
+        if (former := with_former_keys(document, TOPOLOGY_KEYS)) != document:
+            content = yaml.safe_dump(former, sort_keys=False).encode()
+    return hashlib.sha256(content).hexdigest()[:16]
+
+
 def record_run(db: sqlite3.Connection, folder: Path | str) -> bool:
     """Add the run in ``folder``, replacing any earlier record of it. Return whether it was new.
 
@@ -155,7 +167,7 @@ def record_run(db: sqlite3.Connection, folder: Path | str) -> bool:
             info["scenario"],
             info["origin"],
             info["topology"],
-            hashlib.sha256(topology).hexdigest()[:16],
+            topology_series_key(topology),
             info.get("driver_used") or info["driver"],
             info.get("host", ""),
             info["host_kernel"],

@@ -34,7 +34,7 @@ _SILENCE_MARGIN_S = 5.0
 
 
 class ScenarioContext:
-    """A running scenario. Steps get it from the fixture ``fenceline_scene``.
+    """A running scenario. Steps get it from the fixture ``fenceline_context``.
 
     ``topologies`` are the project's topology folders. ``release`` is the guests' Debian release, unless the topology
     sets one.

@@ -5,6 +5,7 @@ from __future__ import annotations
 import contextlib
 from typing import Any
 
+from fenceline.core.aliases import current_invariant
 from fenceline.core.errors import FencelineError
 from fenceline.judge.expectations import check
 from fenceline.judge.registry import INVARIANTS
@@ -28,6 +29,7 @@ class InterimJudge:
 
     def check_with_state(self, invariant: str) -> CheckResult:
         """Like ``check``, but first query the cluster's state if only the state shows a violation of ``invariant``."""
+        invariant = current_invariant(invariant)
         if invariant in INVARIANTS and INVARIANTS[invariant].needs_status:
             with contextlib.suppress(FencelineError):
                 self._context.cluster.state()

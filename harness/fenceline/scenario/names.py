@@ -9,7 +9,7 @@ from typing import Any
 #: The marker and the tag pattern of a scenario that runs more than once.
 REPEAT, REPEAT_TAG = "repeat", r"repeat\(([1-9][0-9]{0,3})\)"
 #: The fixture that every Fenceline step takes. It provides the ``ScenarioContext``.
-CONTEXT_FIXTURE = "fenceline_scene"
+CONTEXT_FIXTURE = "fenceline_context"
 
 
 def example_row(item: Any) -> Mapping[str, str]:

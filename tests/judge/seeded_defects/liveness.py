@@ -40,7 +40,7 @@ def _acknowledged(span: LogSpan) -> list[int]:
     ]
 
 
-@seeded_defect("no lost acknowledgement", min_s=0.1, max_s=5.0)
+@seeded_defect("durability", min_s=0.1, max_s=5.0)
 def records_are_lost(span: LogSpan) -> AlteredLog:
     if any(disk.protocol != "C" for disk in span.topology.storage.drbd):
         return None
@@ -48,7 +48,7 @@ def records_are_lost(span: LogSpan) -> AlteredLog:
     return lost_ids and _with_edited_reads(span, lambda records: [record for record in records if record[0] not in lost_ids])
 
 
-@seeded_defect("no lost acknowledgement", min_s=0.3, max_s=5.0)
+@seeded_defect("durability", min_s=0.3, max_s=5.0)
 def a_record_is_there_twice(span: LogSpan) -> AlteredLog:
     duplicated_id = pick(span, _acknowledged(span))
     return duplicated_id and _with_edited_reads(
@@ -59,7 +59,7 @@ def a_record_is_there_twice(span: LogSpan) -> AlteredLog:
     )
 
 
-@seeded_defect("no lost acknowledgement", min_s=0.3, max_s=5.0)
+@seeded_defect("durability", min_s=0.3, max_s=5.0)
 def records_change_places(span: LogSpan) -> AlteredLog:
     acknowledged = _acknowledged(span)
 
@@ -72,7 +72,7 @@ def records_change_places(span: LogSpan) -> AlteredLog:
     return _with_edited_reads(span, swapped)
 
 
-@seeded_defect("no lost acknowledgement", min_s=0.1, max_s=1.0)
+@seeded_defect("durability", min_s=0.1, max_s=1.0)
 def records_are_never_read_back(span: LogSpan) -> AlteredLog:
     if not any(event.data["ok"] for event in span.history.events_of("append")):
         return None
@@ -467,7 +467,7 @@ def status_queries_get_no_answer(span: LogSpan) -> AlteredLog:
     ]
 
 
-@seeded_defect("whole again", min_s=0.1, max_s=1.0)
+@seeded_defect("recovery", min_s=0.1, max_s=1.0)
 def problem_remains_after_recovery(span: LogSpan) -> AlteredLog:
     problem = span.random.choice(
         (

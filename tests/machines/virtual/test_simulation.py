@@ -428,7 +428,7 @@ def test_a_missing_kernel_says_how_to_build_it(monkeypatch, tmp_path):
     ],
 )
 def test_many_machines_run_in_parallel_on_the_spare_cpus(clock, monkeypatch, name, side_by_side, others, workers):
-    topology, calls = load_topology(name).model_copy(update={"side_by_side": side_by_side}), []
+    topology, calls = load_topology(name).model_copy(update={"parallel_machines": side_by_side}), []
     monkeypatch.setattr(process, "_pinned_counts", lambda ours: dict.fromkeys(sorted(ours), others))
     monkeypatch.setattr(clock.calendar, "side_by_side", lambda tick, cpus: calls.append(cpus))
     try:

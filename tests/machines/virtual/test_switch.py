@@ -196,7 +196,7 @@ def test_a_network_between_two_sites_has_its_configured_latency_and_bandwidth():
     topology = load_with_overrides(
         "web-iscsi",
         (),
-        {"networks": {"heartbeat": {"line": {"latency": "15ms", "jitter": 0, "bandwidth": "8Mbit"}}}},
+        {"networks": {"heartbeat": {"link_quality": {"latency": "15ms", "jitter": 0, "bandwidth": "8Mbit"}}}},
         "the test",
     )
     clock = VirtualClock()
@@ -212,7 +212,7 @@ def test_a_network_between_two_sites_has_its_configured_latency_and_bandwidth():
     assert [when for when, _ in b.received] == [15_000_000 + 100_000]  # 100 bytes, a microsecond each
     assert (switches["service"].latency, switches["service"].ns_per_byte) == (LATENCY, NS_PER_BYTE)
     assert parse_topology(yaml.safe_load(dump_topology(topology)), "it") == topology
-    with pytest.raises(HostError, match=r"networks\.heartbeat\.line: only a network in virtual time"):
+    with pytest.raises(HostError, match=r"networks\.heartbeat\.link_quality: only a network in virtual time"):
         make_fabric("uml", None, "0", topology, None, HOST_CLOCK)
 
 

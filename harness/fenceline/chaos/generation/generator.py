@@ -141,7 +141,7 @@ class ScheduleGenerator:
         # Keeping all of them would only repeat ``base``.
         kept = base.actions[: stream.below(max(1, len(base.actions) - 1)) + 1]
         start_s = max((action.at for action in kept if action.at is not None), default=0.0)
-        start_s = round(start_s + stream.between(*self.profile.rest), 1)
+        start_s = round(start_s + stream.between(*self.profile.interval), 1)
         chosen = self._fill(stream, self._plan_actions(kept, base.length), start_s, base.length, prefer)
         return self._schedule(seed, base.length, base.driver, chosen)
 
@@ -165,7 +165,7 @@ class ScheduleGenerator:
             driver=driver,
             seed=seed,
             profile=self.title or None,
-            ground=self.profile.ground,
+            mode=self.profile.mode,
             length=length_s,
             actions=_sorted_by_time([planned.action for planned in chosen]),
         )
@@ -177,14 +177,14 @@ class ScheduleGenerator:
     ) -> list[_PlannedAction]:
         """Return ``chosen`` with further actions from ``start_s`` until ``length_s``."""
         extended = list(chosen)
-        now_s = start_s or stream.between(*self.profile.rest)
-        if not extended and now_s >= length_s > self.profile.rest[0]:  # The schedule would be empty.
-            now_s = (self.profile.rest[0] + length_s) / 2
+        now_s = start_s or stream.between(*self.profile.interval)
+        if not extended and now_s >= length_s > self.profile.interval[0]:  # The schedule would be empty.
+            now_s = (self.profile.interval[0] + length_s) / 2
         while now_s < length_s:
             planned = self._next_action(stream, extended, now_s, length_s, prefer)
             if planned is not None:
                 extended.append(planned)
-            now_s = round(now_s + stream.between(*self.profile.rest), 1)
+            now_s = round(now_s + stream.between(*self.profile.interval), 1)
         return extended
 
     def _next_action(
@@ -234,7 +234,7 @@ class ScheduleGenerator:
             )
             if at_s < length_s:
                 return {"at": at_s}
-        anchored_share = self.profile.anchored and (_ANCHORED_SHARE if guided else self.profile.anchored)
+        anchored_share = self.profile.share_during_failover and (_ANCHORED_SHARE if guided else self.profile.share_during_failover)
         # An action whose moment never comes would be wasted.
         lost = frozenset().union(*(planned.lost_nodes for planned in chosen))
         possible_moments = [
@@ -257,15 +257,15 @@ class ScheduleGenerator:
         fault = self._varied(stream, fault)
         ends_by_itself = duration_of(fault) is not None
         timing = self._choose_timing(stream, chosen, now_s, length_s, guided)
-        seconds = min(stream.between(*self.profile.lasts), round(max(1.0, length_s - timing.get("at", now_s)), 1))
+        seconds = min(stream.between(*self.profile.duration), round(max(1.0, length_s - timing.get("at", now_s)), 1))
         if ends_by_itself:
             fault = _with_parameter(fault, "seconds", seconds) or fault
-        stays_active = intrinsic_duration_s(fault) is None and self.profile.staying and stream.happens(self.profile.staying)
+        stays_active = intrinsic_duration_s(fault) is None and self.profile.share_unhealed and stream.happens(self.profile.share_unhealed)
         parameters = self._parameters(fault)
         on_active_node = self._retargeted_to_active_node(parameters, type(fault))
         # Some steps can only name the active node.
         if (
-            stream.happens(self.profile.moving)
+            stream.happens(self.profile.share_on_active_node)
             or getattr(fault, "on_serving_node", None)
             or (not self._has_step(name, parameters) and self._has_step(name, on_active_node))
         ):
@@ -411,14 +411,14 @@ class ScheduleGenerator:
         same_timing = [other for other in others if math.isinf(other.recovered_s) is math.isinf(footprint.recovered_s)]
         if (
             sum(other.begin_s < footprint.end_s and footprint.begin_s < other.end_s for other in same_timing)
-            >= self.profile.at_once
+            >= self.profile.max_active
         ):
             return False
         if any(footprint.clashes(other) for other in others):
             return False
-        if self.profile.ground == "survivable":
+        if self.profile.mode == "survivable":
             return self._survivability.is_survivable([footprint, *overlapping])
-        if self.profile.ground == "maintenance":
+        if self.profile.mode == "maintenance":
             if footprint.is_admin:
                 return self._survivability.is_survivable([footprint, *(other for other in overlapping if other.is_admin)])
             return all(other.is_admin for other in overlapping)

@@ -1,5 +1,5 @@
 description: All faults that are no defects, whatever they take away; safety throughout, services wherever enough is left.
-ground: any
+mode: any
 families:
   network: 5
   node: 4
@@ -11,10 +11,10 @@ families:
   process and cpu: 2
   process: 2
   resources: 2
-  "services that don't do what they are told": 2
+  resource agents: 2
   quorum: 1
   time: 1
   network service: 0.5
-at_once: 3
+max_active: 3
 # A fault that is healed within half a minute rarely keeps a service down for longer than its failover budget.
-staying: 0.2
+share_unhealed: 0.2

@@ -1,6 +1,6 @@
 description: Fencing devices are dead, slow and refuse, while nodes are lost; safety throughout.
-ground: any
+mode: any
 families: {fencing: 5, node: 3}
 faults: {network-cut: 1.5, partition: 1, agent-fails: 1, daemon-kill: 0.5}
-lasts: [5s, 40s]
-anchored: 0.4
+duration: [5s, 40s]
+share_during_failover: 0.4

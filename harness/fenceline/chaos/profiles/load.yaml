@@ -1,5 +1,5 @@
 description: CPUs, disks, memory and files run short while something else happens; services must go on throughout.
-ground: survivable
-families: {resources: 5, process and cpu: 2, process: 2, "services that don't do what they are told": 2}
+mode: survivable
+families: {resources: 5, process and cpu: 2, process: 2, resource agents: 2}
 faults: {stun: 1, stun-again: 1, power-off: 0.5, rate-limit: 0.5}
-at_once: 3
+max_active: 3

@@ -68,7 +68,7 @@ def add_accept(commands: Commands) -> None:
         help="the longest acceptable outage, such as 45s (default: calculated from the cluster's timeouts)",
     )
     adopt.add_argument(
-        "--stand-in",
+        "--stub",
         metavar="RESOURCE",
         action="append",
         default=[],

@@ -7,6 +7,7 @@ import importlib
 from collections.abc import Callable
 
 from fenceline.core import trust
+from fenceline.core.aliases import OPTIONS
 
 #: The help text of an argument that names a cluster.
 CLUSTER_HELP = "the cluster's name or id; optional if only one cluster is up"
@@ -25,6 +26,13 @@ class _Parser(argparse.ArgumentParser):
     """Accepts options between positional arguments, and reports unknown ones with the subcommand's own usage."""
 
     _is_inside = False
+
+    def add_argument(self, *args, **kwargs):
+        action = super().add_argument(*args, **kwargs)
+        for former, current in OPTIONS.items():
+            if current in action.option_strings:
+                self._option_string_actions[former] = action  # accepted, but not shown in the help
+        return action
 
     def parse_known_args(self, args=None, namespace=None):
         if self._is_inside:

@@ -5,6 +5,7 @@ from __future__ import annotations
 import argparse
 from pathlib import Path
 
+from fenceline.core.aliases import current_invariant
 from fenceline.cli.arguments.base import Commands, add_topology, lazy, natural, positive, seconds
 
 _CHAOS_EPILOG = """\
@@ -27,7 +28,7 @@ def add_sweep(commands: Commands) -> None:
         "Runs the schedule once. Then runs it again for each event between two moments, with the second fault\n"
         "just after that event. Each failing run leaves a found-N.feature, and a run folder for `fenceline replay`.\n"
         "To resume an interrupted sweep, give the same --output.\n"
-        "example: fenceline sweep cut.yaml --fault power-off node=each --from 'fencing starts' --most 20 -j 2\n"
+        "example: fenceline sweep cut.yaml --fault power-off node=each --from 'fencing starts' --max-runs 20 -j 2\n"
         "exit status: 0 all invariants held; 1 one was violated; 2 it could not run; 3 inconclusive.",
         answers=True,
     )
@@ -49,10 +50,10 @@ def add_sweep(commands: Commands) -> None:
         "--to", dest="last", metavar="MOMENT", help="end at this moment (default: the end of the schedule)"
     )
     sweep.add_argument(
-        "--lasts", type=seconds, metavar="TIME", help="heal the second fault after this time (default: at the end)"
+        "--duration", type=seconds, metavar="TIME", help="heal the second fault after this time (default: at the end)"
     )
     sweep.add_argument(
-        "--most",
+        "--max-runs",
         type=positive,
         default=0,
         metavar="N",
@@ -157,7 +158,7 @@ def _add_shrink(chaos: Commands) -> None:
     )
     _add_schedule(shrink)
     shrink.add_argument(
-        "--promise", metavar="INVARIANT", help="the invariant that must stay violated (default: the first that is)"
+        "--invariant", type=current_invariant, metavar="NAME", help="the invariant that must stay violated (default: the first that is)"
     )
     shrink.add_argument(
         "--times",
@@ -291,7 +292,7 @@ def _add_worker(commands: Commands) -> None:
     )
     worker.add_argument("--name", help="the worker's name (default: the host's name)")
     worker.add_argument(
-        "--patience",
+        "--timeout",
         type=seconds,
         default=60.0,
         metavar="TIME",

@@ -52,7 +52,7 @@ def add_replay(commands: Commands) -> None:
         help="run COMMAND on NODE at that moment, and exit; may be repeated",
     )
     replay.add_argument(
-        "--anyway", action="store_true", help="replay even if the code, the kernel or the image differs"
+        "--force", action="store_true", help="replay even if the code, the kernel or the image differs"
     )
     add_runs_dir(replay)
 

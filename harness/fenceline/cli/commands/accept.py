@@ -25,7 +25,7 @@ def adopt(args: argparse.Namespace) -> int:
     tools = find_tools()
     with masked_errors(), resource_limits(", ".join(args.files)):
         files = read_input_files(args.files)
-        project = make_project(files, args.name, args.budget, frozenset(args.stand_in), tools)
+        project = make_project(files, args.name, args.budget, frozenset(args.stub), tools)
     folder = Path(args.into) if args.into else _default_folder(project.topology.name)
     project.write(folder)
     lines = unread_messages(file.source for file in files)

@@ -313,7 +313,7 @@ def shrink(args: argparse.Namespace) -> int:
             log_progress,
             lambda outcome, number: moments_before(outcome, number, schedule.service),
             times,
-        ).shrink(schedule, args.promise)
+        ).shrink(schedule, args.invariant)
     feature = Path(args.feature) if args.feature else folder / "found.feature"
     notes = [
         f"shrunk from {args.schedule}: {len(schedule.actions)} actions to {len(result.schedule.actions)} in "

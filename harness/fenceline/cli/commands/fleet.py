@@ -86,7 +86,7 @@ def worker(args: argparse.Namespace) -> int:
             resources={CLUSTER_RESOURCE: args.clusters},
             name=args.name or platform.node(),
             dashboard=False,
-            death_timeout=args.patience,
+            death_timeout=args.timeout,
             local_directory=cache_dir() / "dask",
         ) as joined:
             await _until_stopped(joined, f"{joined.name}: {args.clusters} clusters at a time for {args.scheduler}")

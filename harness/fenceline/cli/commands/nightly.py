@@ -85,7 +85,7 @@ def nightly(args: argparse.Namespace) -> int:
         log_progress(f"interrupted: finished episodes are kept; resume with the same command and --output {folder}")
     finally:
         with uninterrupted(), contextlib.closing(store):
-            status = write_reports(folder, store, history, plan.least, confirmations)
+            status = write_reports(folder, store, history, plan.min_decided, confirmations)
     return INTERRUPTED if is_interrupted and status != VIOLATED else status
 
 
@@ -151,7 +151,7 @@ def confirm(
     findings = first_episode_per_finding(store.episodes())
     if not findings:
         return
-    confirm_plan = ConfirmPlan(driver, plan.length, plan.disk, plan.hang)
+    confirm_plan = ConfirmPlan(driver, plan.length, plan.disk, plan.hang_timeout)
     confirm_folder = confined(folder, f"again-{driver}")
     confirm_store = CampaignStore(confirm_folder, confirm_plan)
     confirm_store.check(current_project().topologies, [topology for topology, _ in findings])

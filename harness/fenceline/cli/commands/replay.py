@@ -23,11 +23,11 @@ def replay(args: argparse.Namespace) -> int:
     saved = load_saved(run_folder(args.run_folder, runs_dir(args.runs_dir)).absolute())
     project = current_project()
     check_trust(saved, project)
-    if (differing := differences(saved)) and not args.anyway:
+    if (differing := differences(saved)) and not args.force:
         raise NotReplayableError(
             f"{saved.folder}: this installation differs in "
             + "; ".join(differing)
-            + "; --anyway replays it regardless, and reports where it diverges"
+            + "; --force replays it regardless, and reports where it diverges"
         )
     prompt = Prompt()
 

@@ -115,7 +115,7 @@ def _plan(args: argparse.Namespace, project: Project) -> tuple[SweepPlan, Topolo
     from fenceline.machines.drivers import repeatable_driver
 
     base = load_schedule_or_run(args.schedule).model_copy(
-        update={"driver": repeatable_driver(), "stays": True} | ({} if args.seed is None else {"seed": args.seed})
+        update={"driver": repeatable_driver(), "full_length": True} | ({} if args.seed is None else {"seed": args.seed})
     )
     topology = topology_of(base, project.topologies)
     name, *pairs = args.fault
@@ -131,7 +131,7 @@ def _plan(args: argparse.Namespace, project: Project) -> tuple[SweepPlan, Topolo
         for key in [pair.partition("=")[0]]
     ]
     plan = SweepPlan(
-        base, name, parameters_of(cls, concrete_pairs) | each, args.first, args.last, args.most, args.lasts, args.time
+        base, name, parameters_of(cls, concrete_pairs) | each, args.first, args.last, args.max_runs, args.duration, args.time
     )
     if not base.actions:
         raise ScheduleError(f"{args.schedule}: it has no action, so there is no failover to sweep")

@@ -157,9 +157,9 @@ class CibTopology:
         if placement and placement.value != "default":
             stack["properties"] = {"placement-strategy": placement.value}
         if self.ids:
-            stack["ids"] = self.ids
+            stack["resource_ids"] = self.ids
         if down := configured_down(self.config, self.layout):
-            stack["down"] = down
+            stack["expected_down"] = down
         return stack
 
     # Services
@@ -291,7 +291,7 @@ class CibTopology:
                 "port": software.port,
                 "process": software.process,
                 "packages": list(software.packages),
-                "ask": dict(software.ask),
+                "probe": dict(software.ask),
                 **monitor_setting(resource),
             }
         else:
@@ -375,7 +375,7 @@ class CibTopology:
             yield {"kind": "vip", "address": str(address), **monitor_setting(resource)}
         part: dict[str, Any] = {"kind": "resource", "agent": _topology_agent(resource), **monitor_setting(resource)}
         if port:
-            part |= {"port": port, "process": stub.process, "ask": {"http": "/"}}
+            part |= {"port": port, "process": stub.process, "probe": {"http": "/"}}
             self._probed_stubs[resource.id] = part
         yield part
 
@@ -390,14 +390,14 @@ class CibTopology:
 
     def _choose_probe(self, group: list[dict[str, Any]]) -> None:
         """Leave one probe in ``group``: on a suspect resource, or else on the last one that listens."""
-        probed = sorted((part for part in group if part.get("ask")), key=lambda part: part["of"] in self._suspects)
+        probed = sorted((part for part in group if part.get("probe")), key=lambda part: part["of"] in self._suspects)
         for part in probed[:-1]:
-            del part["ask"]
+            del part["probe"]
         for part in group:
             del part["of"]
         if not any(part["kind"] == "vip" for part in group):
             for part in probed:
-                part.pop("ask", None)
+                part.pop("probe", None)
 
 
 def _break_cycles(services: dict[str, Any]) -> None:

@@ -107,7 +107,7 @@ class _LostLinks(BridgeRule, OnCluster):
         if not links:
             return {"rule": "there", "silent": off}
         # Wait for frames that passed the switch before the rule was added. No event reports their arrival.
-        qualities = [cluster.topology.networks[network].line or LinkQuality() for network, _, _ in links]
+        qualities = [cluster.topology.networks[network].link_quality or LinkQuality() for network, _, _ in links]
         cluster.clock.sleep(2 * max(quality.latency + quality.jitter for quality in qualities))
         sent, received = self._count_frames(cluster, links, _COUNT_WINDOW_S)
         if not all(sent):

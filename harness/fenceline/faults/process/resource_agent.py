@@ -21,9 +21,8 @@ if TYPE_CHECKING:
     from fenceline.model.topology import Topology
 
 #: This module's section of the fault reference: title, how the faults are injected, how they are healed.
-# The title is also this family's key in chaos profiles, so it cannot be reworded.
 FAMILY = (
-    "Services that don't do what they are told",
+    "Resource agents",
     "inside the guest",
     "the resource agent is restored, or the process that holds the mount is killed; a reboot does the same",
 )

@@ -14,7 +14,7 @@ from fenceline.model.verdict import CheckResult
 
 
 @invariant(
-    "stops when told",
+    "stack stops on request",
     order=215,
     violated_when=(
         "An administrator stopped the cluster stack on a member, and 90 s later it was still running, although no "
@@ -27,7 +27,7 @@ def stack_stops_on_request(history: History) -> CheckResult:
     The cluster is exempt if another fault was active or had just ended. So is a cluster with its own configuration,
     whose resource agents may have longer timeouts.
     """
-    tally = Tally("stops when told", manual_change_spans(history))
+    tally = Tally("stack stops on request", manual_change_spans(history))
     for record in ignored_commands(history):
         begin_ns, end_ns = record.begin.t_ns, record.given_up_ns or history.log_end_ns
         seconds = (end_ns - begin_ns) / SECOND

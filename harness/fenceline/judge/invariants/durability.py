@@ -26,7 +26,7 @@ READ_ROUND_NS = 60 * SECOND
 
 
 @invariant(
-    "no lost acknowledgement",
+    "durability",
     order=80,
     safety=True,
     violated_when=(
@@ -43,7 +43,7 @@ def durability(history: History) -> CheckResult:
     never read back. With asynchronous replication, the last records before a power cut may be lost as the DRBD protocol
     allows (``allowed_loss``). Such losses are counted but are no violation.
     """
-    tally = Tally("no lost acknowledgement")
+    tally = Tally("durability")
     appends: dict[str, list[Event]] = defaultdict(list)
     for event in history.events_of("append"):
         appends[str(event.data.get("service"))].append(event)

@@ -19,7 +19,7 @@ from fenceline.model.verdict import CheckResult, Verdict
 
 
 @invariant(
-    "whole again",
+    "recovery",
     order=250,
     needs_healing=True,
     violated_when=(
@@ -37,7 +37,7 @@ def cluster_recovers(history: History) -> CheckResult:
     configuration. The check is skipped if the verdict was already decided, or if the log was closed without healing, as
     in a manual session.
     """
-    tally = Tally("whole again")
+    tally = Tally("recovery")
     healing = history.events_of("healing")
     event = next(iter(history.events_of("whole")), None)
     if event is not None and event.data.get("skipped"):

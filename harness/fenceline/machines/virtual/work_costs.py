@@ -2,7 +2,7 @@
 time.
 
 The costs are boot parameters of the kernel (``kernel/patches``, 0001), which charges them where the work is done, so
-they are the same in every run. A node's ``slowness`` multiplies them.
+they are the same in every run. A node's ``cpu_slowdown`` multiplies them.
 """
 
 from __future__ import annotations
@@ -37,7 +37,7 @@ class WorkCosts:
         return [f"tt_{field.name}_cost={cost_ns}" for field in fields(self) if (cost_ns := getattr(self, field.name))]
 
 
-#: The values of a topology's ``work`` key. "free" charges just enough for a library that busy-waits for a timer (libqb)
+#: The values of a topology's ``cpu_cost`` key. "free" charges just enough for a library that busy-waits for a timer (libqb)
 #: to make progress. "server" is calibrated with benchmarks/work_costs.py, so that failovers take as long as on the uml
 #: driver.
 PROFILES = {

@@ -62,7 +62,7 @@ def _add_rule(constraints: ET.Element, service: str, resource: str, topology: To
             "id": f"{identity}-few",
             "attribute": _ATTRIBUTE,
             "operation": "lt",
-            "value": str(ping.least * ping.multiplier),
+            "value": str(ping.min_reachable * ping.multiplier),
             "type": "number",
         },
     )

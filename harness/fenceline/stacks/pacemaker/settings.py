@@ -35,8 +35,8 @@ class Ping(Strict):
     rule: Literal["must", "prefer"] = Field(
         "must",
         description=(
-            "must: a service does not run on a node that reaches fewer than `min_reachable` hosts, even if no other node "
-            "does; prefer: a service prefers nodes that reach more hosts"
+            "must: a service does not run on a node that reaches fewer than `min_reachable` hosts, even if no "
+            "other node does; prefer: a service prefers nodes that reach more hosts"
         ),
     )
     min_reachable: int = Field(1, ge=1)

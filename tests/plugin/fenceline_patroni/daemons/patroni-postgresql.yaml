@@ -3,6 +3,6 @@ agent: systemd:patroni
 port: 5432
 process: postgres
 # Each probe starts a PostgreSQL process, and Patroni and etcd also need CPU time.
-every: 1s
+probe_interval: 1s
 packages: [postgresql-15]
-ask: {pgsql: "select current_setting('fenceline.node'), 1 / (not pg_is_in_recovery())::int"}
+probe: {pgsql: "select current_setting('fenceline.node'), 1 / (not pg_is_in_recovery())::int"}

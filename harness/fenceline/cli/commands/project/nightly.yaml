@@ -4,4 +4,4 @@ topologies: [my-web]
 profiles: {everything: 1}
 time: 1h          # no episode starts after this
 length: 60s       # of one episode
-least: 5          # with fewer decided episodes, the campaign is inconclusive
+min_decided: 5    # with fewer decided episodes, the campaign is inconclusive

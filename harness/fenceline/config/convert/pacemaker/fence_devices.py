@@ -140,7 +140,7 @@ def _import_monitoring(draft: Draft, source: Source, devices: Sequence[Element])
     ]
     shortest = min((monitor[0] for monitor in monitors if parse_duration(monitor[0])), key=parse_duration, default="")
     if shortest:
-        draft.raw["fencing"]["watch"] = shortest
+        draft.raw["fencing"]["monitor_interval"] = shortest
     for interval, name, location in monitors:
         if shortest and interval != shortest:
             draft.note(

@@ -41,7 +41,7 @@ class VirtualFabric(SwitchRules):
         self.hosts: dict[str, Host] = {}
         self.routers: dict[str, Host] = {}
         for number, (network, settings) in enumerate(topology.networks.items()):
-            line = settings.line or LinkQuality()
+            line = settings.link_quality or LinkQuality()
             self.switches[network] = Switch(
                 calendar,
                 network,
@@ -68,7 +68,7 @@ class VirtualFabric(SwitchRules):
 
     def create(self) -> None:
         """Begin the simulation."""
-        configured = self.topology.side_by_side
+        configured = self.topology.parallel_machines
         self.clock.pin_cpus(len(self.topology.nodes) >= _MIN_NODES_FOR_PARALLEL if configured is None else configured)
 
     def close(self) -> None:
