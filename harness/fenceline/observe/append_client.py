@@ -1,7 +1,7 @@
 """The append workload: write numbered records through a service, one after the other, and read them back.
 
 A record number is never reused. An append without a reply may or may not have happened, and only acknowledged records
-must survive. The service is Fenceline's ledger application (over HTTP) or a database.
+must survive. The service is a database, or the ledger: Fenceline's small HTTP server that appends to a file.
 """
 
 from __future__ import annotations
@@ -98,7 +98,7 @@ class AppendClient:
     def read_back(self, service: str, within: float = 10.0) -> bool:
         """Read the records of ``service`` through each of its addresses, and return whether any read succeeded.
 
-        Each read is recorded as ``ledger.read`` or ``ledger.unread``.
+        Each read is recorded as a ``ledger.read`` event, or as ``ledger.unread`` if it failed.
         """
         return any([self._read(target, writer, within) for target, writer in self._writers[service].items()])
 

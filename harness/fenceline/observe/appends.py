@@ -1,4 +1,4 @@
-"""Record numbers and ``append`` events of the append workload."""
+"""Record numbers and ``append`` events for the append workload, which writes numbered records through a service."""
 
 from __future__ import annotations
 
@@ -12,7 +12,10 @@ APPEND_TIMEOUT_S = 2.0  # the time that a reply may take
 
 
 class AppendRecorder:
-    """Numbers and records the appends to ``target``. All targets of a service share the iterator ``numbers``."""
+    """Numbers and records the appends to ``target``. All targets of a service share the iterator ``numbers``.
+
+    An event names the node that answered (``from``) only if it is one of ``nodes``.
+    """
 
     def __init__(self, target: Target, numbers: Iterator[int], log: EventLog, nodes: Set[str]) -> None:
         self._target, self._numbers, self._log, self._nodes = target, numbers, log, nodes

@@ -1,7 +1,8 @@
 """Measure the error of reported failover times, by injecting outages of known length.
 
-The fabric's switch drops the client's packets to and from a service's address. Both ends of the outage are timestamped
-with the event log's clock. The target is a running cluster, or a plain HTTP server in a fabric of its own.
+The bridge in the cluster's network namespace (the fabric) drops the client's packets to and from a service's address.
+Both ends of the outage are timestamped with the event log's clock. The target is a running cluster, or a plain HTTP
+server in a fabric of its own.
 """
 
 from __future__ import annotations
@@ -192,7 +193,8 @@ def compare(known: Sequence[KnownOutage], events: Iterable[Event], topology: Top
     events = list(events)
     reported = outages(build_history(events, topology))
     replies = [event for event in events if event.kind == "reply"]
-    sent: dict[tuple[str, int | None], int] = {
+    # by (service, time of the good reply)
+    sent_ns_by_reply: dict[tuple[str, int | None], int] = {
         (event.data["service"], event.t_ns): event.data["sent_ns"] for event in replies if event.data["ok"]
     }
 
@@ -206,7 +208,7 @@ def compare(known: Sequence[KnownOutage], events: Iterable[Event], topology: Top
         if best is None or overlap_ns(injected, best) <= 0:
             comparisons.append(Comparison(injected, None))
             continue
-        probe_sent_ns = sent.get((best.service, best.end_ns), 0)
+        probe_sent_ns = sent_ns_by_reply.get((best.service, best.end_ns), 0)
         # a probe from before the end that succeeded by retransmission counts as measurement error
         answering_ns = (
             best.end_ns - probe_sent_ns if best.end_ns is not None and probe_sent_ns >= injected.end_after_ns else 0
@@ -225,18 +227,27 @@ def compare(known: Sequence[KnownOutage], events: Iterable[Event], topology: Top
 
 
 def summary(compared: Sequence[Comparison]) -> dict[str, float]:
-    """Return the count, median, p95 and maximum of the absolute error in seconds, its bias, and the bound misses."""
+    """Return statistics of the error, in seconds unless they are counts.
+
+    Returns:
+        ``n`` and ``missed``: the numbers of known outages, and of those that were not reported.
+        ``median``, ``p95`` and ``max``: of the absolute error.
+        ``own_median``, ``own_p95`` and ``own_max``: of the absolute ``Comparison.measurement_error``.
+        ``bias``: the mean signed error.
+        ``bound`` and ``outside_bound``: the median reported error bound, and how many outages exceed theirs.
+        ``truth_plus_minus``: the largest error bound of a known outage.
+    """
     errors = [comparison.error for comparison in compared if comparison.error is not None]
-    sizes = sorted(abs(error) for error in errors)
+    absolute_errors = sorted(abs(error) for error in errors)
     measurement_errors = sorted(
         abs(comparison.measurement_error) for comparison in compared if comparison.measurement_error is not None
     )
     return {
         "n": len(compared),
         "missed": sum(comparison.reported is None for comparison in compared),
-        "median": statistics.median(sizes),
-        "p95": percentile(sizes, 0.95),
-        "max": sizes[-1],
+        "median": statistics.median(absolute_errors),
+        "p95": percentile(absolute_errors, 0.95),
+        "max": absolute_errors[-1],
         "own_median": statistics.median(measurement_errors),
         "own_p95": percentile(measurement_errors, 0.95),
         "own_max": measurement_errors[-1],

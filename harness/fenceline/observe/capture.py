@@ -1,6 +1,6 @@
 """Packet captures of the heartbeat and service networks, as size-limited pcap files in the run folder.
 
-They let a reader verify a verdict. Not every fabric can capture, and nothing else depends on the captures.
+They let a reader verify a verdict. A host without tcpdump cannot capture, and nothing else depends on the captures.
 """
 
 from __future__ import annotations
@@ -25,7 +25,8 @@ class Capture:
         self._running: list[Any] = []
 
     def start(self, folder: Path) -> bool:
-        """Capture into the ring ``folder``/NETWORK.pcap0 and .pcap1 until ``stop``. Return whether the fabric can."""
+        """Capture into ``folder``/NETWORK.pcap0 and .pcap1 in rotation until ``stop``. Return whether that is possible.
+        """
         self.stop()
         for name, network in self._topology.networks.items():
             if network.role in ROLES:

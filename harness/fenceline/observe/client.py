@@ -32,7 +32,7 @@ INTERVAL_DOWN_S = 0.004
 #: Seconds between probes while an accepted connection waits for its reply. The service works off that queue first when
 #: it recovers, so more probes would prolong the outage. At 6 ms, a stall of 1 s took another second to clear.
 INTERVAL_SLOW_S = 0.020
-#: Seconds between probes of the routed client. Its outages last for minutes, or as long as the direct client's.
+#: Seconds between probes of ``RoutedClientObserver``. Its outages last for minutes, or as long as the direct client's.
 INTERVAL_ROUTED_S = 0.250
 #: Seconds between probes before the first good reply, in virtual time. No outage can begin before that.
 INTERVAL_STARTUP_S = 0.050
@@ -64,7 +64,7 @@ class ClientObserver(TimedObserver):
     """Probes every service that has an address and an application. Each result is one ``reply`` event.
 
     A service that is active on all nodes is probed on each, and the event's ``to`` names the node. ``socket_factory``
-    creates the sockets, by default in the fabric.
+    creates the sockets, by default in the cluster's networks (``fabric``).
 
     In the event, ``sent_ns`` is the start of the probe, and ``status`` is None without a reply. ``error`` names the
     stage that failed: the connection was refused, it timed out, or it was accepted but not answered. The last means a
@@ -97,8 +97,8 @@ class ClientObserver(TimedObserver):
         self._open_probes: dict[Target, list[_Probe]] = {
             target: [] for targets in self._targets.values() for target in targets
         }
-        self._last_ns = dict.fromkeys(self._open_probes, 0)
-        self._refused: set[Target] = set()
+        self._last_ns = dict.fromkeys(self._open_probes, 0)  # when the latest probe was sent
+        self._refused: set[Target] = set()  # targets whose latest probe got no connection
         self._was_good = dict.fromkeys(self._open_probes, False)
         self._has_answered = False
 
@@ -135,14 +135,14 @@ class ClientObserver(TimedObserver):
             fenceline.core.errors.Timeout: If none came within ``within`` seconds. The message has the last error.
         """
         since = self._log.clock.now_ns() if since_ns is None else since_ns
-        last: list[Event] = []
+        last_reply: list[Event] = []
 
         def is_good_reply(event: Event) -> bool:
             if event.kind != self.kind or event.data["service"] != service or event.data["sent_ns"] < since:
                 return False
             if node is not None and event.data.get("to") != node:
                 return False
-            last[:] = [event]
+            last_reply[:] = [event]
             return bool(event.data["ok"])
 
         targets = [target for target in self._targets[service] if node in (None, target.node)]
@@ -150,7 +150,7 @@ class ClientObserver(TimedObserver):
         try:
             return self._log.wait_for(is_good_reply, within, f'"{service}" to answer at {endpoints}', since)[1]
         except Timeout as timeout:
-            last_error = last[0].data["error"] if last else "no probe was sent"
+            last_error = last_reply[0].data["error"] if last_reply else "no probe was sent"
             raise Timeout(f"{timeout.message}; last: {last_error}", timeout.waited) from None
 
     def _tick(self) -> None:
@@ -158,8 +158,8 @@ class ClientObserver(TimedObserver):
         for target, probes in self._open_probes.items():
             self._expire_probes(probes)
             # allow half a tick early, so that a late tick does not delay the probe by a whole one
-            pause = self._interval_for(target)
-            if len(probes) < MAX_OUTSTANDING and now - self._last_ns[target] > (pause - self.interval / 2) * 1e9:
+            interval_s = self._interval_for(target)
+            if len(probes) < MAX_OUTSTANDING and now - self._last_ns[target] > (interval_s - self.interval / 2) * 1e9:
                 self._last_ns[target] = now
                 self._start_probe(target)
 
@@ -178,7 +178,8 @@ class ClientObserver(TimedObserver):
         waited_s = (self._log.clock.now_ns() - oldest.sent_ns) / 1e9 if oldest else 0.0
         if oldest and oldest.connected and waited_s > SLOW_AFTER_S:
             return max(INTERVAL_SLOW_S, self._usual_interval_s[target.service])
-        if target in self._refused or (oldest and not oldest.connected and waited_s > DOWN_AFTER_S):
+        is_connecting_too_long = oldest is not None and not oldest.connected and waited_s > DOWN_AFTER_S
+        if target in self._refused or is_connecting_too_long:
             return max(INTERVAL_DOWN_S, self._usual_interval_s[target.service] / 2)
         return self._usual_interval_s[target.service]
 
@@ -219,6 +220,7 @@ class ClientObserver(TimedObserver):
         self._loop.add(sock, lambda: self._guard(probe, self._on_readable), READ)
 
     def _guard(self, probe: _Probe, step: Callable[[_Probe], None]) -> None:
+        """Run ``step``, and finish the probe as failed if that raises a network or protocol error."""
         try:
             step(probe)
         except (BlockingIOError, InterruptedError):
@@ -262,7 +264,7 @@ class ClientObserver(TimedObserver):
             self._has_answered = True  # the first change is always to a good reply
             self._note_activity(self._log.clock.now_ns())
         known_node = answer.node if answer.node in self._nodes else None
-        late = min(self._loop.late_ns(), self._log.clock.now_ns() - probe.sent_ns)
+        late_ns = min(self._loop.late_ns(), self._log.clock.now_ns() - probe.sent_ns)
         self._log.record(
             "client",
             known_node,
@@ -276,7 +278,7 @@ class ClientObserver(TimedObserver):
                 "error": answer.error,
             }
             | target_fields(probe.target),
-            late_ns=late,
+            late_ns=late_ns,
         )
 
 

@@ -13,12 +13,12 @@ from fenceline.machines.network.protocols import HostNetworks
 from fenceline.observe.dialogue import Answer
 
 _MAX_BYTES = 1 << 16  # of the command's output
-#: The observers' thread has a raised priority, which the command must not inherit.
+#: The observers' thread has the nice value -15, which the command must not inherit.
 _NORMAL_PRIORITY = ("nice", "-n", "15")
 
 
 class CommandDialogue:
-    """Runs the shell command ``request`` in the sandbox inside the fabric.
+    """Runs the shell command ``request`` in the sandbox, inside the cluster's network namespace.
 
     It sees the host's programs and the paths of ``--allow-path``. Its environment has ADDRESS, PORT and SERVICE. Exit
     status 0 is success, and the first word of its output names the node that answered.
@@ -69,7 +69,7 @@ class CommandDialogue:
             # a command that has closed its output is normally about to exit
             status = self._process.wait(0.2)
         except subprocess.TimeoutExpired:
-            raise ValueError("the command closed its output, and goes on") from None
+            raise ValueError("the command closed its output but did not exit") from None
         tokens = self._output.decode(errors="replace").split()
         if status:
             return Answer(False, status=status, error=f"the command ended with {status}: {' '.join(tokens)[:200]}")

@@ -1,4 +1,8 @@
-"""The interface of a probe's dialogue on one connection, and its HTTP implementation. Dialogues do no I/O."""
+"""The interface of a dialogue, and its HTTP implementation.
+
+A probe is one test request to a service. Its *dialogue* speaks the service's protocol on one connection: it turns
+received bytes into bytes to send, and finally into an ``Answer``. Dialogues do no I/O.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,7 @@
-"""Turn the reports of the guest agents into events, timestamped on the run's clock."""
+"""Turn the reports of the guest agents into events, timestamped on the run's clock.
+
+The agent (``fenceline.guest.agent``) runs in each node, and writes one JSON line per change to a serial port.
+"""
 
 from __future__ import annotations
 
@@ -12,13 +15,17 @@ from fenceline.model.event import Event
 from fenceline.observe.log import EventLog
 from fenceline.observe.loop import ObserverLoop
 
-#: Error bounds in nanoseconds, by kind, for what the agent polls every 100 or 250 ms and for what is pushed to it.
+#: How much later than a change its report may arrive, in nanoseconds, for the kinds that the agent polls every 100 or
+#: 250 ms. ``PUSHED_LATE_NS`` applies to all other kinds, of which the agent is notified at once.
 LATE_NS = dict.fromkeys(("listen", "scsi.key"), 120_000_000) | dict.fromkeys(
     ("log", "unclean", "start.begin", "stop.begin", "rc.failed", "drbd.oos"), 270_000_000
 )
 PUSHED_LATE_NS = 20_000_000
 _SILENCE_NS = 500_000_000  # two ticks: an agent that was silent for longer did not run, so it reports late
 _MAX_LINE_BYTES = 64 * 1024  # of one line
+#: The data that each kind of report must have. ``tick`` is the agent's sign of life. ``unclean`` is the cluster's
+#: decision to fence ``target``, and ``unclean.watch`` says that the agent looks for such decisions. ``rc.failed`` is a
+#: failed command of ``rc_local``, and ``drbd.oos`` the amount of data that is out of sync.
 _REQUIRED_KEYS = {
     "agent.start": (),
     "tick": (),
@@ -113,7 +120,7 @@ class GuestObserver:
             self._log.listeners.remove(self._on_event)
 
     def baseline(self) -> None:
-        """Record the current state again, at the start of a log segment."""
+        """Record the current state again. Call it when the event log starts a new segment for the next scenario."""
         for (kind, *_), data in self.current.items():
             self._record(kind, dict(data), None, late_ns(kind, data))
 
@@ -139,14 +146,14 @@ class GuestObserver:
         if len(self._partial_line) > _MAX_LINE_BYTES:
             lines.append(self._partial_line)
             self._partial_line = b""
-        arrived = self._log.clock.now_ns()
-        silence = arrived - self._last_read_ns if self._last_read_ns else 0
-        self._last_read_ns = arrived
+        arrived_ns = self._log.clock.now_ns()
+        silence_ns = arrived_ns - self._last_read_ns if self._last_read_ns else 0
+        self._last_read_ns = arrived_ns
         for line in lines:
             if line.strip():
-                self._handle_line(line, arrived, silence if silence > _SILENCE_NS else 0)
+                self._handle_line(line, arrived_ns, silence_ns if silence_ns > _SILENCE_NS else 0)
 
-    def _handle_line(self, line: bytes, arrived: int, silence: int) -> None:
+    def _handle_line(self, line: bytes, arrived_ns: int, silence_ns: int) -> None:
         try:
             kind, data = parse_line(line)
         except ValueError as error:
@@ -155,8 +162,8 @@ class GuestObserver:
                 self._log.record("guest", self.name, "log", {"file": "agent", "line": f"[fenceline: {error}]"})
             return
         self._update_state(kind, data)
-        late = late_ns(kind, data) + silence
-        self._record(kind, data, arrived, late)
+        late = late_ns(kind, data) + silence_ns
+        self._record(kind, data, arrived_ns, late)
 
     def _record(self, kind: str, data: dict[str, Any], at_ns: int | None, late: int) -> None:
         """Record a report. A storage target's ``scsi.key`` belongs to the key's node, and all else to this guest."""

@@ -24,6 +24,8 @@ Tasks = Callable[[], dict[str, Iterable[int]]]
 class HostObserver:
     """Samples the machines' CPU wait times once per second, in its own thread, and records ``host.waited`` events.
 
+    In an event, ``seconds`` is the wait of each machine, and ``over`` the length of the sample in seconds.
+
     ``tasks`` returns the pids of each machine, by name. Without schedstats in the kernel nothing is recorded, so the
     judge cannot attribute a late failover to host load.
     """

@@ -1,4 +1,5 @@
-"""Append numbered records to Fenceline's ledger application over HTTP, one request per record."""
+"""Append numbered records to the ledger, Fenceline's small HTTP server (``fenceline.guest.ledger``), one per request.
+"""
 
 from __future__ import annotations
 
@@ -108,9 +109,9 @@ class HttpWriter(TimedObserver):
             while (answer := reply.feed(sock.recv(1 << 16))) is None:
                 pass
         if len(reply.body) >= _MAX_BYTES:
-            raise ValueError(f"a ledger of more than {_MAX_BYTES} bytes")
+            raise ValueError(f"the ledger is larger than {_MAX_BYTES} bytes")
         if answer[0] != 200:
-            raise ValueError(f"the ledger was not given: status {answer[0]}")
+            raise ValueError(f"reading the ledger failed with status {answer[0]}")
         return answer[1], parse_records(reply.body.decode("ascii", errors="replace"))
 
 

@@ -127,20 +127,20 @@ class EventLog:
             Timeout: If no such event came in time.
         """
         deadline = Deadline(self.clock, within)
-        seen, segment = 0, self._segment
+        checked_count, segment = 0, self._segment
         while True:
             with self._changed:
                 if segment != self._segment:
-                    seen, segment = 0, self._segment
-                while len(self._events) == seen and segment == self._segment:
+                    checked_count, segment = 0, self._segment
+                while len(self._events) == checked_count and segment == self._segment:
                     remaining_s = deadline.remaining_s
                     if remaining_s <= 0:
                         waited = deadline.elapsed_s
                         raise Timeout(f"waited {waited:.1f} s for {what}; it did not happen", waited)
                     self.clock.wait(self._changed, remaining_s)
-                fresh = self._events[seen:] if segment == self._segment else []
-                seen += len(fresh)
-            for event in fresh:
+                new_events = self._events[checked_count:] if segment == self._segment else []
+                checked_count += len(new_events)
+            for event in new_events:
                 if event.t_ns >= since_ns and predicate(event):
                     return event, deadline.elapsed_s
 
@@ -162,7 +162,8 @@ class EventLog:
         self._written_count: int | None = None  # the number of events in the file, once it is closed
 
     def _on_write_failure(self, file: LogFile) -> None:
-        """Handle a write error of ``file``: its ``broken`` event goes before the events that were not written."""
+        """Stop using ``file`` after a write error. Its ``broken`` event goes before the events that were not written.
+        """
         with self._changed:
             if file is self._file:
                 self._end_file(file)

@@ -22,8 +22,9 @@ _DRAIN_TIMEOUT_S = 60.0
 class LogFile:
     """Writes events as lines to the file ``path``, in the order of ``put``. Thread-safe.
 
-    After a write error the file ends with its last complete line, and the writer thread calls ``failed`` once.
-    ``clock`` only timestamps the ``broken`` event: waits for the disk use the host's time.
+    After a write error the file ends with its last complete line, and the writer thread calls ``failed`` once. A
+    ``broken`` event then gives the run the verdict BROKEN (a failure of the harness). ``clock`` only timestamps that
+    event: waits for the disk use the host's time.
 
     Attributes:
         broken: The event that reports a write error, or None. It is the file's last line if the reserved space
@@ -50,6 +51,7 @@ class LogFile:
         except OSError as error:
             raise HostError(f"{path}: can't make the event log: {error.strerror}") from error
         self._length = os.fstat(self._fd).st_size  # bytes of complete lines in the file
+        # An unnamed file holds some disk space, which ``_give_up`` frees for the last line.
         with contextlib.suppress(OSError):  # not every file system supports O_TMPFILE
             self._reserve_fd = os.open(path.parent, os.O_TMPFILE | os.O_RDWR | os.O_CLOEXEC, 0o600)
             os.write(self._reserve_fd, b"\0" * _RESERVE_BYTES)
@@ -67,10 +69,10 @@ class LogFile:
         with self._changed:
             self._closing.set()
             self._changed.notify_all()
-            done = self._changed.wait_for(
+            is_drained = self._changed.wait_for(
                 lambda: self._is_closed or not (self._pending or self._is_writing), _DRAIN_TIMEOUT_S
             )
-            if not done:
+            if not is_drained:
                 self._give_up(f"its disk did not take the last lines within {_DRAIN_TIMEOUT_S:g} s")
             self._end()
 
@@ -97,16 +99,16 @@ class LogFile:
     def _write(self, events: list[Event]) -> str | None:
         """Write ``events`` and count the complete lines. Return the error message if that failed."""
         lines = [(event.to_json() + "\n").encode() for event in events]
-        raw, done, error = b"".join(lines), 0, None
+        raw, written_bytes, error = b"".join(lines), 0, None
         try:
-            while done < len(raw):
-                done += os.write(self._fd, raw[done:])
+            while written_bytes < len(raw):
+                written_bytes += os.write(self._fd, raw[written_bytes:])
         except OSError as failure:
             error = failure.strerror or repr(failure)
         for line in lines:
-            if done < len(line):
+            if written_bytes < len(line):
                 break
-            done -= len(line)
+            written_bytes -= len(line)
             self.written += 1
             self._length += len(line)
         return error

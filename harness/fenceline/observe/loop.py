@@ -1,4 +1,7 @@
-"""The event loop that all observers share. It waits for descriptors and timers, and reports its own stalls."""
+"""The event loop of the observers, the objects that watch a cluster from outside.
+
+It waits for descriptors and timers, and reports its own stalls.
+"""
 
 from __future__ import annotations
 
@@ -38,9 +41,9 @@ class Timer:
 
 
 class ObserverLoop:
-    """A thread that runs the observers' callbacks. It starts at once, inside ``fabric`` if one is given.
+    """A thread that runs the observers' callbacks. It starts at once, inside the cluster's networks ``fabric`` if given.
 
-    Sockets that callbacks create are then in the fabric. Callbacks run one after the other and must not block. An
+    Sockets that callbacks create are then in those networks. Callbacks run one after the other and must not block. An
     exception becomes a ``broken`` event, once per message, and the loop continues. A timer that is more than
     ``STALL_S`` late gives an ``observer.stall`` event from ``source``, because nothing was observed in that time.
 
@@ -67,7 +70,7 @@ class ObserverLoop:
         self._start()
 
     def _start(self) -> None:
-        entered: deque[BaseException | None] = deque()
+        entered: deque[BaseException | None] = deque()  # gets None once the thread is in the fabric, or the error
         ready = Flag(self.clock)
         self._thread = self.clock.thread(lambda: self._main(entered, ready), f"fenceline-{self._source}")
         ready.wait()
@@ -165,9 +168,7 @@ class ObserverLoop:
 
     @staticmethod
     def _raise_priority() -> None:
-        """Prioritise this thread over the machines and the rest of the harness, because its delays are measurement
-        error.
-        """
+        """Prioritise this thread over the machines and the rest of the harness: its delays are measurement errors."""
         sys.setswitchinterval(0.001)  # seconds that another thread may hold the GIL; the default is 5 ms
         # no real-time priority, because a cgroup may throttle that for seconds
         with contextlib.suppress(PermissionError):  # not root
@@ -176,12 +177,12 @@ class ObserverLoop:
     def _run_once(self) -> None:
         with self._lock:
             due = self._timers[0][0] if self._timers else None
-        wait = None if due is None else max(0.0, due - self.clock.now())
-        begin, before = self.clock.now_ns(), self._polled_ns
-        ready = self._poller.poll(0 if self._soon else wait)
+        timeout_s = None if due is None else max(0.0, due - self.clock.now())
+        poll_start_ns, previous_poll_ns = self.clock.now_ns(), self._polled_ns
+        ready = self._poller.poll(0 if self._soon else timeout_s)
         self._polled_ns = self.clock.now_ns()
         # a file that is ready at once may have been ready since the previous poll
-        self._ready_ns = before if self._polled_ns - begin < _IMMEDIATE_NS else self._polled_ns
+        self._ready_ns = previous_poll_ns if self._polled_ns - poll_start_ns < _IMMEDIATE_NS else self._polled_ns
         for file, callback in ready:
             if self._poller.has(file, callback):  # an earlier callback may have removed it
                 self._call(callback)
@@ -190,7 +191,7 @@ class ObserverLoop:
         self._run_timers()
 
     def _run_timers(self) -> None:
-        now, worst = self.clock.now(), 0.0
+        now, max_delay_s = self.clock.now(), 0.0
         while True:
             with self._lock:
                 if not self._timers or self._timers[0][0] > now:
@@ -198,16 +199,16 @@ class ObserverLoop:
                 _, _, timer = heapq.heappop(self._timers)
             if timer.cancelled:
                 continue
-            worst = max(worst, now - timer.due)
+            max_delay_s = max(max_delay_s, now - timer.due)
             self._call(timer.callback)
             if timer.period is not None and not timer.cancelled:
                 missed = max(0, int((now - timer.due) / timer.period))
                 timer.due += timer.period * (missed + 1)
                 with self._lock:
                     heapq.heappush(self._timers, (timer.due, next(self._count), timer))
-        if worst > STALL_S:
+        if max_delay_s > STALL_S:
             self._log.record(
-                self._source, None, "observer.stall", {"seconds": round(worst, 3)}, late_ns=int(worst * 1e9)
+                self._source, None, "observer.stall", {"seconds": round(max_delay_s, 3)}, late_ns=int(max_delay_s * 1e9)
             )
 
     def _call(self, callback: Callable[[], None]) -> None:

@@ -11,8 +11,11 @@ import struct
 from fenceline.observe.dialogue import Answer
 
 USER = DATABASE = "postgres"
-_PROTOCOL = 3 << 16
+_PROTOCOL = 3 << 16  # version 3.0
 _MAX_BYTES = 1 << 20  # of the whole dialogue
+#: The first byte of each message that a server may send, and the four that the probe acts on.
+_SERVER_MESSAGES = b"RSKZTDCIENAG"
+_ERROR, _AUTHENTICATION, _DATA_ROW, _READY_FOR_QUERY = b"E", b"R", b"D", b"Z"
 
 
 class PgsqlDialogue:
@@ -35,30 +38,30 @@ class PgsqlDialogue:
         self._received_bytes += len(chunk)
         if self._received_bytes > _MAX_BYTES:
             raise ValueError("not an answer of PostgreSQL: too long")
-        send = b""
+        to_send = b""
         while len(self._raw) >= 5:
             kind, length = self._raw[:1], int.from_bytes(self._raw[1:5], "big")
-            if kind not in b"RSKZTDCIENAG" or not 4 <= length <= _MAX_BYTES:
+            if kind not in _SERVER_MESSAGES or not 4 <= length <= _MAX_BYTES:
                 raise ValueError(f"not an answer of PostgreSQL: {self._raw[:40]!r}")
             if len(self._raw) < 1 + length:
                 break
             body, self._raw = self._raw[5 : 1 + length], self._raw[1 + length :]
-            result = self._message(kind, body)
+            result = self._handle_message(kind, body)
             if isinstance(result, Answer):
                 return result
-            send += result
-        return send
+            to_send += result
+        return to_send
 
-    def _message(self, kind: bytes, body: bytes) -> Answer | bytes:
-        if kind == b"E":
+    def _handle_message(self, kind: bytes, body: bytes) -> Answer | bytes:
+        if kind == _ERROR:  # its field C is the SQLSTATE code, M the message
             fields = {field[:1]: field[1:].decode(errors="replace") for field in body.split(b"\0") if field}
             return Answer(False, error=f"error {fields.get(b'C', '?')}: {fields.get(b'M', '?')}")
-        if kind == b"R" and body[:4] != b"\0\0\0\0":
+        if kind == _AUTHENTICATION and body[:4] != b"\0\0\0\0":  # zero means AuthenticationOk
             return Answer(False, error="PostgreSQL wants a password: use trust in its pg_hba.conf")
-        if kind == b"D" and self._first_column is None and len(body) >= 6:
+        if kind == _DATA_ROW and self._first_column is None and len(body) >= 6:
             (length,) = struct.unpack("!i", body[2:6])
             self._first_column = body[6 : 6 + length].decode(errors="replace") if length >= 0 else None
-        if kind == b"Z":
+        if kind == _READY_FOR_QUERY:
             if self._is_query_sent:
                 return Answer(True, self._first_column)
             self._is_query_sent = True

@@ -1,4 +1,4 @@
-"""The prober of each protocol: the dialogue on one connection, and the interval between probes."""
+"""How a service is probed (sent test requests), by protocol: the dialogue on one connection, and the interval."""
 
 from __future__ import annotations
 

@@ -5,6 +5,9 @@ from __future__ import annotations
 from fenceline.observe.dialogue import Answer
 
 _MAX_BYTES = 1 << 16  # of a reply's first line
+#: The first byte of a reply is its type.
+_REPLY_TYPES = b"+-:$*_#,(%~="
+_SIMPLE_STRING, _ERROR, _BULK_STRING = b"+", b"-", b"$"
 
 
 class RedisDialogue:
@@ -19,7 +22,7 @@ class RedisDialogue:
         if not chunk:
             raise ValueError("the connection was closed before Redis had answered")
         self._raw += chunk
-        if self._raw[:1] not in b"+-:$*_#,(%~=":
+        if self._raw[:1] not in _REPLY_TYPES:
             raise ValueError(f"not an answer of Redis: {self._raw[:40]!r}")
         line, end, rest = self._raw.partition(b"\r\n")
         if not end:
@@ -27,13 +30,13 @@ class RedisDialogue:
                 raise ValueError("not an answer of Redis: too long")
             return b""
         kind, text = line[:1], line[1:].decode(errors="replace")
-        if kind in b"-":
+        if kind == _ERROR:
             return Answer(False, error=text)
-        if kind != b"$":
-            return Answer(True, text if kind == b"+" else None)
+        if kind != _BULK_STRING:
+            return Answer(True, text if kind == _SIMPLE_STRING else None)
         if not text.lstrip("-").isdigit():
             raise ValueError(f"not an answer of Redis: {line[:40]!r}")
         length = int(text)
-        if length < 0:
+        if length < 0:  # a null value
             return Answer(True)
         return Answer(True, rest[:length].decode(errors="replace")) if len(rest) >= length + 2 else b""

@@ -53,8 +53,7 @@ class SqlWriter:
 
 
 class _WriterThread:
-    """The thread and the connection of one period from ``start`` to ``stop``. The next period shares nothing with
-    it."""
+    """The thread and the connection of one period from ``start`` to ``stop``. Each period has a new one."""
 
     def __init__(
         self, target: tuple[str, int], appends: AppendRecorder, connect: Callable[[float], socket.socket], clock: Clock

@@ -1,9 +1,9 @@
 """An event log for clusters that run for hours. It drops most repetitions that show no change.
 
-Good replies every few milliseconds make up most of a log. The judge needs them where something happens, and elsewhere
-only as proof that probing went on. A repetition is kept if it is within ``KEEP_AROUND_NS`` before or after any other
-event, or while a caller waits for an event. Of the rest, one per kind and minute is kept. Every outage, move, fencing
-and fault therefore has the same surrounding events as in a full log.
+Good replies every few milliseconds make up most of a log. The judge, which checks the invariants afterwards, needs them
+where something happens, and elsewhere only as proof that probing went on. A repetition is kept if it is within
+``KEEP_AROUND_NS`` before or after any other event, or while a caller waits for an event. Of the rest, one per kind and
+minute is kept. Every outage, move, fencing and fault therefore has the same surrounding events as in a full log.
 
 A ``quiet`` event ends each thinned period. It lists the nodes that reported throughout, the services that were probed,
 and the records that were acknowledged.
@@ -45,7 +45,7 @@ _REPLY_KEYS = (
 _REPEATED: dict[str, tuple[Callable[[Event], Hashable], Callable[[Event], Hashable]]] = {
     "reply": _REPLY_KEYS,
     "reply.routed": _REPLY_KEYS,
-    "tick": (lambda event: event.node, lambda event: None),
+    "tick": (lambda event: event.node, lambda event: None),  # a guest agent's sign of life
     "arp": (
         lambda event: event.data.get("ip"),
         lambda event: (event.node, event.data.get("mac"), event.data.get("how")),
@@ -74,7 +74,7 @@ class ThinLog(EventLog):
 
     def __init__(self, path: Path | None = None, clock: Clock = HOST_CLOCK) -> None:
         self.dropped = 0
-        self._waiting = 0
+        self._waiting = 0  # the number of ``wait_for`` calls in progress
         self._reset()
         super().__init__(path, clock)
 
@@ -112,11 +112,8 @@ class ThinLog(EventLog):
                 self._last.pop(silent_subject)
             return [*self._release(event.t_ns - KEEP_AROUND_NS), event]
         interval = event.t_ns // SAMPLE_INTERVAL_NS
-        if (
-            self._waiting
-            or event.t_ns <= self._keep_all_until_ns
-            or (self._sampled.get(subject) != interval and event.data.get("ok", True))
-        ):
+        is_sample_due = self._sampled.get(subject) != interval and event.data.get("ok", True)
+        if self._waiting or event.t_ns <= self._keep_all_until_ns or is_sample_due:
             self._sampled[subject] = interval
             return [event]
         if self._quiet is None:

@@ -1,4 +1,4 @@
-"""The base class of observers that act at an interval."""
+"""The base class of observers that act at an interval. An observer watches a cluster from outside and logs events."""
 
 from __future__ import annotations
 
@@ -53,8 +53,8 @@ class TimedObserver:
         self._tick()
 
     def _current_idle_interval_s(self) -> float:
-        quiet = (self._log.clock.now_ns() - self._activity_ns) / 1e9
-        return next((pause for after, pause in self.idle_intervals if quiet > after), 0.0)
+        idle_s = (self._log.clock.now_ns() - self._activity_ns) / 1e9
+        return next((interval_s for threshold_s, interval_s in self.idle_intervals if idle_s > threshold_s), 0.0)
 
     def _on_event(self, event: Event) -> None:
         if event.kind not in ROUTINE_KINDS:

@@ -18,6 +18,7 @@ from dataclasses import dataclass
 from functools import partial
 from typing import Any
 
+from fenceline.machines.network import frame_layout as layout
 from fenceline.machines.network.measurement import BROADCAST
 from fenceline.machines.network.protocols import Networks
 from fenceline.machines.network.sockets import ArpFrames
@@ -54,15 +55,16 @@ def dissect(frame: bytes) -> ArpClaim | None:
 
     ARP requests for another address claim nothing, and neither do address probes from 0.0.0.0.
     """
-    if len(frame) < 42 or frame[12:14] != b"\x08\x06":
+    if len(frame) < layout.ARP_FRAME_BYTES or frame[layout.ETHERTYPE] != layout.ARP:
         return None
     hardware, protocol, hlen, plen, operation = struct.unpack("!HHBBH", frame[14:22])
-    if (hardware, protocol, hlen, plen) != (1, 0x0800, 6, 4) or operation not in (_REQUEST, _REPLY):
+    is_ipv4_over_ethernet = (hardware, protocol, hlen, plen) == (1, 0x0800, 6, 4)
+    if not is_ipv4_over_ethernet or operation not in (_REQUEST, _REPLY):
         return None
-    sender_mac, sender, target = frame[22:28], frame[28:32], frame[38:42]
+    sender_mac, sender, target = frame[layout.ARP_SENDER_MAC], frame[layout.ARP_SENDER_IP], frame[layout.ARP_TARGET_IP]
     if sender == bytes(4):
         return None
-    if sender == target or (operation == _REPLY and frame[:6] == BROADCAST):
+    if sender == target or (operation == _REPLY and frame[layout.DESTINATION_MAC] == BROADCAST):
         how = "gratuitous"
     elif operation == _REPLY:
         how = "reply"
@@ -98,8 +100,8 @@ class Throttle:
 class WireObserver(TimedObserver):
     """Watches the service bridges and the nodes' cables for claims to VIPs, and records ``arp`` and ``arp.sent``.
 
-    The timestamps are the kernel's. In a new segment of the log every owner is logged again, after a ``wire.watch``
-    event.
+    The timestamps are the kernel's. When the log starts a new segment (for the next scenario), the observer records a
+    ``wire.watch`` event with the watched addresses, and logs every owner again.
 
     Raises:
         OSError: From ``start``, without the right to open packet sockets in the fabric.
@@ -118,8 +120,8 @@ class WireObserver(TimedObserver):
         # for the claims of virtual machines
         self._throttle_by_node = {node: Throttle() for node in topology.service_nodes}
         self._throttle, self._announcement_throttle, self._segment = Throttle(), Throttle(), -1
-        self._bridges: list[tuple[Any, str]] = []
-        self._cables: list[Any] = []
+        self._bridges: list[tuple[Any, str]] = []  # (frame socket, the harness's address in that network)
+        self._cables: list[Any] = []  # frame sockets
 
     def _open(self) -> bool:
         if not self._vips:

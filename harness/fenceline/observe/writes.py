@@ -21,7 +21,8 @@ from fenceline.observe.timed import TimedObserver
 from fenceline.observe.wire import frame_late_ns
 
 WINDOW_S = 0.100  # the writes of this period are reported in one event
-_MAX_STREAMS = 256
+_MAX_STREAMS = 256  # TCP connections that are followed; beyond this the oldest is forgotten
+_LONG_AGO_NS = -(10**12)
 
 
 @dataclass
@@ -41,7 +42,7 @@ class WriteBatcher:
     def add(self, node: str, lun: str, t_ns: int) -> _Batch | None:
         """Add a write. Return the batch to report now, if any."""
         key = (node, lun)
-        if key not in self._open and t_ns - self._reported_ns.get(key, -(10**12)) >= WINDOW_S * 1e9:
+        if key not in self._open and t_ns - self._reported_ns.get(key, _LONG_AGO_NS) >= WINDOW_S * 1e9:
             self._reported_ns[key] = t_ns
             return _Batch(t_ns, t_ns, 1)
         batch = self._open.setdefault(key, _Batch(t_ns, t_ns, 0))
@@ -59,7 +60,7 @@ class WriteBatcher:
 
 
 class WriteObserver(TimedObserver):
-    """Watches the storage bridge, and records about ten ``write`` events per second for each node and disk at most.
+    """Watches the storage bridge, and records at most about ten ``write`` events per second for each node and disk.
 
     An event has the timestamp of its last write, and ``late_ns`` reaches back to its first. Without shared storage the
     observer does nothing.
@@ -89,6 +90,7 @@ class WriteObserver(TimedObserver):
             if self._network
             else {}
         )
+        # by (client address, client port, server port)
         self._streams: dict[tuple[str, int, int], StreamParser] = {}
         self._batcher, self._segment = WriteBatcher(), log.segment
         self._frames: Any | None = None

@@ -15,7 +15,7 @@ import pytest
 from fenceline.guest.seed import SeedDisk
 from fenceline.machines.image.guest_image import find_image
 from fenceline.machines.virtual.calendar import Calendar
-from fenceline.machines.virtual.clock import EPOCH, STRETCH
+from fenceline.machines.virtual.clock import EPOCH, BUSY_SLICE_NS
 from fenceline.machines.virtual.devices.console import Console
 from fenceline.machines.virtual.devices.disk import Disk, Medium
 from fenceline.machines.virtual.kernel_build import find_kernel
@@ -60,9 +60,9 @@ class Simulation:
     ) -> None:
         folder.mkdir()
         self.calendar = Calendar(folder / "clock", EPOCH)
-        self.calendar.lookahead, self.calendar.stretch = LATENCY - 1, STRETCH
+        self.calendar.lookahead, self.calendar.stretch = LATENCY - 1, BUSY_SLICE_NS
         if cpus is not None:
-            self.calendar.side_by_side(STRETCH, cpus)
+            self.calendar.side_by_side(BUSY_SLICE_NS, cpus)
         self.output: list[tuple[int, str]] = []
         self.kernels = []
         switch, image = Switch(self.calendar, "lan"), find_image()

@@ -1,4 +1,4 @@
-"""The guest agent's output as a stream that is read in virtual time."""
+"""The output of the guest agent (``fenceline.guest.agent``) as a stream that is read in virtual time."""
 
 from __future__ import annotations
 

@@ -1,8 +1,9 @@
-"""The calendar: the simulation's scheduler. It knows what is due when, and which machine may run.
+"""The calendar: the scheduler of a simulation in virtual time. It knows what is due when, and which machine may run.
 
-Two kinds of work alternate. A machine has a *turn*, from a RUN message until its WAIT (see ``time_travel``). Between
-turns, the calendar runs *jobs*, which simulate the hardware. A machine that interrupts no other may run ahead until the
-next thing is due elsewhere.
+Two kinds of work alternate. A machine, which is a User-Mode Linux kernel, has a *turn*, from a RUN message until its
+WAIT (see ``time_travel``). Between turns, the calendar runs *jobs*, which simulate the hardware. A machine that
+interrupts no other may run ahead until the next turn or job is due. The sequence of turns and jobs is the run's
+*trace*.
 
 All times are virtual nanoseconds since the simulation began. The host's clock is read only to detect a machine that
 never ends its turn.
@@ -36,11 +37,13 @@ from fenceline.machines.virtual.time_travel import (
     TimeTravelClient,
 )
 
-_STEP = struct.Struct("<QI")  # a step in the digest: its time and its machine
-# the host's clock is checked after this many messages, or this long without one
+_STEP = struct.Struct("<QI")  # a step in the digest: its time, and its machine's number plus 1, or 0 for a job
+# The host's clock is checked after this many messages, or this long without one.
 _MESSAGES_PER_CHECK, _POLL_TIMEOUT_S = 1000, 0.05
-# Every 50 ms, a guest kernel checks for a long computation and charges the part above 0.5 s (kernel patch 0003).
-_BURST_CPU_S = 0.44  # CPU time in one turn, after its first 50 ms, at which a charge is possible
+# Every 50 ms, a guest kernel checks for a long computation. It adds the host time above 0.5 s to its virtual time
+# (kernel patch 0003), which makes the run irreproducible. This much CPU time in a turn, after the first 50 ms, may
+# have had that effect.
+_BURST_CPU_S = 0.44
 TURN_LIMIT_S = 60.0  # the CPU time that one turn may take; the limit in real time is ten times as long
 NO_MACHINE = 0  # a machine number that is never used
 
@@ -49,7 +52,7 @@ class RunawayError(MachineError):
     """A machine did not end its turn, which stops time for the whole simulation. The verdict is BROKEN."""
 
 
-class _Serving(threading.local):
+class _ServedMachine(threading.local):
     """The machine whose turn this thread serves."""
 
     machine: TimeTravelClient | None = None
@@ -60,8 +63,8 @@ class Calendar:
 
     Two optimizations avoid most switches between machines. An idle machine may run ``lookahead`` ns past the time at
     which another is due, because nothing that the other sends can arrive sooner. A busy machine keeps running for
-    ``stretch`` ns whatever is due, so an interrupt may be that late, as on a busy CPU. Its device requests are handled
-    when the calendar reaches their time, so the calendar's time never goes back.
+    ``busy_slice`` ns whatever is due, so an interrupt may be that late, as on a busy CPU. Its device requests are
+    handled when the calendar reaches their time, so the calendar's time never goes back.
 
     One machine runs at a time, unless ``side_by_side`` has been called.
 
@@ -69,7 +72,7 @@ class Calendar:
         path: The socket for kernels to connect to. Without it, call ``listen`` later.
         epoch: The time of day in ns at which the simulation begins.
         turn_limit_s: The CPU time that one turn may take.
-        seed: Decides the order of machines that are due at the same instant.
+        seed: A random seed for the order (rank) of machines that are due at the same instant.
 
     Attributes:
         digest: A checksum of all steps. It is equal for two runs with the same trace.
@@ -93,14 +96,14 @@ class Calendar:
         # The machines and their next run times, by rank. Asking each machine at each step cost 5 % of the run time.
         self._ranked: list[TimeTravelClient] = []
         self._due: list[int] = []
-        self._tick = 0
-        self._serving = _Serving()
-        self._starting: dict[int, tuple[socket.socket, int]] = {}
-        self._jobs: list[tuple[int, int, Job]] = []
+        self._tick = 0  # see ``side_by_side``; 0 while machines run one at a time
+        self._serving = _ServedMachine()
+        self._starting: dict[int, tuple[socket.socket, int]] = {}  # by machine: (connection, number of its START)
+        self._jobs: list[tuple[int, int, Job]] = []  # a heap of (time, job number, job)
         self._job_number = 0
         # By machine number. This is the hot path, so it uses epoll directly instead of ``selectors``.
         self._epolls: dict[int, select.epoll] = defaultdict(select.epoll)
-        self._readable: dict[int, tuple[Job, int]] = {}
+        self._readable: dict[int, tuple[Job, int]] = {}  # by descriptor: (callback, machine number)
         self._listener: socket.socket | None = None
         if path is not None:
             self.listen(path)
@@ -136,8 +139,7 @@ class Calendar:
         return self._now if machine is None else machine.words[NOW_WORD]
 
     def at(self, when: int, job: Job) -> None:
-        """Schedule ``job`` for ``when``, or for now if that is past. Jobs of one instant run in the order of
-        scheduling.
+        """Schedule ``job`` for ``when``, or for now if that is past. Jobs of one instant run in the order of the calls.
         """
         machine = self._serving.machine
         if machine is None:
@@ -189,9 +191,8 @@ class Calendar:
                 now = time.monotonic()
                 start_s = start_s or now
                 elapsed_s = now - start_s
-                if elapsed_s > 10 * self.turn_limit_s or (
-                    elapsed_s > self.turn_limit_s and cpu_used_s() >= self.turn_limit_s - _POLL_TIMEOUT_S
-                ):
+                is_stuck = elapsed_s > 10 * self.turn_limit_s
+                if is_stuck or (elapsed_s > self.turn_limit_s and cpu_used_s() >= self.turn_limit_s - _POLL_TIMEOUT_S):
                     raise RunawayError(
                         f"{description} did not end its turn within {elapsed_s:.0f} s of real time, at "
                         f"{self.now / 1e9:.9f} s of virtual time; its console may show what it is doing"
@@ -339,7 +340,9 @@ class Calendar:
         if self._tick and when < NEVER:
             when -= when % self._tick
         if machine.interrupts and not machine.is_paused:
-            when = min(when, max(self._round_up_to_tick(self._now), machine.local - machine.local % self._tick))
+            # An interrupt is delivered at the next tick, but not before the tick that the machine has reached.
+            machine_tick = machine.local - machine.local % self._tick
+            when = min(when, max(self._round_up_to_tick(self._now), machine_tick))
         self._due[machine.rank] = max(when, self._now)
 
     def _record_step(self, actor: int) -> None:
@@ -379,11 +382,11 @@ class Calendar:
     def _await_long_turn(self, machine: TimeTravelClient) -> None:
         cpu_before = cpu_seconds(machine.processes())
 
-        def work() -> float:
+        def cpu_used_s() -> float:
             return sum(seconds - cpu_before.get(pid, 0.0) for pid, seconds in cpu_seconds(machine.processes()).items())
 
-        self.serve(lambda: machine.is_waiting, f"machine {machine.name}", machine.number, work)
-        programs = cpu_seconds(list(cpu_before)[1:])
+        self.serve(lambda: machine.is_waiting, f"machine {machine.name}", machine.number, cpu_used_s)
+        programs = cpu_seconds(list(cpu_before)[1:])  # the first process is the kernel itself
         machine.had_cpu_burst = any(seconds - cpu_before[pid] >= _BURST_CPU_S for pid, seconds in programs.items())
 
     def _collect_turn_results(self, machine: TimeTravelClient) -> None:

@@ -1,8 +1,9 @@
 """The clock of a simulation. Virtual time advances only while all of the harness's threads wait.
 
 The clock manages the thread that created it and the threads that it started. They run one at a time, each until it
-waits, in the order in which they became ready. When none is ready, the thread that waited last steps the calendar until
-one is. So the harness's computations take no virtual time, and a run's trace does not depend on the host's load.
+waits, in the order in which they became ready. When none is ready, the thread that waited last steps the ``Calendar``
+(the scheduler of the simulated machines) until one is. So the harness's computations take no virtual time, and the
+course of a run does not depend on the host's load.
 """
 
 from __future__ import annotations
@@ -24,20 +25,22 @@ from fenceline.machines.virtual.network.switch import LATENCY
 #: The time of day that guests see when any simulation begins, in ns since 1970: 2027-01-15 08:00 UTC.
 EPOCH = 1_800_000_000_000_000_000
 #: How long (ns) a busy machine runs without interrupts: a tenth of its scheduler's tick.
-STRETCH = 1_000_000
+BUSY_SLICE_NS = 1_000_000
 _MAX_EXTRA_CPUS = 3  # a fifth of all work is Python code, which does not run in parallel
 
 
 class _Waiter:
-    """The scheduling state of one thread. It acts as a ``Condition``'s waiter, whose ``release`` is called on
-    notify."""
+    """The scheduling state of one thread.
+
+    It also acts as a waiter of ``threading.Condition``, which calls ``release`` when it is notified.
+    """
 
     def __init__(self, clock: VirtualClock, name: str) -> None:
         self.name = name
         self._clock = clock
-        # used as a semaphore, because threading.Semaphore is slow Python code
+        # The thread blocks on this queue until it may run. threading.Semaphore would be slow Python code.
         self.go: queue.SimpleQueue[None] = queue.SimpleQueue()
-        self.wait_number = 0
+        self.wait_number = 0  # changes with each wait, so that the timeout of an earlier wait is ignored
         self.is_waiting = False
         self.was_notified = False
 
@@ -113,7 +116,7 @@ class VirtualClock:
         self._random_calls: Counter[str] = Counter()
         self._make_poller = make_poller
         self.calendar = Calendar(epoch=epoch, seed=seed)
-        self.calendar.lookahead, self.calendar.stretch = LATENCY - 1, STRETCH
+        self.calendar.lookahead, self.calendar.stretch = LATENCY - 1, BUSY_SLICE_NS
         self._end_ns: int | None = None  # the time at which the calendar was closed
         self._ready: deque[_Waiter] = deque()
         self._local = threading.local()
@@ -121,7 +124,7 @@ class VirtualClock:
         self._failure: BaseException | None = None
         self._has_ended = False
         self._waiters: list[_Waiter] = [self._main]
-        self._cpus: set[int] = set()
+        self._cpus: set[int] = set()  # the CPU affinity before ``pin_cpus``
         self._main_thread_call: Callable[[], None] | None = None
         self._main_thread_call_done = threading.Semaphore(0)
         self.enter(self._main)
@@ -130,6 +133,7 @@ class VirtualClock:
 
     @property
     def traffic(self) -> str:
+        """A checksum of all data that was delivered to the machines."""
         return f"{self.calendar.traffic:08x}"
 
     def now_ns(self) -> int:
@@ -180,12 +184,12 @@ class VirtualClock:
         """Pin the calling thread and its children to one CPU until ``end``. Call it from the main thread.
 
         Only one thread or machine runs at a time, and a handover between CPUs takes twice as long. With
-        ``side_by_side``, machines also get any spare CPUs of the host, and their interrupts wait up to ``STRETCH``
-        whether or not there are any.
+        ``side_by_side``, machines run in parallel on any spare CPUs of the host. Their interrupts then wait up to
+        ``BUSY_SLICE_NS``, even if there are no spare CPUs.
         """
         self._cpus = pin_to_one_cpu()
         if side_by_side:
-            self.calendar.side_by_side(STRETCH, spare_cpus(self._cpus)[:_MAX_EXTRA_CPUS])
+            self.calendar.side_by_side(BUSY_SLICE_NS, spare_cpus(self._cpus)[:_MAX_EXTRA_CPUS])
 
     def visit(self, action: Callable[[], None]) -> None:
         """Run ``action`` in the main thread now, while the simulation and all other threads are paused.
@@ -217,7 +221,7 @@ class VirtualClock:
         self._waiters.remove(self._local.turn)
         self._local.turn = None
         if not self._has_ended:
-            self._next().go.put(None)
+            self._next_ready().go.put(None)
 
     def make_ready(self, waiter: _Waiter) -> None:
         """Queue ``waiter`` to run after the threads that are already ready."""
@@ -247,7 +251,7 @@ class VirtualClock:
         number = waiter.wait_number
         if delay is not None:
             self.calendar.after(delay, lambda: self.make_ready(waiter) if number == waiter.wait_number else None)
-        next_waiter = self._next()
+        next_waiter = self._next_ready()
         if next_waiter is not waiter:
             next_waiter.go.put(None)
             self._block_until_scheduled(waiter)
@@ -276,7 +280,7 @@ class VirtualClock:
             waiter.is_waiting = False
             raise
 
-    def _next(self) -> _Waiter:
+    def _next_ready(self) -> _Waiter:
         """Return the next ready thread, and step the calendar until there is one."""
         while not self._ready:
             try:

@@ -36,8 +36,8 @@ OOMScoreAdjust=-900
 """
 
 
-def seed_shell(seed: SeedDisk) -> None:
-    """Make the machine serve commands on its console from boot, and stub out modprobe."""
+def add_console_shell(seed: SeedDisk) -> None:
+    """Add the program that serves commands on the console to a node's seed disk, and stub out modprobe."""
     add_modprobe_stub(seed)
     seed.add(_PROGRAM, Path(__file__).with_name("shell.py").read_text(), 0o755)
     seed.add("/etc/systemd/system/fenceline-shell.service", _UNIT)
@@ -60,14 +60,14 @@ class CommandChannel:
     node: str
     console: Console | None = None
     is_ready: bool = False
-    _rest: bytes = b""
-    _number: int = 0
-    _open: dict[int, PendingCommand] = field(default_factory=dict)
+    _partial_line: bytes = b""
+    _last_id: int = 0
+    _pending: dict[int, PendingCommand] = field(default_factory=dict)
     _changed: threading.Condition = field(default_factory=threading.Condition)
 
     def feed(self, data: bytes) -> None:
         """Process output from the machine."""
-        *lines, self._rest = (self._rest + data).split(b"\n")
+        *lines, self._partial_line = (self._partial_line + data).split(b"\n")
         for line in lines:
             try:
                 reply = parse_json(line)
@@ -78,7 +78,7 @@ class CommandChannel:
             if reply["id"] == 0:  # the shell has started or restarted, so earlier commands are lost
                 self._fail_pending()
                 self.is_ready = True
-            elif (pending := self._open.pop(reply["id"], None)) is not None:
+            elif (pending := self._pending.pop(reply["id"], None)) is not None:
                 pending.answer = reply
         with self._changed:
             self._changed.notify_all()
@@ -86,24 +86,24 @@ class CommandChannel:
     def on_power_off(self) -> None:
         """Fail all pending commands, because the machine has lost power."""
         self._fail_pending()
-        self.is_ready, self._rest = False, b""
+        self.is_ready, self._partial_line = False, b""
         with self._changed:
             self._changed.notify_all()
 
     def _fail_pending(self) -> None:
-        for pending in self._open.values():
+        for pending in self._pending.values():
             pending.lost = True
-        self._open.clear()
+        self._pending.clear()
 
     def begin(self, command: str, text: str | None = None) -> PendingCommand:
         """Send ``command`` to a machine that is ready. Its reply arrives as virtual time advances."""
-        self._number += 1
-        pending = self._open[self._number] = PendingCommand()
+        self._last_id += 1
+        pending = self._pending[self._last_id] = PendingCommand()
         assert self.console is not None
-        self.console.write((json.dumps({"id": self._number, "command": command, "input": text}) + "\n").encode())
+        self.console.write((json.dumps({"id": self._last_id, "command": command, "input": text}) + "\n").encode())
         return pending
 
-    def ask(
+    def execute(
         self, command: str, text: str | None, within: float, is_cancelled: Callable[[], bool] | None = None
     ) -> dict:
         """Run ``command`` with the input ``text``, and return the shell's reply.
@@ -135,11 +135,11 @@ class CommandChannel:
 
 
 class ConsoleSession:
-    """Like ``fenceline.guest.ssh.Session``, but over the console ``line``."""
+    """Like ``fenceline.guest.ssh.Session``, but over a machine's command console."""
 
-    def __init__(self, line: CommandChannel) -> None:
-        self.node = line.node
-        self._line = line
+    def __init__(self, channel: CommandChannel) -> None:
+        self.node = channel.node
+        self._channel = channel
 
     def run(
         self,
@@ -149,17 +149,17 @@ class ConsoleSession:
         text: str | None = None,
         is_cancelled: Callable[[], bool] | None = None,
     ) -> Result:
-        """See ``Session.run`` and ``CommandChannel.ask``."""
+        """See ``Session.run`` and ``CommandChannel.execute``."""
         command_line = command if isinstance(command, str) else shlex.join(command)
-        start_s = self._line.clock.now()
-        reply = self._line.ask(command_line, text, within, is_cancelled)
+        start_s = self._channel.clock.now()
+        reply = self._channel.execute(command_line, text, within, is_cancelled)
         out, err = (base64.b64decode(reply[stream]).decode(errors="replace") for stream in ("out", "err"))
-        result = Result(command_line, reply["status"], out, err, self._line.clock.now() - start_s)
+        result = Result(command_line, reply["status"], out, err, self._channel.clock.now() - start_s)
         return result.checked(self.node) if check else result
 
     def wait(self, within: float) -> float:
         """See ``Session.wait``."""
-        return wait_until_reachable(self, self._line.clock, within, "answer on its console shell")
+        return wait_until_reachable(self, self._channel.clock, within, "answer on its console shell")
 
     def close(self) -> None:
         """Do nothing: the session holds no connection."""

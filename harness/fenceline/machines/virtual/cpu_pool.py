@@ -1,4 +1,4 @@
-"""Distributes machines over host CPUs to run in parallel. The assignment does not affect the trace."""
+"""Distributes simulated machines over host CPUs, to run in parallel. The assignment does not affect the results."""
 
 from __future__ import annotations
 
@@ -58,6 +58,7 @@ class CpuPool:
             self._workers.pop().close()
 
     def _worker_of(self, number: int) -> _Worker | None:
+        """Return the worker for the machine ``number``, or None if it runs on the caller's CPU."""
         share = number % (len(self._workers) + 1)
         return self._workers[share - 1] if share else None
 

@@ -1,4 +1,4 @@
-"""The virtual-time driver: User-Mode Linux kernels that take their time from the calendar."""
+"""The virtual-time driver: User-Mode Linux kernels that take their time from a scheduler, the ``Calendar``."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ from fenceline.machines.image.guest_image import GuestImage
 from fenceline.machines.protocol import DriverContext, MachineSpec, Power
 from fenceline.machines.virtual.agent_stream import LineStream
 from fenceline.machines.virtual.clock import VirtualClock
-from fenceline.machines.virtual.console_session import CommandChannel, ConsoleSession, seed_shell
+from fenceline.machines.virtual.console_session import CommandChannel, ConsoleSession, add_console_shell
 from fenceline.machines.virtual.devices.console import Console
 from fenceline.machines.virtual.devices.disk import Disk, Medium
 from fenceline.machines.virtual.kernel_build import VirtualKernel
@@ -30,10 +30,10 @@ from fenceline.machines.virtual.work_costs import PROFILES
 if TYPE_CHECKING:
     from fenceline.machines.virtual.network.fabric import VirtualFabric
 
-_SYSTEM_DISKS = 2  # root and seed
+_SYSTEM_DISKS = 2  # the root disk and the seed disk, which holds the node's configuration
 _PANIC_TIMEOUT_S = 10.0
 _WATCHDOG_POLL_NS = 500_000_000  # between checks of the console for the watchdog's message
-_MAX_SKEW_S = 0.2  # the largest extra start delay of a machine; the seed decides the actual value
+_MAX_SKEW_S = 0.2  # the largest extra start delay of a machine; the random seed decides the actual value
 
 
 class VirtualMachine(MachineBase):
@@ -45,23 +45,23 @@ class VirtualMachine(MachineBase):
         context: DriverContext,
         kernel: VirtualKernel,
         number: int,
-        seed: int,
-        line: CommandChannel,
+        random_seed: int,
+        command_channel: CommandChannel,
     ) -> None:
-        self._skew_s = kernel_seed(seed, spec.name, 0) / 2**64 * _MAX_SKEW_S
+        self._skew_s = kernel_seed(random_seed, spec.name, 0) / 2**64 * _MAX_SKEW_S
         super().__init__(replace(spec, boot_time=spec.boot_time + self._skew_s) if spec.boot_time else spec, context)
         self._clock = cast(VirtualClock, context.clock)
-        self._seed, self._boots = seed, 0
+        self._seed, self._boot_count = random_seed, 0
         self._is_panicking = False
         self._survival_probability = 0.0  # of cached sectors at the next power cut
-        self._entry: int | None = None
+        self._entry: int | None = None  # its entry in the undo journal
         self._console_tail: FileTail | None = None
         self._stream = LineStream(self._clock)
-        self.line = line
+        self.line = command_channel
         self._media = [Medium(self.image.rootfs), Medium(spec.seed), *map(Medium, spec.disks)]
-        self._kernel = self._make(kernel.binary, number)
+        self._kernel = self._create_kernel_process(kernel.binary, number)
 
-    def _make(self, binary: Path, number: int) -> KernelProcess:
+    def _create_kernel_process(self, binary: Path, number: int) -> KernelProcess:
         calendar, folder = self._clock.calendar, self.spec.folder
         fabric = cast("VirtualFabric", self.context.fabric)
         devices: list = [
@@ -99,32 +99,33 @@ class VirtualMachine(MachineBase):
         return self._kernel.kernel_pid
 
     def disk(self, number: int) -> Disk:
-        """Return the disk ``number``: 0 is the root disk, 1 the seed, and the rest follow."""
+        """Return the disk ``number``: 0 is the root disk, 1 the seed disk, and the rest follow."""
         return self._kernel.disks()[number]
 
     def start(self) -> None:
-        if not self._boots:  # for later boots the skew is part of the boot delay
+        if not self._boot_count:  # for later boots the skew is part of the boot delay
             self._clock.sleep(self._skew_s)
         super().start()
 
     def _start(self) -> None:
-        self._boots += 1
+        self._boot_count += 1
         self._stream = LineStream(self._clock)
-        cast(Console, self._kernel.devices[-2]).on_output = self._stream.feed
+        agent_console = cast(Console, self._kernel.devices[-2])
+        agent_console.on_output = self._stream.feed
         self._console_tail = FileTail(self.spec.console)
         stamp_ns = self._clock.now_ns()
         self._kernel.power_on(
             {
                 "LD_PRELOAD": str(seeded_library()),
-                "FENCELINE_SEED": str(kernel_seed(self._seed, self.name, self._boots)),
+                "FENCELINE_SEED": str(kernel_seed(self._seed, self.name, self._boot_count)),
             },
-            lambda: self._on_kernel_exit(self._boots),
+            lambda: self._on_kernel_exit(self._boot_count),
         )
         pid = self._kernel.pid
         assert pid is not None
         self._entry = self.context.journal.begin("process", pid=pid, start_time=process.start_time(pid), group=True)
         self.emit("power.on", stamp_ns)
-        self._poll_watchdog(self._boots)
+        self._poll_watchdog(self._boot_count)
 
     def _poll_watchdog(self, boot: int, had_fired: bool = False) -> None:
         """Check the console for softdog's message, and schedule the next check. This runs as a calendar job.
@@ -132,7 +133,7 @@ class VirtualMachine(MachineBase):
         If softdog fires while a program is working, the kernel hangs ("BUG: scheduling while atomic") instead of
         exiting. A machine that still runs one check after the message is reset.
         """
-        if boot != self._boots or self._kernel.client is None:
+        if boot != self._boot_count or self._kernel.client is None:
             return
         assert self._console_tail is not None
         fired = self._console_tail.contains(SOFTDOG_MESSAGE)
@@ -143,10 +144,9 @@ class VirtualMachine(MachineBase):
 
     def _reset_hung(self, boot: int) -> None:
         with self.lock:
-            if boot == self._boots and self._has_power():
-                with contextlib.suppress(
-                    FencelineError
-                ):  # if the start fails, the log already shows the machine as off
+            if boot == self._boot_count and self._has_power():
+                # If the start fails, the log already shows the machine as off.
+                with contextlib.suppress(FencelineError):
                     self.reset("watchdog")
 
     def _on_kernel_exit(self, boot: int) -> None:
@@ -155,7 +155,7 @@ class VirtualMachine(MachineBase):
 
     def _reap_kernel(self, boot: int) -> None:
         with self.lock:
-            if boot != self._boots or self._kernel.pid is None:
+            if boot != self._boot_count or self._kernel.pid is None:
                 return
             status = self._kernel.reap()
             self._lose_caches()
@@ -180,7 +180,7 @@ class VirtualMachine(MachineBase):
         """Discard unflushed writes, except for the sectors that happen to reach the disk."""
         survival_probability, self._survival_probability = self._survival_probability, 0.0
         sector_counts = [
-            disk.lose_cache(survival_probability, f"{self._seed} {self._boots}") for disk in self._kernel.disks()
+            disk.lose_cache(survival_probability, f"{self._seed} {self._boot_count}") for disk in self._kernel.disks()
         ]
         if survival_probability:
             lost, kept = (sum(counts) for counts in zip(*sector_counts, strict=True))
@@ -223,12 +223,12 @@ class VirtualMachine(MachineBase):
 
     def panic(self) -> None:
         self._require_running()
-        boot, self._is_panicking = self._boots, True
+        boot, self._is_panicking = self._boot_count, True
         with contextlib.suppress(FencelineError):  # a panicked kernel does not reply
             ConsoleSession(self.line).run("echo c >/proc/sysrq-trigger", within=_PANIC_TIMEOUT_S, check=False)
         with self.lock:
             self._is_panicking = False
-            if self._boots == boot and self._kernel.pid is not None:
+            if self._boot_count == boot and self._kernel.pid is not None:
                 self._record_power_off("panic", self._cut_power())
 
     def power(self) -> Power:
@@ -258,8 +258,8 @@ class VirtualDriver:
     #: Its guests boot in 0.5 s and would be back before Corosync missed them, so Pacemaker would fence them again.
     boot_time = 4.0
 
-    def __init__(self, context: DriverContext, kernel: VirtualKernel, seed: int = 0) -> None:
-        self._context, self._kernel, self._seed = context, kernel, seed
+    def __init__(self, context: DriverContext, kernel: VirtualKernel, random_seed: int = 0) -> None:
+        self._context, self._kernel, self._seed = context, kernel, random_seed
         self._machines: list[VirtualMachine] = []
         self._lines: dict[str, CommandChannel] = {}
         self._clock = cast(VirtualClock, context.clock)
@@ -268,23 +268,26 @@ class VirtualDriver:
         self._clock.calendar.listen(context.folder / "clock")
 
     def _report_burst(self, client: TimeTravelClient) -> None:
-        """Emit a burst event at most once a second, since a burst of 10 s is charged a hundred times."""
+        """Emit a ``burst`` event: a program in the guest computed for so long that the run may not be reproducible.
+
+        The event comes at most once a second, because a computation of 10 s is reported a hundred times.
+        """
         now = self._clock.now_ns()
         if now - self._last_burst_ns.get(client.name, -SECOND) >= SECOND:
             self._last_burst_ns[client.name] = now
             self._context.listener(client.name, "burst", now, {})
 
     def seed(self, seed: SeedDisk) -> None:
-        """Add the console shell to ``seed``."""
-        seed_shell(seed)
+        """Add the console shell to a node's seed disk."""
+        add_console_shell(seed)
 
     def session(self, node: str) -> ConsoleSession:
         """Return a session for ``node``, whose machine need not exist yet."""
         return ConsoleSession(self._lines.setdefault(node, CommandChannel(self._clock, node)))
 
     def create(self, spec: MachineSpec) -> VirtualMachine:
-        line = self._lines.setdefault(spec.name, CommandChannel(self._clock, spec.name))
-        machine = VirtualMachine(spec, self._context, self._kernel, len(self._machines) + 1, self._seed, line)
+        command_channel = self._lines.setdefault(spec.name, CommandChannel(self._clock, spec.name))
+        machine = VirtualMachine(spec, self._context, self._kernel, len(self._machines) + 1, self._seed, command_channel)
         self._machines.append(machine)
         return machine
 

@@ -42,8 +42,8 @@ TOOLS = {
 }
 SPACE_NEEDED = 4 * 2**30  # bytes: sources 1.7 GB unpacked, their package, and what is compiled
 _DRAFT_PREFIX = "building-"
-#: The time, host and user of the build feed the kernel's random numbers, so each build would produce a different trace
-#: (the kernel's Documentation/kbuild/reproducible-builds.rst).
+#: The time, host and user of the build feed the kernel's random numbers, so each build would simulate differently (the
+#: kernel's Documentation/kbuild/reproducible-builds.rst).
 _REPRODUCIBLE_BUILD = (
     "KBUILD_BUILD_TIMESTAMP=@0",
     "KBUILD_BUILD_USER=fenceline",
@@ -93,14 +93,14 @@ def _store() -> Path:
 def find_kernel() -> VirtualKernel | None:
     """Return the cached kernel of the current recipe. Of several source versions, return the one built last."""
     candidates = []
-    for record in _store().glob(f"*-{recipe_key()}/kernel.json"):
+    for metadata_file in _store().glob(f"*-{recipe_key()}/kernel.json"):
         try:
-            facts = json.loads(record.read_text())
-            is_incomplete = any(is_truncated(record.with_name(name)) for name in _OUTPUTS)
-            if is_incomplete or not has_sizes(record.parent, facts.get("sizes", {})):  # older kernels have no sizes
+            metadata = json.loads(metadata_file.read_text())
+            is_incomplete = any(is_truncated(metadata_file.with_name(name)) for name in _OUTPUTS)
+            if is_incomplete or not has_sizes(metadata_file.parent, metadata.get("sizes", {})):  # older kernels have no sizes
                 continue
             candidates.append(
-                (record.stat().st_mtime, VirtualKernel(record.with_name("linux"), facts["source"], facts["recipe"]))
+                (metadata_file.stat().st_mtime, VirtualKernel(metadata_file.with_name("linux"), metadata["source"], metadata["recipe"]))
             )
         except (OSError, ValueError, KeyError, AttributeError):
             continue
@@ -213,9 +213,9 @@ def fetch_source(work: Path, log: Path, progress: Callable[[str], None]) -> tupl
     progress("reading Debian's package list")
     options = private_apt(work, log)
     image = find_image()
-    series = _series(kernel_in(image).version if image else _candidate(options, "user-mode-linux"))
+    series = _series(kernel_in(image).version if image else _candidate_version(options, "user-mode-linux"))
     package = f"linux-source-{series}"
-    version = _candidate(options, package)
+    version = _candidate_version(options, package)
     if not version:
         raise KernelBuildError(
             f"can't build the virtual machines' kernel: Debian has no package {package} (any more), the sources of "
@@ -243,7 +243,7 @@ def _series(version: str) -> str:
     return match[0]
 
 
-def _candidate(options: list[str], package: str) -> str:
+def _candidate_version(options: list[str], package: str) -> str:
     """Return the version of ``package`` that apt would install, or an empty string."""
     policy = subprocess.run(["apt-cache", *options, "policy", package], capture_output=True, text=True)
     match = re.search(r"Candidate: (\d\S*)", policy.stdout)

@@ -24,6 +24,7 @@ class KernelProcess:
     """Starts and stops the kernel of one machine.
 
     Args:
+        calendar: The simulation's scheduler.
         number: The machine's number in the simulation.
         folder: The machine's private folder.
         console: The file that receives its console output.
@@ -134,11 +135,11 @@ class KernelProcess:
             raise HostError(f"can't start {self.binary}: {error.strerror}") from error
         child = self._process
 
-        def gone() -> None:
+        def on_disconnect() -> None:
             self.client = None
             on_exit()
 
-        self.client = self.calendar.start(self.number, self.name, gone, lambda: child.poll() is None, self.slowness)
+        self.client = self.calendar.start(self.number, self.name, on_disconnect, lambda: child.poll() is None, self.slowness)
         # Under seccomp, each address space of the guest is a child of the kernel's process.
         kernel = program_pid(child.pid)
         self.client.processes = lambda: [kernel, *process.children(kernel)]
@@ -152,8 +153,7 @@ class KernelProcess:
             self.client.slow(slowness)
 
     def power_off(self) -> None:
-        """Cut the power: kill the processes, remove the machine from the calendar and unplug its devices.
-        Idempotent."""
+        """Cut the power: kill the processes, remove the machine from the calendar, unplug its devices. Idempotent."""
         child, self._process = self._process, None
         if child is not None:
             process.kill_group(child.pid)
@@ -183,10 +183,6 @@ class KernelProcess:
         for device in self.devices:
             device.unplug()
         return status
-
-    def cards(self) -> list[NetworkCard]:
-        """Return its network cards."""
-        return [device for device in self.devices if isinstance(device, NetworkCard)]
 
     def disks(self) -> list[Disk]:
         """Return its disks in order."""

@@ -1,4 +1,6 @@
-"""The calendar's side of User-Mode Linux's time-travel protocol (``time-travel=ext:NUMBER:SOCKET``).
+"""The scheduler's side of User-Mode Linux's time-travel protocol (``time-travel=ext:NUMBER:SOCKET``).
+
+The scheduler (``Calendar``) lets a kernel run with a RUN message. The kernel's *turn* lasts until it sends WAIT.
 
 This is the shared-memory variant, defined in include/uapi/linux/um_timetravel.h of Linux 6.11 or later. Each kernel has
 its own shared memory and believes that it is the only client, so several can run in parallel, each at its own time.
@@ -18,7 +20,8 @@ from fenceline.core.errors import MachineError
 # enum um_timetravel_ops
 ACK, START, REQUEST, WAIT, GET, UPDATE, RUN, FREE_UNTIL, GET_TOD, BROADCAST = range(10)
 MESSAGE = struct.Struct("<IIQ")  # struct um_timetravel_msg: op, seq, time
-# struct um_timetravel_schedshm: the header's 8-byte words, the running client's 2-byte id, then the clients
+# struct um_timetravel_schedshm: a header, then one block per client. A name that ends in _WORD is an index into the
+# memory as 8-byte words. _RUNNING_HALF, the running client's id, is an index into it as 2-byte words.
 _VERSION = 2
 FREE_UNTIL_WORD, NOW_WORD, _RUNNING_HALF = 1, 2, 12
 _HEADER_BYTES, _CLIENT_BYTES = 4096, 128
@@ -52,7 +55,7 @@ class TimeTravelClient:
         self.is_waiting = self.is_paused = self.has_hung_up = self.had_cpu_burst = False
         self.local = began  # its own time, which may be ahead of the calendar
         self.earliest = 0  # the end of its last pause; it does not run earlier
-        self.runs = 0
+        self.runs = 0  # the number of RUN messages so far
         self.rank = 0  # its order among machines that are due at the same instant
         self.deferred_jobs: list[tuple[int, Job]] = []  # (time, job) scheduled during the current turn
         self.interrupts: list[Job] = []  # to deliver at its next turn
@@ -87,8 +90,7 @@ class TimeTravelClient:
         send_message()
 
     def begin_turn(self, when: int, free_until: int, busy_until: int) -> None:
-        """Set the time to ``when``. The machine may run until ``free_until``, or until ``busy_until`` while it is
-        busy."""
+        """Set the time to ``when``. The machine may run until ``free_until``, or until ``busy_until`` if it is busy."""
         words = self.words
         words[NOW_WORD], words[FREE_UNTIL_WORD], words[BUSY_UNTIL_WORD] = when, free_until, busy_until
         self._halves[_RUNNING_HALF] = _KERNEL
@@ -126,7 +128,7 @@ class TimeTravelClient:
         complete_length = len(data) - len(data) % MESSAGE.size
         self._rest = data[complete_length:]
         for op, seq, value in MESSAGE.iter_unpack(data[:complete_length]):
-            self._message(op, seq, value)
+            self._handle_message(op, seq, value)
 
     def close(self) -> None:
         """Release the connection and the shared memory after a power-off."""
@@ -137,7 +139,7 @@ class TimeTravelClient:
         self._memory.close()
         os.close(self._memfd)
 
-    def _message(self, op: int, seq: int, value: int) -> None:
+    def _handle_message(self, op: int, seq: int, value: int) -> None:
         words, reply = self.words, 0
         if op == ACK:
             return

@@ -1,8 +1,8 @@
-"""The virtual time that work costs. Without these costs a simulated CPU is infinitely fast, and only waiting takes
-time.
+"""The virtual time that a simulated machine's work costs.
 
-The costs are boot parameters of the kernel (``kernel/patches``, 0001), which charges them where the work is done, so
-they are the same in every run. A node's ``cpu_slowdown`` multiplies them.
+Without these costs its CPU is infinitely fast, and only waiting takes time. The costs are boot parameters of the kernel
+(``kernel/patches``, 0001), which charges them where the work is done, so they are the same in every run. A node's
+``slowness`` multiplies them.
 """
 
 from __future__ import annotations

@@ -9,8 +9,8 @@ from typing import ClassVar
 from fenceline.machines.virtual.calendar import Calendar
 from fenceline.machines.virtual.devices.vhost import Device
 
-_RECEIVE, _SEND = 0, 1
-_LATENCY = 10_000  # ns either way
+_RECEIVE, _SEND = 0, 1  # the rings, named from the guest's side
+_LATENCY_NS = 10_000  # in either direction
 
 
 class Console(Device):
@@ -30,7 +30,7 @@ class Console(Device):
             return
         self.calendar.record_traffic(data)
         self._waiting += data
-        self.calendar.after(_LATENCY, self._flush)
+        self.calendar.after(_LATENCY_NS, self._flush)
 
     def unplugged(self) -> None:
         self._waiting = b""
@@ -38,14 +38,14 @@ class Console(Device):
     def kicked(self, ring: int) -> None:
         if ring == _RECEIVE:
             if self._waiting:
-                self.after(_LATENCY, self._flush)
+                self.after(_LATENCY_NS, self._flush)
             return
         send_ring, chunks = self.rings[_SEND], []
         while (taken := self.take(send_ring)) is not None:
             head, chain = taken
             chunks.append(self.gather(chain))
             self.give(send_ring, head, 0)
-        self.after(_LATENCY, lambda: self._deliver_output(b"".join(chunks)))
+        self.after(_LATENCY_NS, lambda: self._deliver_output(b"".join(chunks)))
 
     def _deliver_output(self, data: bytes) -> None:
         self.call(_SEND)

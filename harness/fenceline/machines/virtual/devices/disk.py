@@ -16,9 +16,9 @@ from fenceline.machines.virtual.devices.vhost import Buffer, Device
 SECTOR = 512  # bytes
 # VIRTIO_BLK_F_: SEG_MAX, BLK_SIZE, FLUSH
 _FEATURES = sum(1 << bit for bit in (2, 6, 9))
-_READ, _WRITE, _FLUSH, _IDENTIFY = 0, 1, 4, 8
-_OK, _IO_ERROR, _UNSUPPORTED = 0, 1, 2
-_SEGMENTS = 126
+_READ, _WRITE, _FLUSH, _IDENTIFY = 0, 1, 4, 8  # request types, VIRTIO_BLK_T_
+_OK, _IO_ERROR, _UNSUPPORTED = 0, 1, 2  # results, VIRTIO_BLK_S_
+_MAX_SEGMENTS = 126  # data buffers in one request
 CACHE_BYTES = 32 * 2**20  # writes beyond this push the oldest cached data to the medium
 
 
@@ -107,7 +107,7 @@ class Disk(Device):
 
     def config(self) -> bytes:
         # struct virtio_blk_config: capacity, size_max, seg_max, geometry, blk_size
-        return struct.pack("<QIIHBBI", self.medium.size // SECTOR, 0, _SEGMENTS, 0, 0, 0, SECTOR)
+        return struct.pack("<QIIHBBI", self.medium.size // SECTOR, 0, _MAX_SEGMENTS, 0, 0, 0, SECTOR)
 
     def unplugged(self) -> None:
         self._busy_until = 0
@@ -127,8 +127,9 @@ class Disk(Device):
         now = self.calendar.now
         for head, chain in requests:
             self.requests += 1
-            kind, _, sector = struct.unpack("<IIQ", self.require_memory[chain[0][0] : chain[0][0] + 16])
-            body, status_offset = chain[1:-1], chain[-1][0]
+            # A request is a header (type, reserved, sector), the data buffers, and one byte for the status.
+            header_offset, body, status_offset = chain[0][0], chain[1:-1], chain[-1][0]
+            kind, _, sector = struct.unpack("<IIQ", self.require_memory[header_offset : header_offset + 16])
             length = sum(size for _, size, _ in body)
             cost = self.flush_latency if kind == _FLUSH else self.latency + length * self.ns_per_byte
             self._busy_until = max(now, self._busy_until) + cost
@@ -151,14 +152,11 @@ class Disk(Device):
         """Execute a request. Return its status and the number of bytes written to the guest's memory."""
         offset = sector * SECTOR
         length = sum(size for _, size, _ in body)
-        if kind in (_READ, _WRITE) and (
-            offset + length > self.medium.size
-            or (
-                self.bad_sectors
-                and any(number in self.bad_sectors for number in range(sector, sector + -(-length // SECTOR)))
-            )
-        ):
-            return _IO_ERROR, 0
+        if kind in (_READ, _WRITE):
+            sectors = range(sector, sector + (length + SECTOR - 1) // SECTOR)
+            has_bad_sector = bool(self.bad_sectors) and any(number in self.bad_sectors for number in sectors)
+            if offset + length > self.medium.size or has_bad_sector:
+                return _IO_ERROR, 0
         if kind == _READ:
             return _OK, self.scatter(body, self.medium.read(offset, length))
         if kind == _WRITE:

@@ -1,8 +1,8 @@
 """The vhost-user protocol, which connects a User-Mode Linux kernel (``virtio_uml.device=SOCKET:ID``) to a device.
 
 A device listens on a socket. The kernel connects at boot, shares its memory, and then sends a "kick" message whenever a
-ring has new requests. The device acknowledges the kick within the kernel's turn, but only schedules the work as a
-calendar job, one latency later. That job sends the interrupt (a "call").
+ring has new requests. The device acknowledges the kick at once, while the kernel runs. It schedules the work for later,
+as a job of the ``Calendar``, the simulation's scheduler. That job sends the interrupt (a "call").
 
 See QEMU's docs/interop/vhost-user.rst, and the virtio specification 1.2, 2.7 "Split Virtqueues".
 """
@@ -31,13 +31,13 @@ _SET_BACKEND_REQ_FD, _GET_CONFIG, _SET_CONFIG, _VRING_KICK = 21, 24, 25, 35
 # VhostUserBackendRequest
 _CONFIG_CHANGED, _VRING_CALL = 2, 4
 _HEADER = struct.Struct("<III")  # request, flags, size of what follows
-_VERSION, _IS_REPLY, _NEEDS_REPLY = 1, 4, 8
+_VERSION, _IS_REPLY, _NEEDS_REPLY = 1, 4, 8  # flags of the header
 _VERSION_1, _PROTOCOL = 1 << 32, 1 << 30  # VIRTIO_F_VERSION_1, VHOST_USER_F_PROTOCOL_FEATURES
 #: REPLY_ACK, BACKEND_REQ, CONFIG and INBAND_NOTIFICATIONS, all of which time-travel requires.
 _PROTOCOL_FEATURES = 1 << 3 | 1 << 5 | 1 << 9 | 1 << 14
 _DESCRIPTOR = struct.Struct("<QIHH")  # address, length, flags, next
-_NEXT, _WRITABLE, _INDIRECT = 1, 2, 4
-_NO_INTERRUPT = 1
+_NEXT, _WRITABLE, _INDIRECT = 1, 2, 4  # flags of a descriptor
+_NO_INTERRUPT = 1  # a flag of the available ring
 _REPLY_TIMEOUT = struct.pack("ll", 1, 0)  # struct timeval: 1 s
 _IGNORED_REQUESTS = frozenset((_SET_OWNER, _RESET_OWNER, _SET_VRING_KICK, _SET_VRING_CALL, _SET_VRING_ERR, _SET_CONFIG))
 
@@ -54,7 +54,7 @@ class Ring:
     available: int = 0
     used: int = 0
     taken: int = 0  # the index into the available ring, modulo 2**16
-    given: int = 0
+    given: int = 0  # the index into the used ring, modulo 2**16
     enabled: bool = False
     called_after: int | None = None  # the machine's run count at the last interrupt
 
@@ -79,7 +79,7 @@ class Device:
         self._connection: socket.socket | None = None
         self._backend: socket.socket | None = None
         self._is_set_up = False
-        self._rest, self._descriptors = b"", list[int]()
+        self._rest, self._descriptors = b"", list[int]()  # an incomplete message, and received file descriptors
         self._listener = socket.socket(socket.AF_UNIX, socket.SOCK_STREAM)
         self._listener.bind(str(path))
         self._listener.listen(1)
@@ -113,7 +113,7 @@ class Device:
     def take(self, ring: Ring) -> tuple[int, list[Buffer]] | None:
         """Return the head and the buffers of the next available descriptor chain, or None."""
         memory = self.require_memory
-        position = ring.available
+        position = ring.available  # 16-bit words: flags, the guest's index, then the heads of the chains
         if int.from_bytes(memory[position + 2 : position + 4], "little") == ring.taken:
             return None
         position += 4 + 2 * (ring.taken % ring.size)
@@ -129,11 +129,12 @@ class Device:
             if not flags & _NEXT:
                 return head, chain
             if len(chain) > 0x10000:
-                raise MachineError(f"the guest at {self.name} made a descriptor chain without an end")
+                raise MachineError(f"the guest at {self.name} made an endless descriptor chain")
             number = next_number
 
     def give(self, ring: Ring, head: int, length: int) -> None:
         """Return the chain ``head`` to the guest, with ``length`` bytes written to it."""
+        # The used ring: 16-bit flags, the device's 16-bit index, then entries of (head, length).
         struct.pack_into("<II", self.require_memory, ring.used + 4 + 8 * (ring.given % ring.size), head, length)
         ring.given = (ring.given + 1) & 0xFFFF
         struct.pack_into("<H", self.require_memory, ring.used + 2, ring.given)
@@ -162,11 +163,11 @@ class Device:
         """Schedule ``job`` in ``delay`` ns. It is skipped if the machine has been unplugged by then."""
         generation = self.generation
 
-        def do() -> None:
+        def run_if_still_plugged() -> None:
             if generation == self.generation and self.memory is not None:
                 job()
 
-        self.calendar.after(delay, do)
+        self.calendar.after(delay, run_if_still_plugged)
 
     def gather(self, chain: list[Buffer]) -> bytes:
         """Return the data that the guest wrote into ``chain``."""
@@ -237,7 +238,7 @@ class Device:
                 self._descriptors += descriptors
         except ConnectionError:
             data = b""
-        # the kernel has exited. The host's timing decides when this is seen, so the machine does the unplugging
+        # The kernel has exited. The host's timing decides when this is seen, so the machine unplugs the device later.
         if not data:
             self.calendar.unwatch(self._connection)
             return
@@ -307,14 +308,14 @@ class Device:
     def _map_memory(self, payload: bytes) -> None:
         count = int.from_bytes(payload[:4], "little")
         if count != 1 or not self._descriptors:
-            raise MachineError(f"the guest at {self.name} has memory in {count} parts, not in one; give it less")
-        guest, size, _, offset = struct.unpack_from("<QQQQ", payload, 8)
+            raise MachineError(f"the guest at {self.name} has {count} memory regions, but only one is supported; give it less memory")
+        guest_address, size, _, offset = struct.unpack_from("<QQQQ", payload, 8)
         fd = self._descriptors.pop(0)
         try:
             self.memory = mmap.mmap(fd, size + offset)
         finally:
             os.close(fd)
-        self._offset = offset - guest
+        self._offset = offset - guest_address
 
     def _notify_kernel(self, request: int, payload: bytes) -> None:
         """Send the kernel a backend request, and wait for its acknowledgement."""

@@ -21,13 +21,8 @@ class PcapFile:
     """
 
     def __init__(self, calendar: Calendar, switch: Switch, path: Path, snap_length: int, size: int) -> None:
-        self._calendar, self._switch, self._path, self._snap_length, self._size = (
-            calendar,
-            switch,
-            path,
-            snap_length,
-            size,
-        )
+        self._calendar, self._switch, self._path = calendar, switch, path
+        self._snap_length, self._size = snap_length, size
         self._number = 0
         self._error: OSError | None = None
         path.parent.mkdir(parents=True, exist_ok=True)
@@ -36,6 +31,7 @@ class PcapFile:
 
     def _open(self) -> None:
         self._file = self._path.with_name(f"{self._path.name}{self._number % 2}").open("wb")
+        # magic number, version 2.4, two reserved fields, snap length, link type
         self._file.write(struct.pack("<IHHiIII", _MAGIC_NS, 2, 4, 0, 0, self._snap_length, _ETHERNET))
 
     def _write_frame(self, port: Port, frame: Frame) -> None:

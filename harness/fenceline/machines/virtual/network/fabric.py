@@ -1,4 +1,4 @@
-"""The simulated fabric: its switches, and the harness's hosts on them. It needs no namespace and no root."""
+"""A cluster's simulated networks (its fabric): switches, and the harness's hosts on them. They need no root."""
 
 from __future__ import annotations
 
@@ -9,6 +9,7 @@ from pathlib import Path
 
 from fenceline.core.clock import SECOND
 from fenceline.core.errors import HostError
+from fenceline.machines.network import frame_layout as layout
 from fenceline.machines.network.sockets import FrameFilter
 from fenceline.machines.virtual.clock import VirtualClock
 from fenceline.machines.virtual.network.capture import PcapFile
@@ -24,6 +25,7 @@ from fenceline.model.topology_fields import LinkQuality
 
 _ARP_RETRY_S = 0.1
 _MIN_NODES_FOR_PARALLEL = 12  # fewer machines are seldom busy at the same time
+_ARP_REQUEST_HEADER = bytes.fromhex("0001 0800 06 04 0001")  # Ethernet, IPv4, their address lengths, request
 
 
 class VirtualFabric(SwitchRules):
@@ -41,14 +43,14 @@ class VirtualFabric(SwitchRules):
         self.hosts: dict[str, Host] = {}
         self.routers: dict[str, Host] = {}
         for number, (network, settings) in enumerate(topology.networks.items()):
-            line = settings.link_quality or LinkQuality()
+            quality = settings.link_quality or LinkQuality()
             self.switches[network] = Switch(
                 calendar,
                 network,
                 seed,
-                round(line.jitter * SECOND),
-                round(line.latency * SECOND),
-                8 * SECOND / line.bandwidth,
+                jitter=round(quality.jitter * SECOND),
+                latency=round(quality.latency * SECOND),
+                ns_per_byte=8 * SECOND / quality.bandwidth,
             )
             addresses = []
             if settings.role in ("management", "service"):
@@ -68,8 +70,10 @@ class VirtualFabric(SwitchRules):
 
     def create(self) -> None:
         """Begin the simulation."""
-        configured = self.topology.parallel_machines
-        self.clock.pin_cpus(len(self.topology.nodes) >= _MIN_NODES_FOR_PARALLEL if configured is None else configured)
+        in_parallel = self.topology.parallel_machines
+        if in_parallel is None:
+            in_parallel = len(self.topology.nodes) >= _MIN_NODES_FOR_PARALLEL
+        self.clock.pin_cpus(in_parallel)
 
     def close(self) -> None:
         """End the simulation. This is the last step of a cluster's teardown. Idempotent."""
@@ -134,25 +138,25 @@ class VirtualFabric(SwitchRules):
         replies: list[bool] = []
         changed = threading.Condition()
 
-        def answer(port: Port, frame: Frame) -> None:
+        def on_arrival(port: Port, frame: Frame) -> None:
             data = frame.data
-            if port is host and frame.ethertype == 0x0806 and data[21] == 2 and data[28:32] == node_address.packed:
+            is_arp_reply = port is host and data[layout.ETHERTYPE] == layout.ARP and data[21] == 2
+            if is_arp_reply and data[layout.ARP_SENDER_IP] == node_address.packed:
                 replies.append(True)
 
         switch, host = self.switches[network], self.hosts[network]
-        # An ARP probe (RFC 5227), with the sender address 0.0.0.0.
-        probe = (
-            b"\xff" * 6 + host.mac + bytes.fromhex("08060001080006040001") + host.mac + bytes(10) + node_address.packed
-        )
-        switch.arrivals.append(answer)
+        # An ARP probe (RFC 5227): the sender's IP address and the target's MAC address are zero.
+        ethernet_header = b"\xff" * 6 + host.mac + layout.ARP
+        probe = ethernet_header + _ARP_REQUEST_HEADER + host.mac + bytes(4 + 6) + node_address.packed
+        switch.arrivals.append(on_arrival)
         end = self.clock.now() + within
         try:
             while not replies and (remaining_s := end - self.clock.now()) > 0:
-                switch.send(host, Frame(probe.ljust(60, b"\0")))
+                switch.send(host, Frame(probe.ljust(layout.MIN_FRAME_BYTES, b"\0")))
                 with changed:
                     self.clock.wait(changed, min(_ARP_RETRY_S, remaining_s))
         finally:
-            switch.arrivals.remove(answer)
+            switch.arrivals.remove(on_arrival)
         return bool(replies)
 
 
@@ -171,7 +175,7 @@ class VirtualRouter:
 
     def flush_neighbours(self) -> None:
         for host in self._fabric.routers.values():
-            host.forget()
+            host.flush_neighbours()
 
     def close(self) -> None:
         """Do nothing: the router holds no resources."""

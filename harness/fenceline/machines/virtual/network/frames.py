@@ -5,9 +5,11 @@ from __future__ import annotations
 import struct
 from dataclasses import dataclass, replace
 
+from fenceline.machines.network.frame_layout import ETHERNET_HEADER_BYTES
+
 #: struct virtio_net_hdr_v1: flags, gso_type, hdr_len, gso_size, csum_start, csum_offset, num_buffers
 HEADER = struct.Struct("<BBHHHHH")
-_NEEDS_CHECKSUM, _CHECKSUM_IS_GOOD = 1, 2
+_NEEDS_CHECKSUM = 1  # VIRTIO_NET_HDR_F_NEEDS_CSUM
 NO_HEADER = bytes(HEADER.size)
 
 
@@ -54,9 +56,9 @@ class Frame:
     @property
     def packet_length(self) -> int:
         """The packet's length in bytes with its IP header, or with segmentation offload that of the longest segment."""
-        total_length = len(self.data) - 14
-        _, gso_type, headers, segment, _, _, _ = HEADER.unpack(self.header)
-        return min(total_length, headers - 14 + segment) if gso_type else total_length
+        total_length = len(self.data) - ETHERNET_HEADER_BYTES
+        _, gso_type, header_bytes, segment_bytes, _, _, _ = HEADER.unpack(self.header)
+        return min(total_length, header_bytes - ETHERNET_HEADER_BYTES + segment_bytes) if gso_type else total_length
 
     def with_checksum(self) -> Frame:
         """Return the frame with its offloaded checksum filled in."""
@@ -78,8 +80,8 @@ class Frame:
         The virtio header does not mark the frame, so the receiver must detect the error by its checksum.
         """
         data = bytearray(self.with_checksum().data)
-        if len(data) <= 14:
+        if len(data) <= ETHERNET_HEADER_BYTES:
             return self
-        position = 14 + bit // 8 % (len(data) - 14)
+        position = ETHERNET_HEADER_BYTES + bit // 8 % (len(data) - ETHERNET_HEADER_BYTES)
         data[position] ^= 1 << bit % 8
         return Frame(bytes(data), b"\0" + self.header[1:])

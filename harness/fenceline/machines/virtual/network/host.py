@@ -1,8 +1,8 @@
 """A minimal IPv4 stack for the harness's end of a simulated network, where clients and BMCs live.
 
-It implements ARP, ICMP echo, UDP, and TCP through ``tcp``, without routing or fragments. Its ARP cache behaves like the
-real fabric's (see ``Fabric``). An entry that was not confirmed for 2 s is probed every 100 ms, and dropped after three
-unanswered probes. An announcement takes effect at once.
+It implements ARP, ICMP echo, UDP, and TCP through ``tcp``, without routing or fragments. Its ARP cache behaves as in
+the real-time drivers (see ``Fabric``). An entry that was not confirmed for 2 s is probed every 100 ms, and dropped
+after three unanswered probes. A gratuitous ARP takes effect at once.
 """
 
 from __future__ import annotations
@@ -12,6 +12,7 @@ from collections.abc import Callable
 from dataclasses import dataclass, field
 from socket import inet_aton, inet_ntoa
 
+from fenceline.machines.network import frame_layout as layout
 from fenceline.machines.network.measurement import BROADCAST
 from fenceline.machines.virtual.calendar import Calendar
 from fenceline.machines.virtual.network.frames import Frame, checksum
@@ -24,6 +25,7 @@ ARP_RETRY_NS = 100_000_000
 _ARP_ATTEMPTS = 3
 _MAX_UNRESOLVED = 3  # packets queued until a neighbour is resolved, like Linux's former unres_qlen
 _ARP_REQUEST, _ARP_REPLY = 1, 2
+_FIRST_PORT, _PORT_COUNT = 32768, 28232  # Linux's default range of ephemeral ports
 
 #: Called with (source address, source port, data).
 DatagramHandler = Callable[[str, int, bytes], None]
@@ -36,7 +38,7 @@ class Neighbour:
     mac: bytes | None = None
     confirmed: int = 0  # the time of the last confirmation, in ns
     unanswered: int = 0  # consecutive requests without a reply
-    waiting: list[bytes] = field(default_factory=list)
+    waiting: list[bytes] = field(default_factory=list)  # packets to send once ``mac`` is known
 
 
 class Host(Port):
@@ -57,7 +59,7 @@ class Host(Port):
         self.segments: dict[tuple[str, int, str, int], Callable[[bytes], None]] = {}  # TCP handlers by connection
         self._datagrams: dict[tuple[str, int], DatagramHandler] = {}
         self._identification = 0
-        self._next_port = 32768
+        self._next_port = _FIRST_PORT
         switch.plug_in(self)
 
     def listen(self, address: str, port: int, handler: DatagramHandler) -> None:
@@ -70,28 +72,28 @@ class Host(Port):
 
     def new_port(self) -> int:
         """Return an ephemeral port. Ports are assigned in sequence, which keeps runs deterministic."""
-        self._next_port = 32768 + (self._next_port + 1 - 32768) % 28232
+        self._next_port = _FIRST_PORT + (self._next_port + 1 - _FIRST_PORT) % _PORT_COUNT
         return self._next_port
 
     def send_datagram(self, source: str, source_port: int, target: str, port: int, data: bytes) -> None:
         """Send a UDP datagram."""
         body = struct.pack("!HHHH", source_port, port, 8 + len(data), 0) + data
-        value = checksum(pseudo_header(source, target, UDP, len(body)) + body) or 0xFFFF
-        self.send(source, target, UDP, body[:6] + value.to_bytes(2, "big") + body[8:])
+        udp_checksum = checksum(pseudo_header(source, target, UDP, len(body)) + body) or 0xFFFF
+        self.send(source, target, UDP, body[:6] + udp_checksum.to_bytes(2, "big") + body[8:])
 
     def send(self, source: str, target: str, protocol: int, body: bytes) -> None:
         """Send an IPv4 packet, and resolve the neighbour first if necessary."""
         self._identification = (self._identification + 1) & 0xFFFF
         header = struct.pack(
             "!BBHHHBBH4s4s",
-            0x45,
-            0,
-            20 + len(body),
+            0x45,  # version 4, a header of 5 words
+            0,  # type of service
+            layout.IP_HEADER_BYTES + len(body),
             self._identification,
-            0x4000,
-            64,
+            0x4000,  # don't fragment
+            64,  # time to live
             protocol,
-            0,
+            0,  # the checksum, which is filled in below
             inet_aton(source),
             inet_aton(target),
         )
@@ -108,9 +110,9 @@ class Host(Port):
             return
         if not self.sticky and not neighbour.unanswered and self.calendar.now - neighbour.confirmed > REACHABLE_NS:
             self._resolve(target)
-        self._emit(neighbour.mac, b"\x08\x00", packet)
+        self._emit(neighbour.mac, layout.IPV4, packet)
 
-    def forget(self) -> None:
+    def flush_neighbours(self) -> None:
         """Empty the ARP cache."""
         self.neighbours.clear()
 
@@ -125,7 +127,7 @@ class Host(Port):
             # Drop the entry and its queued packets. The next packet starts again.
             self.neighbours[target] = Neighbour()
             return
-        self._emit(BROADCAST, b"\x08\x06", _arp(_ARP_REQUEST, self.mac, self.addresses[0], bytes(6), target))
+        self._emit(BROADCAST, layout.ARP, _arp(_ARP_REQUEST, self.mac, self.addresses[0], bytes(6), target))
         self.calendar.after(
             ARP_RETRY_NS,
             lambda: (
@@ -140,28 +142,29 @@ class Host(Port):
         neighbour.mac, neighbour.confirmed, neighbour.unanswered = mac, self.calendar.now, 0
         waiting, neighbour.waiting = neighbour.waiting, []
         for packet in waiting:
-            self._emit(mac, b"\x08\x00", packet)
+            self._emit(mac, layout.IPV4, packet)
 
     def _emit(self, target: bytes, ethertype: bytes, packet: bytes) -> None:
-        self.switch.send(self, Frame((target + self.mac + ethertype + packet).ljust(60, b"\0")))
+        self.switch.send(self, Frame((target + self.mac + ethertype + packet).ljust(layout.MIN_FRAME_BYTES, b"\0")))
 
     # Input
 
     def deliver(self, frame: Frame) -> None:
-        if frame.ethertype == 0x0806 and len(frame.data) >= 42:
+        ethertype, packet_length = frame.data[layout.ETHERTYPE], len(frame.data) - layout.ETHERNET_HEADER_BYTES
+        if ethertype == layout.ARP and len(frame.data) >= layout.ARP_FRAME_BYTES:
             self._handle_arp(frame.data)
-        elif frame.ethertype == 0x0800 and frame.target == self.mac and len(frame.data) >= 34:
-            self._handle_packet(frame.with_checksum().data[14:], frame.source)
+        elif ethertype == layout.IPV4 and frame.target == self.mac and packet_length >= layout.IP_HEADER_BYTES:
+            self._handle_packet(frame.with_checksum().data[layout.ETHERNET_HEADER_BYTES :], frame.source)
 
     def _handle_arp(self, data: bytes) -> None:
         operation, mac, sender, _, target = struct.unpack("!H6s4s6s4s", data[20:42])
         sender_ip, target_ip = inet_ntoa(sender), inet_ntoa(target)
-        if sender != bytes(4):
+        if sender != bytes(4):  # an ARP probe has no sender address to learn
             if operation == _ARP_REQUEST and target_ip in self.addresses:
                 self.neighbours.setdefault(sender_ip, Neighbour())
             self._learn(sender_ip, mac)
         if operation == _ARP_REQUEST and target_ip in self.addresses and sender_ip not in self.addresses:
-            self._emit(mac, b"\x08\x06", _arp(_ARP_REPLY, self.mac, target_ip, mac, sender_ip))
+            self._emit(mac, layout.ARP, _arp(_ARP_REPLY, self.mac, target_ip, mac, sender_ip))
 
     def _handle_packet(self, packet: bytes, mac: bytes) -> None:
         header_length, total = (packet[0] & 15) * 4, int.from_bytes(packet[2:4], "big")
@@ -187,7 +190,7 @@ class Host(Port):
                 handler(body)
             else:
                 self._send_reset(target, port, source, source_port, body)
-        elif protocol == ICMP and body[:1] == b"\x08":
+        elif protocol == ICMP and body[:1] == b"\x08":  # an echo request
             reply = b"\0\0\0\0" + body[4:]
             self.send(target, source, ICMP, reply[:2] + checksum(reply).to_bytes(2, "big") + reply[4:])
 
@@ -207,8 +210,8 @@ class Host(Port):
             self.send(address, peer, TCP, segment(address, port, peer, peer_port, RST | ACK, 0, next_sequence))
 
     def _handle_datagram(self, source: str, target: str, body: bytes) -> None:
-        source_port, port, length, value = struct.unpack_from("!HHHH", body)
-        if value and checksum(pseudo_header(source, target, UDP, len(body)) + body):
+        source_port, port, length, udp_checksum = struct.unpack_from("!HHHH", body)
+        if udp_checksum and checksum(pseudo_header(source, target, UDP, len(body)) + body):
             return
         handler = self._datagrams.get((target, port))
         if handler is not None:
@@ -234,17 +237,17 @@ def segment(
             port,
             sequence % 2**32,
             acknowledged % 2**32,
-            5 + len(options) // 4 << 4,
+            (5 + len(options) // 4) << 4,  # the header's length in words
             flags,
-            0xFFFF,
-            0,
-            0,
+            0xFFFF,  # window
+            0,  # the checksum, which is filled in below
+            0,  # urgent pointer
         )
         + options
         + data
     )
-    value = checksum(pseudo_header(source, target, TCP, len(body)) + body)
-    return body[:16] + value.to_bytes(2, "big") + body[18:]
+    tcp_checksum = checksum(pseudo_header(source, target, TCP, len(body)) + body)
+    return body[:16] + tcp_checksum.to_bytes(2, "big") + body[18:]
 
 
 def pseudo_header(source: str, target: str, protocol: int, length: int) -> bytes:

@@ -7,6 +7,7 @@ from collections import deque
 from pathlib import Path
 from typing import ClassVar
 
+from fenceline.machines.network.frame_layout import ETHERNET_HEADER_BYTES
 from fenceline.machines.virtual.calendar import Calendar
 from fenceline.machines.virtual.devices.vhost import Device
 from fenceline.machines.virtual.network.frames import HEADER, Frame
@@ -23,8 +24,7 @@ CARRIER_DELAY = 300_000_000
 
 
 class NetworkCard(Device, Port):
-    """A card with the address ``mac``. ``is_up`` is the state of its cable, which the guest sees after a short
-    delay."""
+    """A card with the address ``mac``. ``is_up`` is the state of its cable, which the guest sees after a delay."""
 
     virtio_id: ClassVar[int] = 1
     ring_count: ClassVar[int] = 2
@@ -32,7 +32,7 @@ class NetworkCard(Device, Port):
 
     def __init__(self, calendar: Calendar, name: str, path: Path, switch: Switch, mac: str) -> None:
         self.mac = bytes.fromhex(mac.replace(":", ""))
-        self.lost = 0
+        self.lost = 0  # frames dropped because the guest had no receive buffers
         self._has_carrier = True  # the state last reported to the guest
         self._changes = 0
         self._waiting: deque[Frame] = deque()
@@ -75,7 +75,7 @@ class NetworkCard(Device, Port):
             head, chain = taken
             data = self.gather(chain)
             self.give(send_ring, head, 0)
-            if len(data) > HEADER.size + 14:
+            if len(data) > HEADER.size + ETHERNET_HEADER_BYTES:
                 frames.append(Frame(data[HEADER.size :], data[: HEADER.size]))
         # Defer sending: the guest may be ahead of the calendar, and its cable or power may be cut before that time.
         self.after(0, lambda: self._send(frames))
@@ -108,8 +108,8 @@ class NetworkCard(Device, Port):
     def _put(self, frame: Frame) -> bool:
         """Write one frame into as many receive buffers as it needs. Return False if there are too few."""
         ring = self.rings[_RECEIVE]
-        before, used = ring.taken, []
-        rest = frame.header[:10] + b"\1\0" + frame.data
+        before, used = ring.taken, []  # used: (head of the chain, bytes written, offset of its first buffer)
+        rest = frame.header[:10] + b"\1\0" + frame.data  # the header's last field, num_buffers, starts as 1
         while rest:
             taken = self.take(ring)
             if taken is None:
@@ -119,7 +119,7 @@ class NetworkCard(Device, Port):
             written = self.scatter(chain, rest)
             rest = rest[written:]
             used.append((head, written, chain[0][0]))
-        if len(used) > 1:  # num_buffers
+        if len(used) > 1:  # correct num_buffers
             struct.pack_into("<H", self.require_memory, used[0][2] + 10, len(used))
         for head, written, _ in used:
             self.give(ring, head, written)

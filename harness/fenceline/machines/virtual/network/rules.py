@@ -9,6 +9,7 @@ from functools import partial
 
 from fenceline.core.clock import SECOND
 from fenceline.core.errors import HostError
+from fenceline.machines.network import frame_layout as layout
 from fenceline.machines.network.measurement import MARKER_ETHERTYPE, Watch, mac_bytes
 from fenceline.machines.network.packets import Drop, Shaping
 from fenceline.machines.virtual.clock import VirtualClock
@@ -26,8 +27,10 @@ def _matches(drop: Drop, frame: Frame) -> bool:
 
 
 class SwitchRules:
-    """The mixin of ``VirtualFabric`` that manages rules. The first word of a rule's name is the name of its rule
-    set."""
+    """The mixin of ``VirtualFabric`` that manages rules.
+
+    The first word of a rule's name is the name of its rule set.
+    """
 
     clock: VirtualClock
     switches: dict[str, Switch]
@@ -138,22 +141,22 @@ class SwitchRules:
         cables = {self.tap(*key): card for key, card in self.cards.items()}
         watched_cards = [cables[watch.tap] for watch in watches]
 
-        def seen(port: Port, frame: Frame) -> None:
+        def count_frame(port: Port, frame: Frame) -> None:
             for number, (card, watch) in enumerate(zip(watched_cards, watches, strict=True)):
                 counts[number] += card is port and watch.counts(frame.data)
 
         switches = list(self.switches.values())
         for switch in switches:
-            switch.taps.append(seen)
-            switch.arrivals.append(seen)
+            switch.taps.append(count_frame)
+            switch.arrivals.append(count_frame)
         try:
             if provoke is not None:
                 provoke()
             self.clock.sleep(seconds)
         finally:
             for switch in switches:
-                switch.taps.remove(seen)
-                switch.arrivals.remove(seen)
+                switch.taps.remove(count_frame)
+                switch.arrivals.remove(count_frame)
         return counts
 
     def flood(self, node: str, network: str, rate: float, seconds: float, size: int) -> tuple[int, int]:
@@ -161,19 +164,19 @@ class SwitchRules:
         frame = Frame((self._mac_bytes(node, network) + host.mac + MARKER_ETHERTYPE).ljust(size, b"\0"))
         delivered = 0
 
-        def seen(port: Port, arrived: Frame) -> None:
+        def count_delivery(port: Port, arrived: Frame) -> None:
             nonlocal delivered
-            if port is card and arrived.data[12:14] == MARKER_ETHERTYPE:
+            if port is card and arrived.data[layout.ETHERTYPE] == MARKER_ETHERTYPE:
                 delivered += size
 
-        switch.arrivals.append(seen)
+        switch.arrivals.append(count_delivery)
         try:
             frames = round(rate * seconds / size)
             for _ in range(frames):
                 switch.send(host, frame)
                 self.clock.sleep(seconds / frames)
         finally:
-            switch.arrivals.remove(seen)
+            switch.arrivals.remove(count_delivery)
         return frames * size, delivered
 
     def plug_in(self, name: str, network: str) -> VirtualExternalHost:
@@ -209,7 +212,7 @@ class VirtualExternalHost(Port, VirtualSocket):
         switch.plug_in(self)
 
     def deliver(self, frame: Frame) -> None:
-        if frame.ethertype == 0x0806:
+        if frame.data[layout.ETHERTYPE] == layout.ARP:
             self._waiting.append(frame.data)
             self.notify_waiters()
 
@@ -217,7 +220,7 @@ class VirtualExternalHost(Port, VirtualSocket):
         return selectors.EVENT_WRITE | (selectors.EVENT_READ if self._waiting else 0)
 
     def send(self, frame: bytes) -> None:
-        self._switch.send(self, Frame(frame.ljust(60, b"\0")))
+        self._switch.send(self, Frame(frame.ljust(layout.MIN_FRAME_BYTES, b"\0")))
 
     def receive(self, within: float) -> bytes | None:
         try:

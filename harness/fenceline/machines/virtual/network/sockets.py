@@ -17,6 +17,7 @@ from collections import deque
 from collections.abc import Callable
 from typing import TYPE_CHECKING
 
+from fenceline.machines.network.frame_layout import MIN_FRAME_BYTES
 from fenceline.machines.virtual.clock import VirtualClock
 from fenceline.machines.virtual.network.frames import Frame
 from fenceline.machines.virtual.network.host import Host
@@ -30,8 +31,9 @@ _MAX_QUEUED = 4096  # datagrams or frames per socket; beyond this the oldest are
 
 
 class VirtualSocket:
-    """Base class of simulated sockets. Each of ``wakers`` is called with the socket when its readiness may have
-    changed.
+    """Base class of simulated sockets.
+
+    Each of ``wakers`` is called with the socket when its readiness may have changed.
     """
 
     def __init__(self, clock: VirtualClock) -> None:
@@ -75,8 +77,11 @@ class VirtualSocket:
             wake(self)
 
     def _wait(self, events: int, timeout: float | None) -> None:
-        """Wait until the socket is ready for one of ``events``. Raise TimeoutError, or BlockingIOError if ``timeout``
-        is 0.
+        """Wait until the socket is ready for one of ``events``.
+
+        Raises:
+            TimeoutError: After ``timeout`` seconds.
+            BlockingIOError: Instead, if ``timeout`` is 0.
         """
         end = None if timeout is None else self.clock.now() + timeout
         with self._changed:
@@ -102,14 +107,14 @@ class TcpSocket(VirtualSocket):
             return 0
         if connection.error:
             return selectors.EVENT_READ | selectors.EVENT_WRITE
-        return (selectors.EVENT_WRITE if connection.is_open else 0) | (
-            selectors.EVENT_READ if connection.received or connection.ended else 0
-        )
+        writable = selectors.EVENT_WRITE if connection.is_open else 0
+        readable = selectors.EVENT_READ if connection.received or connection.ended else 0
+        return writable | readable
 
     def setsockopt(self, *option: object) -> None:
         level, name, value = option
         if (level, name) == (socket.SOL_SOCKET, socket.SO_LINGER) and isinstance(value, bytes):
-            self._resets_on_close = struct.unpack("ii", value) == (1, 0)
+            self._resets_on_close = struct.unpack("ii", value) == (1, 0)  # linger for 0 s
 
     def getsockopt(self, level: int, name: int) -> int:
         return self._connection.error if self._connection and name == socket.SO_ERROR else 0
@@ -239,11 +244,8 @@ class FrameSocket(VirtualSocket):
         return self._sender.mac
 
     def _on_frame(self, source: Port, frame: Frame) -> None:
-        if (
-            source is not self._sender
-            and (self._port_filter is None or self._port_filter(source))
-            and self._match(frame.data)
-        ):
+        is_watched_port = source is not self._sender and (self._port_filter is None or self._port_filter(source))
+        if is_watched_port and self._match(frame.data):
             self._waiting.append((frame.data, self.clock.now_ns()))
             self.notify_waiters()
 
@@ -256,7 +258,7 @@ class FrameSocket(VirtualSocket):
 
     def send(self, data: bytes) -> None:
         """Send a frame."""
-        self._switch.send(self._sender, Frame(data.ljust(60, b"\0")))
+        self._switch.send(self._sender, Frame(data.ljust(MIN_FRAME_BYTES, b"\0")))
 
     def close(self) -> None:
         with contextlib.suppress(ValueError):

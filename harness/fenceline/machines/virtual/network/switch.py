@@ -74,8 +74,8 @@ class Rule:
     lost: int = 0
     held: list[tuple[Port, Frame]] = field(default_factory=list, repr=False)
     chance: random.Random = field(default_factory=random.Random, repr=False)
-    _free_at: int = 0
-    _is_bad: bool = False
+    _free_at: int = 0  # when the rate limit lets the next frame pass
+    _is_bad: bool = False  # the state of the ``bursts`` model
 
     def concerns(self, source: Port, target: Port, frame: Frame) -> bool:
         """Return whether the rule applies to ``frame`` on its way from ``source`` to ``target``."""
@@ -102,15 +102,15 @@ class Rule:
         if self.holds:
             self.held.append((target, frame))
             return []
-        chance = self.chance.random
+        random_fraction = self.chance.random
         if self.roll_loss():
             return []
-        if self.corrupt and chance() < self.corrupt:
+        if self.corrupt and random_fraction() < self.corrupt:
             frame = frame.corrupted(self.chance.getrandbits(24))
         delay = self.delay
         if self.jitter:
             delay = max(0, delay + self.chance.randint(-self.jitter, self.jitter))
-        if self.reorder and chance() < self.reorder:
+        if self.reorder and random_fraction() < self.reorder:
             delay = 0
         if self.period:
             delay += self.period - now % self.period
@@ -122,7 +122,7 @@ class Rule:
             self._free_at = begin + len(frame.data) * 1_000_000_000 // self.rate
             delay += max(0, self._free_at - now)
         outputs = [(delay, frame)]
-        if self.duplicate and chance() < self.duplicate:
+        if self.duplicate and random_fraction() < self.duplicate:
             outputs.append((delay, frame))
         return outputs
 
@@ -148,7 +148,7 @@ class Switch:
         self.frames = 0
         self.ports: list[Port] = []
         self.rules: list[Rule] = []
-        self.taps: list[Tap] = []
+        self.taps: list[Tap] = []  # called with the incoming port, before any rule
         self.passing: list[Tap] = []  # called for frames that passed the entry rules
         self.arrivals: list[Tap] = []  # called with the outgoing port, after all rules
         self._calendar, self._seed = calendar, seed

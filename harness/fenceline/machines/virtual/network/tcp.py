@@ -15,7 +15,7 @@ from fenceline.machines.virtual.network.host import ACK, FIN, PSH, RST, SYN, TCP
 _MSS = 1460  # bytes of data in one Ethernet frame
 _SYN_TIMEOUT_NS, _DATA_TIMEOUT_NS = 1_000_000_000, 200_000_000  # Linux's TCP_TIMEOUT_INIT and TCP_RTO_MIN
 _MAX_RETRIES = 6  # Linux's net.ipv4.tcp_syn_retries
-_WRAP = 1 << 32
+_SEQUENCE_MODULUS = 1 << 32
 
 
 class Connection:
@@ -31,19 +31,20 @@ class Connection:
 
     def __init__(self, host: Host, address: str, port: int, changed: Callable[[], None]) -> None:
         self._host, self._changed = host, changed
-        self._key = (host.addresses[0], host.new_port(), address, port)
+        self._key = (host.addresses[0], host.new_port(), address, port)  # local address and port, then the peer's
         self.is_open = self.ended = False
         self.error = 0
         self.received = b""
         self._unacknowledged = b""  # sent data from the sequence number ``_oldest`` on
         # A port is reused only after 28,000 connections, so old segments cannot be mistaken for this connection's.
-        self._oldest = self._key[1] * 100_003 % _WRAP  # the sequence number of the first byte that is not acknowledged
-        self._expected = 0
-        self._retries, self._timer = 0, 0
+        # The sequence number of the first byte that is not acknowledged. The factor is an arbitrary prime.
+        self._first_unacknowledged = self._key[1] * 100_003 % _SEQUENCE_MODULUS
+        self._expected = 0  # the peer's next sequence number
+        self._retries, self._timer = 0, 0  # incrementing ``_timer`` cancels the retransmission timer
         self._finished = False
         host.segments[self._key] = self._handle_segment
-        self._emit(SYN, self._oldest)
-        self._arm(_SYN_TIMEOUT_NS)
+        self._emit(SYN, self._first_unacknowledged)
+        self._start_retransmit_timer(_SYN_TIMEOUT_NS)
 
     @property
     def peer(self) -> tuple[str, int]:
@@ -60,13 +61,13 @@ class Connection:
             raise OSError(self.error, "the connection was lost")
         if not self.is_open:
             raise OSError(errno.ENOTCONN, "not connected")
-        sequence = self._oldest + len(self._unacknowledged)
+        sequence = self._first_unacknowledged + len(self._unacknowledged)
         was_idle = not self._unacknowledged
         self._unacknowledged += data
         self._emit_data(data, sequence)
         if was_idle:
             self._retries = 0
-            self._arm(_DATA_TIMEOUT_NS)
+            self._start_retransmit_timer(_DATA_TIMEOUT_NS)
         return len(data)
 
     def read(self, size: int) -> bytes:
@@ -91,7 +92,7 @@ class Connection:
             return
         if self.is_open and not self.error:
             flags = RST | ACK if resets else FIN | ACK
-            self._emit(flags, self._oldest + len(self._unacknowledged))
+            self._emit(flags, self._first_unacknowledged + len(self._unacknowledged))
         self._finish()
 
     def _finish(self) -> None:
@@ -104,7 +105,7 @@ class Connection:
         self._finish()
         self._changed()
 
-    def _arm(self, delay: int) -> None:
+    def _start_retransmit_timer(self, delay: int) -> None:
         self._timer += 1
         timer = self._timer
         self._host.calendar.after(delay << self._retries, lambda: self._retransmit() if timer == self._timer else None)
@@ -114,11 +115,11 @@ class Connection:
         if self._retries > _MAX_RETRIES:
             self._fail(errno.ETIMEDOUT)
         elif not self.is_open:
-            self._emit(SYN, self._oldest)
-            self._arm(_SYN_TIMEOUT_NS)
+            self._emit(SYN, self._first_unacknowledged)
+            self._start_retransmit_timer(_SYN_TIMEOUT_NS)
         elif self._unacknowledged:
-            self._emit_data(self._unacknowledged[:_MSS], self._oldest)
-            self._arm(_DATA_TIMEOUT_NS)
+            self._emit_data(self._unacknowledged[:_MSS], self._first_unacknowledged)
+            self._start_retransmit_timer(_DATA_TIMEOUT_NS)
 
     def _emit_data(self, data: bytes, sequence: int) -> None:
         for begin in range(0, len(data), _MSS):
@@ -126,7 +127,7 @@ class Connection:
 
     def _emit(self, flags: int, sequence: int, data: bytes = b"") -> None:
         source, source_port, target, port = self._key
-        options = struct.pack("!BBH", 2, 4, _MSS) if flags & SYN else b""
+        options = struct.pack("!BBH", 2, 4, _MSS) if flags & SYN else b""  # the MSS option: kind 2, length 4
         self._host.send(
             source,
             target,
@@ -138,27 +139,27 @@ class Connection:
         sequence, acknowledged, offset, flags = struct.unpack_from("!IIBB", body, 4)
         data = body[(offset >> 4) * 4 :]
         if not self.is_open:
-            if acknowledged != (self._oldest + 1) % _WRAP:
+            if acknowledged != (self._first_unacknowledged + 1) % _SEQUENCE_MODULUS:
                 return
             if flags & RST:
                 self._fail(errno.ECONNREFUSED)
             elif flags & SYN and flags & ACK:
-                self._oldest, self._expected = acknowledged, (sequence + 1) % _WRAP
+                self._first_unacknowledged, self._expected = acknowledged, (sequence + 1) % _SEQUENCE_MODULUS
                 self.is_open = True
                 self._timer += 1
                 self._retries = 0
-                self._emit(ACK, self._oldest)
+                self._emit(ACK, self._first_unacknowledged)
                 self._changed()
             return
         if flags & RST:
-            if (sequence - self._expected) % _WRAP < 0x10000:
+            if (sequence - self._expected) % _SEQUENCE_MODULUS < 0x10000:  # within the receive window
                 self._fail(errno.ECONNRESET)
             return
         if flags & SYN:  # a repeated SYN-ACK: the ACK was lost
-            self._emit(ACK, self._oldest + len(self._unacknowledged))
+            self._emit(ACK, self._first_unacknowledged + len(self._unacknowledged))
             return
         self._acknowledge(acknowledged)
-        overlap = (self._expected - sequence) % _WRAP
+        overlap = (self._expected - sequence) % _SEQUENCE_MODULUS
         has_fin = bool(flags & FIN)
         if not data and not has_fin:
             return
@@ -167,19 +168,19 @@ class Connection:
         else:
             data = data[overlap:]
             self.received += data
-            self._expected = (self._expected + len(data) + has_fin) % _WRAP
+            self._expected = (self._expected + len(data) + has_fin) % _SEQUENCE_MODULUS
             self.ended = self.ended or has_fin
-        self._emit(ACK, self._oldest + len(self._unacknowledged))
+        self._emit(ACK, self._first_unacknowledged + len(self._unacknowledged))
         if data or has_fin:
             self._changed()
 
     def _acknowledge(self, acknowledged: int) -> None:
-        newly_acknowledged = (acknowledged - self._oldest) % _WRAP
+        newly_acknowledged = (acknowledged - self._first_unacknowledged) % _SEQUENCE_MODULUS
         if 0 < newly_acknowledged <= len(self._unacknowledged):
             self._unacknowledged = self._unacknowledged[newly_acknowledged:]
-            self._oldest = acknowledged
+            self._first_unacknowledged = acknowledged
             self._retries = 0
             if self._unacknowledged:
-                self._arm(_DATA_TIMEOUT_NS)
+                self._start_retransmit_timer(_DATA_TIMEOUT_NS)
             else:
                 self._timer += 1
