@@ -177,7 +177,9 @@ class _Reader:
                 content = partial(_open_regular, confined(folder, relative)) if path.is_file() else _REASON_SPECIAL
             except UnsafePathError:
                 content = _REASON_LINK
-            yield _Member(path.as_posix(), relative, _REASON_LINK if content == _REASON_SPECIAL and path.is_symlink() else content)
+            if content == _REASON_SPECIAL and path.is_symlink():
+                content = _REASON_LINK
+            yield _Member(path.as_posix(), relative, content)
 
     def _read_archive(self, name: str, file: IO[bytes], depth: int) -> Iterator[Source]:
         if depth > _MAX_NESTING:

@@ -20,7 +20,9 @@ def check_cman_node_list(config: SourceConfig, _budget: float) -> Iterator[Diagn
     if len(root.get("name")) > _MAX_CLUSTER_NAME_LENGTH:
         yield diagnostic_at(
             source.at(root.line),
-            message=f"the name {root.get('name')} is longer than {_MAX_CLUSTER_NAME_LENGTH} characters: cman does not start",
+            message=(
+                f"the name {root.get('name')} is longer than {_MAX_CLUSTER_NAME_LENGTH} characters: cman does not start"
+            ),
         )
     nodes = [element for element in root.walk() if element.tag == "clusternode"]
     for element in nodes:

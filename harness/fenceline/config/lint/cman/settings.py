@@ -370,8 +370,8 @@ def check_service_storage(config: SourceConfig, _budget: float) -> Iterator[Diag
                             source.at(resource.line),
                             source.at(reference.line),
                             message=(
-                                f"{name}: {attribute}={value} is on the disk of {other_service}: the service does not start "
-                                "when the two are on different nodes"
+                                f"{name}: {attribute}={value} is on the disk of {other_service}: the service does "
+                                "not start when the two are on different nodes"
                             ),
                         )
                 group, volume = parse_lvm_path(resource.get("device")) if resource.tag == "fs" else ("", "")

@@ -118,8 +118,8 @@ def check_duplicate_address(config: SourceConfig, _budget: float) -> Iterator[Di
                         location,
                         first_location,
                         message=(
-                            f"{address.partition('/')[0]} is in both {first_name} and {name}: when one of them moves, the "
-                            "address disappears or is held twice"
+                            f"{address.partition('/')[0]} is in both {first_name} and {name}: when one of them "
+                            "moves, the address disappears or is held twice"
                         ),
                     )
 
