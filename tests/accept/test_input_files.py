@@ -151,7 +151,7 @@ def test_only_service_is_adopted_even_if_stopped():
         )
     )
     assert list(project.topology.services) == ["g"]
-    assert [diagnostic.rule for diagnostic in project.diagnostics] == ["left-stopped"]
+    assert [diagnostic.rule for diagnostic in project.diagnostics] == ["resource-stopped-or-unmanaged"]
 
 
 def test_file_that_is_merely_named_template_is_a_service_file():

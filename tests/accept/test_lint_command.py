@@ -10,6 +10,7 @@ from fenceline.cli import main
 from fenceline.config.formats.limits import MAX_FILE_BYTES
 from fenceline.config.lint.diagnostic import RULES, Rule, diagnostic_at
 from fenceline.config.lint.reference import PRODUCT_TITLES, reference_page
+from fenceline.core.aliases import LINT_RULES
 from tests.accept.clusters import COROSYNC, CRM, DRBD, KEEPALIVED, KEEPALIVED_2
 
 NO_FENCING = CRM.replace("stonith-enabled=true", "stonith-enabled=false")
@@ -96,11 +97,23 @@ def test_rules_can_be_ignored(lint, options):
 
 def test_ignoring_a_rule_keeps_other_rules_at_the_same_line(lint):
     files = cluster(CRM.replace("pcmk_host_list=two", "pcmk_host_list=two method=cycle privlvl=user"))
-    assert reported_rules(lint(files, "--format", "json")[1]) == [["device-may-not", "off-is-not-sure"]]
-    output = lint(files, "--format", "json", "--ignore", "device-may-not")[1]
-    assert reported_rules(output) == [["off-is-not-sure"]] and "privlvl" not in output
+    assert reported_rules(lint(files, "--format", "json")[1]) == [["fence-device-bad-parameter", "fence-method-cycle"]]
+    output = lint(files, "--format", "json", "--ignore", "fence-device-bad-parameter")[1]
+    assert reported_rules(output) == [["fence-method-cycle"]] and "privlvl" not in output
     results = json.loads(lint(files, "--format", "sarif")[1])["runs"][0]["results"]
-    assert [result["ruleId"] for result in results] == ["device-may-not", "off-is-not-sure"]
+    assert [result["ruleId"] for result in results] == ["fence-device-bad-parameter", "fence-method-cycle"]
+
+
+def test_a_rule_can_be_ignored_by_its_former_id(lint):
+    files = cluster(CRM.replace("pcmk_host_list=two", "pcmk_host_list=two method=cycle"))
+    assert reported_rules(lint(files, "--format", "json")[1]) == [["fence-method-cycle"]]
+    assert lint(files, "--ignore", "off-is-not-sure")[:2] == (0, "0 errors, 0 notes\n")
+
+
+def test_each_former_id_maps_to_its_own_rule_and_is_not_reused():
+    assert set(LINT_RULES.values()) <= RULES.keys()
+    assert len(set(LINT_RULES.values())) == len(LINT_RULES)
+    assert not LINT_RULES.keys() & RULES.keys()
 
 
 def test_an_unknown_rule_is_a_usage_error_that_suggests_ids(lint):
@@ -124,7 +137,7 @@ def test_bad_input_exits_with_2(lint, files):
     ("files", "rule_id"),
     [
         ({"corosync.conf": COROSYNC.replace("token: 3000", "token: 500")}, "token-short"),
-        ({"r0.res": DRBD.replace("protocol C;", "protocol C; ko-count 0;")}, "drbd-words"),
+        ({"r0.res": DRBD.replace("protocol C;", "protocol C; ko-count 0;")}, "drbd-bad-option-value"),
     ],
 )
 def test_an_incomplete_cluster_is_checked_with_a_warning(lint, files, rule_id):

@@ -20,7 +20,7 @@ MORE_DRBD = """resource r1 {
 #: (rule id, correct cluster, {file: [(old text, new text)]}, a word in the line that must be reported)
 DEFECTS = [
     ("fencing-off", "pacemaker", {"crm.txt": [("stonith-enabled=true", "stonith-enabled=false")]}, "stonith-enabled"),
-    ("toy-fencing", "pacemaker", {"crm.txt": [("two stonith:fence_ipmilan", "two stonith:external/ssh")]}, "ssh"),
+    ("test-only-fence-agent", "pacemaker", {"crm.txt": [("two stonith:fence_ipmilan", "two stonith:external/ssh")]}, "ssh"),
     ("no-fencing-delay", "pacemaker", {"crm.txt": [(" pcmk_delay_base=8s", "")]}, "primitive fence-one"),
     (
         "no-fencing-delay",
@@ -34,20 +34,20 @@ DEFECTS = [
         {"crm.txt": [("    stonith-timeout=60s", "    priority-fencing-delay=10s")]},
         "priority-fencing-delay",
     ),
-    ("delay-wrong-way", "pacemaker", {"crm.txt": [("50: one", "50: two")]}, "primitive fence-one"),
+    ("fencing-delay-protects-standby", "pacemaker", {"crm.txt": [("50: one", "50: two")]}, "primitive fence-one"),
     (
-        "device-on-its-own-node",
+        "fence-device-runs-on-target",
         "pacemaker",
         {"crm.txt": [("location not-one fence-one -inf: one\n", "")]},
         "primitive fence-one",
     ),
     (
-        "device-nowhere",
+        "fence-device-banned",
         "pacemaker",
         {"crm.txt": [("location not-one", "location x fence-one -inf: two\nlocation not-one")]},
         "location x",
     ),
-    ("nobody-fences", "pacemaker", {"crm.txt": [("pcmk_host_list=two", "pcmk_host_list=tow")]}, "tow"),
+    ("node-without-fence-device", "pacemaker", {"crm.txt": [("pcmk_host_list=two", "pcmk_host_list=tow")]}, "tow"),
     ("stonith-timeout", "pacemaker", {"crm.txt": [("username=u", "power_wait=40 username=u")]}, "stonith-timeout"),
     (
         "stonith-timeout",
@@ -57,7 +57,7 @@ DEFECTS = [
     ),
     ("stonith-timeout", "pacemaker", {"crm.txt": [("stonith-timeout=60s", "stonith-timeout=15s")]}, "stonith-timeout"),
     (
-        "level-unknown",
+        "fencing-level-invalid",
         "pacemaker",
         {"crm.txt": [("location home", "fencing_topology one: fence-oen\nlocation home")]},
         "fencing_topology",
@@ -102,7 +102,7 @@ DEFECTS = [
     ("no-quorum-policy", "gfs2", {"setup.sh": [("freeze", "ignore")]}, "ignore"),
     ("no-quorum-policy", "gfs2", {"setup.sh": [("freeze", "stop")]}, "policy=stop"),
     (
-        "one-link",
+        "corosync-single-link",
         "pacemaker",
         {"corosync.conf": [("        ring1_addr: 10.1.2.1\n", ""), ("        ring1_addr: 10.1.2.2\n", "")]},
         "node {",
@@ -152,7 +152,7 @@ DEFECTS = [
         "on-fail",
     ),
     (
-        "stop-blocks",
+        "stop-on-fail-block",
         "pacemaker",
         {
             "crm.txt": [
@@ -193,7 +193,7 @@ DEFECTS = [
     ("threshold-without-expiry", "pacemaker", {"crm.txt": [(" failure-timeout=300s", "")]}, "migration-threshold"),
     ("clone-not-interleaved", "gfs2", {"setup.sh": [("clone fs interleave=true", "clone fs")]}, "clone fs"),
     (
-        "locks-not-fenced",
+        "dlm-on-fail-not-fence",
         "gfs2",
         {"setup.sh": [("interval=30s on-fail=fence", "interval=30s on-fail=restart")]},
         "restart",
@@ -219,21 +219,21 @@ DEFECTS = [
         },
         "label",
     ),
-    ("left-ban", "pacemaker", {"crm.txt": [("location home g 50: one", "location cli-prefer-g g inf: one")]}, "cli-"),
-    ("left-standby", "pacemaker", {"crm.txt": [("node 2: two", "node 2: two attributes standby=on")]}, "standby"),
+    ("leftover-location-constraint", "pacemaker", {"crm.txt": [("location home g 50: one", "location cli-prefer-g g inf: one")]}, "cli-"),
+    ("node-in-standby", "pacemaker", {"crm.txt": [("node 2: two", "node 2: two attributes standby=on")]}, "standby"),
     (
-        "left-maintenance",
+        "cluster-in-maintenance",
         "pacemaker",
         {"crm.txt": [("    stonith-enabled=true", "    maintenance-mode=true")]},
         "maintenance",
     ),
     (
-        "left-stopped",
+        "resource-stopped-or-unmanaged",
         "pacemaker",
         {"crm.txt": [("group g vg fs ip web", "group g vg fs ip web meta target-role=Stopped")]},
         "Stopped",
     ),
-    ("left-stopped", "pacemaker", {"crm.txt": [("meta migration", "meta is-managed=false migration")]}, "is-managed"),
+    ("resource-stopped-or-unmanaged", "pacemaker", {"crm.txt": [("meta migration", "meta is-managed=false migration")]}, "is-managed"),
     ("order-without-colocation", "drbd", {"crm.txt": [("colocation on-drbd inf: g ms:Promoted\n", "")]}, "after-drbd"),
     (
         "colocation-without-order",
@@ -242,12 +242,12 @@ DEFECTS = [
         "on-drbd",
     ),
     ("colocation-without-role", "drbd", {"crm.txt": [("ms:Promoted", "ms")]}, "on-drbd"),
-    ("promoted-without-order", "drbd", {"crm.txt": [("ms:promote g:start", "ms g")]}, "after-drbd"),
+    ("order-without-promote", "drbd", {"crm.txt": [("ms:promote g:start", "ms g")]}, "after-drbd"),
     ("group-out-of-order", "pacemaker", {"crm.txt": [("group g vg fs", "group g fs vg")]}, "primitive fs"),
     ("drbd-not-fenced", "drbd", {"r0.res": [("fencing resource-and-stonith", "on-io-error detach")]}, "handlers"),
     ("drbd-not-fenced", "drbd", {"r0.res": [("fence-peer", "split-brain")]}, "handlers"),
     (
-        "drbd-refuses",
+        "drbd-invalid-device-or-address",
         "drbd",
         {
             "r0.res": [
@@ -260,19 +260,19 @@ DEFECTS = [
         },
         "meta-disk",
     ),
-    ("drbd-refuses", "drbd", {"r0.res": [("5.2:7788", "5.2")]}, "on two"),
-    ("value-voids", "pacemaker", {"crm.txt": [("stonith-timeout=60s", "stonith-timeout=60000")]}, "60000"),
+    ("drbd-invalid-device-or-address", "drbd", {"r0.res": [("5.2:7788", "5.2")]}, "on two"),
+    ("harmful-option-value", "pacemaker", {"crm.txt": [("stonith-timeout=60s", "stonith-timeout=60000")]}, "60000"),
     (
-        "value-voids",
+        "harmful-option-value",
         "pacemaker",
         {"crm.txt": [("op stop timeout=60s op monitor interval=20s", "op stop timeout=60000 op monitor interval=20s")]},
         "60000",
     ),
-    ("drbd-word-unknown", "drbd", {"r0.res": [("protocol C;", "protocol C\n        cram-hmac-alg sha1;")]}, "protocol"),
-    ("drbd-words", "drbd", {"r0.res": [("protocol C;", "protocol C;\n        ping-timeout 500;")]}, "ping-timeout"),
-    ("drbd-words", "drbd", {"r0.res": [("/crm-fence-peer.sh", "/crm-unfence-peer.sh")]}, "fence-peer"),
+    ("drbd-syntax-error", "drbd", {"r0.res": [("protocol C;", "protocol C\n        cram-hmac-alg sha1;")]}, "protocol"),
+    ("drbd-bad-option-value", "drbd", {"r0.res": [("protocol C;", "protocol C;\n        ping-timeout 500;")]}, "ping-timeout"),
+    ("drbd-bad-option-value", "drbd", {"r0.res": [("/crm-fence-peer.sh", "/crm-unfence-peer.sh")]}, "fence-peer"),
     *(
-        ("drbd-other-address", "drbd", {"r0.res": [("resource r0", MORE_DRBD + "resource r0"), *changes]}, "address")
+        ("drbd-address-mismatch", "drbd", {"r0.res": [("resource r0", MORE_DRBD + "resource r0"), *changes]}, "address")
         for changes in ([("5.2:7788", "6.2:7788")], [("5.2:7788", "5.X:7788"), ("5.1:7788", "5.2:7788"), ("X", "1")])
     ),
     ("drbd-protocol", "drbd", {"r0.res": [("protocol C", "protocol A")]}, "protocol"),
@@ -489,7 +489,7 @@ DEFECTS = [
         {"lb1/keepalived.conf": [("    advert_int", "    unicast_peer {\n 10.1.4.2\n }\n    advert_int")]},
         "vrrp_instance",
     ),
-    ("one-bmc-for-all", "pacemaker", {"crm.txt": [("pcmk_host_list=two", 'pcmk_host_list="one two"')]}, "one two"),
+    ("bmc-target-mismatch", "pacemaker", {"crm.txt": [("pcmk_host_list=two", 'pcmk_host_list="one two"')]}, "one two"),
     ("drbd-not-unfenced", "drbd", {"r0.res": [("after-resync-target", "before-resync-target")]}, "fence-peer"),
     (
         "quorum-disk-slower-than-token",
@@ -628,14 +628,14 @@ DEFECTS = [
         "wbe",
     ),
     ("cman-no-recovery-or-autostart", "cman", {"cluster.conf": [('name="s">', 'name="s" recovery="disable">')]}, "disable"),
-    ("constraint-unknown", "pacemaker", {"crm.txt": [("home g 50: one", "home g 50: oen")]}, "oen"),
+    ("constraint-unknown-reference", "pacemaker", {"crm.txt": [("home g 50: one", "home g 50: oen")]}, "oen"),
     (
-        "constraint-unknown",
+        "constraint-unknown-reference",
         "pacemaker",
         {"crm.txt": [("not-one fence-one -inf: one", "not-one fence-one -inf: oen")]},
         "oen",
     ),
-    ("constraint-unknown", "drbd", {"crm.txt": [("ms:promote g:start", "ms:promote g:start\norder x fs wbe")]}, "wbe"),
+    ("constraint-unknown-reference", "drbd", {"crm.txt": [("ms:promote g:start", "ms:promote g:start\norder x fs wbe")]}, "wbe"),
     ("invalid-address-or-netmask", "pacemaker", {"crm.txt": [("ip=10.1.4.80", "ip=10.1.4.800")]}, "800"),
     ("invalid-address-or-netmask", "cman", {"cluster.conf": [("10.1.4.80", "10.1.4")]}, "10.1.4"),
     (
@@ -644,10 +644,10 @@ DEFECTS = [
         {name: [("id 51", "id 300")] for name in ("lb1/keepalived.conf", "lb2/keepalived.conf")},
         "300",
     ),
-    ("corosync-refuses", "pacemaker", {"corosync.conf": [("token: 3000", "token: 3s")]}, "3s"),
-    ("booth-times", "booth", {"booth.conf": [("acquire-after = 60", "acquire-after = 60\nexpire = 60")]}, "expire"),
+    ("corosync-invalid-config", "pacemaker", {"corosync.conf": [("token: 3000", "token: 3s")]}, "3s"),
+    ("booth-ticket-timeouts", "booth", {"booth.conf": [("acquire-after = 60", "acquire-after = 60\nexpire = 60")]}, "expire"),
     (
-        "booth-by-its-ticket",
+        "booth-resource-misconfigured",
         "booth",
         {
             "crm.txt": [
@@ -695,9 +695,9 @@ DEFECTS = [
         },
         "async",
     ),
-    ("no-other-node", "drbd", {"crm.txt": [("notify=true", "notify=true clone-max=1")]}, "clone-max"),
+    ("no-failover-target", "drbd", {"crm.txt": [("notify=true", "notify=true clone-max=1")]}, "clone-max"),
     (
-        "disk-not-bound",
+        "storage-constraint-missing",
         "gfs2",
         {"setup.sh": [("start dlm-clone then fs-clone", "start fs-clone then dlm-clone")]},
         "order start",
@@ -758,31 +758,31 @@ DEFECTS = [
         "/srv/www",
     ),
     (
-        "no-other-node",
+        "no-failover-target",
         "pacemaker",
         {"crm.txt": [("location home g 50: one", "location a g -inf: one\nlocation b g -inf: two")]},
         "location a",
     ),
-    ("address-twice", "pacemaker", {"crm.txt": [("ip=10.1.4.80", "ip=10.1.1.2")]}, "10.1.1.2"),
-    ("one-bmc-for-all", "pacemaker", {"crm.txt": [("ip=10.1.9.2", "ip=10.1.1.2")]}, "10.1.1.2"),
-    ("left-stopped", "drbd", {"crm.txt": [("notify=true", "notify=true target-role=Slave")]}, "Slave"),
+    ("duplicate-vip", "pacemaker", {"crm.txt": [("ip=10.1.4.80", "ip=10.1.1.2")]}, "10.1.1.2"),
+    ("bmc-target-mismatch", "pacemaker", {"crm.txt": [("ip=10.1.9.2", "ip=10.1.1.2")]}, "10.1.1.2"),
+    ("resource-stopped-or-unmanaged", "drbd", {"crm.txt": [("notify=true", "notify=true target-role=Slave")]}, "Slave"),
     ("group-out-of-order", "pacemaker", {"crm.txt": [("group g vg fs ip web", "group g web vg fs ip")]}, "web"),
     ("startup-fencing", "pacemaker", {"crm.txt": [("stonith-timeout=60s", "enable-startup-probes=false")]}, "probes"),
     (
-        "level-unknown",
+        "fencing-level-invalid",
         "pacemaker",
         {"crm.txt": [("location home", "fencing_topology one: fence-one two: fence-one\nlocation home")]},
         "fencing_topology",
     ),
-    ("nobody-fences", "pacemaker", {"crm.txt": [("pcmk_host_list=two", "pcmk_host_list=one")]}, "fence-one"),
+    ("node-without-fence-device", "pacemaker", {"crm.txt": [("pcmk_host_list=two", "pcmk_host_list=one")]}, "fence-one"),
     (
         "heartbeat-no-working-link",
         "heartbeat",
         {name: [("ucast eth0 10.1.1.2\n", "")] for name in ("one/ha.cf", "two/ha.cf")},
         "ucast",
     ),
-    ("drbd-unknown", "drbd", {"crm.txt": [("drbd_resource=r0", "drbd_resource=r1")]}, "r1"),
-    ("drbd-unknown", "drbd", {"r0.res": [("device /dev/drbd0", "device /dev/drbd7")]}, "/dev/drbd0"),
+    ("drbd-undefined-resource", "drbd", {"crm.txt": [("drbd_resource=r0", "drbd_resource=r1")]}, "r1"),
+    ("drbd-undefined-resource", "drbd", {"r0.res": [("device /dev/drbd0", "device /dev/drbd7")]}, "/dev/drbd0"),
     ("heartbeat-not-fenced", "heartbeat", {"one/ha.cf": [("external/ipmi two", "external/ipmi one")]}, "stonith_host"),
     (
         "haresources-order",
@@ -810,14 +810,14 @@ DEFECTS = [
         },
         "real_server",
     ),
-    ("not-after-fencing", "pacemaker", {"crm.txt": [("fs ip web", "fs ip web meta requires=quorum")]}, "requires"),
+    ("resource-does-not-require-fencing", "pacemaker", {"crm.txt": [("fs ip web", "fs ip web meta requires=quorum")]}, "requires"),
     (
-        "corosync-refuses",
+        "corosync-invalid-config",
         "pacemaker",
         {"corosync.conf": [("ring0_addr: 10.1.1.2", "ring0_addr: 10.1.1.1")]},
         "ring0_addr: 10.1.1.1",
     ),
-    ("corosync-refuses", "pacemaker", {"corosync.conf": [("token: 3000", "transport: udpu\n    token: 3000")]}, "udpu"),
+    ("corosync-invalid-config", "pacemaker", {"corosync.conf": [("token: 3000", "transport: udpu\n    token: 3000")]}, "udpu"),
     (
         "haresources-unknown-node",
         "heartbeat",
@@ -839,7 +839,7 @@ DEFECTS = [
     ("booth-members", "booth", {"booth.conf": [("arbitrator", "#arbitrator")]}, "site"),
     ("booth-acquire-after", "booth", {"booth.conf": [("acquire-after = 60", "timeout = 5")]}, "ticket"),
     (
-        "order-in-a-circle",
+        "order-cycle",
         "pacemaker",
         {
             "crm.txt": [
@@ -855,16 +855,16 @@ DEFECTS = [
         },
         "order b",
     ),
-    ("corosync-refuses", "pacemaker", {"corosync.conf": [("nodeid: 2", "nodeid: 1")]}, "nodeid: 1"),
-    ("corosync-refuses", "pacemaker", {"corosync.conf": [("        ring1_addr: 10.1.2.2\n", "")]}, "node {"),
+    ("corosync-invalid-config", "pacemaker", {"corosync.conf": [("nodeid: 2", "nodeid: 1")]}, "nodeid: 1"),
+    ("corosync-invalid-config", "pacemaker", {"corosync.conf": [("        ring1_addr: 10.1.2.2\n", "")]}, "node {"),
     (
-        "corosync-refuses",
+        "corosync-invalid-config",
         "pacemaker",
         {"corosync.conf": [("two_node: 1", "two_node: 1\n    auto_tie_breaker: 1")]},
         "auto_tie_breaker",
     ),
     (
-        "corosync-refuses",
+        "corosync-invalid-config",
         "pacemaker",
         {
             "corosync.conf": [
@@ -875,16 +875,16 @@ DEFECTS = [
         "last_man_standing",
     ),
     (
-        "corosync-refuses",
+        "corosync-invalid-config",
         "pacemaker",
         {"corosync.conf": [("two_node: 1", "device {\n    model: net\n    }")]},
         "expected_votes",
     ),
-    ("corosync-refuses", "gfs2", {"setup.sh": [("wait_for_all=1", "auto_tie_breaker=1")]}, "setup"),
-    ("links-together", "pacemaker", {"corosync.conf": [("10.1.2.1", "10.1.1.3"), ("10.1.2.2", "10.1.1.4")]}, "node {"),
-    ("links-together", "pacemaker", {"corosync.conf": [("10.1.1.2", "10.1.2.3"), ("10.1.2.2", "10.1.1.2")]}, "node {"),
+    ("corosync-invalid-config", "gfs2", {"setup.sh": [("wait_for_all=1", "auto_tie_breaker=1")]}, "setup"),
+    ("corosync-links-not-independent", "pacemaker", {"corosync.conf": [("10.1.2.1", "10.1.1.3"), ("10.1.2.2", "10.1.1.4")]}, "node {"),
+    ("corosync-links-not-independent", "pacemaker", {"corosync.conf": [("10.1.1.2", "10.1.2.3"), ("10.1.2.2", "10.1.1.2")]}, "node {"),
     (
-        "quorum-device-inside",
+        "quorum-device-inside-cluster",
         "pacemaker",
         {
             "corosync.conf": [
@@ -895,32 +895,32 @@ DEFECTS = [
         "host: 10.1.1.2",
     ),
     ("token-short", "pacemaker", {"corosync.conf": [("token: 3000\n    consensus: 3600", "token: 300")]}, "token: 300"),
-    ("one-bmc-for-all", "pacemaker", {"crm.txt": [("10.1.9.2", "10.1.9.1")]}, "ip=10.1.9.1"),
-    ("one-bmc-for-all", "pacemaker", {"crm.txt": [(" pcmk_host_list=two", "")]}, "fence-two"),
-    ("power-supplies-apart", "cabinet", {"crm.txt": [("p1,p2", "p1 p2")]}, "fencing_topology"),
-    ("power-supplies-apart", "cabinet", {"crm.txt": [("one: p1,p2 two: q", "two: q")]}, "primitive p1"),
-    ("power-supplies-apart", "cabinet", {"crm.txt": [("fencing_topology one: p1,p2 two: q\n", "")]}, "primitive p1"),
+    ("bmc-target-mismatch", "pacemaker", {"crm.txt": [("10.1.9.2", "10.1.9.1")]}, "ip=10.1.9.1"),
+    ("bmc-target-mismatch", "pacemaker", {"crm.txt": [(" pcmk_host_list=two", "")]}, "fence-two"),
+    ("redundant-power-not-fenced", "cabinet", {"crm.txt": [("p1,p2", "p1 p2")]}, "fencing_topology"),
+    ("redundant-power-not-fenced", "cabinet", {"crm.txt": [("one: p1,p2 two: q", "two: q")]}, "primitive p1"),
+    ("redundant-power-not-fenced", "cabinet", {"crm.txt": [("fencing_topology one: p1,p2 two: q\n", "")]}, "primitive p1"),
     (
         "startup-fencing",
         "pacemaker",
         {"crm.txt": [("    stonith-timeout", "    startup-fencing=no stonith-timeout")]},
         "startup-fencing",
     ),
-    ("off-is-not-sure", "pacemaker", {"crm.txt": [("username=u", "method=cycle username=u")]}, "method"),
+    ("fence-method-cycle", "pacemaker", {"crm.txt": [("username=u", "method=cycle username=u")]}, "method"),
     (
-        "device-stopped",
+        "fence-device-stopped",
         "pacemaker",
         {"crm.txt": [("pcmk_host_list=two \\", "pcmk_host_list=two meta target-role=Stopped \\")]},
         "Stopped",
     ),
     (
-        "device-not-monitored",
+        "fence-device-not-monitored",
         "pacemaker",
         {"crm.txt": [("pcmk_host_list=two \\\n    op monitor interval=60s", "pcmk_host_list=two")]},
         "fence-two",
     ),
     (
-        "addresses-stay",
+        "storage-only-fencing",
         "pacemaker",
         {
             "crm.txt": [
@@ -935,13 +935,13 @@ DEFECTS = [
         "primitive ip",
     ),
     (
-        "start-tried-for-ever",
+        "start-retried-forever",
         "pacemaker",
         {"crm.txt": [("    stonith-timeout", "    start-failure-is-fatal=false stonith-timeout")]},
         "start-failure-is-fatal",
     ),
-    ("disk-not-bound", "pacemaker", {"crm.txt": [("group g vg fs ip web", "group g fs ip web")]}, "primitive fs"),
-    ("disk-not-bound", "drbd", {"crm.txt": [("ms:promote g:start", "g:start ms:promote")]}, "order"),
+    ("storage-constraint-missing", "pacemaker", {"crm.txt": [("group g vg fs ip web", "group g fs ip web")]}, "primitive fs"),
+    ("storage-constraint-missing", "drbd", {"crm.txt": [("ms:promote g:start", "g:start ms:promote")]}, "order"),
     ("colocation-not-mandatory", "drbd", {"crm.txt": [("on-drbd inf:", "on-drbd 500:")]}, "on-drbd"),
     ("disk-mounted-twice", "gfs2", {"setup.sh": [("fstype=gfs2", "fstype=ext4")]}, "create fs"),
     (
@@ -966,7 +966,7 @@ DEFECTS = [
         "again",
     ),
     (
-        "address-twice",
+        "duplicate-vip",
         "pacemaker",
         {
             "crm.txt": [
@@ -977,10 +977,10 @@ DEFECTS = [
     ),
     ("drbd-clone", "drbd", {"crm.txt": [(" notify=true", "")]}, "clone ms"),
     ("drbd-clone", "drbd", {"crm.txt": [("notify=true", "notify=true promoted-max=2")]}, "promoted-max"),
-    ("no-other-node", "pacemaker", {"crm.txt": [("home g 50: one", "home g -inf: two")]}, "location home"),
-    ("no-other-node", "drbd", {"crm.txt": [("home g 50: one", "home ms role=Promoted -inf: two")]}, "location home"),
+    ("no-failover-target", "pacemaker", {"crm.txt": [("home g 50: one", "home g -inf: two")]}, "location home"),
+    ("no-failover-target", "drbd", {"crm.txt": [("home g 50: one", "home ms role=Promoted -inf: two")]}, "location home"),
     (
-        "left-ban",
+        "leftover-location-constraint",
         "drbd",
         {
             "crm.txt": [
@@ -993,17 +993,17 @@ DEFECTS = [
         "drbd-fence",
     ),
     (
-        "left-maintenance",
+        "cluster-in-maintenance",
         "pacemaker",
         {"crm.txt": [("    stonith-timeout", "    stop-all-resources=true stonith-timeout")]},
         "stop-all",
     ),
-    ("left-stopped", "pacemaker", {"crm.txt": [("meta migration", "meta maintenance=true migration")]}, "maintenance"),
+    ("resource-stopped-or-unmanaged", "pacemaker", {"crm.txt": [("meta migration", "meta maintenance=true migration")]}, "maintenance"),
     ("keepalived-undefined-check", "keepalived", {"lb1/keepalived.conf": [("        web\n", "        wbe\n")]}, "wbe"),
-    ("order-of-no-action", "drbd", {"crm.txt": [("ms:promote g:start", "ms:promote g")]}, "order"),
+    ("order-without-then-action", "drbd", {"crm.txt": [("ms:promote g:start", "ms:promote g")]}, "order"),
     ("two-node", "pacemaker", {"corosync.conf": [("two_node: 1", "auto_tie_breaker: 1")]}, "auto_tie_breaker"),
     (
-        "link-noticed-late",
+        "knet-ping-timeout-too-long",
         "pacemaker",
         {
             "corosync.conf": [
@@ -1020,12 +1020,12 @@ DEFECTS = [
         "knet_ping_timeout",
     ),
     (
-        "drbd-words",
+        "drbd-bad-option-value",
         "drbd",
         {"r0.res": [("common {", "common {\n    options {\n        quorum majority;\n    }")]},
         "quorum",
     ),
-    ("locks-missing", "pacemaker", {"crm.txt": [("mode=system_id", "mode=lvmlockd")]}, "primitive vg"),
+    ("lock-manager-missing", "pacemaker", {"crm.txt": [("mode=system_id", "mode=lvmlockd")]}, "primitive vg"),
     (
         "ignored-failure",
         "pacemaker",
@@ -1033,7 +1033,7 @@ DEFECTS = [
         "on-fail=block",
     ),
     (
-        "value-voids",
+        "harmful-option-value",
         "pacemaker",
         {"crm.txt": [("    stonith-timeout", "    shutdown-lock=true stonith-timeout")]},
         "shutdown-lock",
@@ -1082,7 +1082,7 @@ DEFECTS = [
     ("cman-fencing-late", "cman", {"cluster.conf": [('port="b"', 'port="b" action="on"')]}, 'port="b"'),
     ("invalid-address-or-netmask", "pacemaker", {"corosync.conf": [("10.1.1.2", "10.1.1.256")]}, "256"),
     (
-        "moves-to-balance",
+        "no-resource-stickiness",
         "pacemaker",
         {
             "crm.txt": [
@@ -1097,7 +1097,7 @@ DEFECTS = [
         "primitive",
     ),
     (
-        "no-other-node",
+        "no-failover-target",
         "pacemaker",
         {"crm.txt": [("home g 50: one", "home g resource-discovery=exclusive 50: one")]},
         "location home",
@@ -1119,7 +1119,7 @@ DEFECTS = [
     ),
     *(
         (
-            "set-binds-nobody",
+            "resource-set-ineffective",
             "pacemaker",
             {
                 "crm.txt": [
@@ -1139,7 +1139,7 @@ DEFECTS = [
         for constraint in ("colocation near inf", "colocation apart -inf", "order late Mandatory")
     ),
     (
-        "nfs-state-stays",
+        "nfs-state-not-shared",
         "pacemaker",
         {
             "crm.txt": [
@@ -1151,18 +1151,18 @@ DEFECTS = [
         },
         "nfsserver",
     ),
-    ("rings-as-one", "multicast", {"corosync.conf": [("10.1.2.0", "10.1.1.0")]}, "interface"),
-    ("rings-as-one", "multicast", {"corosync.conf": [("239.255.2.1", "239.255.1.1")]}, "interface"),
-    ("rings-as-one", "multicast", {"corosync.conf": [("    rrp_mode: passive\n", "")]}, "interface"),
-    ("multicast-heard-by-none", "multicast", {"corosync.conf": [("239.255.2.1", "10.1.2.255")]}, "mcastaddr"),
+    ("corosync-rings-not-redundant", "multicast", {"corosync.conf": [("10.1.2.0", "10.1.1.0")]}, "interface"),
+    ("corosync-rings-not-redundant", "multicast", {"corosync.conf": [("239.255.2.1", "239.255.1.1")]}, "interface"),
+    ("corosync-rings-not-redundant", "multicast", {"corosync.conf": [("    rrp_mode: passive\n", "")]}, "interface"),
+    ("corosync-multicast-invalid", "multicast", {"corosync.conf": [("239.255.2.1", "10.1.2.255")]}, "mcastaddr"),
     (
-        "multicast-heard-by-none",
+        "corosync-multicast-invalid",
         "multicast",
         {"corosync.conf": [("ringnumber: 1", "ringnumber: 1\n        ttl: 0")]},
         "ttl",
     ),
-    ("votes-of-nobody", "multicast", {"corosync.conf": [("    expected_votes: 2\n", "")]}, "provider"),
-    ("link-elsewhere", "pacemaker", {"corosync.conf": [("10.1.1.2", "10.11.1.2")]}, "10.11"),
+    ("expected-votes-missing", "multicast", {"corosync.conf": [("    expected_votes: 2\n", "")]}, "provider"),
+    ("corosync-link-network-mismatch", "pacemaker", {"corosync.conf": [("10.1.1.2", "10.11.1.2")]}, "10.11"),
 ]
 
 

@@ -127,9 +127,9 @@ HEURISTICS = """\
 """
 #: (rule id, case number, {file: [(old text, new text)]})
 SEEDED_DEFECTS = [
-    ("ping-says-nothing", "01", {"crm.txt": [("location l-fence-alpha", PING.replace("10.20.4.1 ", "alpha§ "))]}),
+    ("ping-ineffective", "01", {"crm.txt": [("location l-fence-alpha", PING.replace("10.20.4.1 ", "alpha§ "))]}),
     (
-        "ping-says-nothing",
+        "ping-ineffective",
         "01",
         {
             "crm.txt": [
@@ -142,12 +142,12 @@ SEEDED_DEFECTS = [
     ),
     # One line causes several problems, and is reported once.
     (
-        "disk-not-bound",
+        "storage-constraint-missing",
         "05",
         {"setup.sh": [("timeout=20s on-fail=fence --group locking", "timeout=20s on-fail=fence§")]},
     ),
     (
-        "nobody-fences",
+        "node-without-fence-device",
         "05",
         {
             "setup.sh": [
@@ -156,7 +156,7 @@ SEEDED_DEFECTS = [
             ]
         },
     ),
-    ("nobody-fences", "07", {"crm.txt": [("primitive vcenter", "primitive§ vcenter"), (";forge-b:forge-b_prod", "")]}),
+    ("node-without-fence-device", "07", {"crm.txt": [("primitive vcenter", "primitive§ vcenter"), (";forge-b:forge-b_prod", "")]}),
     (
         "keepalived-ineffective-weight",
         "09",
@@ -189,20 +189,20 @@ SEEDED_DEFECTS = [
         {"crm.txt": [("primitive pg ", "primitive§ pg "), ("fs_pg pg ip_pg", "pg fs_pg ip_pg")]},
     ),
     (
-        "pages-elsewhere",
+        "document-root-not-on-shared-storage",
         "01",
         {"sites-available-intraweb.conf": [("DocumentRoot /srv/www/htdocs", "DocumentRoot /var/www/html§")]},
     ),
     (
-        "fences-another",
+        "fence-targets-swapped",
         "01",
         {"crm.txt": [("list=alpha", "list=X§"), ("list=beta", "list=alpha¤"), ("list=X", "list=beta")]},
     ),
-    ("address-twice", "04", {"nas-cluster.sh": [("ip=10.40.130.40", "ip=10.40.120.40§")]}),
-    ("attribute-nowhere", "07", {"crm.txt": [("rack eq r12", "rack eq r21§")]}),
-    ("attribute-nowhere", "07", {"crm.txt": [("rack eq r12", "rak eq r12§")]}),
+    ("duplicate-vip", "04", {"nas-cluster.sh": [("ip=10.40.130.40", "ip=10.40.120.40§")]}),
+    ("undefined-node-attribute", "07", {"crm.txt": [("rack eq r12", "rack eq r21§")]}),
+    ("undefined-node-attribute", "07", {"crm.txt": [("rack eq r12", "rak eq r12§")]}),
     (
-        "attribute-nowhere",
+        "undefined-node-attribute",
         "03",
         {
             "cib.xml": [
@@ -219,23 +219,23 @@ SEEDED_DEFECTS = [
         },
     ),
     ("colocation-without-score", "06", {"cib.xml": [('score="2000" rsc="rsc_ip', '§rsc="rsc_ip')]}),
-    ("time-never", "11", {"cib.xml": [('hours="0-5"', '§hours="22-5"')]}),
-    ("address-of-another", "04", {"nas-cluster.sh": [("source_host=10.40.120.40", "source_host=10.40.120.41§")]}),
-    ("address-of-another", "04", {"nas-cluster.sh": [("\tnfs_shared", "\tnfs_ip=10.40.120.4 nfs_shared§")]}),
+    ("date-spec-never-matches", "11", {"cib.xml": [('hours="0-5"', '§hours="22-5"')]}),
+    ("agent-address-not-colocated", "04", {"nas-cluster.sh": [("source_host=10.40.120.40", "source_host=10.40.120.41§")]}),
+    ("agent-address-not-colocated", "04", {"nas-cluster.sh": [("\tnfs_shared", "\tnfs_ip=10.40.120.4 nfs_shared§")]}),
     ("listens-on-wrong-address", "03", {"60-ha.cnf": [("0.0.0.0", "10.31.7.21§")]}),
     ("listens-on-wrong-address", "09", {"haproxy.cfg": [("172.21.5.10:80", "172.21.5.19:80§")]}),
     ("database-loopback-only", "03", {"60-ha.cnf": [("0.0.0.0", "127.0.0.1§")]}),
     ("database-loopback-only", "02", {"postgresql.conf": [("'*'", "'localhost'§")]}),
     ("haproxy-nonlocal-bind", "09", {"haproxy.cfg": [("172.21.5.10:80 transparent", "172.21.5.10:80§")]}),
-    ("not-on-its-disk", "04", {"nas-cluster.sh": [("infodir=/srv/nas/state", "infodir=/var/lib/nfs§")]}),
-    ("not-on-its-disk", "04", {"nas-cluster.sh": [("\tdirectory=/srv/nas/projects", "\tdirectory=/srv/nas/project§")]}),
-    ("not-on-its-disk", "03", {"60-ha.cnf": [("/var/lib/mysql-ha", "/var/lib/mysql§")]}),
-    ("not-on-its-disk", "02", {"postgresql.conf": [("directory = '/srv/pg/main'", "directory = '/var/pg'§")]}),
-    ("folder-twice", "04", {"nas-cluster.sh": [("fsid=12", "fsid=11§")]}),
-    ("folder-twice", "04", {"nas-cluster.sh": [('directory="/srv/nas/$fs"', 'directory="/srv/nas/home"§')]}),
-    ("volume-group-other", "01", {"crm.txt": [("vgname=vg_web", "vgname=vg_www§")]}),
+    ("data-not-on-shared-storage", "04", {"nas-cluster.sh": [("infodir=/srv/nas/state", "infodir=/var/lib/nfs§")]}),
+    ("data-not-on-shared-storage", "04", {"nas-cluster.sh": [("\tdirectory=/srv/nas/projects", "\tdirectory=/srv/nas/project§")]}),
+    ("data-not-on-shared-storage", "03", {"60-ha.cnf": [("/var/lib/mysql-ha", "/var/lib/mysql§")]}),
+    ("data-not-on-shared-storage", "02", {"postgresql.conf": [("directory = '/srv/pg/main'", "directory = '/var/pg'§")]}),
+    ("duplicate-mount-point-or-fsid", "04", {"nas-cluster.sh": [("fsid=12", "fsid=11§")]}),
+    ("duplicate-mount-point-or-fsid", "04", {"nas-cluster.sh": [('directory="/srv/nas/$fs"', 'directory="/srv/nas/home"§')]}),
+    ("wrong-volume-group-activated", "01", {"crm.txt": [("vgname=vg_web", "vgname=vg_www§")]}),
     (
-        "no-room",
+        "utilization-exceeded-or-ignored",
         "11",
         {
             "cib.xml": [
@@ -246,14 +246,14 @@ SEEDED_DEFECTS = [
             ]
         },
     ),
-    ("no-room", "11", {"cib.xml": [('id="vm-mail-hv_memory" name="hv_memory"', '§id="vm-mail-memory" name="memory"')]}),
+    ("utilization-exceeded-or-ignored", "11", {"cib.xml": [('id="vm-mail-hv_memory" name="hv_memory"', '§id="vm-mail-memory" name="memory"')]}),
     (
-        "fences-another",
+        "fence-targets-swapped",
         "07",
         {"crm.txt": [("forge-a:forge-a_prod;forge-b:forge-b_prod", "forge-a:forge-b_prod;§forge-b:forge-a_prod")]},
     ),
     (
-        "fences-another",
+        "fence-targets-swapped",
         "01",
         {
             "crm.txt": [
@@ -265,10 +265,10 @@ SEEDED_DEFECTS = [
             ]
         },
     ),
-    ("fences-another", "01", {"crm.txt": [("10.20.9.11", "10.20.9.1X§"), ("10.20.9.12", "10.20.9.11¤"), ("1X", "12")]}),
-    ("outlet-of-two", "04", {"nas-cluster.sh": [('nas2:4" pcmk_delay', 'nas2:3" §pcmk_delay')]}),
+    ("fence-targets-swapped", "01", {"crm.txt": [("10.20.9.11", "10.20.9.1X§"), ("10.20.9.12", "10.20.9.11¤"), ("1X", "12")]}),
+    ("fence-plug-mapped-twice", "04", {"nas-cluster.sh": [('nas2:4" pcmk_delay', 'nas2:3" §pcmk_delay')]}),
     (
-        "operation-twice",
+        "duplicate-operation",
         "03",
         {
             "cib.xml": [
@@ -280,11 +280,11 @@ SEEDED_DEFECTS = [
             ]
         },
     ),
-    ("apart-from-its-disk", "02", {"crm.txt": [("inf: grp_pg ms", "-inf: grp_pg §ms")]}),
-    ("colocation-other-way", "02", {"crm.txt": [("grp_pg ms_pgdata:Promoted", "§ms_pgdata:Promoted grp_pg")]}),
-    ("order-one-way", "02", {"crm.txt": [("grp_pg:start", "grp_pg:start §symmetrical=false")]}),
+    ("anti-colocated-with-storage", "02", {"crm.txt": [("inf: grp_pg ms", "-inf: grp_pg §ms")]}),
+    ("colocation-reversed", "02", {"crm.txt": [("grp_pg ms_pgdata:Promoted", "§ms_pgdata:Promoted grp_pg")]}),
+    ("order-not-symmetrical", "02", {"crm.txt": [("grp_pg:start", "grp_pg:start §symmetrical=false")]}),
     (
-        "partners-differ",
+        "sap-or-iscsi-parameter-mismatch",
         "06",
         {
             "cib.xml": [
@@ -350,16 +350,16 @@ SEEDED_DEFECTS = [
         "10",
         {"cluster.conf": [('<altname name="gamma-hb2.example.com"/>', ""), ('nodeid="3"', '§nodeid="3"')]},
     ),
-    ("drbd-refuses", "02", {"drbd.d/pgdata.res": [("$", WAL.replace("7789; }", "7788; }§"))]}),
-    ("drbd-refuses", "02", {"drbd.d/pgdata.res": [("$", WAL.replace("drbd1;", "drbd0;§"))]}),
-    ("drbd-drops-writes", "02", {"drbd.d/global_common.conf": [("1pri disconnect;", "1pri violently-as0p;§")]}),
+    ("drbd-invalid-device-or-address", "02", {"drbd.d/pgdata.res": [("$", WAL.replace("7789; }", "7788; }§"))]}),
+    ("drbd-invalid-device-or-address", "02", {"drbd.d/pgdata.res": [("$", WAL.replace("drbd1;", "drbd0;§"))]}),
+    ("drbd-split-brain-discards-writes", "02", {"drbd.d/global_common.conf": [("1pri disconnect;", "1pri violently-as0p;§")]}),
     (
         "drbd-primary-at-boot",
         "02",
         {"drbd.d/global_common.conf": [("\twfc-timeout", "\tbecome-primary-on db1;§ wfc-timeout")]},
     ),
     (
-        "only-asked",
+        "no-isolating-fence-device",
         "01",
         {
             "crm.txt": [
@@ -374,10 +374,10 @@ SEEDED_DEFECTS = [
             ]
         },
     ),
-    ("ping-says-nothing", "01", {"crm.txt": [("location l-fence-alpha", PING.replace("lt 100", "lt 200§"))]}),
-    ("ping-says-nothing", "01", {"crm.txt": [("location l-fence-alpha", PING.replace("10.20.4.1 ", "10.20.4.80 §"))]}),
+    ("ping-ineffective", "01", {"crm.txt": [("location l-fence-alpha", PING.replace("lt 100", "lt 200§"))]}),
+    ("ping-ineffective", "01", {"crm.txt": [("location l-fence-alpha", PING.replace("10.20.4.1 ", "10.20.4.80 §"))]}),
     (
-        "ping-says-nothing",
+        "ping-ineffective",
         "01",
         {
             "crm.txt": [
@@ -390,19 +390,19 @@ SEEDED_DEFECTS = [
     ),
     ("promotable-database-settings", "01", {"crm.txt": [("location l-fence-alpha", REPLICAS.replace("notify=true", "§"))]}),
     ("promotable-database-settings", "01", {"crm.txt": [("location l-fence-alpha", REPLICAS.replace('beta"', 'bta"§'))]}),
-    ("word-unknown", "05", {"setup.sh": [("no-quorum-policy", "no-quorum-polcy§")]}),
-    ("word-unknown", "05", {"setup.sh": [("=freeze", "=freez§")]}),
-    ("word-unknown", "01", {"crm.txt": [("failure-timeout", "failure-timout§")]}),
-    ("word-unknown", "01", {"crm.txt": [("failure-timeout", "failure_timeout§")]}),
-    ("word-unknown", "01", {"crm.txt": [("pcmk_delay_base", "§pcmk_delay_bas")]}),
+    ("option-misspelt", "05", {"setup.sh": [("no-quorum-policy", "no-quorum-polcy§")]}),
+    ("option-misspelt", "05", {"setup.sh": [("=freeze", "=freez§")]}),
+    ("option-misspelt", "01", {"crm.txt": [("failure-timeout", "failure-timout§")]}),
+    ("option-misspelt", "01", {"crm.txt": [("failure-timeout", "failure_timeout§")]}),
+    ("option-misspelt", "01", {"crm.txt": [("pcmk_delay_base", "§pcmk_delay_bas")]}),
     ("threshold-never-reached", "01", {"crm.txt": [("failure-timeout=600s", "failure-timeout=10s§")]}),
     (
-        "first-monitor-late",
+        "monitor-start-delay-too-long",
         "01",
         {"crm.txt": [("op monitor interval=30s timeout=90s", "op monitor interval=30s timeout=90s start-delay=300s§")]},
     ),
     (
-        "address-before-exports",
+        "vip-starts-before-nfs-exports",
         "04",
         {
             "nas-cluster.sh": [
@@ -411,8 +411,8 @@ SEEDED_DEFECTS = [
             ]
         },
     ),
-    ("quorum-device-inside", "07", {"corosync.conf": [("10.50.1.9", "10.50.3.20§")]}),
-    ("corosync-refuses", "03", {"corosync.conf": [("ip_version: ipv4", "ip_version: ipv6§")]}),
+    ("quorum-device-inside-cluster", "07", {"corosync.conf": [("10.50.1.9", "10.50.3.20§")]}),
+    ("corosync-invalid-config", "03", {"corosync.conf": [("ip_version: ipv4", "ip_version: ipv6§")]}),
     ("lvs-address-not-a-vip", "09", {f"lb{number}/keepalived.conf": [("$", LVS)] for number in (1, 2)}),
     (
         "keepalived-sync-group-unknown-member",
@@ -420,9 +420,9 @@ SEEDED_DEFECTS = [
         {f"lb{number}/keepalived.conf": [("        PUBLIC6\n", "        PUBLIC7§\n")] for number in (1, 2)},
     ),
     ("lvm-settings", "01", {"lvm.conf": [("$", '# lvm.conf\nglobal {\n\tsystem_id_source = "none"§\n}\n')]}),
-    ("paths-queue-for-ever", "03", {"multipath.conf": [("$", "defaults {\n\tno_path_retry queue§\n}\n")]}),
-    ("gfs2-made-otherwise", "05", {"setup.sh": [("# job", "mkfs.gfs2 -j 3 -t rendr:scratch /dev/x§\n# job")]}),
-    ("gfs2-made-otherwise", "05", {"setup.sh": [("# job", "mkfs.gfs2 -j 2 -t render:scratch /dev/x§\n# job")]}),
+    ("multipath-queues-forever", "03", {"multipath.conf": [("$", "defaults {\n\tno_path_retry queue§\n}\n")]}),
+    ("cluster-filesystem-mkfs-mismatch", "05", {"setup.sh": [("# job", "mkfs.gfs2 -j 3 -t rendr:scratch /dev/x§\n# job")]}),
+    ("cluster-filesystem-mkfs-mismatch", "05", {"setup.sh": [("# job", "mkfs.gfs2 -j 2 -t render:scratch /dev/x§\n# job")]}),
     ("mount-loses-writes", "01", {"crm.txt": [("noatime", "§noatime,nobarrier")]}),
     ("mount-loses-writes", "08", {f"{name}/haresources": [("rw,hard", "§rw,soft")] for name in ("alpha", "beta")}),
     (
@@ -439,9 +439,9 @@ SEEDED_DEFECTS = [
         },
     ),
     ("consensus", "10", {"cluster.conf": [('consensus="26000"', '§consensus="20000"')]}),
-    ("setup-differs", "05", {"corosync.conf": [("ring0_addr: 10.66.1.3", "ring0_addr: 10.66.1.13§")]}),
+    ("pcs-setup-address-mismatch", "05", {"corosync.conf": [("ring0_addr: 10.66.1.3", "ring0_addr: 10.66.1.13§")]}),
     (
-        "unit-twice",
+        "systemd-unit-managed-twice",
         "07",
         {
             "crm.txt": [
@@ -463,7 +463,7 @@ SEEDED_DEFECTS = [
         {f"{name}/haresources": [("alpha 192.168.77.50", "alpha 192.168.77.11§")] for name in ("alpha", "beta")},
     ),
     (
-        "mounted-from-itself",
+        "nfs-mount-from-own-vip",
         "08",
         {
             f"{name}/haresources": [("Filesystem::192.168.77.30", "Filesystem::192.168.77.50§")]
@@ -526,7 +526,7 @@ SEEDED_DEFECTS = [
         },
     ),
     (
-        "number-twice",
+        "duplicate-lun-or-probe-port",
         "01",
         {
             "crm.txt": [
@@ -547,9 +547,9 @@ SEEDED_DEFECTS = [
     ),
     ("galera-missing-members", "01", {"crm.txt": [("location l-fence-alpha", GALERA.replace("promoted-max=2", "§"))]}),
     ("galera-missing-members", "01", {"crm.txt": [("location l-fence-alpha", GALERA.replace('beta"', 'bta"§'))]}),
-    ("ers-beside-ascs", "01", {"crm.txt": [("location l-fence-alpha", SAP.replace("-5000", "§5000"))]}),
+    ("sap-ers-misconfigured", "01", {"crm.txt": [("location l-fence-alpha", SAP.replace("-5000", "§5000"))]}),
     (
-        "ers-beside-ascs",
+        "sap-ers-misconfigured",
         "01",
         {
             "crm.txt": [
@@ -558,7 +558,7 @@ SEEDED_DEFECTS = [
         },
     ),
     (
-        "address-beside-nothing",
+        "vip-not-colocated-with-service",
         "01",
         {
             "crm.txt": [
@@ -593,7 +593,7 @@ SEEDED_DEFECTS = [
         },
     ),
     (
-        "votes-of-one",
+        "node-has-half-of-votes",
         "11",
         {
             "corosync.conf": [
@@ -602,7 +602,7 @@ SEEDED_DEFECTS = [
             ]
         },
     ),
-    ("no-other-node", "01", {"crm.txt": [("\tstonith-enabled", "\tsymmetric-cluster=false §stonith-enabled")]}),
+    ("no-failover-target", "01", {"crm.txt": [("\tstonith-enabled", "\tsymmetric-cluster=false §stonith-enabled")]}),
     ("invalid-address-or-netmask", "01", {"crm.txt": [("cidr_netmask=24", "cidr_netmask=240§")]}),
     (
         "missing-timeout",
@@ -614,14 +614,14 @@ SEEDED_DEFECTS = [
             ]
         },
     ),
-    ("drbd-lower-disk", "02", {"crm.txt": [('"/dev/drbd/by-res/pgdata/0"', '"/dev/vg0/pgdata"§')]}),
+    ("drbd-backing-disk-used-directly", "02", {"crm.txt": [('"/dev/drbd/by-res/pgdata/0"', '"/dev/vg0/pgdata"§')]}),
     (
-        "agent-and-file-differ",
+        "agent-application-config-mismatch",
         "02",
         {"crm.txt": [("primitive pg ", "¤primitive pg ")], "postgresql.conf": [("5432", "5433§")]},
     ),
     *(
-        ("heuristics-say-nothing", "07", {"corosync.conf": [("votes: 1\n", f"votes: 1\n{HEURISTICS}".replace(*words))]})
+        ("quorum-device-heuristics-ineffective", "07", {"corosync.conf": [("votes: 1\n", f"votes: 1\n{HEURISTICS}".replace(*words))]})
         for words in (
             ("mode: on", "mode: off§"),
             (HEURISTICS, "heuristics {\nmode: on§\n}\n"),
@@ -632,8 +632,8 @@ SEEDED_DEFECTS = [
             ("mode: on", "mode: always§"),
         )
     ),
-    ("quorum-device-refuses", "07", {"corosync.conf": [("model: net", "model: disk§")]}),
-    ("quorum-device-refuses", "07", {"corosync.conf": [("net {", "net {§"), ("host: 10.50.1.9", "")]}),
+    ("quorum-device-invalid-config", "07", {"corosync.conf": [("model: net", "model: disk§")]}),
+    ("quorum-device-invalid-config", "07", {"corosync.conf": [("net {", "net {§"), ("host: 10.50.1.9", "")]}),
     (
         "ping-unused",
         "01",
@@ -649,7 +649,7 @@ SEEDED_DEFECTS = [
         },
     ),
     (
-        "role-unknown",
+        "acl-role-undefined-or-ignored",
         "01",
         {
             "crm.txt": [
@@ -658,21 +658,21 @@ SEEDED_DEFECTS = [
             ]
         },
     ),
-    ("role-unknown", "11", {"cib.xml": [('<role id="look"/>', '<role id="lok"/>§')]}),
-    ("role-unknown", "11", {"cib.xml": [('name="enable-acl" value="true"', 'name="enable-acl" value="false"§')]}),
-    ("group-loose", "01", {"crm.txt": [("p-ip-www p-apache\n", "p-ip-www p-apache meta collocated=false§\n")]}),
+    ("acl-role-undefined-or-ignored", "11", {"cib.xml": [('<role id="look"/>', '<role id="lok"/>§')]}),
+    ("acl-role-undefined-or-ignored", "11", {"cib.xml": [('name="enable-acl" value="true"', 'name="enable-acl" value="false"§')]}),
+    ("group-not-ordered-or-colocated", "01", {"crm.txt": [("p-ip-www p-apache\n", "p-ip-www p-apache meta collocated=false§\n")]}),
     (
-        "against-its-group",
+        "constraint-contradicts-group",
         "01",
         {"crm.txt": [("location l-fence-alpha", "order o Mandatory: p-apache p-fs-www§\nlocation l-fence-alpha")]},
     ),
     (
-        "against-its-group",
+        "constraint-contradicts-group",
         "01",
         {"crm.txt": [("location l-fence-alpha", "colocation c -inf: p-apache p-ip-www§\nlocation l-fence-alpha")]},
     ),
     (
-        "device-told-less",
+        "fence-device-missing-parameter",
         "01",
         {
             "crm.txt": [
@@ -682,7 +682,7 @@ SEEDED_DEFECTS = [
         },
     ),
     (
-        "device-told-less",
+        "fence-device-missing-parameter",
         "03",
         {
             "cib.xml": [
@@ -692,12 +692,12 @@ SEEDED_DEFECTS = [
             + [('<primitive id="stonith.', '§<primitive id="stonith.')]
         },
     ),
-    ("device-may-not", "01", {"crm.txt": [("pcmk_host_list=beta", "privlvl=user pcmk_host_list=beta§")]}),
-    ("device-may-not", "01", {"crm.txt": [("ip=10.20.9.12", "ip=10.20.4.80§")]}),
-    ("device-may-not", "01", {"crm.txt": [("pcmk_host_list=beta", "pcmk_host_check=none pcmk_host_list=beta§")]}),
-    ("disk-misspelt", "01", {"crm.txt": [("fstype=ext4", "fstype=etx4§")]}),
-    ("disk-misspelt", "01", {"crm.txt": [('"iqn.2019', '"ign.2019§')]}),
-    ("disk-misspelt", "08", {f"{name}/haresources": [("::nfs", "::xfs§")] for name in ("alpha", "beta")}),
+    ("fence-device-bad-parameter", "01", {"crm.txt": [("pcmk_host_list=beta", "privlvl=user pcmk_host_list=beta§")]}),
+    ("fence-device-bad-parameter", "01", {"crm.txt": [("ip=10.20.9.12", "ip=10.20.4.80§")]}),
+    ("fence-device-bad-parameter", "01", {"crm.txt": [("pcmk_host_list=beta", "pcmk_host_check=none pcmk_host_list=beta§")]}),
+    ("invalid-fstype-or-iscsi-target", "01", {"crm.txt": [("fstype=ext4", "fstype=etx4§")]}),
+    ("invalid-fstype-or-iscsi-target", "01", {"crm.txt": [('"iqn.2019', '"ign.2019§')]}),
+    ("invalid-fstype-or-iscsi-target", "08", {f"{name}/haresources": [("::nfs", "::xfs§")] for name in ("alpha", "beta")}),
     ("application-loopback-only", "01", {"sites-available-intraweb.conf": [("$", "Listen 127.0.0.1:80§\n")]}),
     (
         "sbd-disks",
@@ -711,13 +711,13 @@ SEEDED_DEFECTS = [
             ]
         },
     ),
-    ("exported-twice", "04", {"exports": [("$", "/srv/nas/home 10.40.120.0/24(rw)§\n")]}),
+    ("nfs-duplicate-export", "04", {"exports": [("$", "/srv/nas/home 10.40.120.0/24(rw)§\n")]}),
     (
         "keepalived-broken-check",
         "09",
         {"checks.conf": [('"/etc/keepalived/check_haproxy.sh"', ('"killall -0 haproxy || exit 1"§'))]},
     ),
-    ("corosync-refuses", "06", {"corosync.conf": [("nodeid: 2", "nodeid: 168430082§")]}),
+    ("corosync-invalid-config", "06", {"corosync.conf": [("nodeid: 2", "nodeid: 168430082§")]}),
     (
         "corosync-incomplete",
         "06",
@@ -733,14 +733,14 @@ SEEDED_DEFECTS = [
     ),
     ("heartbeat-auth", "08", {f"{name}/authkeys": [(" Zs8-ftp-pair-0117", "§")] for name in ("alpha", "beta")}),
     ("invalid-address-or-netmask", "01", {"crm.txt": [("ip=10.20.4.80", "ip=10.20.4.80/24§")]}),
-    ("word-unknown", "01", {"crm.txt": [("\tstonith-enabled", "\tmigration-threshold=3§ stonith-enabled")]}),
+    ("option-misspelt", "01", {"crm.txt": [("\tstonith-enabled", "\tmigration-threshold=3§ stonith-enabled")]}),
     (
-        "nobody-fences",
+        "node-without-fence-device",
         "07",
         {"crm.txt": [('pcmk_host_map="forge-a:forge-a_prod;forge-b:forge-b_prod"', "pcmk_host_check=static-list§")]},
     ),
     (
-        "against-its-group",
+        "constraint-contradicts-group",
         "01",
         {"crm.txt": [("location l-fence-alpha", "order o Mandatory: g-web p-ip-www§\nlocation l-fence-alpha")]},
     ),
@@ -767,13 +767,13 @@ SEEDED_DEFECTS = [
         {"cluster.conf": [('node name="gamma.example.com" priority="1"', 'node name="gamma" priority="1"§')]},
     ),
     (
-        "device-told-less",
+        "fence-device-missing-parameter",
         "07",
         {"crm.txt": [("primitive vcenter", "¤primitive vcenter"), ("ip=vcenter.example.net", "§")]},
     ),
     ("cman-incomplete-fencing-or-link", "10", {"cluster.conf": [('name="pdu1" port="1" action="off"', 'name="pdu1" action="off"§')]}),
     ("cman-incomplete-fencing-or-link", "10", {"cluster.conf": [('"ilo-beta" agent="fence_ilo4"', '"ilo-beta"§')]}),
-    ("drbd-refuses", "02", {"drbd.d/pgdata.res": [("address 172.20.20.2:7788;", ""), ("on db2 {", "on db2 {§")]}),
+    ("drbd-invalid-device-or-address", "02", {"drbd.d/pgdata.res": [("address 172.20.20.2:7788;", ""), ("on db2 {", "on db2 {§")]}),
     (
         "keepalived-ineffective-weight",
         "09",
@@ -785,7 +785,7 @@ SEEDED_DEFECTS = [
         {"cib.xml": [('id="ord_SAPHana_HQ7_HDB10" kind="Optional"', 'id="ord_SAPHana_HQ7_HDB10" §kind="Mandatory"')]},
     ),
     ("colocation-not-mandatory", "06", {"cib.xml": [('score="2000" rsc="rsc_ip', 'score="500" §rsc="rsc_ip')]}),
-    ("fencing-late", "01", {"crm.txt": [("pcmk_delay_base=8s", "pcmk_delay_base=8min§")]}),
+    ("fencing-delay-too-long", "01", {"crm.txt": [("pcmk_delay_base=8s", "pcmk_delay_base=8min§")]}),
     ("invalid-address-or-netmask", "01", {"crm.txt": [("cidr_netmask=24", "cidr_netmask=2§")]}),
     ("sbd-watchdog-short", "06", {"sbd-dump.txt": [("(watchdog) : 20", "(watchdog) : 2§")]}),
     (
@@ -797,7 +797,7 @@ SEEDED_DEFECTS = [
             ]
         },
     ),
-    ("drbd-word-unknown", "02", {"drbd.d/global_common.conf": [("c-max-rate 200M", "c-max-rat 200M§")]}),
+    ("drbd-syntax-error", "02", {"drbd.d/global_common.conf": [("c-max-rate 200M", "c-max-rat 200M§")]}),
     ("haproxy-unknown-keyword", "09", {"haproxy.cfg": [("balance roundrobin", "balanse roundrobin§")]}),
     (
         "cman-unknown-attribute",
@@ -811,9 +811,9 @@ SEEDED_DEFECTS = [
             ]
         },
     ),
-    ("word-unknown", "04", {"nas-cluster.sh": [("nfs_no_notify", "nfs_no_notfy§")]}),
+    ("option-misspelt", "04", {"nas-cluster.sh": [("nfs_no_notify", "nfs_no_notfy§")]}),
     (
-        "address-beside-nothing",
+        "vip-not-colocated-with-service",
         "01",
         {
             "crm.txt": [
@@ -831,7 +831,7 @@ SEEDED_DEFECTS = [
         },
     ),
     ("harmful-node-setting", "06", {"sysconfig-sbd": [("SBD_OPTS=", "SBD_WATCHDOG=no§")]}),
-    ("exported-to-nobody", "04", {"nas-cluster.sh": [("=10.40.130.0/24", "=10.40.13.0/24§")]}),
+    ("nfs-export-wrong-client-network", "04", {"nas-cluster.sh": [("=10.40.130.0/24", "=10.40.13.0/24§")]}),
     (
         "no-monitor",
         "01",
@@ -856,10 +856,10 @@ SEEDED_DEFECTS = [
             ]
         },
     ),
-    ("corosync-word-unknown", "06", {"corosync.conf": [("token: 5000", "tokn: 5000§")]}),
-    ("corosync-word-unknown", "06", {"corosync.conf": [("aes256", "aes265§")]}),
+    ("corosync-invalid-key-or-value", "06", {"corosync.conf": [("token: 5000", "tokn: 5000§")]}),
+    ("corosync-invalid-key-or-value", "06", {"corosync.conf": [("aes256", "aes265§")]}),
     (
-        "links-of-one-port",
+        "corosync-link-number-invalid",
         "06",
         {
             "corosync.conf": [
@@ -880,18 +880,18 @@ SEEDED_DEFECTS = [
     ("harmful-node-setting", "01", {"logind.conf": [("$", "# logind.conf\nHandlePowerKey=poweroff§\n")]}),
     ("harmful-node-setting", "05", {"dlm.conf": [("$", "# dlm.conf\nenable_fencing=0§\n")]}),
     ("harmful-node-setting", "06", {"sysconfig-sbd": [("=always", "=allways§")]}),
-    ("nfs-waits", "04", {"nfs.conf": [("grace-time=20", "grace-time=300§")]}),
-    ("nfs-waits", "04", {"nfs.conf": [("threads=16", "host=10.40.120.1§")]}),
+    ("nfs-server-settings", "04", {"nfs.conf": [("grace-time=20", "grace-time=300§")]}),
+    ("nfs-server-settings", "04", {"nfs.conf": [("threads=16", "host=10.40.120.1§")]}),
     ("volume-group-at-boot", "01", {"lvm.conf": [("$", 'auto_activation_volume_list = [ "vg_web" ]§\n')]}),
-    ("drbd-words", "02", {"drbd.d/global_common.conf": [("on-io-error detach", "on-io-error pass_on§")]}),
-    ("drbd-words", "02", {"drbd.d/global_common.conf": [("resource-and-stonith", "resource-and-stonit§")]}),
+    ("drbd-bad-option-value", "02", {"drbd.d/global_common.conf": [("on-io-error detach", "on-io-error pass_on§")]}),
+    ("drbd-bad-option-value", "02", {"drbd.d/global_common.conf": [("resource-and-stonith", "resource-and-stonit§")]}),
     (
-        "agent-refuses",
+        "invalid-parameter-value",
         "06",
         {"cib.xml": [('name="AUTOMATED_REGISTER" value="true"', '§name="AUTOMATED_REGISTER" value="flase"')]},
     ),
     (
-        "address-anywhere",
+        "vip-not-colocated-with-promoted",
         "06",
         {
             "cib.xml": [
@@ -902,7 +902,7 @@ SEEDED_DEFECTS = [
         },
     ),
     (
-        "partners-differ",
+        "sap-or-iscsi-parameter-mismatch",
         "06",
         {
             "cib.xml": [
@@ -913,9 +913,9 @@ SEEDED_DEFECTS = [
             ]
         },
     ),
-    ("level-unknown", "04", {"nas-cluster.sh": [("add 1 nas1 ipmi-nas1", "add 1 nas1 ipmi-nas2§")]}),
+    ("fencing-level-invalid", "04", {"nas-cluster.sh": [("add 1 nas1 ipmi-nas1", "add 1 nas1 ipmi-nas2§")]}),
     (
-        "constraint-unknown",
+        "constraint-unknown-reference",
         "04",
         {
             "nas-cluster.sh": [
@@ -923,19 +923,19 @@ SEEDED_DEFECTS = [
             ]
         },
     ),
-    ("left-alone", "01", {"crm.txt": [("p-ip-www p-apache\n", "p-apache\n"), ("primitive p-ip", "§primitive p-ip")]}),
-    ("left-alone", "01", {"crm.txt": [("p-ip-www p-apache\n", "p-ip-www\n"), ("primitive p-ap", "§primitive p-ap")]}),
+    ("resource-missing-from-group", "01", {"crm.txt": [("p-ip-www p-apache\n", "p-apache\n"), ("primitive p-ip", "§primitive p-ip")]}),
+    ("resource-missing-from-group", "01", {"crm.txt": [("p-ip-www p-apache\n", "p-ip-www\n"), ("primitive p-ap", "§primitive p-ap")]}),
     (
-        "left-alone",
+        "resource-missing-from-group",
         "01",
         {"crm.txt": [("group g-web p-iscsi-www", "group g-web"), ("primitive p-iscsi", "§primitive p-iscsi")]},
     ),
-    ("left-alone", "07", {"crm.txt": [("forge gitea", "forge"), ("primitive gitea", "§primitive gitea")]}),
+    ("resource-missing-from-group", "07", {"crm.txt": [("forge gitea", "forge"), ("primitive gitea", "§primitive gitea")]}),
     ("agent-misspelt", "01", {"crm.txt": [("beta stonith:fence_ipmilan", "beta stonith:fence_impilan§")]}),
     ("agent-misspelt", "05", {"setup.sh": [("systemd:nginx", "systemd:ngnix§")]}),
     ("agent-misspelt", "08", {f"{name}/haresources": [("vsftpd", "vsfptd§")] for name in ("alpha", "beta")}),
-    ("no-number", "01", {"crm.txt": [("migration-threshold=3", "migration-threshold=three§")]}),
-    ("no-number", "01", {"crm.txt": [("stonith-timeout=90s", "stonith-timeout=90sc§")]}),
+    ("invalid-score-or-duration", "01", {"crm.txt": [("migration-threshold=3", "migration-threshold=three§")]}),
+    ("invalid-score-or-duration", "01", {"crm.txt": [("stonith-timeout=90s", "stonith-timeout=90sc§")]}),
     (
         "volume-group-at-boot",
         "01",
@@ -984,7 +984,7 @@ SEEDED_DEFECTS = [
         for address in ("192.168.77.11", "192.168.77.199")
     ),
     (
-        "not-on-its-disk",
+        "data-not-on-shared-storage",
         "07",
         {
             "crm.txt": [("systemd:gitea", "systemd:mongod")],
@@ -1001,7 +1001,7 @@ SEEDED_DEFECTS = [
     ),
     ("proxy-wrong-backend-port", "07", {"nginx-forge.conf": [(":3000", ":3001§")]}),
     (
-        "starts-before-its-disk",
+        "service-starts-before-mount",
         "07",
         {
             "crm.txt": [("data ip-forge gitea", "ip-forge gitea data§")],
@@ -1009,7 +1009,7 @@ SEEDED_DEFECTS = [
         },
     ),
     (
-        "array-at-boot",
+        "raid-assembled-at-boot",
         "01",
         {
             "crm.txt": [
@@ -1032,7 +1032,7 @@ SEEDED_DEFECTS = [
         },
     ),
     (
-        "left-alone",
+        "resource-missing-from-group",
         "01",
         {
             "crm.txt": [
@@ -1064,15 +1064,15 @@ SEEDED_DEFECTS = [
             ("rc.local", "ip addr add 10.20.4.80/24 dev eno1"),
         )
     ),
-    ("disk-by-its-turn", "01", {"crm.txt": [('device="/dev/vg_web/www"', 'device="/dev/sdb1"§')]}),
+    ("unstable-device-name", "01", {"crm.txt": [('device="/dev/vg_web/www"', 'device="/dev/sdb1"§')]}),
     (
         "container-at-boot",
         "07",
         {"crm.txt": [("systemd:gitea", 'docker params image=gitea run_opts="--restart=always -v /srv/forge:/data"§')]},
     ),
-    ("not-on-its-disk", "07", {"crm.txt": [("systemd:gitea", 'docker params run_opts="-v /srv/tea:/data"§')]}),
+    ("data-not-on-shared-storage", "07", {"crm.txt": [("systemd:gitea", 'docker params run_opts="-v /srv/tea:/data"§')]}),
     (
-        "address-not-led-to",
+        "cloud-vip-not-routed",
         "07",
         {
             "crm.txt": [
@@ -1088,7 +1088,7 @@ SEEDED_DEFECTS = [
         },
     ),
     (
-        "address-not-led-to",
+        "cloud-vip-not-routed",
         "07",
         {
             "crm.txt": [
@@ -1100,7 +1100,7 @@ SEEDED_DEFECTS = [
         },
     ),
     (
-        "goes-home-at-once",
+        "location-overrides-stickiness",
         "07",
         {
             "crm.txt": [
@@ -1111,7 +1111,7 @@ SEEDED_DEFECTS = [
             ]
         },
     ),
-    ("page-not-there", "01", {"crm.txt": [("http://127.0.0.1", "http://alpha§")]}),
+    ("monitor-url-not-served", "01", {"crm.txt": [("http://127.0.0.1", "http://alpha§")]}),
     (
         "firewall-blocks-cluster-traffic",
         "01",
@@ -1145,13 +1145,13 @@ SEEDED_DEFECTS = [
     ),
     ("misspelt-application-path", "08", {"vsftpd.conf": [("/srv/ftp", "§/srv/ftpp")]}),
     *(
-        ("value-voids", "01", {"crm.txt": [("\tstonith-enabled", f"\t{option} §stonith-enabled")]})
+        ("harmful-option-value", "01", {"crm.txt": [("\tstonith-enabled", f"\t{option} §stonith-enabled")]})
         for option in ("cluster-recheck-interval=0", "cluster-recheck-interval=0min", "stonith-max-attempts=1")
     ),
-    ("value-voids", "01", {"crm.txt": [("fstype=ext4", "fstype=ext4 force_unmount=false§")]}),
-    ("monitor-gives-up", "07", {"crm.txt": [("interval=15s timeout=100s", "interval=15s timeout=1s§")]}),
+    ("harmful-option-value", "01", {"crm.txt": [("fstype=ext4", "fstype=ext4 force_unmount=false§")]}),
+    ("monitor-timeout-too-short", "07", {"crm.txt": [("interval=15s timeout=100s", "interval=15s timeout=1s§")]}),
     (
-        "route-by-itself",
+        "route-gateway-is-cluster-address",
         "01",
         {
             "crm.txt": [
@@ -1165,7 +1165,7 @@ SEEDED_DEFECTS = [
         },
     ),
     (
-        "made-otherwise",
+        "fstype-differs-from-mkfs",
         "01",
         {
             "crm.txt": [('device="/dev/vg_web/www"', '¤device="/dev/vg_web/www"')],
@@ -1173,7 +1173,7 @@ SEEDED_DEFECTS = [
         },
     ),
     (
-        "made-otherwise",
+        "fstype-differs-from-mkfs",
         "01",
         {
             "crm.txt": [('device="/dev/vg_web/www"', '¤device="/dev/vg_web/www"')],
@@ -1181,7 +1181,7 @@ SEEDED_DEFECTS = [
         },
     ),
     (
-        "listens-at-another",
+        "listens-on-vip-of-other-service",
         "07",
         {
             "crm.txt": [
@@ -1197,12 +1197,12 @@ SEEDED_DEFECTS = [
         },
     ),
     ("mounted-read-only", "10", {"cluster.conf": [('"1" options="noatime"', '"1" options="ro"§')]}),
-    ("not-on-its-disk", "02", {"postgresql.conf": [("$", "archive_command = 'gzip < %p > /var/lib/wal/%f.gz'§\n")]}),
+    ("data-not-on-shared-storage", "02", {"postgresql.conf": [("$", "archive_command = 'gzip < %p > /var/lib/wal/%f.gz'§\n")]}),
     ("mounted-read-only", "02", {"crm.txt": [("noatime", "ro,noatime§")]}),
-    ("drbd-times", "02", {"drbd.d/global_common.conf": [("ping-timeout 10;", "ping-timeout 10;\ntimeout 100§;")]}),
-    ("drbd-times", "02", {"drbd.d/global_common.conf": [("c-max-rate 200M", "c-max-rate 200§")]}),
+    ("drbd-timeout-or-resync-rate", "02", {"drbd.d/global_common.conf": [("ping-timeout 10;", "ping-timeout 10;\ntimeout 100§;")]}),
+    ("drbd-timeout-or-resync-rate", "02", {"drbd.d/global_common.conf": [("c-max-rate 200M", "c-max-rate 200§")]}),
     (
-        "not-on-its-disk",
+        "data-not-on-shared-storage",
         "02",
         {"postgresql.conf": [("$", "archive_command = 'test ! -f /var/lib/wal/%f && cp %p /var/lib/wal/%f'§\n")]},
     ),
@@ -1224,7 +1224,7 @@ SEEDED_DEFECTS = [
     ("proxy-backend-fixed-address", "07", {"nginx-forge.conf": [("127.0.0.1", "10.50.1.11§")]}),
     ("galera-two-node-no-arbitrator", "01", {"crm.txt": [("location l-fence-alpha", GALERA.replace("two_node_mode=true", "§"))]}),
     (
-        "not-on-its-disk",
+        "data-not-on-shared-storage",
         "01",
         {
             "crm.txt": [
@@ -1250,7 +1250,7 @@ SEEDED_DEFECTS = [
     ),
     ("unusable-listen-settings", "08", {"vsftpd.conf": [("=30100", "=3010§"), ("pasv_min", "¤pasv_min")]}),
     ("unusable-listen-settings", "08", {"vsftpd.conf": [("listen=YES", "listen=NO§")]}),
-    ("value-voids", "01", {"crm.txt": [("pcmk_host_list=beta", "pcmk_reboot_action=status pcmk_host_list=beta§")]}),
+    ("harmful-option-value", "01", {"crm.txt": [("pcmk_host_list=beta", "pcmk_reboot_action=status pcmk_host_list=beta§")]}),
     (
         "colocation-without-order",
         "02",
@@ -1266,7 +1266,7 @@ SEEDED_DEFECTS = [
         ("invalid-address-or-netmask", "01", {"crm.txt": [("params ip=10.20.4.80", f"params ip=10.20.4.{last}§")]})
         for last in (0, 255)
     ),
-    ("drbd-words", "02", {"drbd.d/pgdata.res": [("cram-hmac-alg", "ko-count 0;§ cram-hmac-alg")]}),
+    ("drbd-bad-option-value", "02", {"drbd.d/pgdata.res": [("cram-hmac-alg", "ko-count 0;§ cram-hmac-alg")]}),
     ("drbd-hosts", "02", {"drbd.d/pgdata.res": [("172.20.20.2:7788;", "127.0.0.1:7788;§")]}),
     (
         "cman-harmful-value",
@@ -1283,7 +1283,7 @@ SEEDED_DEFECTS = [
         {"setup.sh": [("# job", "mkfs.gfs2 -p lock_nolock -j 3 -t render:scratch /dev/x§\n# job")]},
     ),
     (
-        "nfs-waits",
+        "nfs-server-settings",
         "04",
         {
             "nfs.conf": [("vers3=n", "vers3=n§")],

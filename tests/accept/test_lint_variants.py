@@ -17,25 +17,25 @@ DEFECT_VARIANTS = [
     ("fencing-off", "pacemaker", {"crm.txt": [("stonith-enabled=true", "fencing-enabled=no")]}),
     ("no-fencing-delay", "pacemaker", {"crm.txt": [("pcmk_delay_base=8s", "pcmk_delay_base=0s")]}),
     (
-        "delay-wrong-way",
+        "fencing-delay-protects-standby",
         "pacemaker",
         {"crm.txt": [("location home g 50: one", "location home g rule 50: #uname eq two")]},
     ),
     (
-        "delay-wrong-way",
+        "fencing-delay-protects-standby",
         "drbd",
         {"crm.txt": [("location home g 50: one", "location home ms rule $role=Master 50: #uname eq two")]},
     ),
-    ("delay-wrong-way", "pacemaker", {"crm.txt": [("location home g 50: one", "location home { ip web } 50: two")]}),
+    ("fencing-delay-protects-standby", "pacemaker", {"crm.txt": [("location home g 50: one", "location home { ip web } 50: two")]}),
     (
-        "device-on-its-own-node",
+        "fence-device-runs-on-target",
         "pacemaker",
         {"crm.txt": [("location not-one fence-one -inf: one", "location not-one fence-one 100: one")]},
     ),
     # A node that may run nothing when the other is lost counts as banned.
-    ("no-other-node", "pacemaker", {"crm.txt": [("location home g 50: one", "location away g -100: two")]}),
+    ("no-failover-target", "pacemaker", {"crm.txt": [("location home g 50: one", "location away g -100: two")]}),
     (
-        "device-nowhere",
+        "fence-device-banned",
         "pacemaker",
         {
             "crm.txt": [
@@ -44,7 +44,7 @@ DEFECT_VARIANTS = [
         },
     ),
     (
-        "device-nowhere",
+        "fence-device-banned",
         "pacemaker",
         {
             "crm.txt": [
@@ -56,14 +56,14 @@ DEFECT_VARIANTS = [
         },
     ),
     # The ban is on the wrong node, so only the target could use the device.
-    ("device-nowhere", "pacemaker", {"crm.txt": [("fence-one -inf: one", "fence-one -inf: two")]}),
+    ("fence-device-banned", "pacemaker", {"crm.txt": [("fence-one -inf: one", "fence-one -inf: two")]}),
     (
         "expected-votes",
         "pacemaker",
         {"corosync.conf": [("    two_node: 1\n", "    device {\n        model: net\n        votes: 1\n    }\n")]},
     ),
     (
-        "corosync-refuses",
+        "corosync-invalid-config",
         "pacemaker",
         {
             "corosync.conf": [
@@ -144,9 +144,9 @@ DEFECT_VARIANTS = [
     ),
     ("keepalived-undefined-check", "keepalived", {"lb1/keepalived.conf": [("vrrp_script web", "vrrp_script www")]}),
     ("colocation-without-role", "drbd", {"crm.txt": [("inf: g ms:Promoted", "inf: ( g ) ( ms )")]}),
-    ("promoted-without-order", "drbd", {"crm.txt": [("ms:promote g:start", "( ms ) ( g )")]}),
+    ("order-without-promote", "drbd", {"crm.txt": [("ms:promote g:start", "( ms ) ( g )")]}),
     (
-        "disk-not-bound",
+        "storage-constraint-missing",
         "pacemaker",
         {
             "crm.txt": [
@@ -155,10 +155,10 @@ DEFECT_VARIANTS = [
             ]
         },
     ),
-    ("nobody-fences", "pacemaker", {"crm.txt": [("pcmk_host_list=one", "pcmk_host_list=one.example.com")]}),
+    ("node-without-fence-device", "pacemaker", {"crm.txt": [("pcmk_host_list=one", "pcmk_host_list=one.example.com")]}),
     ("fencing-off", "pacemaker", {"crm.txt": [("stonith-enabled=true", "stonith_enabled=0")]}),
     (
-        "one-bmc-for-all",
+        "bmc-target-mismatch",
         "pacemaker",
         {
             "crm.txt": [
@@ -178,7 +178,7 @@ DEFECT_VARIANTS = [
     ("booth-members", "booth", {"booth.conf": [("site = 10.2.4.70", "site = 10.1.4.70")]}),
     # No failure reaches the threshold, not even a failed start.
     (
-        "start-tried-for-ever",
+        "start-retried-forever",
         "pacemaker",
         {"crm.txt": [("migration-threshold=3 failure-timeout=300s", "migration-threshold=0")]},
     ),
@@ -738,13 +738,13 @@ def test_a_leftover_constraint_is_reported_with_its_effect(location, words):
     diagnostics = diagnose(
         with_changes("pacemaker", {"crm.txt": [("location home", f"location {location}\nlocation home")]})
     )
-    assert [words in diagnostic.message for diagnostic in diagnostics if diagnostic.rule == "left-ban"] == [True]
+    assert [words in diagnostic.message for diagnostic in diagnostics if diagnostic.rule == "leftover-location-constraint"] == [True]
 
 
 def test_standby_until_reboot_is_reported():
     """crm_standby --lifetime=reboot writes the attribute to the status section."""
     text = (DATA.parent / "cases" / "cib-standby-until-restart" / "cib.xml").read_text()
-    assert [diagnostic.location for diagnostic in diagnose({"cib.xml": text}) if diagnostic.rule == "left-standby"] == [
+    assert [diagnostic.location for diagnostic in diagnose({"cib.xml": text}) if diagnostic.rule == "node-in-standby"] == [
         "cib.xml:4"
     ]
 
@@ -763,7 +763,7 @@ def test_standby_until_reboot_is_reported():
 )
 def test_a_node_in_standby_may_be_listed_by_another_file(file, text):
     diagnostics = diagnose({file: text, "corosync.conf": COROSYNC})
-    assert [diagnostic.location for diagnostic in diagnostics if diagnostic.rule == "left-standby"] == [
+    assert [diagnostic.location for diagnostic in diagnostics if diagnostic.rule == "node-in-standby"] == [
         f"{file}:{len(text.splitlines())}"
     ]
 
@@ -812,7 +812,7 @@ pcs stonith create pdu fence_apc ip=10.1.9.9 pcmk_host_map="$map" pcmk_delay_bas
 pcs resource create ip IPaddr2 ip=10.1.4.80 op monitor interval=10s
 """
     table = "declare -A HOSTS=( [one]=10.1.1.1,3 [two]=10.1.1.2,4 )\n"
-    for text, rules in ((table, []), (table.replace("2,4", "2,3"), ["outlet-of-two"])):
+    for text, rules in ((table, []), (table.replace("2,4", "2,3"), ["fence-plug-mapped-twice"])):
         assert [
             diagnostic.rule for diagnostic in diagnose({"ha.sh": script, "ha.conf": text}) if not diagnostic.is_note
         ] == rules
@@ -860,7 +860,7 @@ location there ip rule 2000: master-hana eq 150
 rsc_defaults""",
     )
     rules = {diagnostic.rule for diagnostic in diagnose({"crm.txt": crm, "corosync.conf": COROSYNC})}
-    assert not rules & {"address-anywhere", "slow-monitor", "short-timeout"}
+    assert not rules & {"vip-not-colocated-with-promoted", "slow-monitor", "short-timeout"}
 
 
 def test_fence_devices_without_any_ban_give_only_notes():
@@ -869,7 +869,7 @@ def test_fence_devices_without_any_ban_give_only_notes():
     diagnostics = [
         diagnostic
         for diagnostic in diagnose({"crm.txt": crm, "corosync.conf": COROSYNC})
-        if diagnostic.rule == "device-on-its-own-node"
+        if diagnostic.rule == "fence-device-runs-on-target"
     ]
     assert diagnostics and all(diagnostic.is_note for diagnostic in diagnostics)
 
@@ -883,7 +883,7 @@ def test_an_sbd_device_may_be_named_after_the_node_that_uses_it():
     crm = f"{CRM[:begin]}{sbd_devices}{CRM[end:]}".replace("location not-one fence-one -inf: one\n", "").replace(
         "location not-two fence-two -inf: two\n", ""
     )
-    assert not {"fences-another", "device-on-its-own-node"} & {
+    assert not {"fence-targets-swapped", "fence-device-runs-on-target"} & {
         diagnostic.rule for diagnostic in diagnose({"crm.txt": crm, "corosync.conf": COROSYNC})
     }
 
@@ -911,7 +911,7 @@ def test_an_agents_recommended_monitor_interval_is_accepted():
 def test_a_resource_may_be_stopped_for_a_promotion():
     """A test system on the replica's node is stopped to make room for the promoted database."""
     crm = CRM + "primitive spare Dummy op monitor interval=20s\nlocation there spare -inf: one\n"
-    rules = {"no-other-node"}
+    rules = {"no-failover-target"}
     assert rules <= {diagnostic.rule for diagnostic in diagnose({"crm.txt": crm, "corosync.conf": COROSYNC})}
     crm += "order room Mandatory: spare:stop g:start\n"
     assert not rules & {diagnostic.rule for diagnostic in diagnose({"crm.txt": crm, "corosync.conf": COROSYNC})}
@@ -1005,7 +1005,7 @@ def test_a_director_that_starts_the_service_need_not_track_it():
 def test_a_truncated_device_address_is_not_taken_for_swapped():
     """The address has no last number to compare with the nodes' addresses."""
     files = with_changes("pacemaker", {"crm.txt": [("ip=10.1.9.1 ", "ip=10.1.9. ")]})
-    assert "fences-another" not in [diagnostic.rule for diagnostic in diagnose(files)]
+    assert "fence-targets-swapped" not in [diagnostic.rule for diagnostic in diagnose(files)]
 
 
 def test_a_colocation_without_a_score_is_reported():

@@ -345,7 +345,7 @@ def test_diagnostic_about_a_node_gets_a_scenario_for_that_node():
     """The active node's fence device works, so losing the active node would not demonstrate this diagnostic."""
     project = adopted("11-kvm-hosts")
     assert (
-        "# shows cib.xml:198: device-nowhere\n  @acceptance\n  Scenario: kvm3 loses power\n"
+        "# shows cib.xml:198: fence-device-banned\n  @acceptance\n  Scenario: kvm3 loses power\n"
         in project.files["features/acceptance.feature"][0]
     )
     assert "shown by: kvm3 loses its power" in project.files["adoption.md"][0].replace("Shown", "shown")
@@ -544,7 +544,7 @@ def test_order_cycle_is_a_diagnostic_and_not_an_error():
     project = with_resources(f"{more}order a inf: i1 i2\norder b inf: i2 i1\n")
     services = project.topology.services
     assert [services["i1"].after, services["i2"].after].count(()) == 1
-    assert any("order-in-a-circle" in diagnostic.rule for diagnostic in project.diagnostics)
+    assert any("order-cycle" in diagnostic.rule for diagnostic in project.diagnostics)
 
 
 def test_sbd_without_a_disk_and_two_nodes_is_refused_with_its_line():

@@ -9,12 +9,12 @@ from fenceline.config.source.source_config import SourceConfig
 
 #: Pacemaker rules that compare a group with its applications' files. They apply to rgmanager and Heartbeat services.
 _GROUP_RULES = (
-    "not-on-its-disk",
-    "pages-elsewhere",
+    "data-not-on-shared-storage",
+    "document-root-not-on-shared-storage",
     "volume-group-at-boot",
-    "alias-unknown",
+    "multipath-alias-undefined",
     "port-conflict",
-    "listens-at-another",
+    "listens-on-vip-of-other-service",
 )
 
 

@@ -14,7 +14,7 @@ def mounted_devices(config: SourceConfig) -> Iterator[tuple[str, str, str]]:
             yield (
                 resource.value("device"),
                 resource.value("fstype").lower(),
-                resource.parameters.get("device", ("", resource.location))[1],
+                resource.location_of("device"),
             )
     for location, token in haresources_tokens(config):
         if token.startswith("Filesystem::"):

@@ -98,6 +98,10 @@ class Primitive:
         """Return the value of an instance parameter."""
         return self.parameters.get(name, (default, ""))[0]
 
+    def location_of(self, name: str) -> str:
+        """Return the location of an instance parameter, or of the resource if the parameter is not set."""
+        return self.parameters.get(name, ("", self.location))[1]
+
     def ops(self, name: str) -> list[Operation]:
         """Return the operations called ``name``."""
         return [op for op in self.operations if op.name == name]

@@ -60,7 +60,7 @@ def check_loss_policy(config: CibConfig, _budget: float) -> Iterator[Diagnostic]
             )
 
 
-@cib_rule("ticket-of-a-part", "Pacemaker Explained, rsc_ticket: rsc; groups", _SHOWN_BY_TICKET_MOVE)
+@cib_rule("ticket-covers-part-of-group", "Pacemaker Explained, rsc_ticket: rsc; groups", _SHOWN_BY_TICKET_MOVE)
 def check_partial_ticket_coverage(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     """A ticket constraint covers only a later member of a group, so the earlier members run at both sites."""
     cib = config.cib
@@ -153,7 +153,7 @@ def _retries_end_in_time(values: Mapping[str, str]) -> bool:
     return retry_s < renewal_s
 
 
-@rule("booth-times", "boothd(8): expire, renewal-freq, timeout, retries", _SHOWN_BY_TICKET_MOVE)
+@rule("booth-ticket-timeouts", "boothd(8): expire, renewal-freq, timeout, retries", _SHOWN_BY_TICKET_MOVE)
 def check_renewal_times(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A booth ticket expires before it is renewed, or its retries take longer than the renewal interval.
 
@@ -220,7 +220,7 @@ def check_identical_copies(config: SourceConfig, _budget: float) -> Iterator[Dia
 
 
 @cib_rule(
-    "booth-by-its-ticket", "boothd(8): the booth resource needs no ticket and uses the site's address", _SHOWN_BY_TICKET_MOVE
+    "booth-resource-misconfigured", "boothd(8): the booth resource needs no ticket and uses the site's address", _SHOWN_BY_TICKET_MOVE
 )
 def check_booth_resource(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     """The booth resource depends on its own ticket, or does not match booth.conf."""
@@ -249,7 +249,7 @@ def check_booth_resource(config: CibConfig, _budget: float) -> Iterator[Diagnost
         has_other_name = paths and not any(path.rpartition("/")[2] == f"{config_name}.conf" for path in paths)
         if resource.type == "booth-site" and config_name and has_other_name:
             yield diagnostic_at(
-                resource.parameters["config"][1],
+                resource.location_of("config"),
                 message=(
                     f"{resource.id}: config is {resource.value('config')}, but the file is {paths[0]}: booth does "
                     "not start"

@@ -13,13 +13,13 @@ from fenceline.config.source.source_config import SourceConfig
 
 #: Pacemaker rules that also apply to rgmanager services.
 _CIB_RULES = (
-    "address-twice",
+    "duplicate-vip",
     "disk-mounted-twice",
-    "delay-wrong-way",
-    "folder-twice",
-    "fences-another",
-    "volume-group-other",
-    "order-in-a-circle",
+    "fencing-delay-protects-standby",
+    "duplicate-mount-point-or-fsid",
+    "fence-targets-swapped",
+    "wrong-volume-group-activated",
+    "order-cycle",
 )
 
 
@@ -40,7 +40,7 @@ def cman_services(config: SourceConfig, budget: float) -> Iterator[Diagnostic]:
             yield from (
                 diagnostic
                 for diagnostic in RULES[name](translated, budget)
-                if name != "fences-another" or not wrong_bmc_locations
+                if name != "fence-targets-swapped" or not wrong_bmc_locations
             )
         yield from run_group_rules(config, translated, budget)
 

@@ -42,7 +42,7 @@ _VALID_VALUES = {
 }
 
 
-@rule("corosync-word-unknown", "corosync.conf(5), votequorum(5)", SHOWN_BY_POWER_LOSS)
+@rule("corosync-invalid-key-or-value", "corosync.conf(5), votequorum(5)", SHOWN_BY_POWER_LOSS)
 def check_keys_and_values(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A key in corosync.conf is misspelt, or has a value that Corosync rejects."""
     corosync = config.corosync
@@ -76,7 +76,7 @@ def check_keys_and_values(config: SourceConfig, _budget: float) -> Iterator[Diag
                 )
 
 
-@rule("links-of-one-port", "corosync.conf(5), interface: linknumber, mcastport", SHOWN_BY_LINK_LOSS)
+@rule("corosync-link-number-invalid", "corosync.conf(5), interface: linknumber, mcastport", SHOWN_BY_LINK_LOSS)
 def check_link_numbers(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """An interface section repeats a link number, or names a link that the nodes do not have."""
     corosync = config.corosync

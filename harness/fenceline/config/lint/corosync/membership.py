@@ -80,7 +80,7 @@ def check_required_settings(config: SourceConfig, _budget: float) -> Iterator[Di
 
 
 @rule(
-    "link-noticed-late", "corosync.conf(5): knet_ping_timeout, token / knet_pong_count by default", SHOWN_BY_LINK_LOSS
+    "knet-ping-timeout-too-long", "corosync.conf(5): knet_ping_timeout, token / knet_pong_count by default", SHOWN_BY_LINK_LOSS
 )
 def check_knet_ping_timeout(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """knet_ping_timeout is not below the token timeout, so the token is lost before knet switches links."""
@@ -140,7 +140,7 @@ def check_quorum_device_votes(config: SourceConfig, _budget: float) -> Iterator[
         )
 
 
-@rule("votes-of-one", "corosync.conf(5), nodelist: quorum_votes", SHOWN_BY_POWER_LOSS)
+@rule("node-has-half-of-votes", "corosync.conf(5), nodelist: quorum_votes", SHOWN_BY_POWER_LOSS)
 def check_vote_distribution(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """One node has at least half of all votes."""
     if config.cluster_conf is not None:

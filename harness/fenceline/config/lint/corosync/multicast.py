@@ -34,7 +34,7 @@ def _value(link: Directive, name: str) -> str:
     return directive.value if directive is not None else ""
 
 
-@rule("multicast-heard-by-none", "corosync.conf(5), interface: mcastaddr, ttl", SHOWN_BY_PARTITION)
+@rule("corosync-multicast-invalid", "corosync.conf(5), interface: mcastaddr, ttl", SHOWN_BY_PARTITION)
 def check_multicast_address(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """The multicast address is not a multicast group, or the TTL keeps messages on the node."""
     if config.corosync is None:
@@ -82,7 +82,7 @@ def check_multicast_in_cloud(config: CibConfig, _budget: float) -> Iterator[Diag
         )
 
 
-@rule("rings-as-one", "corosync.conf(5), interface: bindnetaddr, mcastaddr, mcastport; rrp_mode", SHOWN_BY_LINK_LOSS)
+@rule("corosync-rings-not-redundant", "corosync.conf(5), interface: bindnetaddr, mcastaddr, mcastport; rrp_mode", SHOWN_BY_LINK_LOSS)
 def check_independent_rings(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """Two rings share a network or a multicast group, or rrp_mode is missing."""
     corosync, links = config.corosync, _links(config)
@@ -115,7 +115,7 @@ def check_independent_rings(config: SourceConfig, _budget: float) -> Iterator[Di
         )
 
 
-@rule("votes-of-nobody", "votequorum(5): expected_votes, or a nodelist", SHOWN_BY_POWER_LOSS)
+@rule("expected-votes-missing", "votequorum(5): expected_votes, or a nodelist", SHOWN_BY_POWER_LOSS)
 def check_missing_vote_count(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """corosync.conf has neither a nodelist nor expected_votes."""
     corosync = config.corosync

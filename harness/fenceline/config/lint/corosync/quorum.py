@@ -216,7 +216,7 @@ def _expected_votes_message(expected: int, votes: int) -> str:
     return f"expected_votes is {expected}, but there are {votes} votes: quorum is {quorum}: {consequence}"
 
 
-@rule("one-link", "corosync.conf(5), nodelist: ring1_addr", SHOWN_BY_LINK_LOSS, severity="note")
+@rule("corosync-single-link", "corosync.conf(5), nodelist: ring1_addr", SHOWN_BY_LINK_LOSS, severity="note")
 def check_single_link(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """Corosync has only one link, so a single cable or switch failure partitions the cluster."""
     corosync = config.corosync
@@ -260,7 +260,7 @@ def check_identical_copies(config: SourceConfig, _budget: float) -> Iterator[Dia
         )
 
 
-@rule("setup-differs", "pcs(8), cluster setup: it writes corosync.conf", SHOWN_BY_NOTHING)
+@rule("pcs-setup-address-mismatch", "pcs(8), cluster setup: it writes corosync.conf", SHOWN_BY_NOTHING)
 def check_setup_script(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A pcs setup script and corosync.conf give a node different addresses."""
     if config.corosync is None:

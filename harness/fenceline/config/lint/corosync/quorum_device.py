@@ -29,7 +29,7 @@ def _devices(config: SourceConfig) -> Iterator[Directive]:
         yield from (device for device in block.all("device") if device.body is not None and _setting(device, "model"))
 
 
-@rule("quorum-device-refuses", f"{_MANUAL}: model, host, tls", SHOWN_BY_PARTITION)
+@rule("quorum-device-invalid-config", f"{_MANUAL}: model, host, tls", SHOWN_BY_PARTITION)
 def check_quorum_device_settings(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """corosync-qdevice rejects its configuration, so its vote is missing."""
     corosync = config.corosync
@@ -57,7 +57,7 @@ def check_quorum_device_settings(config: SourceConfig, _budget: float) -> Iterat
 
 
 @rule(
-    "quorum-device-uneven",
+    "quorum-device-ffsplit-odd-nodes",
     f"{_MANUAL}, model net algorithms: ffsplit is for an even number of nodes",
     SHOWN_BY_POWER_LOSS,
 )
@@ -79,7 +79,7 @@ def check_ffsplit_node_count(config: SourceConfig, _budget: float) -> Iterator[D
             )
 
 
-@rule("heuristics-say-nothing", f"{_MANUAL}, quorum.device.heuristics: mode, exec_NAME, timeout", SHOWN_BY_PARTITION)
+@rule("quorum-device-heuristics-ineffective", f"{_MANUAL}, quorum.device.heuristics: mode, exec_NAME, timeout", SHOWN_BY_PARTITION)
 def check_ineffective_heuristics(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """The heuristics of the quorum device never run, always give the same result, or have an invalid timeout."""
     corosync = config.corosync

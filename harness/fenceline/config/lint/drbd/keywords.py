@@ -22,7 +22,7 @@ _KEYWORDS_BEFORE_NAMES = (
 )
 
 
-@rule("drbd-word-unknown", "drbd.conf(5)", SHOWN_BY_POWER_LOSS)
+@rule("drbd-syntax-error", "drbd.conf(5)", SHOWN_BY_POWER_LOSS)
 def check_drbd_keywords(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A DRBD keyword is misspelt, or a statement lacks its semicolon."""
     for file in config.drbd:

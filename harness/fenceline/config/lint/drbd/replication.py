@@ -159,7 +159,7 @@ def check_hosts(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
                 )
 
 
-@rule("drbd-unknown", "drbd.conf(5): resource, device", SHOWN_BY_POWER_LOSS)
+@rule("drbd-undefined-resource", "drbd.conf(5): resource, device", SHOWN_BY_POWER_LOSS)
 def check_undefined_resources(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """The cluster uses a DRBD resource or device that the DRBD configuration does not define.
 

@@ -72,7 +72,7 @@ def _defines(block: Directive, host: Directive, keyword: str) -> bool:
     return any(directive.body is None for scope in scopes for directive in scope.all(keyword))
 
 
-@rule("drbd-refuses", "drbdadm(8): conflicting use of an address, a device or a disk", SHOWN_BY_POWER_LOSS)
+@rule("drbd-invalid-device-or-address", "drbdadm(8): conflicting use of an address, a device or a disk", SHOWN_BY_POWER_LOSS)
 def check_devices_and_addresses(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A DRBD device, disk or address is missing, invalid, or used twice on one host."""
     seen: dict[tuple[str, str, str], tuple[str, str]] = {}
@@ -122,7 +122,7 @@ def check_devices_and_addresses(config: SourceConfig, _budget: float) -> Iterato
 
 
 @rule(
-    "drbd-drops-writes",
+    "drbd-split-brain-discards-writes",
     "drbd.conf(5), after-sb-0pri, after-sb-1pri, after-sb-2pri, rr-conflict",
     SHOWN_BY_REPLICATION_LOSS,
 )
@@ -162,7 +162,7 @@ def check_become_primary_on(config: SourceConfig, _budget: float) -> Iterator[Di
 
 
 @rule(
-    "drbd-other-address", "drbd.conf(5), address: it belongs to the host whose section contains it", SHOWN_BY_POWER_LOSS
+    "drbd-address-mismatch", "drbd.conf(5), address: it belongs to the host whose section contains it", SHOWN_BY_POWER_LOSS
 )
 def check_host_addresses(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """DRBD hosts have swapped addresses, or addresses in different networks."""
@@ -253,7 +253,7 @@ def _ip_address(address: Directive) -> str:
 
 
 @rule(
-    "drbd-fenced-by-old-script",
+    "drbd-obsolete-fence-peer-script",
     "drbd-utils, scripts/crm-fence-peer.sh: it reads the disks' states in /proc/drbd, where DRBD 9 has none",
     SHOWN_BY_REPLICATION_LOSS,
 )
@@ -280,7 +280,7 @@ def check_fence_peer_script(config: SourceConfig, _budget: float) -> Iterator[Di
 
 
 @rule(
-    "drbd-stacked-wrong",
+    "drbd-stacked-resource-invalid",
     "DRBD user's guide, Creating a three-node setup: stacked-on-top-of, address",
     SHOWN_BY_POWER_LOSS,
 )
@@ -311,7 +311,7 @@ def check_stacked_resource(config: SourceConfig, _budget: float) -> Iterator[Dia
 
 
 @rule(
-    "drbd-lower-disk",
+    "drbd-backing-disk-used-directly",
     "DRBD user's guide: a file system is made and mounted on the DRBD device",
     SHOWN_BY_REPLICATION_LOSS,
 )
@@ -336,7 +336,7 @@ def check_backing_disk_unused(config: SourceConfig, _budget: float) -> Iterator[
     }
     resources = config.cib.resources if config.cib else []
     logical_units = [
-        (resource.value("path"), "", resource.parameters["path"][1])
+        (resource.value("path"), "", resource.location_of("path"))
         for resource in resources
         if resource.type == "iSCSILogicalUnit" and "path" in resource.parameters
     ]

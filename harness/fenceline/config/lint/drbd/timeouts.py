@@ -22,7 +22,7 @@ def _integer_or(text: str, default: int) -> int:
 
 
 @rule(
-    "drbd-times",
+    "drbd-timeout-or-resync-rate",
     "drbd.conf(5): timeout, lower than connect-int and ping-int; c-max-rate, resync-rate",
     SHOWN_BY_POWER_LOSS,
 )

@@ -26,7 +26,7 @@ _LOOPBACK_ALLOWED = ("named",)
 
 
 @cib_rule(
-    "address-of-another",
+    "agent-address-not-colocated",
     "ocf_heartbeat_nfsserver(7), nfsnotify, portblock, iSCSITarget: the floating address",
     SHOWN_BY_POWER_LOSS,
 )
@@ -47,7 +47,7 @@ def check_agent_address(config: CibConfig, _budget: float) -> Iterator[Diagnosti
                 resource.type in _LOOPBACK_ALLOWED and address.startswith("127.")
             ):
                 yield diagnostic_at(
-                    resource.parameters[parameter][1],
+                    resource.location_of(parameter),
                     message=(
                         f"{resource.id}: {parameter}={address} is not the address that moves with it "
                         f"({', '.join(colocated_addresses)}): its replies do not reach clients from the floating "
@@ -64,7 +64,7 @@ def check_label_length(config: CibConfig, _budget: float) -> Iterator[Diagnostic
         has_label = resource.type == "IPaddr2" and resource.value("iflabel")
         if has_label and label.count(":") == 1 and len(label) > MAX_LABEL_LENGTH:
             yield diagnostic_at(
-                resource.parameters["iflabel"][1],
+                resource.location_of("iflabel"),
                 message=(
                     f"{resource.id}: the label {label} is longer than {MAX_LABEL_LENGTH} characters: the resource "
                     "never starts"

@@ -9,7 +9,7 @@ from fenceline.config.lint.diagnostic import SHOWN_BY_POWER_LOSS, Diagnostic, ci
 from fenceline.config.source.source_config import CibConfig
 
 
-@cib_rule("alert-not-there", "Pacemaker Explained, Alerts: path, the same file on every node", SHOWN_BY_POWER_LOSS)
+@cib_rule("alert-path-not-found", "Pacemaker Explained, Alerts: path, the same file on every node", SHOWN_BY_POWER_LOSS)
 def check_alert_path(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     """An alert's path does not exist, but an input script has a similar path."""
     scripts = {

@@ -79,7 +79,7 @@ def check_bundle_network(config: CibConfig, _budget: float) -> Iterator[Diagnost
 
 
 @cib_rule(
-    "remote-is-a-member",
+    "remote-node-address-conflict",
     "Pacemaker Remote: server; a node runs either the full cluster stack or pacemaker_remote",
     SHOWN_BY_POWER_LOSS,
 )
@@ -91,8 +91,8 @@ def check_remote_address(config: CibConfig, _budget: float) -> Iterator[Diagnost
         first = seen.setdefault(resource.value("server"), resource)
         if first is not resource:
             yield diagnostic_at(
-                resource.parameters["server"][1],
-                first.parameters["server"][1],
+                resource.location_of("server"),
+                first.location_of("server"),
                 message=(
                     f"{resource.id} and {first.id} both connect to {resource.value('server')}: one machine counts as "
                     "two nodes, and another is never contacted"
@@ -101,7 +101,7 @@ def check_remote_address(config: CibConfig, _budget: float) -> Iterator[Diagnost
     for resource in config.cib.resources:
         if resource.is_remote and resource.value("server") in member_addresses:
             yield diagnostic_at(
-                resource.parameters["server"][1],
+                resource.location_of("server"),
                 message=(
                     f"{resource.id}: {resource.value('server')} is a full cluster node, which cannot also run "
                     "pacemaker_remote: the connection never succeeds"

@@ -67,7 +67,7 @@ _IMPLAUSIBLE_TIMEOUT_S = 10_000  # a timeout this long was meant as milliseconds
 _MIN_MONITOR_TIMEOUT_S = 1.0  # a busy node takes longer to start a process
 
 
-@cib_rule("value-voids", "Pacemaker Explained, cluster options; the agent's metadata", SHOWN_BY_POWER_LOSS)
+@cib_rule("harmful-option-value", "Pacemaker Explained, cluster options; the agent's metadata", SHOWN_BY_POWER_LOSS)
 def check_harmful_values(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     """A cluster property, parameter, meta attribute or timeout has a value that defeats recovery."""
     for name, (harmful, consequence) in _PROPERTIES.items():
@@ -78,7 +78,7 @@ def check_harmful_values(config: CibConfig, _budget: float) -> Iterator[Diagnost
         for (agent, key), (harmful, consequence) in _PARAMETERS.items():
             if resource.type == agent and re.fullmatch(harmful, resource.value(key).lower()):
                 yield diagnostic_at(
-                    resource.parameters[key][1], message=f"{resource.id}: {key} is {resource.value(key)}: {consequence}"
+                    resource.location_of(key), message=f"{resource.id}: {key} is {resource.value(key)}: {consequence}"
                 )
         for op in resource.operations:
             if op.has_explicit_timeout and op.timeout >= _IMPLAUSIBLE_TIMEOUT_S and op.timeout % 1000 == 0:
@@ -100,11 +100,11 @@ def check_harmful_values(config: CibConfig, _budget: float) -> Iterator[Diagnost
         for key, (harmful, consequence) in _DEVICE_PARAMETERS.items():
             if re.fullmatch(harmful, resource.value(key).lower()):
                 yield diagnostic_at(
-                    resource.parameters[key][1], message=f"{resource.id}: {key} is {resource.value(key)}: {consequence}"
+                    resource.location_of(key), message=f"{resource.id}: {key} is {resource.value(key)}: {consequence}"
                 )
 
 
-@cib_rule("shutdown-cut-short", "Pacemaker Explained, cluster options: shutdown-escalation", SHOWN_BY_MOVE)
+@cib_rule("shutdown-escalation-too-short", "Pacemaker Explained, cluster options: shutdown-escalation", SHOWN_BY_MOVE)
 def check_shutdown_escalation(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     """shutdown-escalation is shorter than a stop timeout, so Pacemaker may exit while a resource still runs."""
     setting = config.option("shutdown-escalation")
@@ -122,7 +122,7 @@ def check_shutdown_escalation(config: CibConfig, _budget: float) -> Iterator[Dia
         )
 
 
-@cib_rule("monitor-gives-up", "Pacemaker Explained, resource operations: timeout", SHOWN_BY_KILL)
+@cib_rule("monitor-timeout-too-short", "Pacemaker Explained, resource operations: timeout", SHOWN_BY_KILL)
 def check_short_monitor_timeout(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     """A monitor's timeout is one second or less, so it fails on a briefly busy node."""
     for resource in config.cib.resources:
@@ -141,14 +141,14 @@ def check_short_monitor_timeout(config: CibConfig, _budget: float) -> Iterator[D
                 )
 
 
-@cib_rule("route-by-itself", "ocf_heartbeat_Route(7): gateway", SHOWN_BY_POWER_LOSS)
+@cib_rule("route-gateway-is-cluster-address", "ocf_heartbeat_Route(7): gateway", SHOWN_BY_POWER_LOSS)
 def check_route_gateway(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     """The gateway of a Route resource is an address of the cluster itself."""
     cluster_addresses = node_addresses(config) | floating_addresses(config)
     for resource in config.cib.resources:
         if resource.type == "Route" and resource.value("gateway") in cluster_addresses:
             yield diagnostic_at(
-                resource.parameters["gateway"][1],
+                resource.location_of("gateway"),
                 message=(
                     f"{resource.id}: the gateway {resource.value('gateway')} is an address of the cluster itself: "
                     "the route leads nowhere"
@@ -157,7 +157,7 @@ def check_route_gateway(config: CibConfig, _budget: float) -> Iterator[Diagnosti
 
 
 @cib_rule(
-    "migration-void",
+    "live-migration-storage-not-shared",
     "Pacemaker Explained, migrating resources: a migratable resource may depend only on clones",
     SHOWN_BY_MOVE,
 )

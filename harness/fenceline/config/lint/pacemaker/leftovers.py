@@ -32,7 +32,7 @@ def _has_expired(constraint: Element) -> bool:
     return bool(ends) and all(datetime.fromisoformat(end) < datetime.now() for end in ends)  # Ignores time zones.
 
 
-@cib_rule("left-ban", "crm_resource(8): --ban and --move make a constraint, --clear removes it", SHOWN_BY_POWER_LOSS)
+@cib_rule("leftover-location-constraint", "crm_resource(8): --ban and --move make a constraint, --clear removes it", SHOWN_BY_POWER_LOSS)
 def check_leftover_constraints(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     """A constraint from a manual move, a ban or DRBD's fence-peer handler was never cleared."""
     for constraint in config.cib.constraints("rsc_location"):
@@ -71,7 +71,7 @@ def check_leftover_constraints(config: CibConfig, _budget: float) -> Iterator[Di
             )
 
 
-@cib_rule("left-standby", "Pacemaker Explained, node attributes: standby, maintenance", SHOWN_BY_POWER_LOSS)
+@cib_rule("node-in-standby", "Pacemaker Explained, node attributes: standby, maintenance", SHOWN_BY_POWER_LOSS)
 def check_standby_nodes(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     """A node is in standby or in maintenance."""
     for name, node in config.cib.nodes.items():
@@ -84,7 +84,7 @@ def check_standby_nodes(config: CibConfig, _budget: float) -> Iterator[Diagnosti
         yield diagnostic_at(source.at(line), message=f"{name} is in {mode} until it restarts: it takes over nothing")
 
 
-@rule("never-stays", "Pacemaker Explained, meta attributes: resource-stickiness", SHOWN_BY_REJOIN)
+@rule("negative-stickiness", "Pacemaker Explained, meta attributes: resource-stickiness", SHOWN_BY_REJOIN)
 def check_negative_stickiness(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A resource has negative stickiness."""
     locations: dict[str, list[str]] = {}
@@ -103,7 +103,7 @@ def check_negative_stickiness(config: SourceConfig, _budget: float) -> Iterator[
 
 
 @cib_rule(
-    "goes-home-at-once",
+    "location-overrides-stickiness",
     "Pacemaker Explained, location: the highest sum of scores wins",
     SHOWN_BY_REJOIN,
     severity="note",
@@ -141,7 +141,7 @@ def check_automatic_failback(config: CibConfig, _budget: float) -> Iterator[Diag
 
 
 @cib_rule(
-    "moves-to-balance",
+    "no-resource-stickiness",
     "Pacemaker Explained, meta attributes: resource-stickiness is 0 by default",
     SHOWN_BY_REJOIN,
     severity="note",
@@ -172,7 +172,7 @@ def check_missing_stickiness(config: CibConfig, _budget: float) -> Iterator[Diag
         )
 
 
-@rule("left-maintenance", "Pacemaker Explained, cluster options: maintenance-mode", SHOWN_BY_POWER_LOSS)
+@rule("cluster-in-maintenance", "Pacemaker Explained, cluster options: maintenance-mode", SHOWN_BY_POWER_LOSS)
 def check_maintenance_mode(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """maintenance-mode or stop-all-resources is on."""
     for option, effect in (("maintenance-mode", "does nothing"), ("stop-all-resources", "runs nothing")):
@@ -180,7 +180,7 @@ def check_maintenance_mode(config: SourceConfig, _budget: float) -> Iterator[Dia
             yield diagnostic_at(config.option_location(option), message=f"{option} is on: the cluster {effect}")
 
 
-@rule("left-stopped", "Pacemaker Explained, meta attributes: target-role, is-managed", SHOWN_BY_POWER_LOSS)
+@rule("resource-stopped-or-unmanaged", "Pacemaker Explained, meta attributes: target-role, is-managed", SHOWN_BY_POWER_LOSS)
 def check_stopped_resources(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A resource was manually stopped, demoted, unmanaged or put in maintenance."""
     locations: dict[str, list[str]] = {}

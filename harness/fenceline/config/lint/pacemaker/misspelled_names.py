@@ -89,7 +89,7 @@ def check_agent_names(config: SourceConfig, _budget: float) -> Iterator[Diagnost
             )
 
 
-@cib_rule("no-number", "Pacemaker Explained: scores, times", SHOWN_BY_POWER_LOSS)
+@cib_rule("invalid-score-or-duration", "Pacemaker Explained: scores, times", SHOWN_BY_POWER_LOSS)
 def check_numeric_values(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     """A score or duration is not a number, so Pacemaker uses 0 or the default."""
     cib = config.cib

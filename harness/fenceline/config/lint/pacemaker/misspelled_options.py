@@ -137,7 +137,7 @@ def misspelled_options(config: CibConfig) -> dict[str, str]:
 
 
 @cib_rule(
-    "word-unknown",
+    "option-misspelt",
     "Pacemaker Explained: cluster options, meta attributes; the agent's metadata",
     "no scenario: what is misspelt is ignored",
 )

@@ -26,7 +26,7 @@ _PARAMETER_VALUES = {
 }
 
 
-@cib_rule("agent-refuses", "the agent's metadata", SHOWN_BY_POWER_LOSS)
+@cib_rule("invalid-parameter-value", "the agent's metadata", SHOWN_BY_POWER_LOSS)
 def check_parameter_values(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     """A resource parameter has a value that its agent rejects."""
     for resource in config.cib.resources:
@@ -37,7 +37,7 @@ def check_parameter_values(config: CibConfig, _budget: float) -> Iterator[Diagno
                 and resource.value(parameter).lower() not in map(str.lower, allowed)
             ):
                 yield diagnostic_at(
-                    resource.parameters[parameter][1],
+                    resource.location_of(parameter),
                     message=(
                         f"{resource.id}: {parameter} is {resource.value(parameter)}, but must be one of "
                         f"{', '.join(allowed)}: the resource does not start"

@@ -29,7 +29,7 @@ def check_no_quorum_policy(config: CibConfig, _budget: float) -> Iterator[Diagno
     lock_managers = [resource for resource in config.cib.resources if resource.type in ("controld", "o2cb")]
     is_name_misspelled = setting is None and "no-quorum-policy" in misspelled_options(config)
     if is_name_misspelled or value not in VALID_VALUES["no-quorum-policy"]:
-        return  # word-unknown reports the typo
+        return  # option-misspelt reports the typo
     if value in ("stop", "suicide", "fence") and lock_managers:
         location = setting.location if setting else lock_managers[0].location
         yield diagnostic_at(

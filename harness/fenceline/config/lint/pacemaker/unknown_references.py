@@ -28,7 +28,7 @@ def unknown_nodes(config: SourceConfig, constraint: Element) -> list[str]:
 
 
 @cib_rule(
-    "constraint-unknown",
+    "constraint-unknown-reference",
     "Pacemaker Explained, constraints: a constraint on an unknown resource has no effect",
     SHOWN_BY_STANDBY,
 )
@@ -134,7 +134,7 @@ def check_required_parameters(config: CibConfig, _budget: float) -> Iterator[Dia
             and resource.provider in ("heartbeat", "linbit", "pacemaker", "suse")
             and not _is_set_by_variable(config, resource, name)
         ]
-        # word-unknown reports a misspelled parameter.
+        # option-misspelt reports a misspelled parameter.
         if names and not set(names) & misspelled_options(config).keys():
             yield diagnostic_at(
                 resource.location,

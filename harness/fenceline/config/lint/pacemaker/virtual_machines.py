@@ -50,7 +50,7 @@ def _is_in(path: str, folders: Iterable[str]) -> bool:
     return any(is_under(path, folder) for folder in folders)
 
 
-@rule("guest-of-one-node", "ocf_heartbeat_VirtualDomain(7), config: readable on all nodes", SHOWN_BY_POWER_LOSS)
+@rule("vm-definition-not-shared", "ocf_heartbeat_VirtualDomain(7), config: readable on all nodes", SHOWN_BY_POWER_LOSS)
 def check_definition_shared(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """The definition of a virtual machine is on one node's local disk."""
     guests, shared = list(_guests(config)), _shared_mount_points(config)
@@ -67,7 +67,7 @@ def check_definition_shared(config: SourceConfig, _budget: float) -> Iterator[Di
             )
 
 
-@rule("guest-disk-of-one-node", "libvirt, Domain XML format: disk, source", SHOWN_BY_POWER_LOSS)
+@rule("vm-disk-not-shared", "libvirt, Domain XML format: disk, source", SHOWN_BY_POWER_LOSS)
 def check_disk_shared(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """The disk image of a virtual machine is on one node's local disk."""
     known, shared = {PurePosixPath(path).name for _, path, _ in _guests(config)}, _shared_mount_points(config)
@@ -83,7 +83,7 @@ def check_disk_shared(config: SourceConfig, _budget: float) -> Iterator[Diagnost
                 )
 
 
-@rule("guest-twice", "ocf_heartbeat_VirtualDomain(7), config; cluster.conf(5), vm: xmlfile", SHOWN_BY_POWER_LOSS)
+@rule("vm-managed-twice", "ocf_heartbeat_VirtualDomain(7), config; cluster.conf(5), vm: xmlfile", SHOWN_BY_POWER_LOSS)
 def check_duplicate_guest(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """Two resources manage the same virtual machine."""
     seen: dict[str, tuple[str, str]] = {}
@@ -100,7 +100,7 @@ def check_duplicate_guest(config: SourceConfig, _budget: float) -> Iterator[Diag
 
 
 @rule(
-    "guest-called-otherwise", "cluster.conf(5), vm: name, path; libvirt, Domain XML format: name", SHOWN_BY_POWER_LOSS
+    "vm-name-or-cache-mode", "cluster.conf(5), vm: name, path; libvirt, Domain XML format: name", SHOWN_BY_POWER_LOSS
 )
 def check_guest_definition(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A virtual machine's name differs from its name in rgmanager, or its disk cache prevents live migration."""

@@ -108,7 +108,7 @@ def check_device_list(config: SourceConfig, _budget: float) -> Iterator[Diagnost
         ):
             yield diagnostic_at(
                 sysconfig.at(lines[0][0]),
-                resource.parameters[parameter][1],
+                resource.location_of(parameter),
                 message=(
                     f"{resource.value(parameter)} is an SBD device, but {resource.id} keeps its data on it: they "
                     "overwrite each other"
@@ -224,7 +224,7 @@ def check_devices_and_pacemaker_integration(config: SourceConfig, _budget: float
             if is_sbd(device) and disks_differ:
                 yield diagnostic_at(
                     next(
-                        device.parameters[parameter][1]
+                        device.location_of(parameter)
                         for parameter in ("sbd_device", "devices")
                         if parameter in device.parameters
                     ),

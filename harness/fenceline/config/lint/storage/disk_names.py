@@ -45,7 +45,7 @@ _DISK_FILESYSTEMS = ("ext2", "ext3", "ext4", "xfs", "btrfs", "gfs2", "ocfs2", "r
 
 
 @rule(
-    "disk-misspelt", "ocf_heartbeat_Filesystem(7): fstype; ocf_heartbeat_iscsi(7): target, portal", SHOWN_BY_POWER_LOSS
+    "invalid-fstype-or-iscsi-target", "ocf_heartbeat_Filesystem(7): fstype; ocf_heartbeat_iscsi(7): target, portal", SHOWN_BY_POWER_LOSS
 )
 def check_fstype_and_iscsi_target(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A file system type, iSCSI name or iSCSI port is misspelled, or the type does not fit the device."""
@@ -80,7 +80,7 @@ def check_fstype_and_iscsi_target(config: SourceConfig, _budget: float) -> Itera
         target = resource.value("target") or resource.value("iqn")
         if resource.type in ("iscsi", "iSCSITarget") and re.match(r"(?!iqn)\w{2,4}\.\d{4}-\d\d\.", target):
             yield diagnostic_at(
-                resource.parameters["target" if "target" in resource.parameters else "iqn"][1],
+                resource.location_of("target" if "target" in resource.parameters else "iqn"),
                 message=(
                     f"{resource.id}: {target} is not a valid iSCSI name (iqn.YYYY-MM.domain:name): no target answers "
                     "to it"
@@ -89,6 +89,6 @@ def check_fstype_and_iscsi_target(config: SourceConfig, _budget: float) -> Itera
         port = resource.value("portal").rpartition(":")[2]
         if resource.type == "iscsi" and port != "3260" and sorted(port) == sorted("3260"):
             yield diagnostic_at(
-                resource.parameters["portal"][1],
+                resource.location_of("portal"),
                 message=f"{resource.id}: the port is {port}, but iSCSI uses 3260: nothing answers there",
             )

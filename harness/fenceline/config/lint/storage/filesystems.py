@@ -28,7 +28,7 @@ def _canonical_device(device: str) -> str:
     return f"/dev/{group}/{volume}" if group else device
 
 
-@rule("made-otherwise", "mount(8): -t; mkfs(8)", SHOWN_BY_POWER_LOSS)
+@rule("fstype-differs-from-mkfs", "mount(8): -t; mkfs(8)", SHOWN_BY_POWER_LOSS)
 def check_filesystem_type(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A file system is mounted with another type than mkfs gave it."""
     created = {
@@ -104,7 +104,7 @@ def check_read_only_mount(config: SourceConfig, _budget: float) -> Iterator[Diag
         ]
         if writers:
             yield diagnostic_at(
-                resource.parameters["options"][1],
+                resource.location_of("options"),
                 message=(
                     f"{resource.id} is mounted read-only, but {writers[0]} writes to it: the application does not "
                     "start, or clients cannot write"

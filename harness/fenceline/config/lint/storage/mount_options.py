@@ -18,7 +18,7 @@ from fenceline.config.source.source_config import SourceConfig
 def check_unsafe_mount_options(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A mount option (nobarrier or soft) can silently lose writes."""
     mounted = [
-        (resource.parameters["options"][1], resource.value("fstype"), resource.value("options"))
+        (resource.location_of("options"), resource.value("fstype"), resource.value("options"))
         for resource in (config.cib.resources if config.cib else ())
         if resource.type == "Filesystem" and "options" in resource.parameters
     ]
@@ -56,7 +56,7 @@ def check_unsafe_mount_options(config: SourceConfig, _budget: float) -> Iterator
 
 
 @rule(
-    "mounted-from-itself",
+    "nfs-mount-from-own-vip",
     "nfs(5); the kernel's NFS server: a mount on the server's own node can deadlock",
     SHOWN_BY_POWER_LOSS,
 )

@@ -32,7 +32,7 @@ def _disk_sections(file: BlockFile) -> Iterator[Directive]:
     return (disk for block in file.root.all("multipaths") for disk in block.all("multipath") if disk.body is not None)
 
 
-@rule("paths-queue-for-ever", "multipath.conf(5): no_path_retry", _SHOWN_BY_STORAGE_LOSS, severity="note")
+@rule("multipath-queues-forever", "multipath.conf(5): no_path_retry", _SHOWN_BY_STORAGE_LOSS, severity="note")
 def check_endless_queueing(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """Multipath queues writes for ever when all paths are lost, which blocks the failover."""
     for source, number, line in numbered_lines(
@@ -48,7 +48,7 @@ def check_endless_queueing(config: SourceConfig, _budget: float) -> Iterator[Dia
             )
 
 
-@rule("disk-of-two-names", "multipath.conf(5): multipaths, wwid, alias", SHOWN_BY_POWER_LOSS)
+@rule("multipath-duplicate-entry", "multipath.conf(5): multipaths, wwid, alias", SHOWN_BY_POWER_LOSS)
 def check_duplicate_multipath_entry(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """Two multipath entries have the same wwid or the same alias."""
     for file in _multipath_files(config):
@@ -64,7 +64,7 @@ def check_duplicate_multipath_entry(config: SourceConfig, _budget: float) -> Ite
                     )
 
 
-@rule("disk-left-out", "multipath.conf(5): blacklist, blacklist_exceptions", _SHOWN_BY_STORAGE_LOSS)
+@rule("multipath-disk-blacklisted", "multipath.conf(5): blacklist, blacklist_exceptions", _SHOWN_BY_STORAGE_LOSS)
 def check_blacklisted_disk(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A disk that has a multipath entry is on the blacklist."""
     for file in _multipath_files(config):
@@ -91,7 +91,7 @@ def check_blacklisted_disk(config: SourceConfig, _budget: float) -> Iterator[Dia
                     )
 
 
-@cib_rule("alias-unknown", "multipath.conf(5): alias, user_friendly_names", SHOWN_BY_POWER_LOSS)
+@cib_rule("multipath-alias-undefined", "multipath.conf(5): alias, user_friendly_names", SHOWN_BY_POWER_LOSS)
 def check_undefined_alias(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     """A resource uses a /dev/mapper name that multipath.conf does not define."""
     files = list(_multipath_files(config))
@@ -139,7 +139,7 @@ def check_undefined_alias(config: CibConfig, _budget: float) -> Iterator[Diagnos
                 )
 
 
-@rule("alias-on-some-only", "multipath.conf(5): alias, the same on all nodes", SHOWN_BY_POWER_LOSS)
+@rule("multipath-alias-not-on-all-nodes", "multipath.conf(5): alias, the same on all nodes", SHOWN_BY_POWER_LOSS)
 def check_alias_on_all_nodes(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """The alias by which a disk is mounted is defined on only some nodes."""
     files = [file for file in _multipath_files(config) if file.node]

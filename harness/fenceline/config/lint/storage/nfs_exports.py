@@ -58,7 +58,7 @@ def _exports(config: SourceConfig) -> Iterator[tuple[str, str, str]]:
         )
 
 
-@rule("exports-lose-writes", "exports(5): async", "the active node loses its power while records are written")
+@rule("nfs-async-export", "exports(5): async", "the active node loses its power while records are written")
 def check_async_export(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """An export is async, so a power loss discards acknowledged writes."""
     for location, folder, options in _exports(config):
@@ -72,7 +72,7 @@ def check_async_export(config: SourceConfig, _budget: float) -> Iterator[Diagnos
             )
 
 
-@rule("exports-stay-behind", "exports(5); exported data must be on the storage that fails over", SHOWN_BY_POWER_LOSS)
+@rule("nfs-export-not-on-shared-storage", "exports(5); exported data must be on the storage that fails over", SHOWN_BY_POWER_LOSS)
 def check_export_on_shared_storage(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """One of several writable exports is on a node's local disk."""
     folders = _failover_mount_points(config)
@@ -96,7 +96,7 @@ def check_export_on_shared_storage(config: SourceConfig, _budget: float) -> Iter
                 )
 
 
-@rule("exported-twice", "ocf_heartbeat_exportfs(7); exports(5)", SHOWN_BY_MOVE)
+@rule("nfs-duplicate-export", "ocf_heartbeat_exportfs(7); exports(5)", SHOWN_BY_MOVE)
 def check_duplicate_export(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A directory is exported both by an exportfs resource and by the nodes' exports file."""
     resources = {
@@ -121,7 +121,7 @@ def _networks(spec: str) -> Iterator[ipaddress.IPv4Network]:
         yield ipaddress.IPv4Network(spec, strict=False)
 
 
-@rule("exported-to-nobody", "ocf_heartbeat_exportfs(7): clientspec; cluster.conf(5): nfsclient", SHOWN_BY_POWER_LOSS)
+@rule("nfs-export-wrong-client-network", "ocf_heartbeat_exportfs(7): clientspec; cluster.conf(5): nfsclient", SHOWN_BY_POWER_LOSS)
 def check_export_clients(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """An export allows a client network that looks like a typo for the floating address's network."""
     floating = [address for address in floating_addresses(config) if network_24(address)]
@@ -158,7 +158,7 @@ def check_export_clients(config: SourceConfig, _budget: float) -> Iterator[Diagn
             )
 
 
-@cib_rule("nfs-state-stays", "ocf_heartbeat_nfsserver(7): nfs_shared_infodir", SHOWN_BY_POWER_LOSS, severity="note")
+@cib_rule("nfs-state-not-shared", "ocf_heartbeat_nfsserver(7): nfs_shared_infodir", SHOWN_BY_POWER_LOSS, severity="note")
 def check_nfs_state_directory(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     """An NFS server fails over with its disk, but keeps its client state on the local node."""
     for resource in config.cib.resources:

@@ -16,7 +16,7 @@ from fenceline.config.source.source_config import SourceConfig
 _DEFAULT_GRACE_S = 90.0  # how long an NFS server waits for clients to reclaim their state
 
 
-@rule("nfs-waits", "nfs.conf(5), nfsd: grace-time, host", SHOWN_BY_POWER_LOSS)
+@rule("nfs-server-settings", "nfs.conf(5), nfsd: grace-time, host", SHOWN_BY_POWER_LOSS)
 def check_nfs_server_settings(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """The NFS server has a long grace time, disables the version that clients use, or listens on the wrong address."""
     vips = floating_addresses(config)

@@ -109,7 +109,7 @@ def check_activation_at_boot(config: CibConfig, _budget: float) -> Iterator[Diag
             )
 
 
-@rule("clvmd-locks-alone", "Red Hat, LVM Administration (RHEL 6), clvmd: locking_type", SHOWN_BY_POWER_LOSS)
+@rule("lvm-local-locking-on-shared-vg", "Red Hat, LVM Administration (RHEL 6), clvmd: locking_type", SHOWN_BY_POWER_LOSS)
 def check_lvm_locking_type(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """All nodes use a shared volume group, but LVM uses local locking instead of clvmd."""
     if config.cluster_conf is None:
@@ -137,7 +137,7 @@ def check_lvm_locking_type(config: SourceConfig, _budget: float) -> Iterator[Dia
             )
 
 
-@rule("array-at-boot", "mdadm.conf(5): ARRAY, AUTO; ocf_heartbeat_mdraid(7): mdadm_conf", SHOWN_BY_REJOIN)
+@rule("raid-assembled-at-boot", "mdadm.conf(5): ARRAY, AUTO; ocf_heartbeat_mdraid(7): mdadm_conf", SHOWN_BY_REJOIN)
 def check_raid_assembly_at_boot(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """Every node assembles a cluster-managed RAID array at boot."""
     arrays = {
@@ -160,7 +160,7 @@ def check_raid_assembly_at_boot(config: SourceConfig, _budget: float) -> Iterato
 
 
 @rule(
-    "gfs2-made-otherwise",
+    "cluster-filesystem-mkfs-mismatch",
     "mkfs.gfs2(8): -t CLUSTER:NAME, -j JOURNALS; mkfs.ocfs2(8): --cluster-name, -N SLOTS",
     SHOWN_BY_POWER_LOSS,
 )

@@ -126,7 +126,7 @@ def check_order_without_colocation(config: CibConfig, _budget: float) -> Iterato
 
 
 @cib_rule(
-    "address-beside-nothing", "Pacemaker Explained, constraints: an order does not affect placement", SHOWN_BY_KILL
+    "vip-not-colocated-with-service", "Pacemaker Explained, constraints: an order does not affect placement", SHOWN_BY_KILL
 )
 def check_address_without_colocation(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     """An address is ordered after a service, but is not colocated with it."""
@@ -183,7 +183,7 @@ def check_address_without_colocation(config: CibConfig, _budget: float) -> Itera
                 )
 
 
-@cib_rule("address-anywhere", "Pacemaker Explained, colocation: with-rsc-role", SHOWN_BY_KILL)
+@cib_rule("vip-not-colocated-with-promoted", "Pacemaker Explained, colocation: with-rsc-role", SHOWN_BY_KILL)
 def check_unconstrained_address(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     """No constraint binds the address of a replicated database to the promoted instance."""
     cib = config.cib
@@ -325,7 +325,7 @@ def check_colocation_role(config: CibConfig, _budget: float) -> Iterator[Diagnos
                 break
 
 
-@cib_rule("address-of-a-replica", "Pacemaker Explained, colocation: with-rsc-role", SHOWN_BY_KILL)
+@cib_rule("vip-colocated-with-unpromoted", "Pacemaker Explained, colocation: with-rsc-role", SHOWN_BY_KILL)
 def check_address_on_replica(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     """The only address of a database is colocated with a read-only replica."""
     cib = config.cib
@@ -355,7 +355,7 @@ def check_address_on_replica(config: CibConfig, _budget: float) -> Iterator[Diag
             )
 
 
-@rule("promoted-without-order", "Pacemaker Explained, order: first-action=promote", SHOWN_BY_TAKEOVER)
+@rule("order-without-promote", "Pacemaker Explained, order: first-action=promote", SHOWN_BY_TAKEOVER)
 def check_order_after_promotion(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A resource is ordered after the start of a clone, but needs its promotion."""
     cib = config.cib
@@ -385,7 +385,7 @@ def check_order_after_promotion(config: SourceConfig, _budget: float) -> Iterato
                 break
 
 
-@cib_rule("order-in-a-circle", "Pacemaker Explained, constraints: order", SHOWN_BY_TAKEOVER)
+@cib_rule("order-cycle", "Pacemaker Explained, constraints: order", SHOWN_BY_TAKEOVER)
 def check_order_cycle(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     """Mandatory order constraints form a cycle."""
     cib = config.cib

@@ -28,7 +28,7 @@ def _unit_dependencies(config: CibConfig) -> set[tuple[str, str]]:
     return {(unit, prerequisite) for unit, prerequisite in pairs if unit != prerequisite}
 
 
-@cib_rule("apart-from-its-disk", "Pacemaker Explained, colocation: a negative score keeps apart", SHOWN_BY_TAKEOVER)
+@cib_rule("anti-colocated-with-storage", "Pacemaker Explained, colocation: a negative score keeps apart", SHOWN_BY_TAKEOVER)
 def check_negative_storage_colocation(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     """A negative colocation keeps a resource away from the storage that it needs."""
     cib = config.cib
@@ -49,7 +49,7 @@ def check_negative_storage_colocation(config: CibConfig, _budget: float) -> Iter
 
 
 @cib_rule(
-    "colocation-other-way", "Pacemaker Explained, colocation: rsc is placed by where with-rsc is", SHOWN_BY_TAKEOVER
+    "colocation-reversed", "Pacemaker Explained, colocation: rsc is placed by where with-rsc is", SHOWN_BY_TAKEOVER
 )
 def check_reversed_colocation(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     """The promoted role is colocated with its service instead of the reverse, so stale data may be promoted."""
@@ -74,7 +74,7 @@ def check_reversed_colocation(config: CibConfig, _budget: float) -> Iterator[Dia
             )
 
 
-@cib_rule("clone-follows-one", "Pacemaker Explained, colocation: rsc is placed by where with-rsc is", SHOWN_BY_TAKEOVER)
+@cib_rule("clone-colocated-with-primitive", "Pacemaker Explained, colocation: rsc is placed by where with-rsc is", SHOWN_BY_TAKEOVER)
 def check_clone_colocated_with_primitive(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     """A clone is colocated with a single resource, so only one instance of the clone runs."""
     cib = config.cib
@@ -98,7 +98,7 @@ def check_clone_colocated_with_primitive(config: CibConfig, _budget: float) -> I
                 )
 
 
-@cib_rule("order-one-way", "Pacemaker Explained, order: symmetrical", SHOWN_BY_MOVE)
+@cib_rule("order-not-symmetrical", "Pacemaker Explained, order: symmetrical", SHOWN_BY_MOVE)
 def check_asymmetrical_order(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     """An order after storage is not symmetrical, so the storage may stop before the resources that use it."""
     cib = config.cib
@@ -124,7 +124,7 @@ def check_asymmetrical_order(config: CibConfig, _budget: float) -> Iterator[Diag
                 break
 
 
-@cib_rule("order-of-no-action", "Pacemaker Explained, order: then-action is first-action by default", SHOWN_BY_TAKEOVER)
+@cib_rule("order-without-then-action", "Pacemaker Explained, order: then-action is first-action by default", SHOWN_BY_TAKEOVER)
 def check_missing_then_action(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     """An order after a promotion has no then-action, so it does not delay the start of the dependent resource.
 
@@ -162,7 +162,7 @@ def check_order_against_colocation(config: CibConfig, _budget: float) -> Iterato
     for order in cib.constraints("rsc_order"):
         for then, first in cib.dependencies(order):
             if first in cib.clones and then not in cib.clones:
-                continue  # clone-follows-one reports this
+                continue  # clone-colocated-with-primitive reports this
             first_follows_then = (first, then) in colocated and (then, first) not in colocated
             only_then_is_local = is_node_local(cib, then) and not is_node_local(cib, first)
             provides_storage = cib.is_promotable(first) or any(

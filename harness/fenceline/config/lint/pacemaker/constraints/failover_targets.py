@@ -16,7 +16,7 @@ from fenceline.config.source.placement import allowed_nodes, is_leftover, nothin
 from fenceline.config.source.source_config import CibConfig
 
 
-@cib_rule("no-other-node", "Pacemaker Explained, location constraints", SHOWN_BY_POWER_LOSS)
+@cib_rule("no-failover-target", "Pacemaker Explained, location constraints", SHOWN_BY_POWER_LOSS)
 def check_failover_targets(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     """A service can run, or be promoted, on at most one node, so it cannot fail over.
 

@@ -15,7 +15,7 @@ _CONSEQUENCES = {
 }
 
 
-@cib_rule("group-loose", "Pacemaker Explained, groups: ordered, collocated", SHOWN_BY_TAKEOVER)
+@cib_rule("group-not-ordered-or-colocated", "Pacemaker Explained, groups: ordered, collocated", SHOWN_BY_TAKEOVER)
 def check_group_options(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     """A group has ordered or collocated switched off."""
     cib = config.cib
@@ -31,7 +31,7 @@ def check_group_options(config: CibConfig, _budget: float) -> Iterator[Diagnosti
 
 
 @cib_rule(
-    "against-its-group", "Pacemaker Explained, groups: members run together and start in order", SHOWN_BY_TAKEOVER
+    "constraint-contradicts-group", "Pacemaker Explained, groups: members run together and start in order", SHOWN_BY_TAKEOVER
 )
 def check_constraints_within_group(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     """A constraint contradicts the order or the colocation that a group implies."""

@@ -64,7 +64,7 @@ def _attribute_values(cib: Cib) -> dict[str, set[str]]:
     return values
 
 
-@cib_rule("attribute-nowhere", "Pacemaker Explained, rules: node attributes", SHOWN_BY_POWER_LOSS)
+@cib_rule("undefined-node-attribute", "Pacemaker Explained, rules: node attributes", SHOWN_BY_POWER_LOSS)
 def check_undefined_attribute(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     """A location rule tests a node attribute, or a value of it, that no node has."""
     cib = config.cib
@@ -76,7 +76,7 @@ def check_undefined_attribute(config: CibConfig, _budget: float) -> Iterator[Dia
         for expression in constraint.walk()
     }
     untested_locations = [
-        resource.parameters.get("name", ("", resource.location))[1]
+        resource.location_of("name")
         for resource in cib.resources
         if resource.type in _ATTRIBUTE_AGENTS and _attribute_set_by(resource) not in tested
     ]
@@ -118,7 +118,7 @@ def check_undefined_attribute(config: CibConfig, _budget: float) -> Iterator[Dia
 
 
 @cib_rule(
-    "ping-says-nothing",
+    "ping-ineffective",
     "ocf_pacemaker_ping(7): host_list, multiplier; the resource must be cloned",
     SHOWN_BY_POWER_LOSS,
 )
@@ -158,7 +158,7 @@ def check_ping_attribute(config: CibConfig, _budget: float) -> Iterator[Diagnost
         floating_targets = set(targets) & floating_addresses(config)
         if floating_targets:
             yield diagnostic_at(
-                resource.parameters["host_list"][1],
+                resource.location_of("host_list"),
                 message=(
                     f"{resource.id} pings {', '.join(floating_targets)}, a floating address: the node that holds it "
                     "always reaches it"
@@ -166,7 +166,7 @@ def check_ping_attribute(config: CibConfig, _budget: float) -> Iterator[Diagnost
             )
         elif targets and set(targets) <= node_addresses(config) | set(config.members):
             yield diagnostic_at(
-                resource.parameters["host_list"][1],
+                resource.location_of("host_list"),
                 message=(
                     f"{resource.id} pings {', '.join(targets)}, a cluster node: a node always reaches itself, so "
                     "this does not test the network"
@@ -252,7 +252,7 @@ _DATE_SPEC_RANGES = {
 }
 
 
-@cib_rule("time-never", "Pacemaker Explained, rules: date_spec", "no scenario: all machines run with the current date")
+@cib_rule("date-spec-never-matches", "Pacemaker Explained, rules: date_spec", "no scenario: all machines run with the current date")
 def check_date_range(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     """A date_spec range is reversed (such as 22-5) or out of bounds, so it never matches."""
     for element in config.cib.root.walk():

@@ -239,7 +239,7 @@ def check_group_order(config: CibConfig, _budget: float) -> Iterator[Diagnostic]
 
 
 @cib_rule(
-    "address-before-exports",
+    "vip-starts-before-nfs-exports",
     "Red Hat, Configuring an active/passive NFS server: the address starts after the exports",
     SHOWN_BY_TAKEOVER,
 )
@@ -293,7 +293,7 @@ def misspelled_groups(cib: Cib) -> dict[str, str]:
     return intended
 
 
-@cib_rule("group-torn", "Pacemaker Explained, groups; pcs(8), resource create --group", SHOWN_BY_TAKEOVER)
+@cib_rule("group-name-misspelt", "Pacemaker Explained, groups; pcs(8), resource create --group", SHOWN_BY_TAKEOVER)
 def check_misspelled_group(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     """A typo in a group name separates a resource from the rest of its group."""
     cib = config.cib
@@ -308,7 +308,7 @@ def check_misspelled_group(config: CibConfig, _budget: float) -> Iterator[Diagno
         )
 
 
-@cib_rule("disk-not-bound", _CONSTRAINTS_REFERENCE, SHOWN_BY_TAKEOVER)
+@cib_rule("storage-constraint-missing", _CONSTRAINTS_REFERENCE, SHOWN_BY_TAKEOVER)
 def check_missing_storage_constraint(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     """A resource has no constraint on the storage that it needs, or the order is reversed.
 

@@ -9,7 +9,7 @@ from fenceline.config.lint.diagnostic import SHOWN_BY_MOVE, Diagnostic, cib_rule
 from fenceline.config.source.source_config import CibConfig
 
 
-@cib_rule("set-binds-nobody", "Pacemaker Explained, resource sets: sequential", SHOWN_BY_MOVE)
+@cib_rule("resource-set-ineffective", "Pacemaker Explained, resource sets: sequential", SHOWN_BY_MOVE)
 def check_ineffective_set(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     """A constraint has a single non-sequential resource set, so it constrains nothing.
 

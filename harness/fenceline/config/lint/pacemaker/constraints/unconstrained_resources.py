@@ -67,7 +67,7 @@ def _describe_missing_member(resource: Primitive, group: list[Primitive], proxie
 
 
 @cib_rule(
-    "left-alone",
+    "resource-missing-from-group",
     "Pacemaker Explained, groups and colocation: an unconstrained resource is placed independently",
     SHOWN_BY_TAKEOVER,
 )
@@ -95,7 +95,7 @@ def check_ungrouped_resource(config: CibConfig, _budget: float) -> Iterator[Diag
         )
 
 
-@cib_rule("locks-missing", "Red Hat, Configuring GFS2; SUSE, OCFS2: DLM runs on every node", SHOWN_BY_TAKEOVER)
+@cib_rule("lock-manager-missing", "Red Hat, Configuring GFS2; SUSE, OCFS2: DLM runs on every node", SHOWN_BY_TAKEOVER)
 def check_lock_manager(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     """A cluster file system or shared volume group has no DLM or lvmlockd resource."""
     resources = config.cib.resources

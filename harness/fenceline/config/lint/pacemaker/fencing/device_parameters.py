@@ -34,7 +34,7 @@ def _has_setting(device: Primitive, setting: str) -> bool:
     return any(device.value(name) for name in _PARAMETER_ALIASES[setting])
 
 
-@cib_rule("device-told-less", "the fencing agent's metadata: ip, username, password, lanplus", SHOWN_BY_HANG)
+@cib_rule("fence-device-missing-parameter", "the fencing agent's metadata: ip, username, password, lanplus", SHOWN_BY_HANG)
 def check_missing_parameters(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     """A fence device lacks an address or credentials that its agent needs or that similar devices have."""
     devices = [other for other in config.cib.devices if other.kind == "stonith"] if has_fencing(config.cib) else []
@@ -66,7 +66,7 @@ def check_missing_parameters(config: CibConfig, _budget: float) -> Iterator[Diag
             )
 
 
-@cib_rule("device-may-not", "fence_ipmilan(8): privlvl; Pacemaker Explained, Fencing: pcmk_host_check", SHOWN_BY_HANG)
+@cib_rule("fence-device-bad-parameter", "fence_ipmilan(8): privlvl; Pacemaker Explained, Fencing: pcmk_host_check", SHOWN_BY_HANG)
 def check_parameter_values(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     """A fence device has too few privileges, a floating address, conflicting delays or no host check."""
     cib = config.cib
@@ -75,7 +75,7 @@ def check_parameter_values(config: CibConfig, _budget: float) -> Iterator[Diagno
         address_parameter = next((name for name in _PARAMETER_ALIASES["ip"] if name in device.parameters), "")
         if device.value("privlvl").lower() in ("user", "callback"):
             yield diagnostic_at(
-                device.parameters["privlvl"][1],
+                device.location_of("privlvl"),
                 message=(
                     f"{device.id}: privlvl is {device.value('privlvl')}: this level may read the power state, but "
                     "not change it"
@@ -83,7 +83,7 @@ def check_parameter_values(config: CibConfig, _budget: float) -> Iterator[Diagno
             )
         if address_parameter and device.value(address_parameter) in floating:
             yield diagnostic_at(
-                device.parameters[address_parameter][1],
+                device.location_of(address_parameter),
                 message=(
                     f"{device.id} connects to {device.value(address_parameter)}, a floating address: it reaches the "
                     "active node, or nothing"
@@ -92,8 +92,8 @@ def check_parameter_values(config: CibConfig, _budget: float) -> Iterator[Diagno
         base_s, max_s = (parse_seconds(device.value(f"pcmk_delay_{suffix}")) or 0.0 for suffix in ("base", "max"))
         if 0 < max_s < base_s:
             yield diagnostic_at(
-                device.parameters["pcmk_delay_max"][1],
-                device.parameters["pcmk_delay_base"][1],
+                device.location_of("pcmk_delay_max"),
+                device.location_of("pcmk_delay_base"),
                 message=(
                     f"{device.id}: pcmk_delay_max is {max_s:g} s, but pcmk_delay_base is {base_s:g} s: Pacemaker "
                     f"always waits {max_s:g} s, with no random part"
@@ -102,7 +102,7 @@ def check_parameter_values(config: CibConfig, _budget: float) -> Iterator[Diagno
         is_single_node_bmc = device.type in BMC_AGENTS and len(fence_targets(device)) == 1
         if device.value("pcmk_host_check") == "none" and is_single_node_bmc and len(config.members) > 1:
             yield diagnostic_at(
-                device.parameters["pcmk_host_check"][1],
+                device.location_of("pcmk_host_check"),
                 message=(
                     f"{device.id}: with pcmk_host_check=none it is used for every node, but it powers off only "
                     f"{fence_targets(device)[0]}"

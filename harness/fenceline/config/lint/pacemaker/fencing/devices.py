@@ -75,7 +75,7 @@ def _is_asked_for_targets(device: Primitive) -> bool:
     return not device.type.startswith("external/") and device.value("pcmk_host_check") != "none"
 
 
-@cib_rule("one-bmc-for-all", "fence_ipmilan(8): ip; a BMC controls only its own machine", SHOWN_BY_HANG)
+@cib_rule("bmc-target-mismatch", "fence_ipmilan(8): ip; a BMC controls only its own machine", SHOWN_BY_HANG)
 def check_bmc_targets(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     """A BMC is used for several nodes, names no target, or has a node's own address."""
     cib = config.cib
@@ -94,7 +94,7 @@ def check_bmc_targets(config: CibConfig, _budget: float) -> Iterator[Diagnostic]
         if _endpoint(device)[0] in link_addresses:
             yield diagnostic_at(
                 next(
-                    device.parameters[parameter][1] for parameter in ("ip", "ipaddr") if parameter in device.parameters
+                    device.location_of(parameter) for parameter in ("ip", "ipaddr") if parameter in device.parameters
                 ),
                 message=(
                     f"{device.id} ({device.type}) connects to {_endpoint(device)[0]}, a node's own address: a BMC "
@@ -103,7 +103,7 @@ def check_bmc_targets(config: CibConfig, _budget: float) -> Iterator[Diagnostic]
             )
         if len(targets) > 1:
             yield diagnostic_at(
-                device.parameters.get("pcmk_host_list", ("", device.location))[1],
+                device.location_of("pcmk_host_list"),
                 device.location,
                 message=(
                     f"{device.id} ({device.type}) has one address, but is meant to fence {' and '.join(targets)}: a "
@@ -133,7 +133,7 @@ def check_bmc_targets(config: CibConfig, _budget: float) -> Iterator[Diagnostic]
 
 
 @cib_rule(
-    "power-supplies-apart", "Pacemaker Explained, Fencing topology: all devices of a level must succeed", SHOWN_BY_HANG
+    "redundant-power-not-fenced", "Pacemaker Explained, Fencing topology: all devices of a level must succeed", SHOWN_BY_HANG
 )
 def check_redundant_power(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     """A node has redundant power supplies, but no fencing level switches all of them off."""
@@ -194,13 +194,13 @@ def check_startup_options(config: CibConfig, _budget: float) -> Iterator[Diagnos
         )
 
 
-@cib_rule("off-is-not-sure", "fence_ipmilan(8): method", SHOWN_BY_HANG)
+@cib_rule("fence-method-cycle", "fence_ipmilan(8): method", SHOWN_BY_HANG)
 def check_power_cycle(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     """A device uses method=cycle, which reports success without confirming that the node is off."""
     for device in config.cib.devices if has_fencing(config.cib) else ():
         if device.value("method").lower() == "cycle":
             yield diagnostic_at(
-                device.parameters["method"][1],
+                device.location_of("method"),
                 message=(
                     f"{device.id}: method=cycle: the agent reports success without confirming that the node was ever "
                     "off"
@@ -208,7 +208,7 @@ def check_power_cycle(config: CibConfig, _budget: float) -> Iterator[Diagnostic]
             )
 
 
-@cib_rule("not-unfenced", "fence_scsi(8), fence_mpath(8): provides=unfencing", SHOWN_BY_REJOIN)
+@cib_rule("unfencing-missing", "fence_scsi(8), fence_mpath(8): provides=unfencing", SHOWN_BY_REJOIN)
 def check_unfencing(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     """A SCSI reservation device lacks provides=unfencing, so a fenced node never regains the disk.
 
@@ -253,8 +253,8 @@ def check_fenced_disks(config: CibConfig, _budget: float) -> Iterator[Diagnostic
             and _naming_scheme(disk) in map(_naming_scheme, fenced_disks)
         ):
             yield diagnostic_at(
-                *(device.parameters["devices"][1] for device in reservation_devices),
-                resource.parameters["device"][1],
+                *(device.location_of("devices") for device in reservation_devices),
+                resource.location_of("device"),
                 message=(
                     f"{resource.id} is on {disk}, but {reservation_devices[0].id} fences only "
                     f"{', '.join(sorted(fenced_disks))}: a lost node and its successor may both write to it"
@@ -263,7 +263,7 @@ def check_fenced_disks(config: CibConfig, _budget: float) -> Iterator[Diagnostic
 
 
 @cib_rule(
-    "addresses-stay",
+    "storage-only-fencing",
     "fence_scsi(8): it fences I/O; its watchdog script reboots a node without its key",
     SHOWN_BY_HANG,
     severity="note",
@@ -283,7 +283,7 @@ def check_storage_only_fencing(config: CibConfig, _budget: float) -> Iterator[Di
         )
 
 
-@cib_rule("device-stopped", "Pacemaker Explained, Fencing: a device that is disabled is not used", SHOWN_BY_HANG)
+@cib_rule("fence-device-stopped", "Pacemaker Explained, Fencing: a device that is disabled is not used", SHOWN_BY_HANG)
 def check_device_stopped(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     """A fence device is disabled by its target-role."""
     for device in config.cib.devices if has_fencing(config.cib) else ():
@@ -300,7 +300,7 @@ def check_device_stopped(config: CibConfig, _budget: float) -> Iterator[Diagnost
             )
 
 
-@cib_rule("device-not-monitored", "Pacemaker Explained, Fencing: monitor of a device", SHOWN_BY_HANG, severity="note")
+@cib_rule("fence-device-not-monitored", "Pacemaker Explained, Fencing: monitor of a device", SHOWN_BY_HANG, severity="note")
 def check_device_monitored(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     """A fence device has no recurring monitor."""
     missing = [

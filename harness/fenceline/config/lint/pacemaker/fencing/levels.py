@@ -37,7 +37,7 @@ def level_targets(cib: Cib, members: list[str], level: Element) -> tuple[str, li
 
 
 @cib_rule(
-    "only-asked",
+    "no-isolating-fence-device",
     "fence_kdump(8), fence_heuristics_ping(8): use with, or before, a device that cuts power",
     SHOWN_BY_HANG,
 )
@@ -67,7 +67,7 @@ def check_isolating_device(config: CibConfig, _budget: float) -> Iterator[Diagno
             )
 
 
-@cib_rule("asked-too-late", "fence_kdump(8): use it in a level before the power devices", SHOWN_BY_HANG)
+@cib_rule("kdump-level-after-power-fencing", "fence_kdump(8): use it in a level before the power devices", SHOWN_BY_HANG)
 def check_kdump_level(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     """fence_kdump is in a later level than a power device, which interrupts the crash dump."""
     cib = config.cib
@@ -97,7 +97,7 @@ def check_kdump_level(config: CibConfig, _budget: float) -> Iterator[Diagnostic]
 
 
 @cib_rule(
-    "level-unknown", "Pacemaker Explained, Fencing topology: target, target-pattern, target-attribute", SHOWN_BY_HANG
+    "fencing-level-invalid", "Pacemaker Explained, Fencing topology: target, target-pattern, target-attribute", SHOWN_BY_HANG
 )
 def check_level_references(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     """A fencing level matches no node, names an undefined device, or uses a device that fences other nodes."""

@@ -69,7 +69,7 @@ def check_fencing_enabled(config: CibConfig, _budget: float) -> Iterator[Diagnos
         )
 
 
-@cib_rule("not-after-fencing", "Pacemaker Explained, resource meta-attributes: requires", SHOWN_BY_HANG)
+@cib_rule("resource-does-not-require-fencing", "Pacemaker Explained, resource meta-attributes: requires", SHOWN_BY_HANG)
 def check_requires_fencing(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     """A resource may start before the lost node has been fenced."""
     cib = config.cib
@@ -88,7 +88,7 @@ def check_requires_fencing(config: CibConfig, _budget: float) -> Iterator[Diagno
         )
 
 
-@rule("toy-fencing", "the agent's own metadata: for tests only", SHOWN_BY_HANG)
+@rule("test-only-fence-agent", "the agent's own metadata: for tests only", SHOWN_BY_HANG)
 def check_test_agent(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A fence device uses an agent that is meant only for testing."""
     for device in config.cib.devices if config.cib else ():
@@ -155,11 +155,11 @@ def check_fence_race(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
 
 def _swapped_device_locations(config: SourceConfig, budget: float) -> set[str]:
     """Return the locations of devices whose targets are swapped."""
-    return {location for diagnostic in RULES["fences-another"](config, budget) for location in diagnostic.locations}
+    return {location for diagnostic in RULES["fence-targets-swapped"](config, budget) for location in diagnostic.locations}
 
 
 @cib_rule(
-    "delay-wrong-way",
+    "fencing-delay-protects-standby",
     "Pacemaker Explained, Fencing: pcmk_delay_base delays the fencing of the device's own node",
     SHOWN_BY_PARTITION,
 )
@@ -186,7 +186,7 @@ def check_delay_direction(config: CibConfig, budget: float) -> Iterator[Diagnost
     if preferred_node in delay_by_node and other is not None and delay_by_node[other] > delay_by_node[preferred_node]:
         locations = next(
             (
-                (device.location, device.parameters.get("pcmk_delay_base", ("", device.location))[1])
+                (device.location, device.location_of("pcmk_delay_base"))
                 for device in cib.devices
                 if other in fence_targets(device)
             ),
@@ -201,7 +201,7 @@ def check_delay_direction(config: CibConfig, budget: float) -> Iterator[Diagnost
 
 
 @cib_rule(
-    "device-on-its-own-node",
+    "fence-device-runs-on-target",
     "Red Hat, Configuring and managing high availability clusters: a device that fences one node is kept off it",
     SHOWN_BY_HANG,
 )
@@ -251,7 +251,7 @@ def check_device_on_target(config: CibConfig, _budget: float) -> Iterator[Diagno
 
 
 @cib_rule(
-    "device-nowhere",
+    "fence-device-banned",
     "Pacemaker Explained, Fencing: a device is used by a node on which it is not banned",
     SHOWN_BY_HANG,
 )
@@ -289,7 +289,7 @@ def check_device_usable(config: CibConfig, budget: float) -> Iterator[Diagnostic
 
 
 @cib_rule(
-    "fencing-late",
+    "fencing-delay-too-long",
     "Pacemaker Explained, Fencing: pcmk_delay_base, pcmk_delay_max, priority-fencing-delay",
     SHOWN_BY_HANG,
 )
@@ -319,7 +319,7 @@ def check_excessive_delay(config: CibConfig, _budget: float) -> Iterator[Diagnos
             )
 
 
-@cib_rule("nobody-fences", "Pacemaker Explained, Fencing: pcmk_host_list, pcmk_host_map", SHOWN_BY_HANG)
+@cib_rule("node-without-fence-device", "Pacemaker Explained, Fencing: pcmk_host_list, pcmk_host_map", SHOWN_BY_HANG)
 def check_all_nodes_covered(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     """No fence device covers a node, or a device's host list names no cluster node."""
     cib = config.cib
@@ -341,7 +341,7 @@ def check_all_nodes_covered(config: CibConfig, _budget: float) -> Iterator[Diagn
         if missing:
             list_locations = (
                 [
-                    cib.devices[0].parameters[parameter][1]
+                    cib.devices[0].location_of(parameter)
                     for parameter in ("pcmk_host_list", "pcmk_host_map")
                     if parameter in cib.devices[0].parameters
                 ]
@@ -357,7 +357,7 @@ def check_all_nodes_covered(config: CibConfig, _budget: float) -> Iterator[Diagn
     for device in cib.devices:
         if not targets_by_device[device.id] and device.value("pcmk_host_check") == "static-list":
             yield diagnostic_at(
-                device.parameters["pcmk_host_check"][1],
+                device.location_of("pcmk_host_check"),
                 message=(
                     f"{device.id}: pcmk_host_check is static-list, but there is no host list: the device fences no node"
                 ),
@@ -390,11 +390,11 @@ def check_fencing_timeout(config: CibConfig, _budget: float) -> Iterator[Diagnos
         timeout_s = (parse_seconds(device.value(timeout_parameter)) or default_s) if timeout_parameter else default_s
         required_s, breakdown = minimum_fencing_s(config, device)
         if timeout_parameter:
-            timeout_location = device.parameters[timeout_parameter][1]
+            timeout_location = device.location_of(timeout_parameter)
         else:
             timeout_location = option.location if option else device.location
         if timeout_s < required_s:
-            related = [device.parameters["power_wait"][1]] if "power_wait" in device.parameters else []
+            related = [device.location_of("power_wait")] if "power_wait" in device.parameters else []
             locations, messages = problems.setdefault(timeout_location, ([], []))
             locations += related
             messages.append(

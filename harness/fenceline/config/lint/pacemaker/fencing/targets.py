@@ -28,7 +28,7 @@ def device_plugs(device: Primitive) -> list[tuple[str, str]]:
     return pairs or [(short_name(host), default_plug) for host in fence_targets(device) if default_plug]
 
 
-@cib_rule("fences-another", "Pacemaker Explained, Fencing: pcmk_host_list, pcmk_host_map", SHOWN_BY_HANG)
+@cib_rule("fence-targets-swapped", "Pacemaker Explained, Fencing: pcmk_host_list, pcmk_host_map", SHOWN_BY_HANG)
 def check_swapped_targets(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     """The fence devices of two nodes are swapped, so each powers off the other node."""
     cib = config.cib
@@ -39,7 +39,7 @@ def check_swapped_targets(config: CibConfig, _budget: float) -> Iterator[Diagnos
     for device in cib.devices:
         location = next(
             (
-                device.parameters[parameter][1]
+                device.location_of(parameter)
                 for parameter in ("pcmk_host_map", "pcmk_host_list", "port", "plug")
                 if parameter in device.parameters
             ),
@@ -86,14 +86,14 @@ def _device_address(device: Primitive) -> str:
     return device.value("ip") or device.value("ipaddr")
 
 
-@cib_rule("outlet-of-two", "Pacemaker Explained, Fencing: pcmk_host_map", SHOWN_BY_HANG)
+@cib_rule("fence-plug-mapped-twice", "Pacemaker Explained, Fencing: pcmk_host_map", SHOWN_BY_HANG)
 def check_shared_outlet(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     """One outlet or virtual machine is mapped to two nodes."""
     seen: dict[tuple[str, str], tuple[str, str]] = {}
     for device in config.cib.devices if has_fencing(config.cib) else ():
         location = next(
             (
-                device.parameters[parameter][1]
+                device.location_of(parameter)
                 for parameter in ("pcmk_host_map", "port", "plug")
                 if parameter in device.parameters
             ),

@@ -72,7 +72,7 @@ def _normalized_path(value: str) -> str:
     return re.sub(r"^/var/run/", "/run/", value.rstrip("/"))
 
 
-@cib_rule("agent-and-file-differ", "the agent's metadata; the daemon's own file", SHOWN_BY_KILL)
+@cib_rule("agent-application-config-mismatch", "the agent's metadata; the daemon's own file", SHOWN_BY_KILL)
 def check_agent_matches_application_config(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     """An agent's socket, port, PID file or data directory differs from the application's own configuration."""
     files = [read_ini(file) for file in config.service_files if not _UNRELATED_FILES.search(file.basename)]
@@ -101,7 +101,7 @@ def check_agent_matches_application_config(config: CibConfig, _budget: float) ->
                 )
 
 
-@cib_rule("config-of-another", "the agent's metadata: the daemon's configuration file", SHOWN_BY_POWER_LOSS)
+@cib_rule("wrong-config-file-path", "the agent's metadata: the daemon's configuration file", SHOWN_BY_POWER_LOSS)
 def check_config_file_parameter(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     """An agent's configuration file parameter does not name the file that exists on the nodes."""
     references = [
@@ -143,7 +143,7 @@ def check_config_file_parameter(config: CibConfig, _budget: float) -> Iterator[D
         ]
         if len(candidates) == 1:
             yield diagnostic_at(
-                resource.parameters[parameter][1],
+                resource.location_of(parameter),
                 message=(
                     f"{resource.id}: {parameter} is {path}, but the file is {candidates[0]} "
                     f"({unreferenced[candidates[0]].name}): the application does not start, or starts with the wrong "
@@ -287,7 +287,7 @@ def _monitored_urls(resource: Primitive) -> Iterator[tuple[str, str, int, str]]:
             yield parameter, match[2], int(match[3] or (443 if match[1].lower() == "https" else 80)), match[4] or "/"
 
 
-@cib_rule("page-not-there", "ocf_heartbeat_apache(7), nginx, tomcat: statusurl, port", SHOWN_BY_KILL)
+@cib_rule("monitor-url-not-served", "ocf_heartbeat_apache(7), nginx, tomcat: statusurl, port", SHOWN_BY_KILL)
 def check_monitor_url(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     """The monitor requests a URL that the web server does not serve to it, so a healthy server counts as failed."""
     for resource in config.cib.resources:
@@ -300,7 +300,7 @@ def check_monitor_url(config: CibConfig, _budget: float) -> Iterator[Diagnostic]
         parameter = "squid_port" if resource.type == "Squid" else "port"
         if knows_all_ports and resource.value(parameter).isdigit() and int(resource.value(parameter)) not in server.ports:
             yield diagnostic_at(
-                resource.parameters[parameter][1],
+                resource.location_of(parameter),
                 *server.ports.values(),
                 message=(
                     f"{resource.id}: {parameter} is {resource.value(parameter)}, but the server listens on "
@@ -308,7 +308,7 @@ def check_monitor_url(config: CibConfig, _budget: float) -> Iterator[Diagnostic]
                 ),
             )
         for parameter, host, port, path in _monitored_urls(resource):
-            location = resource.parameters.get(parameter, ("", resource.location))[1]
+            location = resource.location_of(parameter)
             if host.lower() in config.known_nodes | node_addresses(config):
                 yield diagnostic_at(
                     location,
@@ -356,7 +356,7 @@ def check_monitor_url(config: CibConfig, _budget: float) -> Iterator[Diagnostic]
                 )
 
 
-@rule("host-without-port", "Apache HTTP Server, mod_core: Listen, VirtualHost", SHOWN_BY_MOVE)
+@rule("apache-vhost-port-not-listening", "Apache HTTP Server, mod_core: Listen, VirtualHost", SHOWN_BY_MOVE)
 def check_virtual_host_port(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """An Apache virtual host uses a port on which the server does not listen."""
     server = _read_apache(config)

@@ -23,7 +23,7 @@ _ERROR_IF_NO_PROCESS = re.compile(
 _ERROR_IF_NOT_RUNNING = re.compile(rf"(?:OCF_NOT_RUNNING|-eq\s+7)\b.*(?:&&|;\s*then)\s*{_RETURNS_ERROR}")
 
 
-@cib_rule("agent-told-otherwise", "the agent's own metadata: its parameters", SHOWN_BY_POWER_LOSS)
+@cib_rule("custom-agent-parameter-mismatch", "the agent's own metadata: its parameters", SHOWN_BY_POWER_LOSS)
 def check_custom_agent_parameters(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     """A resource sets a parameter that its custom agent does not know, or omits a required one."""
     for script in custom_agents(config):
@@ -38,7 +38,7 @@ def check_custom_agent_parameters(config: CibConfig, _budget: float) -> Iterator
                 for name, is_required in script.parameters.items()
                 if is_required and name not in resource.parameters
             ]
-            locations = [resource.parameters[name][1] for name in unknown] or [
+            locations = [resource.location_of(name) for name in unknown] or [
                 resource.location,
                 *(location for _, location in list(resource.parameters.values())[:1]),
             ]
@@ -54,7 +54,7 @@ def check_custom_agent_parameters(config: CibConfig, _budget: float) -> Iterator
                 yield diagnostic_at(*locations, message=f"{resource.id}: {'; '.join(problems)}")
 
 
-@cib_rule("agent-answers-wrong", _OCF_REFERENCE, SHOWN_BY_REJOIN)
+@cib_rule("custom-agent-wrong-exit-code", _OCF_REFERENCE, SHOWN_BY_REJOIN)
 def check_custom_agent_exit_codes(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     """A custom agent returns an error from monitor or stop when the service is merely stopped."""
     for script in custom_agents(config):
@@ -84,7 +84,7 @@ def check_custom_agent_exit_codes(config: CibConfig, _budget: float) -> Iterator
                     )
 
 
-@cib_rule("unit-not-there", "systemd.timer(5): Unit; Pacemaker Explained, systemd resources", SHOWN_BY_POWER_LOSS)
+@cib_rule("systemd-unit-misspelt", "systemd.timer(5): Unit; Pacemaker Explained, systemd resources", SHOWN_BY_POWER_LOSS)
 def check_misspelled_unit(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     """A resource or timer misspells the name of a systemd unit whose file is in the input."""
     files = {
@@ -121,7 +121,7 @@ def check_misspelled_unit(config: CibConfig, _budget: float) -> Iterator[Diagnos
             )
 
 
-@cib_rule("agent-not-there", "Pacemaker Explained, resource classes: ocf:PROVIDER:TYPE is a file", SHOWN_BY_POWER_LOSS)
+@cib_rule("custom-agent-misspelt", "Pacemaker Explained, resource classes: ocf:PROVIDER:TYPE is a file", SHOWN_BY_POWER_LOSS)
 def check_misspelled_agent(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     """A resource misspells the name of a custom agent that is in the input."""
     cib = config.cib

@@ -74,7 +74,7 @@ def _colocated_mount_points(cib: Cib, resource: Primitive) -> list[str]:
         for other in colocated
         if other.type == "Filesystem" and len(directory := other.value("directory")) > 1
     ]
-    return mount_points if len(set(mount_points)) == len(mount_points) else []  # folder-twice reports duplicates
+    return mount_points if len(set(mount_points)) == len(mount_points) else []  # duplicate-mount-point-or-fsid reports duplicates
 
 
 def data_directories(config: CibConfig) -> Iterator[tuple[Primitive, str, str, str]]:
@@ -83,7 +83,7 @@ def data_directories(config: CibConfig) -> Iterator[tuple[Primitive, str, str, s
     for resource in resources:
         key = _DATA_PARAMETERS.get(resource.type, "datadir")  # the usual name in third-party agents
         if resource.value(key).startswith("/"):
-            yield resource, key, resource.value(key), resource.parameters[key][1]
+            yield resource, key, resource.value(key), resource.location_of(key)
         # The host directories that a container mounts, except system directories.
         volumes = re.findall(
             r"(?:-v|--volume)[= ](/(?!etc|usr|lib|dev|sys|proc|run|var/run|tmp)[^:\s]+):", resource.value("run_opts")
@@ -91,7 +91,7 @@ def data_directories(config: CibConfig) -> Iterator[tuple[Primitive, str, str, s
         if volumes and not any(
             is_under(volume, mount) for volume in volumes for mount in _colocated_mount_points(config.cib, resource)
         ):
-            yield resource, "run_opts", volumes[0], resource.parameters["run_opts"][1]
+            yield resource, "run_opts", volumes[0], resource.location_of("run_opts")
     for source, number, line in numbered_lines(config.service_files):
         for key_pattern, agents in _DATA_KEYS.items():
             match = re.match(
@@ -109,7 +109,7 @@ def data_directories(config: CibConfig) -> Iterator[tuple[Primitive, str, str, s
 
 
 @cib_rule(
-    "not-on-its-disk",
+    "data-not-on-shared-storage",
     "the agent's metadata; the database's manual: data must be on the disk that moves",
     SHOWN_BY_POWER_LOSS,
 )
@@ -119,7 +119,7 @@ def check_data_on_local_disk(config: CibConfig, _budget: float) -> Iterator[Diag
         mounts = _colocated_mount_points(config.cib, resource)
         if not mounts:
             disk = _uncolocated_disk(config.cib, resource, directory)
-            # disk-not-bound covers the agent's own parameters.
+            # storage-constraint-missing covers the agent's own parameters.
             if disk is not None and location not in {
                 parameter_location for _, parameter_location in resource.parameters.values()
             }:
@@ -141,7 +141,7 @@ def check_data_on_local_disk(config: CibConfig, _budget: float) -> Iterator[Diag
         ):
             continue  # each node has its own NFSv4 root export
         similar_mounts = [
-            other.parameters["directory"][1]
+            other.location_of("directory")
             for other in config.cib.resources
             if other.type == "Filesystem" and get_close_matches(directory, [other.value("directory")], 1, 0.9)
         ]
@@ -179,7 +179,7 @@ def _systemd_unit_paths(config: CibConfig) -> Iterator[tuple[Primitive, str, str
 
 
 @cib_rule(
-    "starts-before-its-disk",
+    "service-starts-before-mount",
     "Pacemaker Explained, groups: members start in the listed order",
     SHOWN_BY_POWER_LOSS,
 )
@@ -209,7 +209,7 @@ def check_service_before_mount(config: CibConfig, _budget: float) -> Iterator[Di
             )
 
 
-@cib_rule("pages-elsewhere", "the web server's manual: DocumentRoot, root", SHOWN_BY_POWER_LOSS)
+@cib_rule("document-root-not-on-shared-storage", "the web server's manual: DocumentRoot, root", SHOWN_BY_POWER_LOSS)
 def check_document_root(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     """A web server has its own shared disk, but serves nothing from it."""
     for resource in config.cib.resources:
@@ -246,7 +246,7 @@ def check_document_root(config: CibConfig, _budget: float) -> Iterator[Diagnosti
             )
 
 
-@cib_rule("listens-at-another", "the daemon's own manual: listen, bind, interfaces", SHOWN_BY_POWER_LOSS)
+@cib_rule("listens-on-vip-of-other-service", "the daemon's own manual: listen, bind, interfaces", SHOWN_BY_POWER_LOSS)
 def check_listen_address_of_other_service(config: CibConfig, budget: float) -> Iterator[Diagnostic]:
     """An application keeps its files on the disk of one service, but listens on the VIP of another."""
     cib, vips = config.cib, address_resources(config.cib)
@@ -295,7 +295,7 @@ def may_share_node(cib: Cib, first: Primitive, second: Primitive) -> bool:
 
 
 @cib_rule(
-    "lock-not-shared",
+    "ctdb-recovery-lock-not-shared",
     "ocf_heartbeat_CTDB(7): ctdb_recovery_lock is on a file system that all nodes have",
     SHOWN_BY_POWER_LOSS,
 )
@@ -311,7 +311,7 @@ def check_ctdb_recovery_lock(config: CibConfig, _budget: float) -> Iterator[Diag
         is_lock_local = lock.startswith("/") and shared and not any(is_under(lock, directory) for directory in shared)
         if resource.type == "CTDB" and is_lock_local:
             yield diagnostic_at(
-                resource.parameters["ctdb_recovery_lock"][1],
+                resource.location_of("ctdb_recovery_lock"),
                 message=(
                     f"{resource.id}: {lock} is not on a file system that all nodes share ({', '.join(shared)}): each "
                     "node takes its own lock and acts as the recovery master"
@@ -320,7 +320,7 @@ def check_ctdb_recovery_lock(config: CibConfig, _budget: float) -> Iterator[Diag
 
 
 @cib_rule(
-    "folder-twice", "ocf_heartbeat_Filesystem(7): directory; ocf_heartbeat_exportfs(7): fsid", SHOWN_BY_POWER_LOSS
+    "duplicate-mount-point-or-fsid", "ocf_heartbeat_Filesystem(7): directory; ocf_heartbeat_exportfs(7): fsid", SHOWN_BY_POWER_LOSS
 )
 def check_duplicate_mount_point(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     """Two file systems have the same mount point, or two exports have the same fsid."""
@@ -345,8 +345,8 @@ def check_duplicate_mount_point(config: CibConfig, _budget: float) -> Iterator[D
                     else "clients confuse the two after a failover"
                 )
                 yield diagnostic_at(
-                    resource.parameters[parameter][1],
-                    first.parameters[parameter][1],
+                    resource.location_of(parameter),
+                    first.location_of(parameter),
                     message=f"{resource.id} and {first.id} {problem} {value}: {consequence}",
                 )
 
@@ -371,7 +371,7 @@ def check_volume_activated(config: CibConfig, _budget: float) -> Iterator[Diagno
         same_unit = [activator for activator in activators if activator.top_level_id == resource.top_level_id]
         if same_group and all(activator.value("lvname") not in ("", volume) for activator in same_group):
             yield diagnostic_at(
-                *(activator.parameters["lvname"][1] for activator in same_group),
+                *(activator.location_of("lvname") for activator in same_group),
                 resource.location,
                 message=(
                     f"{resource.id} needs the volume {volume}, but {same_group[0].id} activates only "
@@ -381,7 +381,7 @@ def check_volume_activated(config: CibConfig, _budget: float) -> Iterator[Diagno
         elif not same_group and same_unit and activated <= used:
             parameter = "device" if "device" in resource.parameters else "path"
             yield diagnostic_at(
-                resource.parameters[parameter][1],
+                resource.location_of(parameter),
                 message=(
                     f"{resource.id} needs the volume group {group}, but the cluster activates "
                     f"{', '.join(sorted(activated))}: it cannot be mounted"
@@ -389,14 +389,14 @@ def check_volume_activated(config: CibConfig, _budget: float) -> Iterator[Diagno
             )
 
 
-@cib_rule("disk-by-its-turn", "udev(7), persistent names: /dev/disk/by-path, by-id", SHOWN_BY_POWER_LOSS)
+@cib_rule("unstable-device-name", "udev(7), persistent names: /dev/disk/by-path, by-id", SHOWN_BY_POWER_LOSS)
 def check_unstable_device_name(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     """An iSCSI disk is used by its /dev/sdX name, which depends on the order of discovery."""
     for resource in config.cib.resources:
         device, members = resource.value("device"), config.cib.primitives_in[resource.top_level_id]
         if re.match(r"/dev/sd[a-z]+\d*$", device) and any(other.type == "iscsi" for other in members):
             yield diagnostic_at(
-                resource.parameters["device"][1],
+                resource.location_of("device"),
                 message=(
                     f"{resource.id}: {device}: iSCSI disks get these names in the order of discovery, so on another "
                     "node this may be a different disk. Use a name in /dev/disk/by-path"
@@ -404,7 +404,7 @@ def check_unstable_device_name(config: CibConfig, _budget: float) -> Iterator[Di
             )
 
 
-@cib_rule("volume-group-other", "ocf_heartbeat_LVM-activate(7): vgname", SHOWN_BY_POWER_LOSS)
+@cib_rule("wrong-volume-group-activated", "ocf_heartbeat_LVM-activate(7): vgname", SHOWN_BY_POWER_LOSS)
 def check_wrong_volume_group(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     """The cluster activates an unused volume group, while a colocated resource needs one that is never activated."""
     cib = config.cib
@@ -432,8 +432,8 @@ def check_wrong_volume_group(config: CibConfig, _budget: float) -> Iterator[Diag
                 group_parameter = "vgname" if "vgname" in activator.parameters else "volgrpname"
                 device_parameter = "device" if "device" in resource.parameters else "path"
                 yield diagnostic_at(
-                    activator.parameters[group_parameter][1],
-                    resource.parameters[device_parameter][1],
+                    activator.location_of(group_parameter),
+                    resource.location_of(device_parameter),
                     message=(
                         f"{activator.id} activates {name}, which nothing uses, but {resource.id} needs "
                         f"{resource.value(device_parameter)}, which nothing activates"

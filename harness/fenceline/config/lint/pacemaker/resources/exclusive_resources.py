@@ -63,7 +63,7 @@ def check_double_mount(config: CibConfig, _budget: float) -> Iterator[Diagnostic
             yield diagnostic_at(
                 resource.location,
                 cib.at(resource.clone),
-                resource.parameters["fstype"][1],
+                resource.location_of("fstype"),
                 message=(
                     f"{resource.id}: all nodes mount {resource.value('fstype')} on {resource.value('device')} at "
                     "once: it is not a cluster file system and will be corrupted"
@@ -90,8 +90,8 @@ def check_double_mount(config: CibConfig, _budget: float) -> Iterator[Diagnostic
                 continue
             if resource.top_level_id == other.top_level_id and resource.value("directory") != other.value("directory"):
                 yield diagnostic_at(
-                    resource.parameters["device"][1],
-                    other.parameters["device"][1],
+                    resource.location_of("device"),
+                    other.location_of("device"),
                     message=(
                         f"{resource.id} and {other.id} both mount {resource.value('device')}: "
                         f"{resource.value('directory')} and {other.value('directory')} show the same files, and the "
@@ -100,8 +100,8 @@ def check_double_mount(config: CibConfig, _budget: float) -> Iterator[Diagnostic
                 )
             elif _may_run_apart(cib, resource, other):
                 yield diagnostic_at(
-                    resource.parameters["device"][1],
-                    other.parameters["device"][1],
+                    resource.location_of("device"),
+                    other.location_of("device"),
                     message=(
                         f"{resource.id} and {other.id} both mount {resource.value('device')} and may run on "
                         "different nodes: the file system will be corrupted"
@@ -109,7 +109,7 @@ def check_double_mount(config: CibConfig, _budget: float) -> Iterator[Diagnostic
                 )
 
 
-@cib_rule("address-twice", "ocf_heartbeat_IPaddr2(7): ip", SHOWN_BY_POWER_LOSS)
+@cib_rule("duplicate-vip", "ocf_heartbeat_IPaddr2(7): ip", SHOWN_BY_POWER_LOSS)
 def check_duplicate_address(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     """A VIP is also a node's fixed address, belongs to two resources, or is cloned to all nodes."""
     seen: dict[str, Primitive] = {}
@@ -121,7 +121,7 @@ def check_duplicate_address(config: CibConfig, _budget: float) -> Iterator[Diagn
     for resource in config.cib.resources:
         if config.corosync and resource.type in ADDRESS_AGENTS and resource.value("ip") in nodes_by_address:
             yield diagnostic_at(
-                resource.parameters["ip"][1],
+                resource.location_of("ip"),
                 config.corosync.at(nodes_by_address[resource.value("ip")]),
                 message=(
                     f"{resource.id}: {resource.value('ip')} is the fixed address of a node: two nodes have it when "
@@ -147,8 +147,8 @@ def check_duplicate_address(config: CibConfig, _budget: float) -> Iterator[Diagn
         if is_vip and address:
             if address in seen and _may_run_apart(config.cib, resource, seen[address]):
                 yield diagnostic_at(
-                    resource.parameters["ip"][1],
-                    seen[address].parameters["ip"][1],
+                    resource.location_of("ip"),
+                    seen[address].location_of("ip"),
                     message=(
                         f"{resource.id} and {seen[address].id} both have the address {address}: two nodes may answer "
                         "for it"
@@ -156,8 +156,8 @@ def check_duplicate_address(config: CibConfig, _budget: float) -> Iterator[Diagn
                 )
             elif address in seen and resource.top_level_id == seen[address].top_level_id:
                 yield diagnostic_at(
-                    resource.parameters["ip"][1],
-                    seen[address].parameters["ip"][1],
+                    resource.location_of("ip"),
+                    seen[address].location_of("ip"),
                     message=(
                         f"{resource.id} and {seen[address].id} both have the address {address}: the address meant "
                         "for one of them is missing"
@@ -166,7 +166,7 @@ def check_duplicate_address(config: CibConfig, _budget: float) -> Iterator[Diagn
             seen.setdefault(address, resource)
 
 
-@cib_rule("unit-twice", "Pacemaker Explained, systemd resources: a unit runs once per node", SHOWN_BY_MOVE)
+@cib_rule("systemd-unit-managed-twice", "Pacemaker Explained, systemd resources: a unit runs once per node", SHOWN_BY_MOVE)
 def check_duplicate_systemd_unit(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     """Two resources manage the same systemd unit or init script, so stopping one stops the other."""
     seen: dict[str, Primitive] = {}

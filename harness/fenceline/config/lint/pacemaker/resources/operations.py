@@ -179,7 +179,7 @@ def check_on_fail(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
 
 
 @cib_rule(
-    "stop-blocks",
+    "stop-on-fail-block",
     "Pacemaker Explained, resource operations: on-fail of stop is fence where fencing is on",
     SHOWN_BY_STANDBY,
 )
@@ -306,7 +306,7 @@ def check_short_failure_timeout(config: SourceConfig, _budget: float) -> Iterato
         )
 
 
-@cib_rule("first-monitor-late", "Pacemaker Explained, resource operations: start-delay", SHOWN_BY_KILL)
+@cib_rule("monitor-start-delay-too-long", "Pacemaker Explained, resource operations: start-delay", SHOWN_BY_KILL)
 def check_start_delay(config: CibConfig, budget: float) -> Iterator[Diagnostic]:
     """A long start-delay leaves a resource unmonitored after each start."""
     for resource in _resources(config):
@@ -326,7 +326,7 @@ def check_start_delay(config: CibConfig, budget: float) -> Iterator[Diagnostic]:
 
 
 @cib_rule(
-    "start-tried-for-ever",
+    "start-retried-forever",
     "Pacemaker Explained, cluster options: start-failure-is-fatal",
     "the service can't start any more where it is",
 )
@@ -401,7 +401,7 @@ def _cloned_resource_id(clone: Element) -> str:
     )
 
 
-@rule("locks-not-fenced", "dlm_controld(8); Red Hat, Configuring GFS2: on-fail=fence", SHOWN_BY_KILL, severity="note")
+@rule("dlm-on-fail-not-fence", "dlm_controld(8); Red Hat, Configuring GFS2: on-fail=fence", SHOWN_BY_KILL, severity="note")
 def check_lock_manager_on_fail(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A lock manager's monitor does not use on-fail=fence, although only fencing recovers from its failure."""
     for resource in _resources(config):
@@ -418,7 +418,7 @@ def check_lock_manager_on_fail(config: SourceConfig, _budget: float) -> Iterator
 
 
 @cib_rule(
-    "operation-twice",
+    "duplicate-operation",
     "Pacemaker Explained, resource operations: name and interval must be unique together",
     SHOWN_BY_TAKEOVER,
 )

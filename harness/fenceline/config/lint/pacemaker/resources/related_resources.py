@@ -12,7 +12,7 @@ from fenceline.config.source.cib_view import Primitive
 from fenceline.config.source.source_config import CibConfig
 
 
-@cib_rule("partners-differ", "the agents' metadata: InstanceNumber, START_PROFILE, target_iqn", SHOWN_BY_POWER_LOSS)
+@cib_rule("sap-or-iscsi-parameter-mismatch", "the agents' metadata: InstanceNumber, START_PROFILE, target_iqn", SHOWN_BY_POWER_LOSS)
 def check_related_parameters(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     """Related SAP or iSCSI resources disagree about the instance, profile, directory or target."""
     hana = [
@@ -25,8 +25,8 @@ def check_related_parameters(config: CibConfig, _budget: float) -> Iterator[Diag
             and "InstanceNumber" in resource.parameters
         ):
             yield diagnostic_at(
-                resource.parameters["InstanceNumber"][1],
-                first.parameters.get("InstanceNumber", ("", first.location))[1],
+                resource.location_of("InstanceNumber"),
+                first.location_of("InstanceNumber"),
                 message=(
                     f"{resource.id} has the instance number {resource.value('InstanceNumber')}, but {first.id} has "
                     f"{first.value('InstanceNumber')}: one of them manages an instance that does not exist"
@@ -36,7 +36,7 @@ def check_related_parameters(config: CibConfig, _budget: float) -> Iterator[Diag
     for resource in hana if systems else ():
         if resource.value("SID") not in systems:
             yield diagnostic_at(
-                resource.parameters["SID"][1],
+                resource.location_of("SID"),
                 message=(
                     f"{resource.id} has the SID {resource.value('SID')}, but SAPHanaTopology has "
                     f"{', '.join(sorted(systems))}: it gets no topology information and is never promoted"
@@ -60,7 +60,7 @@ def check_related_parameters(config: CibConfig, _budget: float) -> Iterator[Diag
         name, profile = resource.value("InstanceName"), resource.value("START_PROFILE").rpartition("/")[2]
         if profile and name and profile.removeprefix("START_").partition("_")[2] != name.partition("_")[2]:
             yield diagnostic_at(
-                resource.parameters["START_PROFILE"][1],
+                resource.location_of("START_PROFILE"),
                 message=(
                     f"{resource.id} is the instance {name}, but is started with {profile}, the profile of another "
                     "instance"
@@ -77,7 +77,7 @@ def check_related_parameters(config: CibConfig, _budget: float) -> Iterator[Diag
         mounted = {member.value("directory").rstrip("/") for member in instance_mounts}
         if is_sap_instance and instance_mounts and directory not in mounted:
             yield diagnostic_at(
-                instance_mounts[0].parameters["directory"][1],
+                instance_mounts[0].location_of("directory"),
                 resource.location,
                 message=(
                     f"{resource.id} is the instance {name}, whose directory is {directory}, but "
@@ -96,7 +96,7 @@ def check_related_parameters(config: CibConfig, _budget: float) -> Iterator[Diag
         )
         if disk and resource.value("target") and resource.value("target") != disk[1]:
             yield diagnostic_at(
-                resource.parameters["target"][1],
+                resource.location_of("target"),
                 message=(
                     f"{resource.id} logs in to {resource.value('target')}, but the mounted disk belongs to "
                     f"{disk[1]}: the disk does not appear"
@@ -106,8 +106,8 @@ def check_related_parameters(config: CibConfig, _budget: float) -> Iterator[Diag
         implementation = targets[name].value("implementation") if name in targets else ""
         if implementation and resource.value("implementation") and resource.value("implementation") != implementation:
             yield diagnostic_at(
-                resource.parameters["implementation"][1],
-                targets[name].parameters["implementation"][1],
+                resource.location_of("implementation"),
+                targets[name].location_of("implementation"),
                 message=(
                     f"{resource.id} uses the implementation {resource.value('implementation')}, but its target uses "
                     f"{implementation}: it does not start"
@@ -115,7 +115,7 @@ def check_related_parameters(config: CibConfig, _budget: float) -> Iterator[Diag
             )
         if resource.type == "iSCSILogicalUnit" and targets and name not in targets:
             yield diagnostic_at(
-                resource.parameters.get("target_iqn", ("", resource.location))[1],
+                resource.location_of("target_iqn"),
                 message=f"{resource.id}: there is no target {name} (defined: {', '.join(targets)}): it does not start",
             )
 
@@ -164,7 +164,7 @@ def _starts_after(config: CibConfig, earlier: Primitive, later: Primitive) -> bo
 
 
 @cib_rule(
-    "probe-elsewhere", "ocf_heartbeat_azure-lb(7): the probe listener must run with the address", SHOWN_BY_POWER_LOSS
+    "load-balancer-probe-not-colocated", "ocf_heartbeat_azure-lb(7): the probe listener must run with the address", SHOWN_BY_POWER_LOSS
 )
 def check_probe_colocation(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     """The health probe resource of a cloud load balancer is not colocated with any service."""
@@ -183,7 +183,7 @@ def check_probe_colocation(config: CibConfig, _budget: float) -> Iterator[Diagno
             )
 
 
-@cib_rule("address-not-led-to", "ocf_heartbeat_azure-lb(7); ocf_heartbeat_aws-vpc-move-ip(7): ip", SHOWN_BY_POWER_LOSS)
+@cib_rule("cloud-vip-not-routed", "ocf_heartbeat_azure-lb(7); ocf_heartbeat_aws-vpc-move-ip(7): ip", SHOWN_BY_POWER_LOSS)
 def check_cloud_vip_routing(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     """The cloud network cannot route to a VIP: it has no azure-lb probe, or it is inside the VPC's address range."""
     cib = config.cib
@@ -191,7 +191,7 @@ def check_cloud_vip_routing(config: CibConfig, _budget: float) -> Iterator[Diagn
         unit for resource in cib.resources if resource.type == "azure-lb" for unit in colocated_units(cib, resource)
     }
     if not any(resource.type == "IPaddr2" and resource.top_level_id in probed for resource in cib.resources):
-        probed = set()  # probe-elsewhere reports a probe that is not with any VIP
+        probed = set()  # load-balancer-probe-not-colocated reports a probe that is not with any VIP
     node_networks = {network_24(address) for address in node_addresses(config)} - {""}
     for resource in cib.resources:
         is_vip = resource.type == "IPaddr2" and resource.clone is None
@@ -205,7 +205,7 @@ def check_cloud_vip_routing(config: CibConfig, _budget: float) -> Iterator[Diagn
             )
         elif resource.type == "aws-vpc-move-ip" and network_24(resource.value("ip")) in node_networks:
             yield diagnostic_at(
-                resource.parameters["ip"][1],
+                resource.location_of("ip"),
                 message=(
                     f"{resource.id}: {resource.value('ip')} is in the network of a node, so no route can point to "
                     "it. Use an address outside the VPC's range"
@@ -213,7 +213,7 @@ def check_cloud_vip_routing(config: CibConfig, _budget: float) -> Iterator[Diagn
             )
 
 
-@cib_rule("number-twice", "the agents' metadata: lun, port", SHOWN_BY_POWER_LOSS)
+@cib_rule("duplicate-lun-or-probe-port", "the agents' metadata: lun, port", SHOWN_BY_POWER_LOSS)
 def check_duplicate_lun_or_probe_port(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     """Two LUNs of one iSCSI target have the same number, or two azure-lb probes have the same port."""
     seen: dict[tuple[str, ...], Primitive] = {}
@@ -228,14 +228,14 @@ def check_duplicate_lun_or_probe_port(config: CibConfig, _budget: float) -> Iter
         if first is not resource:
             parameter = "lun" if resource.type == "iSCSILogicalUnit" else "port"
             yield diagnostic_at(
-                resource.parameters[parameter][1],
-                first.parameters[parameter][1],
+                resource.location_of(parameter),
+                first.location_of(parameter),
                 message=f"{resource.id} and {first.id} both have the {parameter} {key[1]}: clients reach the wrong one",
             )
 
 
 @cib_rule(
-    "ers-beside-ascs", "SAP, enqueue replication: the replication server must run on another node", SHOWN_BY_POWER_LOSS
+    "sap-ers-misconfigured", "SAP, enqueue replication: the replication server must run on another node", SHOWN_BY_POWER_LOSS
 )
 def check_ers_placement(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     """SAP's enqueue replication server is colocated with the central services, or lacks IS_ERS."""
