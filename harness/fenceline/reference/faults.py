@@ -46,7 +46,10 @@ The part of a section's title before the comma, in lower case, is the name of th
 
 
 def families(faults: Iterable[type[Fault]] | None = None) -> dict[tuple[str, str, str], list[type[Fault]]]:
-    """Group the given fault classes, or all installed ones, by the ``FAMILY`` of their modules."""
+    """Group the given fault classes, or all installed ones, by the ``FAMILY`` of their modules.
+
+    A family is (title, how its faults are injected, how they are healed).
+    """
     by_family: dict[tuple[str, str, str], list[type[Fault]]] = {}
     for cls in FAULTS.values() if faults is None else faults:
         by_family.setdefault(family_of(cls), []).append(cls)

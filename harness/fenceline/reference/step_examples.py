@@ -9,6 +9,7 @@ from fenceline.scenario.feature_checks import display_text
 
 #: A named group, which may contain one level of other groups.
 _GROUP = re.compile(r"\(\?P<(?P<name>\w+)>(?P<body>(?:[^()]|\([^()]*\))*)\)")
+#: The body of a group that is a choice between fixed words.
 _CHOICE = re.compile(r"[a-z0-9 -]+(?:\|[a-z0-9 -]+)+")
 
 #: The example value of each group, by the group's name. Other groups are taken for numbers.
@@ -106,9 +107,9 @@ def example(definition: Any) -> str:
             return special[name]
         if _CHOICE.fullmatch(body):
             return body.partition("|")[0]
-        if body.startswith("the DC|"):
+        if body.startswith("the DC|"):  # the pattern for a node
             return next(nodes)
-        if "heartbeat|service" in body:
+        if "heartbeat|service" in body:  # the pattern for a network
             return "heartbeat network"
         return _VALUES.get(name, _NUMBER)
 

@@ -1,4 +1,8 @@
-"""The acceptance report: one self-contained page for a manager, made from saved runs and adoption.json."""
+"""The acceptance report: one self-contained page for a manager, made from saved runs and adoption.json.
+
+``fenceline adopt`` writes adoption.json when it converts a real cluster's configuration. Its ``findings`` are the
+diagnostics on that configuration: mistakes, or mere notes if ``remark`` is set.
+"""
 
 from __future__ import annotations
 
@@ -30,33 +34,34 @@ class Row:
     """The result of one scenario.
 
     Attributes:
-        outage: The longest outage in seconds, or None if no client saw one. ``plus_minus`` is its error bound.
-        redundancy: The seconds until a standby was available again.
+        outage_s: The longest outage, or None if no client saw one. ``plus_minus`` is its error bound in seconds.
+        is_over: Whether that outage ended.
+        redundancy_s: The time until a standby was available again.
         picture: The timeline as SVG, for a run that did not pass.
-        blame: The diagnostics on the configuration that explain a failure.
+        causes: The diagnostics on the configuration that explain a failure.
         expected: Whether the scenario expects an outage, as when no node has power.
     """
 
     scenario: str
     verdict: Verdict
     reason: str
-    outage: float | None = None
+    outage_s: float | None = None
     plus_minus: float = 0.0
     is_over: bool = True
-    redundancy: float | None = None
+    redundancy_s: float | None = None
     folder: str = ""
     picture: str = ""
-    blame: tuple[dict[str, Any], ...] = ()
+    causes: tuple[dict[str, Any], ...] = ()
     versions: dict[str, Any] = field(default_factory=dict)
     expected: bool = False
 
     @property
     def outage_text(self) -> str:
         """The outage as the table shows it."""
-        if self.outage is None:
+        if self.outage_s is None:
             return "none"
         return (
-            f"{self.outage:.2f} ± {self.plus_minus:.2f}"
+            f"{self.outage_s:.2f} ± {self.plus_minus:.2f}"
             + ("" if self.is_over else ", not over")
             + (", as expected" if self.expected else "")
         )
@@ -76,33 +81,34 @@ def read_row(folder: Path, diagnostics: dict[str, list[dict[str, Any]]]) -> Row 
     except (OSError, ValueError, TopologyError):
         return None
     name = str(info.get("scenario", folder.name))
-    outage, plus_minus, is_over = _worst(judgement)
-    redundancy = (judgement.figures.get("redundancy") or {}).get("restored_s")
+    worst = worst_failover(judgement)
+    redundancy = judgement.figures.get("redundancy") or {}
     return Row(
-        name,
-        judgement.verdict,
-        judgement.reason,
-        outage,
-        plus_minus,
-        is_over,
-        redundancy and (judgement.figures["redundancy"].get("seconds")),
-        str(folder),
-        picture,
-        tuple(diagnostics.get(name, ())) if judgement.verdict is Verdict.FAIL else (),
-        info.get("versions") or {},
-        any(event.kind == "expect" and "outage" in event.data for event in events),
+        scenario=name,
+        verdict=judgement.verdict,
+        reason=judgement.reason,
+        outage_s=None if worst is None else worst.seconds,
+        plus_minus=0.0 if worst is None else worst.plus_minus,
+        is_over=worst is None or worst.end_ns is not None,
+        redundancy_s=redundancy.get("restored_s") and redundancy.get("seconds"),
+        folder=str(folder),
+        picture=picture,
+        causes=tuple(diagnostics.get(name, ())) if judgement.verdict is Verdict.FAIL else (),
+        versions=info.get("versions") or {},
+        expected=any(event.kind == "expect" and "outage" in event.data for event in events),
     )
 
 
-def _worst(judgement: Judgement) -> tuple[float | None, float, bool]:
-    worst = worst_failover(judgement)
-    if worst is None:
-        return None, 0.0, True
-    return worst.seconds, worst.plus_minus, worst.end_ns is not None
-
-
 def summary_sentence(name: str, rows: Sequence[Row], planned: int, mistakes: int, budget: float) -> str:
-    """Summarise the acceptance result in one sentence."""
+    """Summarise the acceptance result in one sentence.
+
+    Args:
+        name: The cluster's name.
+        rows: The scenarios that were run.
+        planned: The number of scenarios that should have been run.
+        mistakes: The number of mistakes in the configuration.
+        budget: The longest outage that is allowed, in seconds.
+    """
     failed = [row for row in rows if row.verdict is Verdict.FAIL]
     undecided = [row for row in rows if row.verdict not in (Verdict.PASS, Verdict.FAIL)]
     missing = max(0, planned - len(rows))
@@ -120,19 +126,13 @@ def summary_sentence(name: str, rows: Sequence[Row], planned: int, mistakes: int
             f"first of all: {first}; {lint_summary}."
         )
     if undecided or missing:
-        gaps = " and ".join(
-            filter(
-                None,
-                (
-                    f"{len(undecided)} of {len(rows)} scenarios were not decided" if undecided else "",
-                    f"{missing} of {planned} were not run" if missing else "",
-                ),
-            )
-        )
+        undecided_text = f"{len(undecided)} of {len(rows)} scenarios were not decided" if undecided else ""
+        missing_text = f"{missing} of {planned} were not run" if missing else ""
+        gaps = " and ".join(filter(None, (undecided_text, missing_text)))
         survived = len(rows) - len(undecided)
         others = f"the other {survived} were survived; " if survived else ""
         return f"{name} is not accepted yet: {gaps}; {others}{lint_summary}."
-    times = [row.outage for row in rows if row.outage is not None and not row.expected]
+    times = [row.outage_s for row in rows if row.outage_s is not None and not row.expected]
     worst = f"the longest outage was {max(times):.1f} s of {budget:g} s" if times else "no client saw an outage"
     if mistakes:
         return (
@@ -159,7 +159,7 @@ def acceptance_page(adoption: dict[str, Any], rows: Sequence[Row], planned: int,
         mistakes=mistakes,
         sentence=summary_sentence(adoption["topology"], rows, planned, len(mistakes), adoption["budget"]),
         rows=[(row, VERDICT_MEANINGS[row.verdict], _link(row, base)) for row in rows],
-        broken=[
+        not_passed=[
             (row, VERDICT_MEANINGS[row.verdict], _link(row, base)) for row in rows if row.verdict is not Verdict.PASS
         ],
         remarks=[diagnostic for diagnostic in adoption["findings"] if diagnostic["remark"]],

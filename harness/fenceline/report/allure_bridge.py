@@ -108,7 +108,8 @@ class AllureBridge:
     def _template_of(self, item: pytest.Item) -> Any:
         return _scenario_of(item) if self.concerns(item) else None
 
-    # -- labels: as marks, so that --allure-features and friends select by them and a failed set-up keeps them ----
+    # Labels. They are pytest marks, so that options such as --allure-features select by them, and a failed set-up keeps
+    # them.
 
     @pytest.hookimpl(tryfirst=True)
     def pytest_collection_modifyitems(self, items: list[pytest.Item]) -> None:
@@ -139,7 +140,7 @@ class AllureBridge:
             if value:
                 item.add_marker(pytest.mark.allure_label(value, label_type=kind))
 
-    @pytest.hookimpl(wrapper=True, tryfirst=True)  # outside of allure-pytest's own, which names the test its way
+    @pytest.hookimpl(wrapper=True, tryfirst=True)  # wraps allure-pytest's hook, which sets another name
     def pytest_runtest_setup(self, item: pytest.Item) -> Generator[None, None, None]:
         """Name and describe the scenario, even if its set-up fails."""
         try:
@@ -258,7 +259,7 @@ class AllureBridge:
 
     # -- failed or broken ------------------------------------------------------------------------------------
 
-    @pytest.hookimpl(wrapper=True, tryfirst=True)  # outside of allure-pytest's own, which sets the status
+    @pytest.hookimpl(wrapper=True, tryfirst=True)  # wraps allure-pytest's hook, which sets the status
     def pytest_runtest_makereport(
         self, item: pytest.Item, call: pytest.CallInfo[None]
     ) -> Generator[None, pytest.TestReport, pytest.TestReport]:

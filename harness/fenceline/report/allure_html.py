@@ -66,7 +66,7 @@ def allure_html(results: Path, target: Path) -> Path:
             [
                 node,
                 str(program),
-                "awesome",
+                "awesome",  # the name of Allure 3's standard report
                 str(linked),
                 "--single-file",
                 "--output",

@@ -26,7 +26,7 @@ BUDGET_BYTES = 150 * 2**10
 MAX_PICTURE_BYTES = 90 * 2**10
 #: At most this much of the end of the event log is attached.
 MAX_EVENTS_BYTES = 32 * 2**10
-#: A longer event is truncated. A ledger read, for example, contains all its records.
+#: A longer event is truncated. A ``ledger.read`` event, for example, lists every record that the client wrote.
 MAX_LINE_BYTES = 2000
 #: A smaller piece of a log is not worth attaching.
 MIN_LOG_BYTES = 2 * 2**10
@@ -116,7 +116,7 @@ def _attach_picture(run: _RunAttachments, judgement: Judgement) -> None:
 
 
 def _attach_events(run: _RunAttachments) -> None:
-    """Attach the significant events: no ticks, and replies and writes only when their outcome changes."""
+    """Attach the significant events: no agent heartbeats (``tick``), and replies and writes only when they change."""
     path = run.folder / "events.jsonl"
     if not path.is_file():
         return

@@ -1,4 +1,8 @@
-"""The self-contained HTML page of a chaos campaign, with the findings first."""
+"""The self-contained HTML page of a chaos campaign, with the findings first.
+
+A campaign is a series of episodes: runs with randomly generated faults. A finding is one kind of violation, which
+several episodes may share.
+"""
 
 from __future__ import annotations
 
@@ -28,8 +32,10 @@ class EpisodeRow:
 
 @dataclass(frozen=True)
 class FindingRow:
-    """One finding on the page. ``state`` is "new", "known" or "gone", and ``reruns`` says how often reruns reproduced
-    it.
+    """One finding on the page.
+
+    ``state`` is "new", "known" or "gone". ``count`` is the number of its episodes, ``first`` and ``last`` name
+    campaigns, and ``reruns`` says how often reruns reproduced it.
     """
 
     state: str

@@ -1,8 +1,12 @@
-"""Compares the failover times of two sets of runs, by effect size and by a rank test.
+"""Compares the failover times of two sets of runs, "before" and "after", for ``fenceline compare``.
 
-A changed median means little for five runs, and a small p-value says little about what an operator notices. So a set
-counts as slower only if the difference is unlikely to be chance, holds for most pairs of runs, and exceeds the
-measurement error.
+Each scenario is compared separately. A changed median means little for five runs, and a small p-value says little about
+what an operator notices. So "after" counts as slower (or faster) only if all of these hold:
+
+1. The medians differ by more than the measurement error.
+2. The difference is unlikely to be chance: the p-value of the Mann-Whitney rank test is below ``alpha``.
+3. The difference holds for most pairs of runs: Cliff's delta is at least ``effect``. That is the share of (before,
+after) pairs in which "after" is slower, minus the share in which it is faster.
 """
 
 from __future__ import annotations
@@ -14,12 +18,15 @@ from statistics import median
 from fenceline.report.history import Figures, Series, by_series
 from fenceline.report.stats import Distribution, cliffs_delta, distribution, rank_test
 
+#: The default significance level of the rank test.
 ALPHA = 0.05
-EFFECT = 0.33  # the Cliff's delta from which an effect is usually called medium
-#: The smallest relevant change of a median in virtual time, where figures have no error. A smaller change is only a few
-#: system calls, at 10 us each.
+#: The default minimum of Cliff's delta. From this value on, an effect is usually called medium.
+EFFECT = 0.33
+#: The smallest relevant change of a median under the virtual-time driver, whose simulated clock has no measurement
+#: error. A smaller change is only a few system calls, at 10 us each.
 VIRTUAL_RESOLUTION_S = 0.0005
-MIN_RUNS = 4  # fewer cannot reach ALPHA: with 3 against 3, the most extreme order has p = 0.05
+#: Fewer runs in a set cannot reach ALPHA: with 3 against 3, the most extreme order has p = 0.05.
+MIN_RUNS = 4
 
 
 @dataclass(frozen=True, slots=True)
@@ -27,13 +34,18 @@ class Comparison:
     """The comparison of one scenario in two sets of runs.
 
     Attributes:
+        series: The scenario, with the topology, driver and host on which it ran.
+        before: The distribution of the first set's failover times in seconds, or None if it has none.
+        after: The same for the second set.
         delta: Cliff's delta, from -1 to 1. It is positive if the second set is slower.
         p_slower: The p-value of the rank test for "the second set is slower".
-        answer: "slower", "faster", "same" or "too few".
-        changed: The packages whose versions differ.
+        outcome: "slower", "faster", "same" or "too few" (runs).
+        failed_before: The number of runs in the first set that did not pass.
+        failed_after: The same for the second set.
+        changed: The packages whose versions differ, such as "pacemaker 2.1.5 -> 2.1.6".
         left_out: For each set, the number of runs that were ignored because they had older versions.
         phases: (name, median before, median after), in seconds, for each phase of the longest outage that changed by
-            more than the error bound.
+            more than the measurement error. It is empty unless the outcome is "slower" or "faster".
     """
 
     series: Series
@@ -41,7 +53,7 @@ class Comparison:
     after: Distribution | None
     delta: float
     p_slower: float
-    answer: str
+    outcome: str
     failed_before: int
     failed_after: int
     changed: tuple[str, ...] = ()
@@ -59,25 +71,32 @@ def compare(
     """Compare each scenario that both sets ran on the same host, or on any host with ``any_host``.
 
     Only runs that passed and had an outage count, because other runs have no failover time. Of each set, only the runs
-    with its newest software count, because a mix of versions represents neither.
+    with its newest package versions count, because a mix of versions represents neither.
+
+    Args:
+        before: The figures of each run in the first set.
+        after: The figures of each run in the second set.
+        alpha: The significance level of the rank test.
+        effect: The smallest Cliff's delta that counts as a change.
+        any_host: Whether to compare runs from different hosts.
     """
-    old, new = _newest(before, any_host), _newest(after, any_host)
+    old, new = _runs_with_newest_software(before, any_host), _runs_with_newest_software(after, any_host)
     comparisons = []
     for series in old:
         if series not in new:
             continue
-        (old_runs, left_before), (new_runs, left_after) = old[series], new[series]
+        (old_runs, ignored_before), (new_runs, ignored_after) = old[series], new[series]
         comparisons.append(
             replace(
-                _compare(series, old_runs, new_runs, alpha, effect),
-                left_out=(left_before, left_after),
+                _compare_scenario(series, old_runs, new_runs, alpha, effect),
+                left_out=(ignored_before, ignored_after),
                 changed=_changed_versions(old_runs[-1].versions, new_runs[-1].versions),
             )
         )
     return comparisons
 
 
-def _newest(all_runs: Iterable[Figures], any_host: bool) -> dict[Series, tuple[list[Figures], int]]:
+def _runs_with_newest_software(all_runs: Iterable[Figures], any_host: bool) -> dict[Series, tuple[list[Figures], int]]:
     """Return, for each scenario, the runs with the same software as its last run and the number of other runs."""
     by_scenario: dict[Series, list[Figures]] = {}
     for runs in by_series(all_runs).values():
@@ -85,13 +104,14 @@ def _newest(all_runs: Iterable[Figures], any_host: bool) -> dict[Series, tuple[l
         by_scenario.setdefault(key, []).extend(runs)
     chosen = {}
     for key, runs in by_scenario.items():
-        last = max(runs, key=lambda run: run.begun).series.software
-        kept = [run for run in runs if run.series.software == last]
+        newest_software = max(runs, key=lambda run: run.begun).series.software
+        kept = [run for run in runs if run.series.software == newest_software]
         chosen[key] = kept, len(runs) - len(kept)
     return chosen
 
 
 def _changed_versions(old: dict[str, object], new: dict[str, object]) -> tuple[str, ...]:
+    """Describe the packages whose versions differ. The entry "image" is the guest image's hash, and no package."""
     return tuple(
         f"{name} {old[name]} -> {new[name]}"
         for name in sorted(old.keys() & new.keys())
@@ -99,37 +119,31 @@ def _changed_versions(old: dict[str, object], new: dict[str, object]) -> tuple[s
     )
 
 
-def _compare(series: Series, old: list[Figures], new: list[Figures], alpha: float, effect: float) -> Comparison:
-    old_runs, new_runs = _passed(old), _passed(new)
-    failed = sum(run.verdict != "PASS" for run in old), sum(run.verdict != "PASS" for run in new)
-    old_times, new_times = [run.outage for run in old_runs], [run.outage for run in new_runs]
-    first = distribution(old_times) if old_times else None
-    second = distribution(new_times) if new_times else None
-    if len(old_times) < MIN_RUNS or len(new_times) < MIN_RUNS:
-        return Comparison(
-            series,
-            first,
-            second,
-            cliffs_delta(old_times, new_times) if old_times and new_times else 0.0,
-            1.0,
-            "too few",
-            *failed,
-        )
-    delta, p_slower, p_faster = (
-        cliffs_delta(old_times, new_times),
-        rank_test(old_times, new_times),
-        rank_test(new_times, old_times),
+def _compare_scenario(series: Series, old: list[Figures], new: list[Figures], alpha: float, effect: float) -> Comparison:
+    old_runs, new_runs = _with_failover_time(old), _with_failover_time(new)
+    old_times_s, new_times_s = [run.outage for run in old_runs], [run.outage for run in new_runs]
+    comparison = Comparison(
+        series=series,
+        before=distribution(old_times_s) if old_times_s else None,
+        after=distribution(new_times_s) if new_times_s else None,
+        delta=cliffs_delta(old_times_s, new_times_s) if old_times_s and new_times_s else 0.0,
+        p_slower=1.0,
+        outcome="too few",
+        failed_before=sum(run.verdict != "PASS" for run in old),
+        failed_after=sum(run.verdict != "PASS" for run in new),
     )
+    if len(old_times_s) < MIN_RUNS or len(new_times_s) < MIN_RUNS:
+        return comparison
+    p_slower, p_faster = rank_test(old_times_s, new_times_s), rank_test(new_times_s, old_times_s)
     error_s = VIRTUAL_RESOLUTION_S if series.is_virtual else max(run.plus_minus for run in (*old_runs, *new_runs))
-    assert first is not None and second is not None
-    exceeds_error = abs(second.median - first.median) > error_s
-    answer = "same"
-    if exceeds_error and p_slower < alpha and delta >= effect:
-        answer = "slower"
-    elif exceeds_error and p_faster < alpha and delta <= -effect:
-        answer = "faster"
-    phases = _changed_phases(old_runs, new_runs, error_s) if answer != "same" else ()
-    return Comparison(series, first, second, delta, p_slower, answer, *failed, phases=phases)
+    exceeds_error = abs(median(new_times_s) - median(old_times_s)) > error_s
+    if exceeds_error and p_slower < alpha and comparison.delta >= effect:
+        outcome = "slower"
+    elif exceeds_error and p_faster < alpha and comparison.delta <= -effect:
+        outcome = "faster"
+    else:
+        return replace(comparison, p_slower=p_slower, outcome="same")
+    return replace(comparison, p_slower=p_slower, outcome=outcome, phases=_changed_phases(old_runs, new_runs, error_s))
 
 
 def _changed_phases(
@@ -137,18 +151,16 @@ def _changed_phases(
 ) -> tuple[tuple[str, float, float], ...]:
     """Return the phases whose median changed by more than ``error_s``. A missing phase counts as zero seconds."""
     names = dict.fromkeys(name for run in (*old_runs, *new_runs) for name, _ in run.phases)
-    medians = [
-        {name: median(dict(run.phases).get(name, 0.0) for run in runs) for name in names}
-        for runs in (old_runs, new_runs)
-    ]
-    return tuple(
-        (name, before, medians[1][name])
-        for name, before in medians[0].items()
-        if abs(medians[1][name] - before) > error_s
-    )
+    changed = []
+    for name in names:
+        before_s = median(dict(run.phases).get(name, 0.0) for run in old_runs)
+        after_s = median(dict(run.phases).get(name, 0.0) for run in new_runs)
+        if abs(after_s - before_s) > error_s:
+            changed.append((name, before_s, after_s))
+    return tuple(changed)
 
 
-def _passed(all_runs: list[Figures]) -> list[Figures]:
+def _with_failover_time(all_runs: list[Figures]) -> list[Figures]:
     return [run for run in all_runs if run.failover is not None]
 
 
@@ -158,29 +170,27 @@ def comparison_text(comparisons: list[Comparison]) -> str:
     for comparison in comparisons:
         digits = 4 if comparison.series.is_virtual else 2
         before, after = _distribution_text(comparison.before, digits), _distribution_text(comparison.after, digits)
-        lines.append(
-            f"{comparison.answer:8} {before:>22} {after:>22} {comparison.delta:+6.2f} "
+        row = (
+            f"{comparison.outcome:8} {before:>22} {after:>22} {comparison.delta:+6.2f} "
             f"{comparison.p_slower:7.4f}  {comparison.series}"
-            + (
-                f"; not passed: {comparison.failed_before} before, {comparison.failed_after} after"
-                if comparison.failed_before or comparison.failed_after
-                else ""
-            )
-            + (
-                f"; left out, with other versions: {comparison.left_out[0]} before, {comparison.left_out[1]} after"
-                if any(comparison.left_out)
-                else ""
-            )
-            + "".join(
-                f"; {name}: {median_before:.{digits}f} -> {median_after:.{digits}f} s"
-                for name, median_before, median_after in comparison.phases
-            )
-            + "".join(f"; {change}" for change in comparison.changed)
         )
+        lines.append("; ".join([row, *_remarks(comparison, digits)]))
     return "\n".join(lines)
 
 
-def _distribution_text(figures: Distribution | None, digits: int) -> str:
-    if figures is None:
+def _remarks(comparison: Comparison, digits: int) -> list[str]:
+    remarks = []
+    if comparison.failed_before or comparison.failed_after:
+        remarks.append(f"not passed: {comparison.failed_before} before, {comparison.failed_after} after")
+    if any(comparison.left_out):
+        ignored_before, ignored_after = comparison.left_out
+        remarks.append(f"left out, with other versions: {ignored_before} before, {ignored_after} after")
+    for name, before_s, after_s in comparison.phases:
+        remarks.append(f"{name}: {before_s:.{digits}f} -> {after_s:.{digits}f} s")
+    return [*remarks, *comparison.changed]
+
+
+def _distribution_text(stats: Distribution | None, digits: int) -> str:
+    if stats is None:
         return "no failover"
-    return f"{figures.median:.{digits}f} (p95 {figures.p95:.{digits}f}, n={figures.n})"
+    return f"{stats.median:.{digits}f} (p95 {stats.p95:.{digits}f}, n={stats.n})"

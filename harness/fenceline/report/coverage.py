@@ -1,4 +1,8 @@
-"""Chaos coverage as text and as an SVG picture: which faults were injected in which cluster states."""
+"""Chaos coverage as text and as an SVG picture: which faults were injected in which cluster states.
+
+``hits`` counts the injections by the cluster's state at that moment (such as "steady"), the fault's name, and the role
+of the targeted node.
+"""
 
 from __future__ import annotations
 
@@ -11,7 +15,7 @@ from fenceline.report.drawing.svg import Canvas, text_width
 
 #: (state, fault, role)
 Triple = tuple[str, str, str]
-_CELL, _ROW, _SIZE = 34.0, 17.0, 11.0
+_CELL_WIDTH_PX, _ROW_HEIGHT_PX, _FONT_SIZE_PX = 34.0, 17.0, 11.0
 _NAMES_PER_LINE = 12  # fault names per line of text
 
 
@@ -54,44 +58,44 @@ def coverage_text(hits: Counter[Triple], states: Sequence[str], faults: Sequence
 def coverage_svg(hits: Counter[Triple], states: Sequence[str], faults: Sequence[str]) -> str:
     """Return a heat map with a row for each fault and a column for each state. The tooltips list the roles."""
     canvas = Canvas()
-    left = max((text_width(fault, _SIZE) for fault in faults), default=60.0) + 16
-    top = max((text_width(state, _SIZE) for state in states), default=60.0) * 0.75 + 40
+    left = max((text_width(fault, _FONT_SIZE_PX) for fault in faults), default=60.0) + 16
+    top = max((text_width(state, _FONT_SIZE_PX) for state in states), default=60.0) * 0.75 + 40
     counts: Counter[tuple[str, str]] = Counter()
     for (state, fault, _), count in hits.items():
         counts[state, fault] += count
     max_count = max(counts.values(), default=1)
     canvas.text(8, 20, "Chaos coverage: faults by cluster state", 14, bold=True)
     for column, state in enumerate(states):
-        x = left + column * _CELL + _CELL / 2
-        canvas.text(x, top - 8, state, _SIZE, transform=f"rotate(-45 {x:.1f} {top - 8:.1f})")
+        x = left + column * _CELL_WIDTH_PX + _CELL_WIDTH_PX / 2
+        canvas.text(x, top - 8, state, _FONT_SIZE_PX, transform=f"rotate(-45 {x:.1f} {top - 8:.1f})")
     for row, fault in enumerate(faults):
-        y = top + row * _ROW
+        y = top + row * _ROW_HEIGHT_PX
         is_hit = any(counts[state, fault] for state in states)
-        canvas.text(left - 8, y + _ROW - 5, fault, _SIZE, anchor="end", fill=INK if is_hit else MUTED)
+        canvas.text(left - 8, y + _ROW_HEIGHT_PX - 5, fault, _FONT_SIZE_PX, anchor="end", fill=INK if is_hit else MUTED)
         for column, state in enumerate(states):
             count = counts[state, fault]
             share = math.log1p(count) / math.log1p(max_count)
             role_counts = ", ".join(f"{role} {number}" for role, number in _roles(hits, state, fault))
             canvas.rect(
-                left + column * _CELL,
+                left + column * _CELL_WIDTH_PX,
                 y,
-                _CELL - 1,
-                _ROW - 1,
+                _CELL_WIDTH_PX - 1,
+                _ROW_HEIGHT_PX - 1,
                 _shade(share),
                 stroke=GRID,
                 tip=f"{fault}, {state}: {role_counts or 'never'}",
             )
             if count:
                 canvas.text(
-                    left + column * _CELL + _CELL / 2,
-                    y + _ROW - 5,
+                    left + column * _CELL_WIDTH_PX + _CELL_WIDTH_PX / 2,
+                    y + _ROW_HEIGHT_PX - 5,
                     str(count),
-                    _SIZE - 1,
+                    _FONT_SIZE_PX - 1,
                     anchor="middle",
                     fill="#fff" if share > 0.55 else INK,
                 )
     return canvas.document(
-        left + len(states) * _CELL + 60, top + len(faults) * _ROW + 16, "Chaos coverage", DEFINITIONS
+        left + len(states) * _CELL_WIDTH_PX + 60, top + len(faults) * _ROW_HEIGHT_PX + 16, "Chaos coverage", DEFINITIONS
     )
 
 

@@ -24,7 +24,7 @@ from fenceline.model.verdict import Verdict
 
 NAME = "history.sqlite"
 VIRTUAL = "virtual"  # the driver whose times do not depend on the host
-_MAX_SECONDS = 1e10
+_MAX_SECONDS = 1e10  # a larger duration comes from a damaged file
 _SCHEMA = """
 CREATE TABLE IF NOT EXISTS run (
     id INTEGER PRIMARY KEY, folder TEXT NOT NULL UNIQUE, begun TEXT NOT NULL, scenario TEXT NOT NULL,
@@ -68,8 +68,9 @@ class Series:
 class Figures:
     """The figures of one run.
 
-    ``outage`` is the length of its longest outage in seconds, or 0 if it had none. ``phases`` holds (name, seconds) for
-    that outage. ``is_over`` is false if its end was not observed, in which case it is not a failover time.
+    ``outage`` is the length of its longest outage in seconds, or 0 if it had none, and ``plus_minus`` is its error
+    bound. ``phases`` holds (name, seconds) for that outage. ``is_over`` is false if its end was not observed, in which
+    case it is not a failover time. ``begun`` is the run's start time, and ``versions`` maps packages to versions.
     """
 
     series: Series
@@ -189,7 +190,8 @@ def record_run(db: sqlite3.Connection, folder: Path | str) -> bool:
             for number, outage in enumerate(verdict["outages"])
             if not outage.get("healing")
         ]
-        db.execute(f"SELECT ?{', ?' * len(row)}", (*row, json.dumps(outages, ensure_ascii=False)))  # can it be stored?
+        # Raise now, before anything is deleted, if SQLite cannot store one of the values.
+        db.execute(f"SELECT ?{', ?' * len(row)}", (*row, json.dumps(outages, ensure_ascii=False)))
     except (OSError, ValueError, KeyError, TypeError, AttributeError, OverflowError) as error:
         raise NoRunFolder(f"{folder}: not a finished run: {error!r}") from error
     replaced = db.execute("DELETE FROM run WHERE folder = ?", (str(folder),)).rowcount
@@ -237,7 +239,7 @@ def runs(db: sqlite3.Connection) -> list[Figures]:
         Figures(
             Series(
                 topology,
-                _with_row(scenario, origin, topology),
+                _with_examples_row(scenario, origin, topology),
                 driver,
                 "" if driver == VIRTUAL else host,
                 names.of(json.loads(versions)),
@@ -248,13 +250,13 @@ def runs(db: sqlite3.Connection) -> list[Figures]:
             reason,
             outage,
             plus_minus,
-            phases.get(identity, ()),
+            phases.get(run_id, ()),
             host,
             json.loads(versions),
-            is_over.get(identity, True),
+            is_over.get(run_id, True),
         )
         for (
-            identity,
+            run_id,
             topology,
             scenario,
             origin,
@@ -274,7 +276,7 @@ def runs(db: sqlite3.Connection) -> list[Figures]:
     ]
 
 
-def _with_row(scenario: str, origin: str, topology: str) -> str:
+def _with_examples_row(scenario: str, origin: str, topology: str) -> str:
     """Return ``scenario`` with its Examples row, unless that is just the topology. ``origin`` is pytest's node id."""
     row = origin.partition("[")[2].removesuffix("]")
     return f"{scenario} [{row}]" if row and row != topology else scenario

@@ -15,7 +15,9 @@ from fenceline.report.history import Figures, Series, by_series, versions_text
 from fenceline.report.pages import render
 from fenceline.report.stats import distribution
 
+#: In px: the width of the pictures and their margins.
 WIDTH, LEFT, RIGHT = 1000, 60, 20
+#: In px: the height of the scatter plot, and of one run's bar of phases.
 PLOT_HEIGHT, STACK_HEIGHT = 170, 26
 
 

@@ -1,7 +1,7 @@
 """Which check catches which seeded defect, from saved runs that are judged again without their expectations.
 
-A run of a scenario tagged @known_bad must fail at least one check. A failed check in any other scenario is a false
-alarm.
+A scenario tagged @known_bad runs a cluster with a deliberate (seeded) defect, and must fail at least one check. A
+failed check in any other scenario is a false alarm.
 """
 
 from __future__ import annotations
@@ -23,7 +23,8 @@ CHECKS = tuple(invariant.name for invariant in all_invariants())
 
 @dataclass
 class Row:
-    """The runs of one scenario. ``failures`` counts in how many of them each check failed."""
+    """The runs of one scenario. ``caught`` counts those in which any check failed, and ``failures`` does so by check.
+    """
 
     scenario: str
     topology: str
@@ -52,14 +53,15 @@ def matrix(folders: Iterable[Path]) -> list[Row]:
             continue
         if not any(event.kind == "scenario.end" for event in events):
             continue
-        expects = any("break" in event.data for event in events if event.kind == "expect")
-        plain = [event for event in events if not (event.kind == "expect" and "break" in event.data)]
+        # The key "break" of an ``expect`` event names an invariant that is expected to be violated.
+        expects_violation = any("break" in event.data for event in events if event.kind == "expect")
+        without_expectations = [event for event in events if not (event.kind == "expect" and "break" in event.data)]
         with reporting_bad_events(folder):
-            judgement = judge(plain, topology)
+            judgement = judge(without_expectations, topology)
         if judgement.verdict in (Verdict.BROKEN, Verdict.INVALID):
             continue
         key = (info.get("scenario", folder.name), topology.name)
-        row = rows.setdefault(key, Row(*key, TAG in info.get("tags", ()) or expects))
+        row = rows.setdefault(key, Row(*key, TAG in info.get("tags", ()) or expects_violation))
         failed = [
             result.check for result in judgement.results if result.verdict is Verdict.FAIL and result.check in CHECKS
         ]
@@ -89,10 +91,10 @@ def matrix_markdown(rows: list[Row], command: str) -> str:
 
 def _markdown_row(row: Row) -> str:
     failed = ", ".join(f"{check} {row.failures[check]}" for check in CHECKS if check in row.failures)
-    return f"| {row.scenario} ({row.topology}) | {row.runs} | {failed or '-'} | {_answer(row)} |"
+    return f"| {row.scenario} ({row.topology}) | {row.runs} | {failed or '-'} | {_outcome_text(row)} |"
 
 
-def _answer(row: Row) -> str:
+def _outcome_text(row: Row) -> str:
     if row.has_defect:
         return "caught" if row.is_correct else f"MISSED in {row.runs - row.caught}"
     return "clean" if row.is_correct else f"FALSE ALARM in {row.caught}"
@@ -116,6 +118,6 @@ def matrix_text(rows: list[Row]) -> str:
     lines = [f"{'':{width}}  runs  " + " ".join(f"{head:>4}" for head in heads) + "  answer"]
     for row in rows:
         cells = " ".join(f"{row.failures.get(check, 0) or '.':>4}" for check in CHECKS)
-        lines.append(f"{f'{row.scenario} ({row.topology})':{width}}  {row.runs:4}  {cells}  {_answer(row)}")
+        lines.append(f"{f'{row.scenario} ({row.topology})':{width}}  {row.runs:4}  {cells}  {_outcome_text(row)}")
     lines += [f"{head} {check}" for head, check in zip(heads, CHECKS, strict=True)]
     return "\n".join([*lines, _totals(rows)])

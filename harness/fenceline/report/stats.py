@@ -43,15 +43,15 @@ def bootstrap(values: Sequence[float], seed: int = 1) -> tuple[float, float]:
 
 @dataclass(frozen=True, slots=True)
 class Distribution:
-    """Summary statistics of a sample, in its own unit. ``low`` and ``high`` bound the median with 95 % confidence."""
+    """Summary statistics of ``n`` values, in their unit. The median's 95 % confidence interval is given too."""
 
     n: int
     median: float
     p95: float
-    least: float
-    most: float
-    low: float
-    high: float
+    minimum: float
+    maximum: float
+    median_low: float
+    median_high: float
 
 
 def distribution(values: Sequence[float], seed: int = 1) -> Distribution:
@@ -67,8 +67,7 @@ def distribution(values: Sequence[float], seed: int = 1) -> Distribution:
 
 
 def cliffs_delta(before: Sequence[float], after: Sequence[float]) -> float:
-    """Return Cliff's delta, from -1 to 1: the share of pairs in which ``after`` is larger, minus those where it is
-    smaller.
+    """Return Cliff's delta: the share of pairs in which ``after`` is larger, minus the share in which it is smaller.
 
     Raises:
         ValueError: If a sample is empty.

@@ -15,8 +15,7 @@ TEXT_WIDTH = 110  # columns of the terminal's table
 
 
 def phases_gap(outage: Outage) -> float:
-    """Return by how many seconds the sum of the phases differs from the outage, or 0.0 if it matches or has no
-    phases."""
+    """Return by how many seconds the sum of the phases differs from the outage: 0.0 if it matches or has none."""
     if not outage.phases:
         return 0.0
     gap = math.fsum(phase.seconds for phase in outage.phases) - outage.seconds
@@ -32,7 +31,7 @@ def shown_seconds(outage: Outage) -> list[float]:
     shown, total, before = [], 0.0, 0.0
     for phase in outage.phases:
         total += phase.seconds
-        shown.append(round(round(total, 2) - before, 2) + 0.0)
+        shown.append(round(round(total, 2) - before, 2) + 0.0)  # adding 0.0 turns -0.0 into 0.0
         before = round(total, 2)
     return shown
 
@@ -51,9 +50,7 @@ def outage_text(outage: Outage) -> str:
 
 
 def routed_texts(judgement: Judgement) -> list[str]:
-    """Describe each outage of the routed client, such as "web was down for 14.98 s ± 0.31 s for clients behind a
-    router".
-    """
+    """Describe each outage that the client behind a router saw."""
     return [
         f"{routed['service']} {'was down for' if routed['is_over'] else 'is down, for at least'} "
         f"{routed['seconds']:.2f} s ± {routed['plus_minus']:.2f} s for clients behind a router"
@@ -62,8 +59,7 @@ def routed_texts(judgement: Judgement) -> list[str]:
 
 
 def worst_failover(judgement: Judgement) -> Outage | None:
-    """Return the longest outage outside the final healing, or None. An outage that never ended counts as the
-    longest."""
+    """Return the longest outage outside the final healing, or None. One that never ended counts as the longest."""
     return max(judgement.failovers, key=lambda outage: (outage.end_ns is None, outage.seconds), default=None)
 
 

@@ -294,7 +294,7 @@ def _draw_axis(frame: Frame) -> None:
     frame.close_plot()
     canvas.line(LEFT, frame.y, RIGHT_EDGE, frame.y, palette.INK)
     step = frame.tick_seconds()
-    first = int(-(-window.seconds(window.start_ns) // step))
+    first = int(-(-window.seconds(window.start_ns) // step))  # rounded up
     for index in range(first, int(window.seconds(window.end_ns) / step + 1e-9) + 1):
         x = frame.x(window.zero_ns + index * step * lanes.SECOND)
         canvas.line(x, frame.plot_top, x, frame.y, palette.GRID, behind=True)

@@ -19,10 +19,11 @@ _SVG_ATTRIBUTE = re.compile(
     r"id|role|[xy][12]?|[cr][xy]|r|d|width|height|viewBox|transform|patternUnits|opacity|"
     r"paint-order|shape-rendering|text-anchor|(fill|stroke|font)(-[a-z]+)?"
 )
+#: A reference to a pattern in the same picture, or plain text without any other url().
 _SVG_VALUE = re.compile(r"url\(#[\w-]+\)|(?!.*url)[\w\s#%.,()+-]*", re.IGNORECASE | re.DOTALL)
 _ALLURE_DOCUMENT = re.compile(r"[\w-]+-(result|container)\.json")
 _ALLURE_ATTACHMENT = re.compile(r"[\w-]+-attachment\.\w+")
-#: Attachments that Allure shows without interpreting markup, and their endings.
+#: Attachments that Allure shows without interpreting markup, and their file suffixes.
 _PASSIVE_TYPES = {"application/json": "json", "application/yaml": "yaml", "text/csv": "csv", "image/png": "png"}
 
 

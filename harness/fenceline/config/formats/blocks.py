@@ -14,6 +14,7 @@ from fenceline.config.formats.limits import MAX_DEPTH, InputLimitError
 from fenceline.config.formats.source import Source
 from fenceline.core.errors import FencelineError
 
+#: A quoted string, punctuation, a bare word (which may contain ``${NAME}``), or a quotation mark that is not closed.
 _TOKEN = re.compile(r'"(?P<quoted>[^"\n]*)"|(?P<mark>[{};])|(?P<word>(?:\$\{\w+\}|[^\s{};"])+)|(?P<bad>")')
 
 
@@ -162,8 +163,7 @@ def _missing_semicolon(source: Source, line: int, words: list[str]) -> Fenceline
 
 
 def _tokens(source: Source, number: int, text: str, comments: str) -> Iterator[str]:
-    """Yield the tokens of a line. A quoted word keeps its opening quote, so that it cannot be mistaken for
-    punctuation."""
+    """Yield the tokens of a line. A quoted word keeps its opening quote, to distinguish it from punctuation."""
     position = 0
     while match := _TOKEN.search(text, position):
         position = match.end()

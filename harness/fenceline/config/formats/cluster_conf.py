@@ -74,9 +74,9 @@ def quorum_device_votes(root: Element) -> int:
     By default the disk has one vote less than there are nodes, so that a single node keeps quorum; see qdisk(5).
     A quorum device has either that many votes, or one.
     """
-    most = len(section_items(root, "clusternodes", "clusternode")) - 1
-    votes = (root.first("quorumd") or root).get("votes", str(most))
-    return most if votes.isdigit() and int(votes) >= most > 1 else 1
+    max_votes = len(section_items(root, "clusternodes", "clusternode")) - 1
+    votes = (root.first("quorumd") or root).get("votes", str(max_votes))
+    return max_votes if votes.isdigit() and int(votes) >= max_votes > 1 else 1
 
 
 def cman_as_corosync_conf(root: Element) -> Directive:

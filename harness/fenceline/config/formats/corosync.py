@@ -97,9 +97,13 @@ def _separating_prefix(nodes: Sequence[Directive]) -> int:
 
 
 def shared_link_network(nodes: Sequence[Directive]) -> tuple[str, bool]:
-    """Return (a description if the links of ``nodes`` share a network, else ""; whether that holds for any netmask)."""
+    """Describe it if the links of ``nodes`` share one network.
+
+    Returns:
+        (the description or "", whether they share the network whatever its netmask is)
+    """
     mask = _separating_prefix(nodes)
-    if not 24 < mask != 30:  # two direct cables, each with a /30 network, are common
+    if mask <= 24 or mask == 30:  # two direct cables, each with a /30 network, are common
         return "", False
     unless = f", unless its networks are /{mask} or smaller" if mask < 31 else ""
     return f"the links of a node are in one network{unless}", not unless

@@ -15,6 +15,6 @@ def parse_lvm_path(device: str) -> tuple[str, str]:
     """
     if match := re.fullmatch(rf"/dev/(?!(?:{_NOT_VOLUME_GROUPS})/)([\w.-]+)/([\w.-]+)", device):
         return match[1], match[2]
-    # Exclude multipath partitions, whose names have the same form.
+    # Exclude multipath partitions (mpatha-part1, or a WWID that starts with 3), whose names have the same form.
     match = re.fullmatch(r"/dev/mapper/(?!mpath|3\d{10})((?:[\w.]|--)+)-((?:[\w.]|--)+)", device)
     return (match[1].replace("--", "-"), match[2].replace("--", "-")) if match else ("", "")

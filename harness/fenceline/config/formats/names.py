@@ -5,6 +5,7 @@ from __future__ import annotations
 import ipaddress
 import re
 
+#: %name%, <name>, @name@, __name__, UPPER_CASE or $name
 _PLACEHOLDER = re.compile(r"%\w+%|<[^>]+>|@\w+@|__\w+__|[A-Z]{3,}(_[A-Z]+)*\b|\$")
 
 

@@ -17,8 +17,8 @@ from fenceline.model.units import parse_duration
 class NoteCollector:
     """A set of notes, each with a location. Secrets in them are masked.
 
-    ``adopt`` classifies notes by the phrases "not expressed", "not read" and "left out". Use one of them if, and only
-    if, something from the source is lost.
+    ``fenceline adopt`` classifies notes by the phrases "not expressed" (a topology has no equivalent), "not read" (the
+    parser skipped it) and "left out". Use one of them if, and only if, something from the source is lost.
     """
 
     def __init__(self) -> None:

@@ -181,9 +181,8 @@ def decode_source(path: str, raw: bytes) -> Source:
         _reject_invalid_bytes(path, text)
         text = _INVALID_BYTE.sub("\ufffd", text)
     if "\0" in text:
-        raise FencelineError(
-            f"{path}:{text[: text.index(chr(0))].count(chr(10)) + 1}: a NUL byte: this is not a configuration file"
-        )
+        line = text[: text.index("\0")].count("\n") + 1
+        raise FencelineError(f"{path}:{line}: a NUL byte: this is not a configuration file")
     text = _COLOURS.sub("", text).replace("\u00a0", " ")  # no-break spaces, from web pages
     return Source(path, text if text.lstrip().startswith("<") else _undo_typography(text))
 

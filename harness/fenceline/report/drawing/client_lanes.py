@@ -1,4 +1,4 @@
-"""The client's lanes: good and failed replies, the answering node, and the latency."""
+"""The client's lanes (rows) of the timeline picture: good and failed replies, the answering node, and latency."""
 
 from __future__ import annotations
 

@@ -10,6 +10,7 @@ from fenceline.report.drawing import palette
 from fenceline.report.drawing.lanes import Window
 from fenceline.report.drawing.svg import Canvas, fit, text_width
 
+#: In px: the picture's width, and the x at which the plot begins and ends. Lane names are left of the plot.
 WIDTH, LEFT, RIGHT_EDGE = 1200, 178, 1184
 PLOT_WIDTH = RIGHT_EDGE - LEFT
 MIN_TICK_PX = 62
@@ -25,7 +26,7 @@ class _Outline(TypedDict):
 
 
 class Frame:
-    """A canvas with a time axis. ``y`` is the top of the next lane, and ``plot_top`` the top of the first."""
+    """A canvas with a time axis and lanes (rows). ``y`` is the top of the next lane, and ``plot_top`` of the first."""
 
     # A white outline keeps text readable on bands and dashed lines.
     HALO: ClassVar[_Outline] = {

@@ -1,4 +1,4 @@
-"""The data that the timeline shows, read from the event log: state spans, replies and faults.
+"""The data that the lanes (rows) of the timeline picture show, read from the event log.
 
 Nothing is drawn here. All times are nanoseconds on the run's clock.
 """
@@ -223,7 +223,8 @@ def drbd_spans(events: Sequence[Event], node: str, resource: object, end_ns: int
                 if value not in ("UpToDate", "Connected", "Unconfigured", None)
             ),
         ]
-        state = "primary" if role == "Primary" else "secondary" if disk == "UpToDate" else "behind"
+        standby_state = "secondary" if disk == "UpToDate" else "behind"
+        state = "primary" if role == "Primary" else standby_state
         tracker.set(event.t_ns, state, ", ".join(labels))
     return tracker.done(end_ns)
 
@@ -272,23 +273,23 @@ def fault_spans(events: Sequence[Event], end_ns: int) -> list[FaultSpan]:
     for event in events:
         if not event.kind.startswith("fault."):
             continue
-        ident = event.data.get("id")
+        fault_id = event.data.get("id")
         if event.kind == "fault.begin":
-            begun.setdefault(ident, event)
+            begun.setdefault(fault_id, event)
         elif event.kind == "fault.injected":
-            injected.setdefault(ident, event)
+            injected.setdefault(fault_id, event)
         elif event.kind == "fault.healed":
-            ended.setdefault(ident, event)
+            ended.setdefault(fault_id, event)
         elif event.kind == "fault.unconfirmed":
-            notes[ident] = "NOT CONFIRMED"
+            notes[fault_id] = "NOT CONFIRMED"
         elif event.kind == "fault.unhealed":
-            notes[ident] = "NOT HEALED"
+            notes[fault_id] = "NOT HEALED"
     spans = []
-    for ident in dict.fromkeys([*begun, *injected]):
-        start = injected.get(ident) or begun[ident]
-        data = begun[ident].data if ident in begun else {}
-        end = ended.get(ident)
-        name = str(data.get("fault") or ident or "fault")
+    for fault_id in dict.fromkeys([*begun, *injected]):
+        start = injected.get(fault_id) or begun[fault_id]
+        data = begun[fault_id].data if fault_id in begun else {}
+        end = ended.get(fault_id)
+        name = str(data.get("fault") or fault_id or "fault")
         targets = tuple(str(target) for target in data.get("targets") or ())
         spans.append(
             FaultSpan(
@@ -297,7 +298,7 @@ def fault_spans(events: Sequence[Event], end_ns: int) -> list[FaultSpan]:
                 start.t_ns,
                 max(end.t_ns if end else end_ns, start.t_ns),
                 end is not None,
-                notes.get(ident, ""),
+                notes.get(fault_id, ""),
             )
         )
     return sorted(spans, key=lambda span: span.start_ns)
@@ -310,8 +311,7 @@ def services_of(events: Iterable[Event], topology: Topology | None) -> list[str]
 
 
 def resource_lanes(events: Iterable[Event], topology: Topology | None) -> list[tuple[str, str, object, str]]:
-    """Return (event kind, data key, value, lane name) for each mount, address and port that gets a lane on each
-    node."""
+    """Return (event kind, data key, value, lane name) for each mount, address and port that gets a lane."""
     events = list(events)
     resources: list[tuple[str, str, object]] = []
     for service in topology.services.values() if topology else ():

@@ -1,4 +1,4 @@
-"""The lanes of one machine: power, fencing, cables, quorum, mounts, addresses, ports, replicas."""
+"""One machine's lanes (rows) of the timeline: power, fencing, cables, quorum, resources and replicas."""
 
 from __future__ import annotations
 
@@ -7,7 +7,7 @@ from fenceline.report.drawing import lanes, palette
 from fenceline.report.drawing.frame import Frame
 from fenceline.report.drawing.svg import text_width
 
-LANE, BAR = 17, 12  # height of a lane and of the bar in it, px
+LANE_HEIGHT_PX, BAR_HEIGHT_PX = 17, 12
 FENCE_LABEL_ROWS = 3
 
 
@@ -62,7 +62,7 @@ def _draw_bars(frame: Frame, name: str, group: str, spans: list[lanes.Span]) -> 
             left,
             frame.y + 2,
             max(right - left, 1.5),
-            BAR,
+            BAR_HEIGHT_PX,
             fill,
             stroke=stroke,
             stroke_width=0.8,
@@ -73,7 +73,7 @@ def _draw_bars(frame: Frame, name: str, group: str, spans: list[lanes.Span]) -> 
             _label_on_hatch(frame, left, right - left, span.label)
         else:
             frame.label_in(left, right - left, frame.y + 12, choices, colour)
-    frame.end_lane(LANE)
+    frame.end_lane(LANE_HEIGHT_PX)
 
 
 def _label_on_hatch(frame: Frame, x: float, width: float, text: str) -> None:
@@ -84,13 +84,8 @@ def _label_on_hatch(frame: Frame, x: float, width: float, text: str) -> None:
 def _draw_gratuitous_arps(frame: Frame, events: list[Event], node: str, ip: object) -> None:
     """Draw a triangle for each gratuitous ARP, at the lower edge of the previous lane."""
     for event in events:
-        if (
-            event.kind == "arp"
-            and event.node == node
-            and event.data.get("ip") == ip
-            and event.data.get("how") == "gratuitous"
-            and frame.shows(event.t_ns)
-        ):
+        is_announcement = event.kind == "arp" and event.data.get("ip") == ip and event.data.get("how") == "gratuitous"
+        if is_announcement and event.node == node and frame.shows(event.t_ns):
             x, base = frame.x(event.t_ns), frame.y
             frame.canvas.path(
                 f"M{x:.1f} {base - 8:.1f}l-4 7h8z",
@@ -142,4 +137,4 @@ def _draw_fencing(frame: Frame, events: list[Event], node: str) -> None:
                 tip=f"{action} failed at {when}: {event.data.get('error', '')}",
             )
             frame.mark_label(x, f"{action} FAILED {when}", FENCE_LABEL_ROWS, colour=palette.FLAG, bold=True)
-    frame.end_lane(LANE + 1)
+    frame.end_lane(LANE_HEIGHT_PX + 1)

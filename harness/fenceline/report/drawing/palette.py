@@ -12,7 +12,7 @@ INK, MUTED, FAINT, GRID = "#111111", "#555555", "#9aa3ad", "#dfe3e8"
 GOOD_REPLY, FAILED_REPLY, LATENCY = "#2a6f97", "#a31621", "#1b3a57"
 FAULT_EDGE, OUTAGE_EDGE, FLAG = "#a9740f", "#111111", "#a31621"
 
-# state -> (fill, stroke, colour of the text on it)
+# {(kind of lane, state): (fill, stroke, text colour)}
 STATES: dict[tuple[str, str], tuple[str, str, str]] = {
     ("power", "on"): ("#5c7287", "#3d4f60", "#ffffff"),
     ("power", "paused"): ("url(#paused)", "#3d4f60", INK),
@@ -30,7 +30,8 @@ STATES: dict[tuple[str, str], tuple[str, str, str]] = {
     ("answering", "node"): ("#e3ebf2", "#7d90a3", INK),
 }
 
-# Dark and light alternate, so that adjacent phases are distinct in greyscale.
+# {phase of an outage: (fill, text colour)}. Dark and light alternate, so that adjacent phases are distinct in
+# greyscale.
 PHASES: dict[str, tuple[str, str]] = {
     "detect": ("#27364a", "#ffffff"),
     "quorum": ("#d5dfe9", INK),
@@ -42,6 +43,7 @@ PHASES: dict[str, tuple[str, str]] = {
     "no reply": ("#8c8c8c", INK),
 }
 
+# {verdict: (fill, text colour)}
 VERDICTS: dict[Verdict, tuple[str, str]] = {
     Verdict.PASS: ("#dcefdc", INK),
     Verdict.FAIL: ("#8f1320", "#ffffff"),

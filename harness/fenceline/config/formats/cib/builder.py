@@ -104,7 +104,7 @@ def add_agent(parent: Element, tag: str, name: str, agent: str, line: int) -> El
     fields = agent.split(":")
     agent_class = fields[0] if len(fields) > 1 and fields[0] in _CLASSES else "ocf"
     rest = fields[1:] if len(fields) > 1 and fields[0] in _CLASSES else fields
-    if agent_class in ("ocf",):
+    if agent_class == "ocf":
         provider = rest[0] if len(rest) > 1 else "heartbeat"
         return add_element(
             parent, tag, line, id=name, **{"class": agent_class}, provider=provider, type=":".join(rest[1:] or rest)

@@ -28,38 +28,30 @@ def expand_tags(configuration: Element) -> set[str]:
         if resource.tag == "primitive" and resource.get("template"):
             members.setdefault(resource.get("template"), []).append(resource.get("id"))
     referenced = set()
-    for resource in (constraint for block in configuration.all("constraints") for constraint in block.children):
-        ends = [
-            (resource.get(key), key, qualifier_key)
-            for key, qualifier_key in _REFERENCE_ATTRIBUTES.get(resource.tag, ())
-            if resource.get(key)
+    for constraint in (constraint for block in configuration.all("constraints") for constraint in block.children):
+        operands = [
+            (constraint.get(key), key, qualifier_key)
+            for key, qualifier_key in _REFERENCE_ATTRIBUTES.get(constraint.tag, ())
+            if constraint.get(key)
         ]
-        ids = {name for name, _, _ in ends} | {
-            ref.get("id") for block in resource.all("resource_set") for ref in block.all("resource_ref")
+        ids = {name for name, _, _ in operands} | {
+            ref.get("id") for block in constraint.all("resource_set") for ref in block.all("resource_ref")
         }
         referenced |= ids & members.keys()
-        for block in resource.all("resource_set"):
+        for block in constraint.all("resource_set"):
             block.children = [
                 ref
                 for original_ref in block.children
                 for ref in _resource_refs(original_ref.get("id"), members, original_ref.line)
             ]
-        if any(name in members for name, _, _ in ends):
-            for name, key, qualifier_key in ends:
-                qualifiers = (
-                    {"role" if qualifier_key.endswith("role") else "action": resource.get(qualifier_key)}
-                    if resource.get(qualifier_key)
-                    else {}
-                )
-                resource.children.append(
-                    Element(
-                        "resource_set",
-                        {"sequential": "false", **qualifiers},
-                        resource.line,
-                        _resource_refs(name, members, resource.line),
-                    )
-                )
-                resource.attributes[key] = ""
+        if any(name in members for name, _, _ in operands):
+            for name, key, qualifier_key in operands:
+                attributes = {"sequential": "false"}
+                if qualifier := constraint.get(qualifier_key):
+                    attributes["role" if qualifier_key.endswith("role") else "action"] = qualifier
+                refs = _resource_refs(name, members, constraint.line)
+                constraint.children.append(Element("resource_set", attributes, constraint.line, refs))
+                constraint.attributes[key] = ""
     return referenced
 
 

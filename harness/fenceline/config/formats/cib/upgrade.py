@@ -48,10 +48,7 @@ def upgrade_cib(root: Element) -> Element:
             ]
         element.tag = "master" if element.tag == "master_slave" else element.tag
         _upgrade_constraint(element)
-        element.attributes = {
-            "requires" if key == "prereq" else key if element.tag == "cib" else key.replace("_", "-"): value
-            for key, value in element.attributes.items()
-        }
+        element.attributes = {_attribute_name(element, key): value for key, value in element.attributes.items()}
         if "disabled" in element.attributes:
             element.attributes["enabled"] = (
                 "false" if booleans.PACEMAKER.is_true(element.attributes.pop("disabled")) else "true"
@@ -64,6 +61,7 @@ def upgrade_cib(root: Element) -> Element:
         elif element.tag == "crm_config" and not any(
             pair.get("name").replace("_", "-") == "stonith-enabled" for pair in element.walk()
         ):
+            # Fencing was off by default in Heartbeat 2.
             element.children.append(
                 Element(
                     "cluster_property_set",
@@ -81,9 +79,12 @@ def upgrade_cib(root: Element) -> Element:
     return root
 
 
+def _attribute_name(element: Element, old_name: str) -> str:
+    if old_name == "prereq":
+        return "requires"
+    return old_name if element.tag == "cib" else old_name.replace("_", "-")
 def _upgrade_constraint(constraint: Element) -> None:
-    """Rename ``from`` and ``to``. In an order constraint, ``from`` starts after ``to`` unless the type is
-    ``before``."""
+    """Rename ``from`` and ``to``. In an order constraint, ``from`` starts last unless the type is ``before``."""
     attributes = constraint.attributes
     if "from" not in attributes:
         return

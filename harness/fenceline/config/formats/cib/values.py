@@ -18,7 +18,7 @@ INFINITY = 1_000_000
 _MAX_ELEMENTS = 300_000
 #: {name: (value, location)}
 Settings = dict[str, tuple[str, str]]
-_UNITS = {
+_SECONDS_PER_UNIT = {
     "ms": 0.001,
     "msec": 0.001,
     "us": 1e-6,
@@ -151,8 +151,8 @@ def parse_seconds(text: str) -> float | None:
     """
     normalised = text.strip().lower()
     match = re.fullmatch(r"(\d{1,9}(?:\.\d{1,9})?)\s*([a-z]*)", normalised)
-    if match and match[2] in _UNITS:
-        return float(match[1]) * _UNITS[match[2]]
+    if match and match[2] in _SECONDS_PER_UNIT:
+        return float(match[1]) * _SECONDS_PER_UNIT[match[2]]
     iso = _ISO_8601_DURATION.fullmatch(normalised)
     if iso and any(iso.groups()):
         days, hours, minutes, rest = (int(part or 0) for part in iso.groups())
@@ -162,9 +162,9 @@ def parse_seconds(text: str) -> float | None:
 
 def convert_duration(notes: NoteCollector, text: str, location: str) -> str:
     """Convert a Pacemaker duration to a topology duration. An invalid one becomes 20s, with a note."""
-    time = parse_seconds(text)
-    if time is not None and not re.fullmatch(r"[\d.]+\s*d", text.strip().lower()):
-        return format_duration(time)
+    seconds = parse_seconds(text)
+    if seconds is not None and not re.fullmatch(r"[\d.]+\s*d", text.strip().lower()):
+        return format_duration(seconds)
     notes.note(location, f"{text!r} is not a valid duration: replaced by 20s")
     return "20s"
 

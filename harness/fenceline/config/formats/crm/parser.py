@@ -1,6 +1,6 @@
 """Parse crm shell syntax (``crm configure show``) into a CIB; see crm(8).
 
-Only the common part of the grammar is supported. Anything else gets a note.
+Only the common part of the grammar is supported. Anything else is skipped, with a note for the user.
 """
 
 from __future__ import annotations
@@ -204,7 +204,8 @@ class _Parser:
     def _modgroup(self, words: list[str], line: int) -> None:
         """Parse ``GROUP add|remove RESOURCE [after|before RESOURCE]``."""
         group = self.builder.find(words[0]) if words else None
-        if group is None or group.tag != "group" or len(words) not in (3, 5) or words[1] not in ("add", "remove"):
+        is_valid = len(words) in (3, 5) and words[1] in ("add", "remove")
+        if group is None or group.tag != "group" or not is_valid:
             raise self._error(line, "it needs a group, add or remove, and a resource")
         resources = self.builder.section("resources")
         origin, destination = (resources, group) if words[1] == "add" else (group, resources)
@@ -417,15 +418,8 @@ class _Parser:
         names: list[str] = []
         set_options: dict[str, str] = {}
         brackets = ""
-        for word in (
-            *" ".join(resources)
-            .replace("(", " ( ")
-            .replace(")", " ) ")
-            .replace("[", " [ ")
-            .replace("]", " ] ")
-            .split(),
-            "",
-        ):
+        tokens = re.sub(r"[()\[\]]", r" \g<0> ", " ".join(resources)).split()
+        for word in (*tokens, ""):
             if word in ("(", ")", "[", "]", ""):
                 if names:
                     block = self._set(parent, names, qualifier_key, line)

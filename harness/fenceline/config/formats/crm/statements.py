@@ -45,8 +45,11 @@ _SESSION_COMMANDS = (
     "schema",
 )
 _OPTIONS_WITH_VALUE = ("-c", "-D", "--cib", "--display", "-H")
+#: A line of a script or a shell history that runs crm.
 _CRM_CALL = re.compile(rf"^\s*{HISTORY_PREFIX}?(?:sudo\s+(?:-\w+\s+)*)?(?:/\S*/)?crm\s", re.MULTILINE)
+#: The prompt of the crm shell, such as ``crm(live)configure#``.
 _PROMPT = re.compile(r"crm\([^)]*\)\w*#\s*")
+#: That prompt, or everything before ``configure`` in ``root@a# sudo crm configure ...``.
 _STATEMENT_PREFIX = re.compile(
     r"crm\([^)]*\)\w*#\s*|(?:\S*[\w~\]:/ ]*[#$]\s+)?(?:sudo\s+)?(?:/\S*/)?crm\s+(?=configure\b)"
 )
@@ -79,7 +82,7 @@ _STATE_COMMANDS = {
 }
 #: Statements that remain meaningful if one of their options is dropped.
 _WITH_PAIRS = ("primitive", "rsc_template", *OPTION_STATEMENTS)
-#: Commands of the resource level that create a constraint.
+#: Commands of the resource level that create a constraint: (its id, given the resource and the node; its score).
 _MOVES = {
     "move": ("cli-prefer-{0}", "inf"),
     "migrate": ("cli-prefer-{0}", "inf"),
@@ -183,7 +186,7 @@ class _StatementCollector:
         """Handle one call of crm, including the commands on its standard input."""
         words = _without_options(words[1:])
         if (
-            words[:1] == ["?"]
+            words[:1] == ["?"]  # the interpreter's form of `crm ... | grep NAME`
             or words[:2] == ["configure", "show"]
             or words[:2] in (["resource", "status"], ["resource", "show"])
         ):
@@ -268,7 +271,8 @@ def _join_continuations(text: Sequence[tuple[int, str]]) -> list[tuple[int, str]
     for number, line in text:
         stripped = line.strip()
         if is_continued:
-            lines[-1] = (lines[-1][0], f"{lines[-1][1]} {stripped.removesuffix(chr(92)).strip()}")
+            continuation = stripped.removesuffix("\\").strip()
+            lines[-1] = (lines[-1][0], f"{lines[-1][1]} {continuation}")
         elif stripped and not stripped.startswith("#"):
             lines.append((number, stripped.removesuffix("\\").strip()))
         is_continued = stripped.endswith("\\") and bool(lines)

@@ -53,11 +53,10 @@ def is_truncated(statement: str) -> bool:
     if section in OPTION_STATEMENTS:
         return "=" not in words[-1]
     if section in _PAIR_KEYWORDS:
-        return word_count == 0 or ("=" not in words[-1] and words[-1][:1] not in "\"'$@" and '"' not in words[-1])
+        is_pair_or_value = "=" in words[-1] or words[-1][:1] in "\"'$@" or '"' in words[-1]
+        return word_count == 0 or not is_pair_or_value
     if section == "op":
-        return (
-            word_count == 0
-            or (word_count == 1 and words[-1] not in _OPERATIONS)
-            or (word_count > 1 and "=" not in words[-1])
-        )
+        if word_count <= 1:
+            return word_count == 0 or words[-1] not in _OPERATIONS
+        return "=" not in words[-1]
     return False

@@ -1,6 +1,7 @@
 """Preprocess keepalived.conf: includes, conditional lines (``@main priority 150``) and parameters (``$VIP=...``).
 
-See keepalived.conf(5), "ADVANCED CONFIGURATION".
+One such file can serve several directors (keepalived nodes), each with its own config id. See keepalived.conf(5),
+"ADVANCED CONFIGURATION".
 """
 
 from __future__ import annotations
@@ -16,8 +17,11 @@ from fenceline.config.formats.limits import MAX_FILE_BYTES, MIB, Allowance
 from fenceline.config.formats.source import Source, find_included, splice_lines
 from fenceline.core.errors import FencelineError
 
+#: ``@ID line`` or ``@^ID line``. The groups are the indentation, the negation, the config id and the line.
 _CONDITION = re.compile(r"^(\s*)@(\^?)([A-Za-z][\w.-]*)\s(.*)$")
+#: ``$NAME=VALUE``
 _DEFINITION = re.compile(r"^\s*\$([A-Za-z_]\w*)=(.*)$")
+#: An include. The groups are its condition, if any, and the file pattern.
 _INCLUDE = re.compile(r"""^(\s*@\^?[A-Za-z][\w.-]*\s)?\s*include[a-z]?\s+["']?([^\s"'#!{}]+)""")
 _MAX_PARAMETER_DEPTH = 16
 #: The directives that include another file.
@@ -44,8 +48,10 @@ def _included_files(source: Source, sources: Sequence[Source]) -> list[Source]:
 
 
 def _resolve_include(pattern: str, parent: Source, sources: Sequence[Source]) -> list[Source]:
-    """Return the files that ``parent`` includes. A match by suffix alone is dropped if it has a VRRP instance, as it
-    may be another director's main file.
+    """Return the files that ``parent`` includes.
+
+    A file that matches only a wildcard name, without its folder, is dropped if it has a VRRP instance: it may be
+    another director's main file.
     """
     matches = find_included(pattern, parent, sources)
     is_certain = "*" not in pattern or any(
@@ -78,7 +84,8 @@ def misspelt_ids(text: str) -> dict[str, tuple[str, int]]:
     for name, line in uses:
         others = [other for other in counts if other != name]
         similar = get_close_matches(name, others, 1, 0.8)
-        if counts[name] == 1 and similar and len(others) > 1 and min(counts[other] for other in others) > 2:
+        others_are_frequent = len(others) > 1 and min(counts[other] for other in others) > 2
+        if counts[name] == 1 and similar and others_are_frequent:
             misspelt[name] = similar[0], line
     return misspelt
 
@@ -115,7 +122,8 @@ def _preprocess(source: Source, config_id: str, size: Allowance) -> str:
         size.spend(len(line) + 1, source.at(number))
         text = _substitute_parameters(line, parameters, size, source.at(number))
         if match := _CONDITION.match(text):
-            text = match[1] + match[4] if (match[3] == config_id) != bool(match[2]) else ""
+            indent, negation, condition_id, rest = match.groups()
+            text = indent + rest if (condition_id == config_id) != bool(negation) else ""
         if match := _DEFINITION.match(text):
             if match[2].rstrip().endswith("\\"):
                 raise FencelineError(

@@ -25,7 +25,7 @@ def priority_of(instance: Directive) -> int:
 
 @dataclass(frozen=True, slots=True)
 class VrrpInstance:
-    """The ``vrrp_instance`` ``block`` in the file ``root`` of one director."""
+    """The ``vrrp_instance`` ``block`` in the file ``root`` of one director (keepalived node)."""
 
     root: Directive
     block: Directive
@@ -76,10 +76,9 @@ class VrrpInstance:
     @property
     def version(self) -> str:
         """The VRRP version, "2" or "3"."""
-        directive = [directive.value for directive in self._global("vrrp_version")]
-        return self.option("version") or (
-            directive[-1] if directive and not self.is_ipv6 else "3" if self.is_ipv6 else "2"
-        )
+        global_versions = [directive.value for directive in self._global("vrrp_version")]
+        ipv4_default = global_versions[-1] if global_versions else "2"
+        return self.option("version") or ("3" if self.is_ipv6 else ipv4_default)
 
     @property
     def version_line(self) -> Directive:
@@ -98,16 +97,16 @@ def advert_mismatches(first: VrrpInstance, other: VrrpInstance) -> Iterator[tupl
     if first.version != other.version:
         yield (other.version_line, first.version_line), f"VRRP {other.version} here and {first.version} there"
         return
-    both_3 = first.version == "3"
+    is_version_3 = first.version == "3"
     # version 3 learns the interval
-    for key in ("virtual_router_id",) if both_3 else ("virtual_router_id", "advert_int"):
+    for key in ("virtual_router_id",) if is_version_3 else ("virtual_router_id", "advert_int"):
         other_value, first_value = (instance.option(key, _DEFAULTS.get(key, "missing")) for instance in (other, first))
         if _number(other_value) != _number(first_value):
             yield (
                 (other.block.last(key) or other.block, first.block.last(key) or first.block),
                 f"{key} is {other_value} here and {first_value} there",
             )
-    if not (first.is_strict or other.is_strict or both_3):  # these have no authentication
+    if not (first.is_strict or other.is_strict or is_version_3):  # these have no authentication
         for key in ("auth_type", "auth_pass"):
             first_auth, other_auth = (
                 next((inner.last(key) for inner in instance.block.all("authentication")), None)

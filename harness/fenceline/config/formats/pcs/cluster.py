@@ -40,11 +40,11 @@ def set_up_cluster(state: PcsState, words: list[str]) -> None:
     is_old_syntax = "--name" in options
     names: list[list[str]] = []
     keyword = ""
+    value_options = options.keys() - {"--start", "--enable"}
     rest = [
         word
         for index, word in enumerate(words)
-        if not word.startswith("--")
-        and not (index and words[index - 1] in options and words[index - 1] not in ("--start", "--enable"))
+        if not word.startswith("--") and not (index and words[index - 1] in value_options)
     ]
     for word in rest if is_old_syntax else rest[1:]:
         if word in ("transport", "totem", "quorum", "link", "compression", "crypto"):
@@ -191,9 +191,8 @@ def change_nodes(state: PcsState, words: list[str]) -> None:
         state.note_unsupported("" if state.setup else "the cluster was set up elsewhere")
         return
     if verb == "add":
-        _add_nodes(
-            state, [[*positional[0].split(","), *(word[5:] for word in names if word.startswith("addr="))]], False
-        )
+        addresses = [word.removeprefix("addr=") for word in names if word.startswith("addr=")]
+        _add_nodes(state, [[*positional[0].split(","), *addresses]], is_old_syntax=False)
     else:
         nodes = state.builder.section("nodes")
         nodes.children = [node for node in nodes.children if node.get("uname") not in positional]

@@ -42,6 +42,7 @@ _LOCATIONS = (
         r"'(?P<node>[^']+)' with score (?P<score>\S+)"
     ),
 )
+#: ``[ACTION] [resource] A then [ACTION] [resource] B``. A colocation has ``with`` and roles instead.
 _ORDER = re.compile(
     r"(?:(?!resource )(\w+) )?(?:resource )?'?([\w.-]+)'? then "
     r"(?:(?!resource )(\w+) )?(?:resource )?'?([\w.-]+)'?"
@@ -52,6 +53,7 @@ _COLOCATION = re.compile(
 )
 _TICKET = re.compile(r"(?:(\w+) )?resource '([^']+)' depends on ticket '([^']+)'")
 _ALERT = re.compile(r"Alert: (\S+) \(path=(.*)\)$")
+#: An option such as ``(score:INFINITY)``.
 _IN_BRACKETS = re.compile(r"\(([\w-]+)[:=] ?([^()]+)\)")
 #: Sections that do not describe the CIB.
 _IGNORED_SECTIONS = ("Cluster Name", "Corosync Nodes", "Pacemaker Nodes")
@@ -64,6 +66,7 @@ _CONSTRAINT_SECTIONS = {
     "Ticket Constraints": "rsc_ticket",
     "Ticket Set Constraints": "rsc_ticket",
 }
+#: {section of the output: (section of the CIB, tag of its name-value sets)}
 _SETS = {
     "Cluster Properties": ("crm_config", "cluster_property_set"),
     "Resources Defaults": ("rsc_defaults", "meta_attributes"),

@@ -27,7 +27,7 @@ def undo_state(state: PcsState, words: list[str]) -> None:
 def undo_node_state(state: PcsState, words: list[str]) -> None:
     """Handle ``unstandby`` or ``unmaintenance`` for nodes."""
     nodes = list(state.builder.section("nodes").all("node"))
-    for node in nodes if "--all" in words else [constraint for constraint in nodes if constraint.get("uname") in words]:
+    for node in nodes if "--all" in words else [node for node in nodes if node.get("uname") in words]:
         remove_pairs(node, "instance_attributes", [state.verb.removeprefix("un")])
 
 

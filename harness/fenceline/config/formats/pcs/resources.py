@@ -30,12 +30,12 @@ def create(state: PcsState, words: list[str]) -> None:
     while index < len(queue):
         word = queue[index]
         following = queue[index + 1] if index + 1 < len(queue) else ""
-        starts = (
+        starts_clause = (
             word in ("op", "meta", "clone", "promotable", "master", "bundle", "")
             or word.startswith("--")
             or (word in ("group", "before", "after") and "=" not in following)
         )
-        if not starts:
+        if not starts_clause:
             arguments.append(word)
         else:
             _apply_clause(state, primitive, keyword, arguments)
@@ -99,13 +99,9 @@ def _add_default_operations(state: PcsState, primitive: Element, only_monitor: b
     agent = ":".join(field for field in (agent_class, primitive.get("provider"), agent_type) if field)
     given = {op.get("name") for block in primitive.all("operations") for op in block.all("op")}
     roles = advised_monitor_intervals(agent_class, agent_type)
-    one_shot = (
-        ()
-        if only_monitor or agent_class == "stonith"
-        else ("start", "stop", "promote", "demote")
-        if ("Promoted" in roles)
-        else ("start", "stop")
-    )
+    one_shot: tuple[str, ...] = ()
+    if not only_monitor and agent_class != "stonith":
+        one_shot = ("start", "stop", "promote", "demote") if "Promoted" in roles else ("start", "stop")
     wanted = [(name, "", 0.0) for name in one_shot]
     wanted += [("monitor", role, interval) for role, interval in roles.items()]
     for name, role, interval in wanted:

@@ -128,9 +128,9 @@ class PcsCall:
     def is_setup_or_query(self) -> bool:
         """Whether the call leaves the CIB alone: it sets up or starts the cluster, or only queries it."""
         group, verb = self.words[0], self.words[1] if len(self.words) > 1 else ""
-        return group in ("cluster", "host", "quorum", "booth", "pcsd", "status", "config", "client", "qdevice") or (
-            verb in _IGNORED.get(group, ()) or (group, verb) == ("stonith", "sbd")
-        )
+        if group in ("cluster", "host", "quorum", "booth", "pcsd", "status", "config", "client", "qdevice"):
+            return True
+        return verb in _IGNORED.get(group, ()) or (group, verb) == ("stonith", "sbd")
 
 
 def pcs_calls(source: Source) -> list[PcsCall]:
@@ -214,11 +214,8 @@ class _PcsHandler:
         if not words:
             return Status.ASSUMED_SUCCESS
         is_update = words[:3] == ["cluster", "config", "update"]
-        if (
-            len(words) == 1
-            or (words[1] in ("show", "config", "status") and not is_update)
-            or (words[0] in ("status", "config"))
-        ):
+        is_query = words[0] in ("status", "config") or words[1:2] in (["show"], ["config"], ["status"])
+        if len(words) == 1 or (is_query and not is_update):
             positional = [word for word in words[2:] if not word.startswith("-")]
             return self._exists(positional[0]) if positional else self._cluster_exists()
         self._run(words)
@@ -232,16 +229,14 @@ class _PcsHandler:
         named_words = []
         for index, word in enumerate(words):
             name, sign, value = word.partition("=")
-            is_name = (
-                not (words[index - 1].startswith("--") and words[index - 1] != "--name")
-                and (name == "addr" or not sign)
-                if words[:2] == ["cluster", "setup"]
-                else (
-                    is_known(value)
-                    if words[:2] == ["constraint", "location"] and index > 3
-                    else name == "pcmk_host_list"
-                )
-            )
+            if words[:2] == ["cluster", "setup"]:
+                is_option_value = words[index - 1].startswith("--") and words[index - 1] != "--name"
+                is_name = not is_option_value and (name == "addr" or not sign)
+            elif words[:2] == ["constraint", "location"] and index > 3:  # NODE[=SCORE]
+                is_name = is_known(value)
+            else:
+                is_name = name == "pcmk_host_list"
+            # Variables such as $NODES, $NODE_LIST or $ALL
             may_be_list = name != "addr" and re.search(r"(s|list|all)\b", show_unknown(word), re.IGNORECASE)
             if is_name and not is_known(word) and not may_be_list:
                 self._notes.note(

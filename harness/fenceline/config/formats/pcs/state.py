@@ -11,8 +11,11 @@ from fenceline.core.errors import FencelineError
 
 
 class PcsState:
-    """The state of one pcs script. The current command is at ``line``, starts with ``command``, and has the
-    ``verb``."""
+    """The state of one pcs script.
+
+    The current command is at ``line``. ``command`` holds its first words, and ``verb`` its subcommand, such as
+    "create".
+    """
 
     def __init__(self, notes: NoteCollector, source: Source, with_timeouts: bool) -> None:
         self._notes, self._source = notes, source

@@ -12,6 +12,7 @@ from pathlib import PurePosixPath
 from fenceline.config.formats.cib.builder import Word, line_of
 from fenceline.config.formats.shell.patterns import translate_posix_classes
 
+#: A conversion in a printf format. The groups are all of it, the width and the type.
 _SPEC = re.compile(r"%(%|(-?0?\d{0,3})([sdi]))")
 _ESCAPES = {"n": "\n", "t": "\t", "\\": "\\", "r": "", "'": "'", '"': '"'}
 _CASES = {
@@ -87,6 +88,7 @@ def apply_filter(words: list[str], text: str) -> str | None:
         if change := _CASES.get((rest[0], rest[1])):
             return change(text)
         return text.replace(rest[0], rest[1]) if len(rest[0]) == len(rest[1]) == 1 else None
+    # s/PATTERN/REPLACEMENT/[g], with a pattern that means the same in Python and no back references
     if name == "sed" and (
         match := re.fullmatch(
             r"(?:-e )?s([/|,#])((?:[^\\+?(){}|]|\\\.)*?)\1((?:[^\\&]|\\[^\w\\]|\\_)*?)\1(g?)", arguments
@@ -192,11 +194,8 @@ def wrapped_commands(
     start = next(
         (
             index
-            for index, word in enumerate(words)
-            if index
-            and word.rpartition("/")[2] in commands
-            and words[index + 1 : index + 2]
-            and words[index + 1] in _SUBCOMMANDS
+            for index in range(1, len(words) - 1)
+            if words[index].rpartition("/")[2] in commands and words[index + 1] in _SUBCOMMANDS
         ),
         None,
     )

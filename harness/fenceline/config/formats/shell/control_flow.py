@@ -1,4 +1,4 @@
-"""Control flow of the shell interpreter: lists, conditionals and loops."""
+"""Control flow of the shell interpreter: lists, conditionals and loops, as nodes of tree-sitter's bash grammar."""
 
 from __future__ import annotations
 
@@ -80,6 +80,12 @@ class ControlFlow:
             return status
         return self._execute(right)
 
+    def _execute_all(self, nodes: Sequence[Node]) -> Status:
+        """Run ``nodes`` in order, and return the status of the last, or SUCCESS if there is none."""
+        status = Status.SUCCESS
+        for node in nodes:
+            status = self._execute(node)
+        return status
     def _if(self, node: Node) -> Status:
         condition: list[Node] = []
         branch: list[Node] = []
@@ -92,19 +98,19 @@ class ControlFlow:
                 others.append(child)
             elif child.is_named:
                 (condition if state == "if" else branch).append(child)
-        status = [self._execute(child) for child in condition][-1:] or [Status.UNKNOWN]
-        if status[0] in (Status.UNKNOWN, Status.ASSUMED_SUCCESS) and not any(
+        status = self._execute_all(condition) if condition else Status.UNKNOWN
+        if status in (Status.UNKNOWN, Status.ASSUMED_SUCCESS) and not any(
             self._words.text_of(child).split()[0] in self._handler.commands for child in condition
         ):
             if any(map(self._tests_hostname, condition)):
                 return self._run_all_branches([*branch, *others])
             if any(_IS_YES.search(self._words.text_of(child)) for child in condition):
-                return [Status.SUCCESS, *(self._execute(child) for child in branch)][-1]
+                return self._execute_all(branch)
             for child in (*branch, *others):
                 self._skip(child)
             return Status.UNKNOWN
-        if status[0] is not Status.FAILURE:
-            return [Status.SUCCESS, *(self._execute(child) for child in branch)][-1]
+        if status is not Status.FAILURE:
+            return self._execute_all(branch)
         for child in others:
             if child.type == "else_clause":
                 return self._block(child)
@@ -209,14 +215,11 @@ class ControlFlow:
             relevant_items = [item for item in items if any(map(self._is_relevant, self._words.text_of(item).split()))]
             if len(relevant_items) == 1 and self._variables.is_argument(text):
                 # setup.sh init|status: assume the one argument that configures the cluster
-                return [Status.SUCCESS, *(self._execute(child) for child in relevant_items[0].named_children[1:])][-1]
+                return self._execute_all(relevant_items[0].named_children[1:])
             return self._skip(node)
         for item in items:
             cut = next((index for index, child in enumerate(item.children) if child.type == ")"), 0)
             patterns = [self._words.text_of(child) for child in item.children[:cut] if child.is_named]
             if any(re.fullmatch(glob_to_regex(child, self._variables.expand), text, re.DOTALL) for child in patterns):
-                return [
-                    Status.SUCCESS,
-                    *(self._execute(child) for child in item.children[cut + 1 :] if child.is_named),
-                ][-1]
+                return self._execute_all(_branch_commands(item))
         return Status.SUCCESS

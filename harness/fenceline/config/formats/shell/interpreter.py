@@ -161,10 +161,10 @@ def _appended(previous: object, value: str | list[str] | dict[str, str]) -> str 
 
 
 class _Interpreter(Streams):
-    def __init__(self, text: bytes, handler: CommandHandler, effort: _WorkBudget) -> None:
-        self._text, self._handler, self._budget = text, handler, effort
+    def __init__(self, text: bytes, handler: CommandHandler, budget: _WorkBudget) -> None:
+        self._text, self._handler, self._budget = text, handler, budget
         self._executed_substitutions: set[tuple[int, str]] = set()
-        self._variables = Variables(self._substitute, effort.spend)
+        self._variables = Variables(self._substitute, budget.spend)
         self._words = WordExpander(text, self._variables, self._substitute)
         self._functions: dict[str, Node] = {}
         self._depth = 0
@@ -218,10 +218,7 @@ class _Interpreter(Streams):
     def _block(self, node: Node) -> Status:
         if self._words.text_of(node).startswith("(("):
             return evaluate_test(self._words.text_of(node), self._variables)
-        status = Status.SUCCESS
-        for child in node.named_children:
-            status = self._execute(child)
-        return status
+        return self._execute_all(node.named_children)
 
     def _skip(self, node: Node, reason: str = "it depends on values known only at run time") -> Status:
         """Report the commands in ``node`` as skipped, and mark the variables that it assigns as unknown."""
@@ -248,8 +245,8 @@ class _Interpreter(Streams):
         return Status.UNKNOWN
 
     def _is_relevant(self, name: str) -> bool:
-        """Return whether the handler wants the command ``name``, or ``name`` is a function that calls such a
-        command."""
+        """Return whether the handler wants the command ``name``, or ``name`` is a function that calls such a command.
+        """
         body = self._functions.get(name)
         return name in self._handler.commands or (
             body is not None
@@ -383,13 +380,9 @@ class _Interpreter(Streams):
             return Status.SUCCESS
         elif self._output is not None:
             self._output.append(unknown(name) + "\n")
-        return (
-            Status.FAILURE
-            if name == "false"
-            else Status.UNKNOWN
-            if name in _INSPECTING_COMMANDS
-            else Status.ASSUMED_SUCCESS
-        )
+        if name == "false":
+            return Status.FAILURE
+        return Status.UNKNOWN if name in _INSPECTING_COMMANDS else Status.ASSUMED_SUCCESS
 
     def _function(self, name: str, words: list[str], text: Sequence[tuple[int, str]]) -> Status:
         if self._depth >= _MAX_CALL_DEPTH:

@@ -5,8 +5,11 @@ from __future__ import annotations
 import re
 from collections.abc import Callable, Iterator
 
+#: ${...}, $((...)) or $(...)
 _EXPANDED = r"\$\{(?:[^{}]|\{[^{}]*\})*\}|\$\(\(.*?\)\)|\$\([^()]*\)"
+#: A piece of a word: single-quoted, double-quoted, an escaped character, or unquoted.
 _PIECE = re.compile(rf"""'([^']*)'|"((?:\\.|{_EXPANDED}|[^"\\])*)"|\\(.)|((?:{_EXPANDED}|[^'"\\])+)""", re.DOTALL)
+#: A word: such pieces, without unquoted white space.
 _WORD = re.compile(rf"""(?:'[^']*'|"(?:\\.|{_EXPANDED}|[^"\\])*"|\\.|{_EXPANDED}|[^\s'"\\])+""", re.DOTALL)
 _CLASSES = {
     "[:space:]": r"\s",
@@ -19,6 +22,7 @@ _CLASSES = {
     "[:xdigit:]": "0-9A-Fa-f",
     "[:punct:]": r"!-/:-@\[-`{-~",
 }
+#: An escaped character, an extended glob such as @(a|b), *, ?, or a [set].
 _GLOB = re.compile(
     r"\\(?P<plain>.)|(?P<how>[@?*+!])\((?P<choice>[^()]*)\)|(?P<any>\*)|(?P<one>\?)|"
     r"\[(?P<not>[!^]?)(?P<set>\]?(?:\[:\w+:\]|[^\]])+)\]",

@@ -127,10 +127,12 @@ class Streams(ControlFlow):
     def _handle_tee(self, node: Node, text: list[tuple[int, str]]) -> bool:
         """If ``node`` is tee, write ``text`` to its files and return True."""
         words = [word for word in self._all_words(node) if word != "sudo"] if node.type == "command" else []
-        for name in (word for word in words[1:] if not word.startswith("-")) if words[:1] == ["tee"] else ():
+        if words[:1] != ["tee"]:
+            return False
+        for name in (word for word in words[1:] if not word.startswith("-")):
             before = self._handler.files.get(name, ()) if "-a" in words else ()
             self._handler.files[name] = [*before, *text]
-        return words[:1] == ["tee"]
+        return True
 
     def _pipe_through(self, stages: Sequence[Node], text: list[tuple[int, str]]) -> Status:
         """Pass ``text`` through the filters in ``stages``, and run the last stage on the result."""
@@ -182,8 +184,7 @@ class Streams(ControlFlow):
         return status
 
     def _block_output(self, node: Node) -> list[tuple[int, str]] | None:
-        """Return the output of a block or function (``{ echo ...; cat <<EOF; } |``), or None if it does more than
-        print.
+        """Return the output of a block or function (``{ echo ...; cat <<EOF; } |``), or None if it does not just print.
         """
         words = self._words.text_of(node).split()
         if any(map(self._is_relevant, words)) or not (

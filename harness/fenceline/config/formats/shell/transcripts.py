@@ -13,6 +13,7 @@ HISTORY_PREFIX = r"(?:\d+[ \t]+(?:[\d/:.,T+-]+[ \t]+){0,3})"
 _PROMPT = re.compile(r"^\s*(?:\[[^\]]*\]\s?[#$]|[\w.@~:/-]+[#$>]|\$)\s+(?=\S)")
 #: The prompt of `crm configure`. Its continuation prompt is `> `.
 _CRM_PROMPT = re.compile(r"^\s*crm\([^)]*\)\s*configure\s*#\s*")
+#: A bare `# ` that is a prompt, because a known command follows.
 _ROOT_PROMPT = re.compile(r"^\s*#\s+(?=(?:sudo\s+)?(?:pcs|crm)\s+\w|(?:cat|tee)\s[^#]*<<)")
 #: A prompt that cannot be mistaken for anything else.
 _UNAMBIGUOUS_PROMPT = re.compile(r"^\s*(?:\[\w[\w.-]*@[^\]]*\]|[\w.-]+@[\w.-]+:\S*)\s?[#$](?:\s|$)")

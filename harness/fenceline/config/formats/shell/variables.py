@@ -12,12 +12,15 @@ from fenceline.config.formats.shell.patterns import glob_to_regex, match_operand
 
 #: Private-use characters that enclose the name of an unknown value.
 _BEGIN, _END = "\ue000", "\ue001"
+#: ``mask_operators`` moves a character to this private-use code point plus its own.
 _MASKED = 0xE100
 UNKNOWN = re.compile(f"{_BEGIN}([^{_END}]*){_END}")
+#: An escaped character, ${...}, $((...)), $(...) or $name.
 _EXPANSION = re.compile(
     r"\\([$\"\\`])|\$\{((?:[^{}]|\{[^{}]*\})*)\}|\$\(\((.*?)\)\)|\$(\([^()]*\))|"
     r"\$([A-Za-z_]\w*|[0-9@*#?!$])"
 )
+#: The inside of ${...}: a leading ! or #, the name, an [index], and a modifier such as :-default.
 _PARAMETER = re.compile(r"([!#]?)([A-Za-z_]\w*|[0-9]+|[@*#?!$])(?:\[([^\]]*)\])?(.*)", re.DOTALL)
 _OPERATORS = {
     ast.Add: operator.add,
@@ -33,6 +36,7 @@ _OPERATORS = {
     ast.Eq: operator.eq,
     ast.NotEq: operator.ne,
 }
+#: ++i, i++ or i += 2. The groups are the prefix, the name, the suffix, the operator before = and the value.
 _ASSIGNMENT = re.compile(r"\s*(?:(\+\+|--)\s*)?([A-Za-z_]\w*)\s*(?:(\+\+|--)|([-+*/%]?)=(?!=)\s*(.+?))?\s*", re.DOTALL)
 _INCREMENT = re.compile(r"\b[A-Za-z_]\w*(?:\+\+|--)|(?:\+\+|--)[A-Za-z_]\w*")
 _TERNARY = re.compile(r"([^?]+)\?([^:?]+):([^:?]+)")
@@ -59,8 +63,7 @@ def is_known(text: str) -> bool:
 
 
 class Status(Enum):
-    """The exit status of a command. ``ASSUMED_SUCCESS`` is for a command that was not evaluated but normally
-    succeeds."""
+    """A command's exit status. ``ASSUMED_SUCCESS`` is for one that was not evaluated but normally succeeds."""
 
     SUCCESS, FAILURE, ASSUMED_SUCCESS, UNKNOWN = range(4)
 
@@ -127,13 +130,12 @@ class Variables:
             return values[first : first + int(slice_match[2]) if slice_match[2] else None]
         if mark == "!" and index in ("@", "*"):
             stored = self.by_name.get(name)
-            values = (
-                [unknown(name)]
-                if stored is None
-                else list(stored)
-                if isinstance(stored, dict)
-                else [str(number) for number in range(len(stored))]
-            )
+            if stored is None:
+                values = [unknown(name)]
+            elif isinstance(stored, dict):
+                values = list(stored)
+            else:
+                values = [str(number) for number in range(len(stored))]
         elif mark == "!":
             values = (
                 self.expand_parameter(values[0]) if values and is_known(values[0]) and values[0] else [unknown(name)]
@@ -168,7 +170,9 @@ class Variables:
         number = self.arithmetic(key)
         if not re.fullmatch(r"-?\d+", number):
             return [unknown(name)]
-        return stored[int(number) :][:1] or [""] if -len(stored) <= int(number) else [""]
+        if int(number) < -len(stored):
+            return [""]
+        return stored[int(number) :][:1] or [""]
 
     def split(self, text: str, max_fields: int = 0, separators: Value | None = None) -> list[str]:
         """Split ``text`` at ``separators`` (by default IFS) into at most ``max_fields`` fields; 0 means no limit."""
@@ -201,6 +205,7 @@ class Variables:
         return [self._edit_string(value, modifier) if is_known(value) else value for value in values]
 
     def _edit_string(self, text: str, modifier: str) -> str:
+        """Apply ``modifier`` to ``text``: remove a prefix or suffix, replace, take a substring, or change the case."""
         if match := re.match(r"(%%?|##?)(.*)", modifier, re.DOTALL):
             regex = self._compile_glob(match[2])
             sizes = range(len(text) + 1)
@@ -281,11 +286,11 @@ def _evaluate(node: ast.expr) -> int:
 _COMPARISONS = {"-eq": "==", "-ne": "!=", "-lt": "<", "-le": "<=", "-gt": ">", "-ge": ">="}
 
 
-def evaluate_test(text: str, values: Variables) -> Status:
+def evaluate_test(text: str, variables: Variables) -> Status:
     """Evaluate ``[ a = b ]``, ``[[ ]]`` or ``(( ))``. File tests and unknown values give ``Status.UNKNOWN``."""
     inner = re.sub(r"^(\[\[?|test\b)\s*|\s*\]\]?$", "", text)
     if inner.startswith("(("):
-        return _status_of_number(values.arithmetic(inner[2:-2]))
+        return _status_of_number(variables.arithmetic(inner[2:-2]))
     for sign, short_circuit in (
         ("||", Status.SUCCESS),
         ("-o", Status.SUCCESS),
@@ -293,22 +298,18 @@ def evaluate_test(text: str, values: Variables) -> Status:
         ("-a", Status.FAILURE),
     ):
         if f" {sign} " in inner:
-            results = [_evaluate_simple_test(part, values, text.startswith("[[")) for part in inner.split(f" {sign} ")]
-            return (
-                short_circuit
-                if short_circuit in results
-                else Status.UNKNOWN
-                if Status.UNKNOWN in results
-                else ~short_circuit
-            )
-    return _evaluate_simple_test(inner, values, text.startswith("[["))
+            results = [_evaluate_simple_test(part, variables, text.startswith("[[")) for part in inner.split(f" {sign} ")]
+            if short_circuit in results:
+                return short_circuit
+            return Status.UNKNOWN if Status.UNKNOWN in results else ~short_circuit
+    return _evaluate_simple_test(inner, variables, text.startswith("[["))
 
 
-def _evaluate_simple_test(text: str, values: Variables, has_patterns: bool) -> Status:
+def _evaluate_simple_test(text: str, variables: Variables, has_patterns: bool) -> Status:
     if text.startswith("! "):
-        return ~_evaluate_simple_test(text[2:].strip(), values, has_patterns)
+        return ~_evaluate_simple_test(text[2:].strip(), variables, has_patterns)
     raw_words = split_condition(text)
-    words = [unquote(word, values.expand) for word in raw_words]
+    words = [unquote(word, variables.expand) for word in raw_words]
     if not all(map(is_known, words)):
         return Status.UNKNOWN
     if len(words) == 1:
@@ -320,26 +321,26 @@ def _evaluate_simple_test(text: str, values: Variables, has_patterns: bool) -> S
     left, sign, right = words
     if sign in ("=", "==", "!="):
         is_equal = (
-            re.fullmatch(glob_to_regex(raw_words[2], values.expand), left, re.DOTALL) is not None
+            re.fullmatch(glob_to_regex(raw_words[2], variables.expand), left, re.DOTALL) is not None
             if has_patterns
             else left == right
         )
         return Status.SUCCESS if is_equal == (sign != "!=") else Status.FAILURE
     if sign == "=~":
-        return _match_regex(left, match_operand_to_regex(raw_words[2], values.expand), values)
+        return _match_regex(left, match_operand_to_regex(raw_words[2], variables.expand), variables)
     return (
-        _status_of_number(values.arithmetic(f"{left} {_COMPARISONS[sign]} {right}"))
+        _status_of_number(variables.arithmetic(f"{left} {_COMPARISONS[sign]} {right}"))
         if sign in _COMPARISONS
         else Status.UNKNOWN
     )
 
 
-def _match_regex(text: str, regex: str, values: Variables) -> Status:
+def _match_regex(text: str, regex: str, variables: Variables) -> Status:
     try:
         match = re.search(regex, text)
     except re.error:
         return Status.UNKNOWN
-    values.by_name["BASH_REMATCH"] = [match[0], *(group or "" for group in match.groups())] if match else []
+    variables.by_name["BASH_REMATCH"] = [match[0], *(group or "" for group in match.groups())] if match else []
     return Status.SUCCESS if match else Status.FAILURE
 
 

@@ -13,6 +13,7 @@ from fenceline.config.formats.shell.variables import Variables
 if TYPE_CHECKING:
     from tree_sitter import Node
 
+#: {a,b}, {1..9}, {1..9..2} or {a..z}. The groups are the content, two numbers, the step and two letters.
 _BRACES = re.compile(r"\{([^{}\s]*,[^{}\s]*|(-?\d+)\.\.(-?\d+)(?:\.\.-?(\d+))?|([a-z])\.\.([a-z]))\}")
 #: The approximate memory overhead of one word, in bytes.
 _WORD_COST = 64
@@ -21,8 +22,8 @@ _WORD_COST = 64
 class WordExpander:
     """Expands words of the script ``text``. ``substitute`` returns the output of a command substitution."""
 
-    def __init__(self, text: bytes, values: Variables, substitute: Callable[[str], str]) -> None:
-        self._text, self._variables, self._substitute = text, values, substitute
+    def __init__(self, text: bytes, variables: Variables, substitute: Callable[[str], str]) -> None:
+        self._text, self._variables, self._substitute = text, variables, substitute
 
     def text_of(self, node: Node) -> str:
         """Return the source text of ``node``, which may belong to a function of the enclosing script."""
@@ -39,7 +40,8 @@ class WordExpander:
         in_field = False
         for piece, quoted in self._pieces(node):
             parts = piece if quoted or not splits else [word for item in piece for word in self._variables.split(item)]
-            if not quoted and splits and piece and piece[0][:1].isspace():
+            is_split = not quoted and splits and bool(piece)
+            if is_split and piece[0][:1].isspace():
                 in_field = False
             for index, part in enumerate(parts):
                 if in_field and index == 0:
@@ -47,7 +49,7 @@ class WordExpander:
                 else:
                     fields.append(part if isinstance(part, Word) else Word(part, line))
                 in_field = True
-            if not quoted and splits and piece and piece[-1][-1:].isspace():
+            if is_split and piece[-1][-1:].isspace():
                 in_field = False
         raw = self.text_of(node)
         if splits and "{" in raw and raw[:1] not in ("'", '"', "$"):
