@@ -152,7 +152,7 @@ OLD = [4.0, 4.1, 4.2, 4.3, 4.4, 4.5]
 )
 def test_comparison_detects_a_slowdown(tmp_path, new, answer):
     (comparison,) = compare(make_runs(tmp_path / "a", OLD), make_runs(tmp_path / "b", new))
-    assert comparison.answer == answer
+    assert comparison.outcome == answer
     assert answer in comparison_text([comparison])
 
 
@@ -161,21 +161,21 @@ def test_a_change_within_the_error_bound_is_not_slower(tmp_path):
         make_runs(tmp_path / "a", OLD, plus_minus=2.0),
         make_runs(tmp_path / "b", [value + 1 for value in OLD], plus_minus=2.0),
     )
-    assert comparison.p_slower < 0.05 and comparison.answer == "same"
+    assert comparison.p_slower < 0.05 and comparison.outcome == "same"
 
 
 def test_runs_that_did_not_pass_have_no_failover_time(tmp_path):
     (comparison,) = compare(
         make_runs(tmp_path / "a", OLD), make_runs(tmp_path / "b", [value + 1 for value in OLD], verdict="FAIL")
     )
-    assert (comparison.answer, comparison.failed_after, comparison.after) == ("too few", 6, None)
+    assert (comparison.outcome, comparison.failed_after, comparison.after) == ("too few", 6, None)
 
 
 def test_versions_form_separate_series_that_can_be_compared(tmp_path):
     (comparison,) = compare(
         make_runs(tmp_path / "a", OLD), make_runs(tmp_path / "b", [value + 1 for value in OLD], pacemaker="2.1.6")
     )
-    assert (comparison.answer, comparison.changed) == ("slower", ("pacemaker 2.1.5 -> 2.1.6",))
+    assert (comparison.outcome, comparison.changed) == ("slower", ("pacemaker 2.1.5 -> 2.1.6",))
     assert "pacemaker 2.1.5 -> 2.1.6" in comparison_text([comparison])
 
 
@@ -196,7 +196,7 @@ def test_a_mixture_of_versions_is_not_compared(tmp_path):
     mixed = history.load(tmp_path / "a")
     assert {len(runs) for runs in history.by_series(mixed).values()} == {6}
     (comparison,) = compare(mixed, make_runs(tmp_path / "b", OLD))
-    assert (comparison.answer, comparison.left_out, comparison.before.n, comparison.changed) == ("same", (6, 0), 6, ())
+    assert (comparison.outcome, comparison.left_out, comparison.before.n, comparison.changed) == ("same", (6, 0), 6, ())
     assert "left out, with other versions: 6 before, 0 after" in comparison_text([comparison])
 
 
@@ -206,7 +206,7 @@ def test_hosts_are_not_compared_unless_asked_for(tmp_path, capsys):
         make_runs(tmp_path / "b", [value + 1 for value in OLD], host="other"),
     )
     assert compare(local_runs, remote_runs) == []
-    assert [comparison.answer for comparison in compare(local_runs, remote_runs, any_host=True)] == ["slower"]
+    assert [comparison.outcome for comparison in compare(local_runs, remote_runs, any_host=True)] == ["slower"]
     assert main(["compare", str(tmp_path / "a"), str(tmp_path / "b")]) == 3
     assert "on the same host; across hosts: --any-host" in capsys.readouterr().err
     assert main(["compare", "--any-host", str(tmp_path / "a"), str(tmp_path / "b")]) == 1
@@ -279,11 +279,11 @@ def test_virtual_time_detects_a_millisecond_change_and_its_phase_across_hosts(tm
         return history.load(tmp_path / name)
 
     (comparison,) = compare(side("a", 0.100, "box", "virtual"), side("b", 0.103, "other", "virtual"))
-    assert comparison.answer == "slower" and [name for name, *_ in comparison.phases] == ["fence"]
+    assert comparison.outcome == "slower" and [name for name, *_ in comparison.phases] == ["fence"]
     text = comparison_text([comparison])
     assert "2.1000 (p95" in text and "; fence: 0.1000 -> 0.1030 s" in text and "virtual time" in text
     (comparison,) = compare(side("c", 0.100, "box", "uml"), side("d", 0.103, "box", "uml"))
-    assert comparison.answer == "same" and comparison.phases == ()
+    assert comparison.outcome == "same" and comparison.phases == ()
 
 
 def test_virtual_and_real_time_are_never_compared(tmp_path):

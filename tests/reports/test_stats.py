@@ -25,7 +25,7 @@ def test_bootstrap_is_seeded_and_holds_the_median():
 
 def test_distribution():
     known = distribution([1.0, 2.0, 3.0])
-    assert (known.n, known.median, known.least, known.most) == (3, 2.0, 1.0, 3.0)
+    assert (known.n, known.median, known.minimum, known.maximum) == (3, 2.0, 1.0, 3.0)
 
 
 def test_cliffs_delta():

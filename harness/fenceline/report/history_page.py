@@ -46,8 +46,8 @@ def _summary(series: Series, runs: list[Figures]) -> list[str]:
     figures = ["", "", "", ""]
     if values:
         stats = distribution(values)
-        spread = [f"{stats.low:.2f} to {stats.high:.2f}", f"{stats.p95:.2f}"] if stats.n > 1 else ["", ""]
-        figures = [f"{stats.median:.2f}", *spread, f"{stats.most:.2f}"]
+        spread = [f"{stats.median_low:.2f} to {stats.median_high:.2f}", f"{stats.p95:.2f}"] if stats.n > 1 else ["", ""]
+        figures = [f"{stats.median:.2f}", *spread, f"{stats.maximum:.2f}"]
     return [str(series), f"{sum(run.verdict == 'PASS' for run in runs)} of {len(runs)}", *figures]
 
 
@@ -59,7 +59,7 @@ def _section(series: Series, runs: list[Figures], base: Path) -> dict[str, Any]:
     if values:
         stats = distribution(values)
         summary = (
-            f"median {stats.median:.2f} s (95 % interval {stats.low:.2f} to {stats.high:.2f} s), p95 "
+            f"median {stats.median:.2f} s (95 % interval {stats.median_low:.2f} to {stats.median_high:.2f} s), p95 "
             f"{stats.p95:.2f} s, n={stats.n}"
             if stats.n > 1
             else f"{stats.median:.2f} s in the one run"
@@ -117,8 +117,8 @@ def _scatter_svg(runs: list[Figures], base: Path) -> str:
     if values:
         stats, x = distribution(values), plot_right + 55
         parts.append(
-            f'<rect x="{x - 16}" width="32" y="{y(stats.high):.1f}" '
-            f'height="{max(y(stats.low) - y(stats.high), 1):.1f}" fill="#cfe3f2" stroke="#111"/>'
+            f'<rect x="{x - 16}" width="32" y="{y(stats.median_high):.1f}" '
+            f'height="{max(y(stats.median_low) - y(stats.median_high), 1):.1f}" fill="#cfe3f2" stroke="#111"/>'
             f'<line x1="{x - 16}" x2="{x + 16}" y1="{y(stats.median):.1f}" y2="{y(stats.median):.1f}" '
             'stroke="#111" stroke-width="2"><title>median and its 95 % interval</title></line>'
         )

@@ -100,8 +100,8 @@ def failover_times(reports: Iterable[pytest.TestReport], seed: int) -> list[str]
     for title, values in repeated:
         stats = distribution(values, seed=seed)
         lines.append(
-            f"{title}: n={stats.n} median {stats.median:.2f} s (95 % interval {stats.low:.2f} to "
-            f"{stats.high:.2f}), p95 {stats.p95:.2f} s, {stats.least:.2f} to {stats.most:.2f} s"
+            f"{title}: n={stats.n} median {stats.median:.2f} s (95 % interval {stats.median_low:.2f} to "
+            f"{stats.median_high:.2f}), p95 {stats.p95:.2f} s, {stats.minimum:.2f} to {stats.maximum:.2f} s"
         )
     return lines
 

@@ -77,10 +77,10 @@ def compare(args: argparse.Namespace) -> int:
         )
         return 3
     print(comparison_text(comparisons))
-    slower = [comparison for comparison in comparisons if comparison.answer == "slower"]
+    slower = [comparison for comparison in comparisons if comparison.outcome == "slower"]
     if slower:
         log_progress(f"slower: {', '.join(comparison.series.scenario for comparison in slower)}")
-    elif all(comparison.answer == "too few" for comparison in comparisons):
+    elif all(comparison.outcome == "too few" for comparison in comparisons):
         log_progress("too few runs to compare: each side needs at least 4 that passed (pytest --repeat)")
         return 3
     return int(bool(slower))

@@ -55,7 +55,7 @@ def longest_starvation_s(events: Iterable[Event], begin_ns: int, end_ns: int) ->
     A wait is continuous over consecutive samples in which the machine waited for at least half of the period.
     """
     current_wait_s: dict[str, float] = {}
-    longest: dict[str, float] = {}
+    longest_wait_s: dict[str, float] = {}
     last_ns = begin_ns
     for event in events:
         period_s = float(event.data.get("over", 0.0)) if event.kind == "host.waited" else 0.0
@@ -70,5 +70,7 @@ def longest_starvation_s(events: Iterable[Event], begin_ns: int, end_ns: int) ->
             for node, seconds in waited.items()
             if float(seconds) >= period_s / 2
         }
-        longest.update({node: seconds for node, seconds in current_wait_s.items() if seconds > longest.get(node, 0.0)})
-    return longest
+        for node, seconds in current_wait_s.items():
+            if seconds > longest_wait_s.get(node, 0.0):
+                longest_wait_s[node] = seconds
+    return longest_wait_s

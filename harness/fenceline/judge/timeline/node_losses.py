@@ -61,16 +61,16 @@ def member_losses(history: History) -> tuple[Loss, ...]:
 def _find_losses(history: History) -> tuple[Loss, ...]:
     losses: list[tuple[Event, str]] = []
     members: dict[str, frozenset[str]] = {}
-    back: dict[int, int] = {}  # when each lost member was back, by the index of its loss in ``gone``
-    missed: dict[tuple[str, str], int] = {}  # that index, by (survivor, member that it still lacks)
+    back: dict[int, int] = {}  # when each lost member was back, by the index of its loss in ``losses``
+    open_losses: dict[tuple[str, str], int] = {}  # that index, by (survivor, member that it still lacks)
     for event in history.events_of("quorum"):
         current = frozenset(event.data.get("members") or ())
         for node in sorted(current):
-            if (index := missed.pop((node_of(event), node), None)) is not None:
+            if (index := open_losses.pop((node_of(event), node), None)) is not None:
                 back[index] = event.t_ns
         # A node that has itself left is reported by the others.
         for lost in sorted(members.get(node_of(event), frozenset()) - current if event.node in current else ()):
-            missed[node_of(event), lost] = len(losses)
+            open_losses[node_of(event), lost] = len(losses)
             losses.append((event, lost))
         members[node_of(event)] = current
     confirmations = {lost: _stop_confirmations(history, lost) for lost in {lost for _, lost in losses}}

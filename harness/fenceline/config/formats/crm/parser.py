@@ -107,7 +107,7 @@ class _Parser:
             raise FencelineError(f"{self._source.at(line)}: {error}") from error
         if not words:
             return
-        self._tag = "template" if words[0] == "rsc_template" else words[0]
+        self._keyword = "template" if words[0] == "rsc_template" else words[0]
         read = self._statements.get(words[0])
         if read is None:
             self._notes.note(self._source.at(line), f"{' '.join(words[:2])}: not expressed")
@@ -127,7 +127,7 @@ class _Parser:
         self.builder.section(section).children.append(element)
 
     def _error(self, line: int, problem: str) -> FencelineError:
-        return FencelineError(f"{self._source.at(line)}: {self._tag}: {problem}")
+        return FencelineError(f"{self._source.at(line)}: {self._keyword}: {problem}")
 
     def _node(self, words: list[str], line: int) -> None:
         names = [word for word in words if not word.startswith("$id=")]
@@ -153,9 +153,9 @@ class _Parser:
         name, agent, *rest = words
         resources = self.builder.section("resources")
         if agent.startswith("@"):
-            element = add_element(resources, self._tag, line, id=name, template=agent[1:])
+            element = add_element(resources, self._keyword, line, id=name, template=agent[1:])
         else:
-            element = add_agent(resources, self._tag, name, agent, line)
+            element = add_agent(resources, self._keyword, name, agent, line)
         parse_clauses(element, rest, line)
 
     def _group(self, words: list[str], line: int) -> None:
@@ -168,7 +168,7 @@ class _Parser:
     def _clone(self, words: list[str], line: int) -> None:
         if len(words) < 2:
             raise self._error(line, "it needs a name and a resource")
-        tag = "clone" if self._tag == "clone" else "master"
+        tag = "clone" if self._keyword == "clone" else "master"
         clone = self._wrap(words[1:2], tag, words[0], line)
         parse_clauses(clone, words[2:], line)
 
@@ -263,7 +263,7 @@ class _Parser:
         if len(positional) == 3:
             self._set_reference(element, "rsc", "rsc-role", positional[2])
         else:
-            self._sets(element, positional[2:], "role", line)
+            self._add_sets(element, positional[2:], "role", line)
         element.attributes.update(split_pairs(word for word in words if "=" in word))
 
     def _tag_statement(self, words: list[str], line: int) -> None:
@@ -321,7 +321,7 @@ class _Parser:
             "property": ("crm_config", "cluster_property_set"),
             "rsc_defaults": ("rsc_defaults", "meta_attributes"),
             "op_defaults": ("op_defaults", "meta_attributes"),
-        }[self._tag]
+        }[self._keyword]
         assignments = [word for word in words if not word.startswith("$id=") and not word.endswith(":")]
         if "rule" in assignments:
             parse_value_set(self.builder.section(section), tag, words, line)
@@ -348,7 +348,7 @@ class _Parser:
         if resource.startswith("/"):
             element.attributes["rsc-pattern"] = element.attributes.pop("rsc").strip("/")
         if names:
-            self._set(element, names, "role", line)
+            self._add_set(element, names, "role", line)
         if rest and rest[0] == "rule":
             while "rule" in rest:
                 cut = rest.index("rule", 1) if "rule" in rest[1:] else len(rest)
@@ -377,7 +377,7 @@ class _Parser:
             for word, resource in zip(("rsc", "with-rsc"), resources, strict=True):
                 self._set_reference(element, word, f"{word}-role", resource)
         else:
-            self._sets(element, resources, "role", line)
+            self._add_sets(element, resources, "role", line)
 
     def _order(self, words: list[str], line: int) -> None:
         score, resources, settings = self._split_constraint(words, line)
@@ -389,7 +389,7 @@ class _Parser:
             for word, resource in zip(("first", "then"), resources, strict=True):
                 self._set_reference(element, word, f"{word}-action", resource)
         else:
-            self._sets(element, resources, "action", line)
+            self._add_sets(element, resources, "action", line)
 
     def _split_constraint(self, words: list[str], line: int) -> tuple[str, list[str], dict[str, str]]:
         """Return (score or kind, resources and brackets, settings) of a colocation or order constraint."""
@@ -400,7 +400,7 @@ class _Parser:
         if rest and rest[0].endswith(":"):
             # This word is a kind in an order constraint, and otherwise a score.
             score = (
-                rest[0][:-1] if self._tag == "order" and rest[0][:-1].lower() in _ORDER_KINDS else cib_score(rest[0])
+                rest[0][:-1] if self._keyword == "order" and rest[0][:-1].lower() in _ORDER_KINDS else cib_score(rest[0])
             )
             rest = rest[1:]
         if len(rest) < 2:
@@ -413,7 +413,7 @@ class _Parser:
         if qualifier:
             element.attributes[qualifier_key] = qualifier
 
-    def _sets(self, parent: Element, resources: list[str], qualifier_key: str, line: int) -> None:
+    def _add_sets(self, parent: Element, resources: list[str], qualifier_key: str, line: int) -> None:
         """Add resource sets. ``( )`` makes a set unordered, and ``[ ]`` requires only one of its resources."""
         names: list[str] = []
         set_options: dict[str, str] = {}
@@ -422,7 +422,7 @@ class _Parser:
         for word in (*tokens, ""):
             if word in ("(", ")", "[", "]", ""):
                 if names:
-                    block = self._set(parent, names, qualifier_key, line)
+                    block = self._add_set(parent, names, qualifier_key, line)
                     if brackets in ("(", "["):
                         block.attributes["sequential"] = "false"
                     if brackets == "[":
@@ -434,12 +434,12 @@ class _Parser:
             else:
                 qualifier = word.partition(":")[2]
                 if names and qualifier != names[-1].partition(":")[2] and brackets not in ("(", "["):
-                    self._set(parent, names, qualifier_key, line)
+                    self._add_set(parent, names, qualifier_key, line)
                     names = []
                 names.append(word)
 
     @staticmethod
-    def _set(parent: Element, names: list[str], qualifier_key: str, line: int) -> Element:
+    def _add_set(parent: Element, names: list[str], qualifier_key: str, line: int) -> Element:
         block = add_element(parent, "resource_set", line, **{qualifier_key: names[-1].partition(":")[2]})
         for name in names:
             add_element(block, "resource_ref", line, id=name.partition(":")[0])

@@ -98,21 +98,21 @@ class _Parser:
             self._section, self._last = section, None
             self._parents.clear()
         if section in ("Resources", "Stonith Devices"):
-            return self.resource(line, indent, text)
+            return self._parse_resource(line, indent, text)
         if section in _SETS:
-            return self.setting(line, text, *_SETS[section])
+            return self._parse_setting(line, text, *_SETS[section])
         if section == "Fencing Levels":
-            return self.level(line, text)
+            return self._parse_level(line, text)
         if section == "Location Constraints":
-            return self.location(line, indent, text)
+            return self._parse_location(line, indent, text)
         if section in _CONSTRAINT_SECTIONS:
-            return self.relation(line, text, _CONSTRAINT_SECTIONS[section])
+            return self._parse_constraint(line, text, _CONSTRAINT_SECTIONS[section])
         if section == "Quorum":
-            return self.quorum_setting(line, indent, text)
+            return self._parse_quorum_setting(line, indent, text)
         if section == "Node Attributes":
-            return self.node(line, text)
+            return self._parse_node(line, text)
         if section == "Tags":
-            return self.tag(line, indent, text)
+            return self._parse_tag(line, indent, text)
         if section == "Alerts" and (alert := _ALERT.match(text)):
             add_element(self.builder.section("alerts"), "alert", line, id=alert[1], path=alert[2])
             return True
@@ -121,7 +121,7 @@ class _Parser:
             add_element(nodes, "node", line, id=str(len(nodes.children) + 1), uname=name)
         return section in _IGNORED_SECTIONS
 
-    def resource(self, line: int, indent: int, text: str) -> bool:
+    def _parse_resource(self, line: int, indent: int, text: str) -> bool:
         """Parse a line of the resources or the fence devices."""
         if declaration := (outer := _CONTAINER.match(text)) or _PRIMITIVE.match(text):
             self._parents = [entry for entry in self._parents if entry[0] < indent]
@@ -155,7 +155,7 @@ class _Parser:
             add_pairs(owner, _SET_TAGS[self._subsection], split_pairs(word for word in words if "=" in word), line)
         return bool(self._subsection)
 
-    def location(self, line: int, indent: int, text: str) -> bool:
+    def _parse_location(self, line: int, indent: int, text: str) -> bool:
         """Parse a line of the location constraints."""
         head, _, rest = _ID.sub("", text).partition(":")
         rest = rest.strip()
@@ -200,7 +200,7 @@ class _Parser:
         )
         return True
 
-    def relation(self, line: int, text: str, tag: str) -> bool:
+    def _parse_constraint(self, line: int, text: str, tag: str) -> bool:
         """Parse a line of an order, colocation or ticket constraint.
 
         After 0.11.4, pcs prints the options on a separate line.
@@ -216,12 +216,12 @@ class _Parser:
             for name in re.findall(r"'([^']+)'", text):
                 add_element(self._last, "resource_ref", line, id=name)
         elif words[:1] == ["set"]:
-            self._sets(line, text, words, tag)
+            self._parse_sets(line, text, words, tag)
         elif text != "Resource Sets:":
-            return self._pair(line, text, words, tag)
+            return self._parse_pair(line, text, words, tag)
         return True
 
-    def _sets(self, line: int, text: str, words: list[str], tag: str) -> None:
+    def _parse_sets(self, line: int, text: str, words: list[str], tag: str) -> None:
         """Parse ``set A B sequential=false set C setoptions kind=Mandatory``, as printed up to pcs 0.11.4."""
         constraint = block = self.builder.constraint(tag, (_IN_BRACKETS.findall(text) or [("", "")])[-1][1], line)
         for word in words:
@@ -232,7 +232,7 @@ class _Parser:
             else:
                 add_element(block, "resource_ref", line, id=word)
 
-    def _pair(self, line: int, text: str, words: list[str], tag: str) -> bool:
+    def _parse_pair(self, line: int, text: str, words: list[str], tag: str) -> bool:
         """Parse a constraint between two resources, or between a resource and a ticket."""
         match = {"rsc_order": _ORDER, "rsc_colocation": _COLOCATION, "rsc_ticket": _TICKET}[tag].match(text)
         if match is not None:
@@ -258,7 +258,7 @@ class _Parser:
             self._last.attributes.setdefault("score", "INFINITY")
         return True
 
-    def quorum_setting(self, line: int, indent: int, text: str) -> bool:
+    def _parse_quorum_setting(self, line: int, indent: int, text: str) -> bool:
         """Parse a line of the quorum section."""
         self._quorum_blocks = [entry for entry in self._quorum_blocks if entry[0] < indent]
         block = self._quorum_blocks[-1][1] if self._quorum_blocks else self.quorum
@@ -274,7 +274,7 @@ class _Parser:
             block.children.append(Directive((name, value), line))
         return True
 
-    def tag(self, line: int, indent: int, text: str) -> bool:
+    def _parse_tag(self, line: int, indent: int, text: str) -> bool:
         """Parse a tag, or one of its members."""
         if text.startswith("No "):  # No tags defined
             return False
@@ -285,7 +285,7 @@ class _Parser:
             self._parents.append((indent, add_element(self.builder.section("tags"), "tag", line, id=text)))
         return True
 
-    def node(self, line: int, text: str) -> bool:
+    def _parse_node(self, line: int, text: str) -> bool:
         """Parse ``NODE: standby=on rack=7``."""
         name, _, attributes = text.partition(":")
         node = next(
@@ -306,7 +306,7 @@ class _Parser:
             constraint.attributes["symmetrical"] = "false"
         return constraint
 
-    def level(self, line: int, text: str) -> bool:
+    def _parse_level(self, line: int, text: str) -> bool:
         """Parse a fencing level, or the line that names its target."""
         if match := re.match(r"(?:Target|Node)(?: \(node\))?: (\S+)$", text):
             self._subject = match[1]
@@ -323,7 +323,7 @@ class _Parser:
             )
         return match is not None
 
-    def setting(self, line: int, text: str, section: str, tag: str) -> bool:
+    def _parse_setting(self, line: int, text: str, section: str, tag: str) -> bool:
         """Parse a cluster property or a default."""
         text = _WITH_ID.sub("", text).rstrip()  # printed with `--full`
         name, sign, value = text.partition("=") if "=" in text else text.partition(": ")
