@@ -53,7 +53,7 @@ def test_every_machine_has_its_interfaces_seed_and_disks(plan):
 def test_every_plug_in_contributes_to_the_seed(plan):
     spec = next(plan.plan.specs())
     with (
-        tarfile.open(spec.seed) as archive,
+        tarfile.open(spec.seed_disk) as archive,
         tarfile.open(fileobj=archive.extractfile("etc/fenceline/first.tar")) as first,
     ):
         names = {*archive.getnames(), *first.getnames()}

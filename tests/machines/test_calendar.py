@@ -152,7 +152,7 @@ def test_a_machine_runs_at_its_requested_time_and_gets_its_limit(calendar):
 
 
 def test_a_busy_machine_runs_ahead_and_is_interrupted_at_its_own_time(calendar):
-    calendar.stretch = 1000
+    calendar.busy_slice = 1000
     seen = []
 
     class Busy(Kernel):
@@ -192,7 +192,7 @@ def test_a_machine_that_joins_late_uses_its_own_clock_in_messages(calendar):
 def test_a_request_message_is_in_the_machines_own_time(calendar):
     calendar.run_until(500)
     _, machine = begin(calendar, 1)
-    machine._message(REQUEST, 1, 30)
+    machine._handle_message(REQUEST, 1, 30)
     assert machine.requested_time() == 530
 
 
@@ -274,7 +274,7 @@ def test_a_machine_that_never_connects_is_named(calendar):
 def test_an_unknown_message_is_an_error(calendar):
     _, machine = begin(calendar, 1)
     with pytest.raises(subject.MachineError, match="machine node-1 sent the calendar a message .*op 77"):
-        machine._message(77, 1, 0)
+        machine._handle_message(77, 1, 0)
 
 
 def trace(path, slow, wakeup=170):

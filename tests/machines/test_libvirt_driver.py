@@ -145,7 +145,7 @@ def test_reset_is_a_power_cut_and_a_start(rig, machine):
 
 def test_a_machine_that_ends_by_itself_has_crashed(rig, machine):
     machine.start()
-    machine.run.domain.destroy()
+    machine.boot.domain.destroy()
     eventually(lambda: machine.power() is Power.OFF)
     assert rig.events[-1][1:2] + rig.events[-1][3:] == ("power.off", {"why": "crash"})
     machine.start()  # its name is free again
@@ -155,7 +155,7 @@ def test_a_machine_that_was_shut_down_from_inside_has_not_crashed(rig, machine):
     machine.start()
     with machine.spec.console.open("a") as console:
         console.write("reboot: Power down\n")
-    machine.run.domain.destroy()
+    machine.boot.domain.destroy()
     eventually(lambda: machine.power() is Power.OFF)
     assert rig.events[-1][1:2] + rig.events[-1][3:] == ("power.off", {"why": "poweroff"})
 
@@ -176,7 +176,7 @@ def test_a_guest_that_resets_itself_is_seen_and_starts_again(rig, machine, words
     with machine.spec.console.open("a") as console:
         console.write(f"{words}\n")
     # The test driver has no such event, so send the one that libvirt sends for QEMU.
-    rig.callbacks[libvirt.VIR_DOMAIN_EVENT_ID_REBOOT](None, machine.run.domain, None)
+    rig.callbacks[libvirt.VIR_DOMAIN_EVENT_ID_REBOOT](None, machine.boot.domain, None)
     eventually(lambda: len(rig.events) == 3)
     assert [(event[1], event[3]) for event in rig.events] == [
         ("power.on", {}),
@@ -190,7 +190,7 @@ def test_a_guest_that_resets_itself_is_seen_and_starts_again(rig, machine, words
 
 def test_a_reset_of_a_machine_that_is_already_off_is_ignored(rig, machine):
     machine.start()
-    run = machine.run
+    run = machine.boot
     machine.power_off("fence")
     machine.handle_reset(run)
     assert kinds(rig) == ["power.on", "power.off"] and machine.power() is Power.OFF
@@ -200,7 +200,7 @@ def test_an_exited_qemu_is_reaped_without_the_hosts_init(machine):
     """libvirt keeps the domain name until then. Regression: a fenced node did not start for two minutes."""
     machine.start()
     child = os.posix_spawn("/bin/true", ["true"], {})
-    machine._watch(libvirt_run.Boot(machine.run.domain, machine.run.console), child)
+    machine._watch(libvirt_run.Boot(machine.boot.domain, machine.boot.console), child)
     with pytest.raises(ProcessLookupError):
         os.kill(child, 0)
 

@@ -44,7 +44,7 @@ def arp(sender: str, target: str) -> bytes:
 
 
 TOTEM = Packets("udp", ((5404, 5408),))
-ANSWERS = Packets("tcp", ((2049, 2049),), sender=True)
+ANSWERS = Packets("tcp", ((2049, 2049),), by_source_port=True)
 TWO = Packets("tcp", ((80, 80), (7788, 7799)))
 
 
@@ -83,7 +83,7 @@ def test_filters_match_packets_by_kind(packets, nft, matching, others):
 
 
 def test_filters_match_packets_by_length():
-    big = Packets(above=1000)
+    big = Packets(longer_than=1000)
     assert big.nft == "meta length > 1000"
     assert big.matches(bytes(60), 1001) and not big.matches(bytes(60), 1000)
 

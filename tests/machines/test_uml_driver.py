@@ -136,7 +136,7 @@ def test_the_compiled_kernel_is_booted_if_selected_and_recorded_in_the_run(machi
     assert machine.command(7)[0] == "/cache/linux"
     assert versions_in(rig.image, "uml") == {"image": "k", "kernel": "7.2.13-1 abc"}
     for driver, is_own in ((UmlDriver(rig.context), True), (rig.driver, False)):
-        driver.seed(seed := SeedDisk())
+        driver.configure_guest(seed := SeedDisk())
         assert ("/usr/local/sbin/modprobe" in seed.files) is (driver.boot_time > 0) is is_own
 
 

@@ -200,5 +200,5 @@ class MachinePlan:
         if self.images[node].boots_itself:
             add_user_image_files(topology, node, seed)
         add_rc_local(seed, settings.rc_local)
-        self.driver.seed(seed)
+        self.driver.configure_guest(seed)
         return seed

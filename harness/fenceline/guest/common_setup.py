@@ -51,7 +51,7 @@ def create_seed_disk(
     """Return the seed disk of ``node``, before storage and cluster software add their files.
 
     Args:
-        key: The SSH key with which the harness logs in as root.
+        login_key: The SSH key with which the harness logs in as root.
         host_key: The node's SSH host key.
         extra_agent_settings: Merged into the guest agent's configuration.
     """

@@ -249,10 +249,11 @@ class Sandbox:
         last_step = ["unshare", "--user"]
         if not _can_change_user():
             return last_step
-        copies = [
+        open_to_all = stat.S_IROTH | stat.S_IWOTH
+        device_copies = [
             argument
             for device in self.devices
-            if device.stat().st_mode & 0o006 != 0o006
+            if device.stat().st_mode & open_to_all != open_to_all
             for argument in _copy_of_device(device)
         ]
         # CAP_SYS_ADMIN lasts until the last step, for hosts that deny user namespaces to ordinary users.

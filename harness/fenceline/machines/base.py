@@ -31,7 +31,11 @@ class Cable:
 
 
 class MachineBase:
-    """doc"""
+    """Base class for implementations of ``protocol.Machine``, which documents the public methods.
+
+    A driver implements the hooks that start, power off, suspend and continue a machine. Each hook is called with the
+    lock held, and only in a state in which it applies.
+    """
 
     def __init__(self, spec: MachineSpec, context: DriverContext) -> None:
         self.spec, self.context = spec, context

@@ -42,7 +42,7 @@ class DriverKind(Protocol):
     name: str
     title: str
     has_bridges: bool
-    has_own_time: bool
+    uses_virtual_time: bool
     panic_program: str
 
     def preference(self, uri: str | None) -> int:

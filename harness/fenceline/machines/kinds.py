@@ -28,7 +28,7 @@ class RealTimeKind:
     """Base class for kinds whose machines run on the host's clock and connect to bridges."""
 
     has_bridges = True
-    has_own_time = False
+    uses_virtual_time = False
 
     def clock(self, seed: int) -> Clock:
         """Return the host's clock."""

@@ -55,7 +55,7 @@ class MachineSpec:
     name: str
     memory: int
     nics: tuple[Nic, ...]
-    seed: Path
+    seed_disk: Path
     folder: Path
     console: Path
     disks: tuple[Path, ...] = ()
@@ -191,7 +191,7 @@ class Driver(Protocol):
     slowdown: float
     boot_time: float
 
-    def seed(self, seed: SeedDisk) -> None:
+    def configure_guest(self, seed: SeedDisk) -> None:
         """Add the files and boot commands that this driver's machines need to a node's seed disk."""
 
     def session(self, node: str) -> Session | None:

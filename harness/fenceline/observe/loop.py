@@ -41,7 +41,7 @@ class Timer:
 
 
 class ObserverLoop:
-    """A thread that runs the observers' callbacks. It starts at once, inside the cluster's networks ``fabric`` if given.
+    """A thread that runs the observers' callbacks. It starts at once, in the cluster's networks (``fabric``) if given.
 
     Sockets that callbacks create are then in those networks. Callbacks run one after the other and must not block. An
     exception becomes a ``broken`` event, once per message, and the loop continues. A timer that is more than

@@ -48,13 +48,13 @@ class PausedCluster:
             Timeout: If the command takes more than ``timeout_s`` of virtual time.
         """
         machine = self.machine(name)
-        if not machine.line.is_ready:
+        if not machine.command_channel.is_ready:
             raise MachineError(f"{name} is not ready for commands at this moment: it is booting, or hangs")
         start_ns = self._calendar.now
         # Make sure that the loop below always has a next step.
         self._calendar.after(round(timeout_s * 1e9), lambda: None)
         with self._running_only(name):
-            pending = machine.line.begin(command, text)
+            pending = machine.command_channel.begin(command, text)
             deadline_ns = start_ns + timeout_s * 1e9
             while pending.answer is None and not pending.lost and self._calendar.now < deadline_ns:
                 self._calendar.step()

@@ -60,7 +60,7 @@ class Simulation:
     ) -> None:
         folder.mkdir()
         self.calendar = Calendar(folder / "clock", EPOCH)
-        self.calendar.lookahead, self.calendar.stretch = LATENCY - 1, BUSY_SLICE_NS
+        self.calendar.lookahead, self.calendar.busy_slice = LATENCY - 1, BUSY_SLICE_NS
         if cpus is not None:
             self.calendar.side_by_side(BUSY_SLICE_NS, cpus)
         self.output: list[tuple[int, str]] = []

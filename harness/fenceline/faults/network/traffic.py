@@ -135,7 +135,7 @@ PACKET_FILTERS = {
     "nfs": Packets("tcp", ((2049, 2049),)),
     "ipmi": Packets("udp", ((623, 623),)),
     # match the replies, because the harness's clients are not machines
-    "http": Packets("tcp", ((80, 80),), sender=True),
+    "http": Packets("tcp", ((80, 80),), by_source_port=True),
     "drbd": Packets("tcp", ((7788, 7799),)),
     "vrrp": Packets("vrrp"),
     "heartbeat": Packets("udp", ((694, 694),)),
@@ -241,7 +241,7 @@ class PacketSizeDrop(BridgeRule, OnCluster):
         if self.network not in cluster.topology.networks:
             raise FaultError(f"no network {self.network!r}; there are {', '.join(cluster.topology.networks)}")
         interfaces = [(node, self.network) for node in cluster.topology.nodes_in(self.network)]
-        cluster.fabric.drop_packets(self._table, [Drop(Packets(above=self.size), interfaces)])
+        cluster.fabric.drop_packets(self._table, [Drop(Packets(longer_than=self.size), interfaces)])
 
     def _pings(self, cluster: ClusterHandle) -> tuple[str, int, int]:
         """Send small and large pings. Return a description, and the number of replies to each size."""

@@ -161,7 +161,7 @@ class NfsHang(BridgeRule, _ServerFault):
             self._table,
             [
                 Drop(
-                    Packets("tcp", ports, sender=True),
+                    Packets("tcp", ports, by_source_port=True),
                     [(server, network) for network in cluster.topology.networks_of(server)],
                 ),
                 Drop(Packets("tcp", ports)),

@@ -139,7 +139,7 @@ def _add_cpu(domain: ET.Element, hypervisor: Hypervisor) -> None:
 
 
 def _add_disks(devices: ET.Element, spec: MachineSpec, settings: DomainSettings) -> None:
-    paths = [(settings.overlay, "qcow2", False), (spec.seed, "raw", True)]
+    paths = [(settings.overlay, "qcow2", False), (spec.seed_disk, "raw", True)]
     paths += [(path, "raw", False) for path in spec.disks]
     for number, (path, disk_format, readonly) in enumerate(paths):
         disk = ET.SubElement(devices, "disk", type="file", device="disk")

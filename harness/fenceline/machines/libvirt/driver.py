@@ -97,7 +97,7 @@ class LibvirtDriver:
             return "test"
         return "kvm" if kvm_usable(context.image)[0] else "qemu"
 
-    def seed(self, seed: SeedDisk) -> None:
+    def configure_guest(self, seed: SeedDisk) -> None:
         """Do nothing: libvirt machines need no additions to their seed disk."""
 
     def session(self, node: str) -> None:
@@ -115,7 +115,7 @@ class LibvirtDriver:
         """Queue a stop or crash. This runs in libvirt's event thread, so it must not take locks or call libvirt."""
         stamp_ns = self._clock.now_ns()
         machine = self._by_uuid.get(domain.UUIDString())
-        boot = machine.last if machine else None
+        boot = machine.last_boot if machine else None
         if machine is None or boot is None:
             return
         if event == libvirt.VIR_DOMAIN_EVENT_STOPPED:
@@ -128,7 +128,7 @@ class LibvirtDriver:
     def _on_reboot(self, _connection: libvirt.virConnect, domain: libvirt.virDomain, _opaque: object) -> None:
         """Handle a guest's own reset. The restart gets a new thread, so that other machines' events are not delayed."""
         machine = self._by_uuid.get(domain.UUIDString())
-        if machine is not None and (boot := machine.last) is not None:
+        if machine is not None and (boot := machine.last_boot) is not None:
             threading.Thread(
                 target=machine.handle_reset, args=(boot,), name=f"reset-{machine.name}", daemon=True
             ).start()

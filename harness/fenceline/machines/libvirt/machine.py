@@ -49,8 +49,8 @@ class LibvirtMachine(MachineBase):
     def __init__(self, spec: MachineSpec, host: HypervisorConnection) -> None:
         super().__init__(spec, host.context)
         self.host = host
-        self.run: Boot | None = None  # None while the machine is off
-        self.last: Boot | None = None  # the current boot, or the previous one while libvirt may still know it
+        self.boot: Boot | None = None  # None while the machine is off
+        self.last_boot: Boot | None = None  # the current boot, or the previous one while libvirt may still know it
         self._agent_read_fd: int | None = None
         self._agent_write_fd: int | None = None
         self._unplugged: set[str] = set()
@@ -95,7 +95,7 @@ class LibvirtMachine(MachineBase):
         )
         return replace(
             system,
-            writable=[self.overlay, self.spec.seed, *self.spec.disks],
+            writable=[self.overlay, self.spec.seed_disk, *self.spec.disks],
             devices=[DEVICE] if self.host.kind == "kvm" else [],
         )
 
@@ -159,7 +159,7 @@ class LibvirtMachine(MachineBase):
             for entry in entries:
                 journal.done(entry)
             raise
-        self.run = self.last = boot
+        self.boot = self.last_boot = boot
         if host.daemon is not None:
             launcher = host.daemon.qemu_pid(self.domain_name)
             boot.pid = program_pid(launcher)
@@ -195,19 +195,19 @@ class LibvirtMachine(MachineBase):
             with machine_errors(message, lambda: daemon.qemu_log(self.domain_name) if daemon else ""):
                 yield
         except BaseException:
-            if self.run is not None:
+            if self.boot is not None:
                 self._cut_power()
                 self._clean_up_boot()
             raise
 
     def _has_power(self) -> bool:
-        return self.run is not None
+        return self.boot is not None
 
     @property
     def _current_boot(self) -> Boot:
         """The boot of a machine that is known to be powered on."""
-        assert self.run is not None
-        return self.run
+        assert self.boot is not None
+        return self.boot
 
     def _cut_power(self) -> int:
         boot = self._current_boot
@@ -228,20 +228,20 @@ class LibvirtMachine(MachineBase):
 
     def _wait_for_previous_domain(self) -> None:
         """Wait until libvirt has noticed the end of the previous boot, which frees the domain's name."""
-        last = self.last
+        last = self.last_boot
         if last is not None and not last.gone.wait(STOP_TIMEOUT_S):
             try:
                 last.domain.destroy()
             except libvirt.libvirtError as error:
                 if error.get_error_code() != libvirt.VIR_ERR_NO_DOMAIN:
                     raise MachineError(f"libvirt does not notice that {self.name} is off: {error}") from error
-        self.last = None
+        self.last_boot = None
 
     def _clean_up_boot(self) -> None:
         boot = self._current_boot
         while boot.entries:  # the journaled resources ended with the process
             self.context.journal.done(boot.entries.pop())
-        self.run = None
+        self.boot = None
         if self._agent_write_fd is not None:  # now the reader sees end of file
             os.close(self._agent_write_fd)
             self._agent_write_fd = None
@@ -280,7 +280,7 @@ class LibvirtMachine(MachineBase):
             self._record_power_off("panic", self._cut_power())
 
     def processes(self) -> tuple[int, ...]:
-        boot = self.run
+        boot = self.boot
         return () if boot is None or boot.pid is None else (boot.pid,)
 
     def agent_stream(self) -> AgentStream | None:
@@ -290,9 +290,9 @@ class LibvirtMachine(MachineBase):
 
     def set_plugged(self, network: str, plugged: bool) -> None:
         with self.lock:
-            if self.run is not None and self.host.kind != "test":
+            if self.boot is not None and self.host.kind != "test":
                 with machine_errors(f"{self.name}: can't change the link state in {network}"):
-                    self.run.domain.updateDeviceFlags(
+                    self.boot.domain.updateDeviceFlags(
                         interface_xml(self._nic(network), plugged), libvirt.VIR_DOMAIN_AFFECT_LIVE
                     )
             (self._unplugged.discard if plugged else self._unplugged.add)(network)
@@ -302,9 +302,9 @@ class LibvirtMachine(MachineBase):
         """Return whether both libvirt and the fabric report the cable as connected."""
         with self.lock:
             is_card_plugged: bool | None = True
-            if self.run is not None:
+            if self.boot is not None:
                 with machine_errors(f"{self.name}'s cards can't be read"):
-                    is_card_plugged = is_plugged(self.run.domain.XMLDesc(), self._nic(network).mac)
+                    is_card_plugged = is_plugged(self.boot.domain.XMLDesc(), self._nic(network).mac)
             return is_card_plugged is not False and super().is_plugged(network)
 
     def _nic(self, network: str) -> Nic:
@@ -315,7 +315,7 @@ class LibvirtMachine(MachineBase):
     def handle_stop(self, boot: Boot, why: str, stamp_ns: int) -> None:
         """Record that ``boot`` stopped or panicked at ``stamp_ns``. Do nothing if the harness stopped it."""
         with self.lock:
-            if self.run is not boot:
+            if self.boot is not boot:
                 return
             if why == "panic":  # its CPUs may still spin
                 stamp_ns = self._cut_power()
@@ -328,7 +328,7 @@ class LibvirtMachine(MachineBase):
         agent stream.
         """
         with self.lock:
-            if self.run is not boot:
+            if self.boot is not boot:
                 return
             why = shutdown_reason(boot.console, "sysrq")
             self._record_power_off(why, self._cut_power())

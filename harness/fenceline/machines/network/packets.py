@@ -34,10 +34,10 @@ class Packets:
 
     protocol: str = ""
     ports: tuple[tuple[int, int], ...] = ()
-    sender: bool = False
+    by_source_port: bool = False
     to: str = ""
     announces: str = ""
-    above: int = 0
+    longer_than: int = 0
 
     @property
     def nft(self) -> str:
@@ -56,9 +56,9 @@ class Packets:
         if self.ports:
             ports = [str(first) if first == last else f"{first}-{last}" for first, last in self.ports]
             port_set = ports[0] if len(ports) == 1 else "{ " + ", ".join(ports) + " }"
-            terms.append(f"{self.protocol} {'sport' if self.sender else 'dport'} {port_set}")
-        if self.above:
-            terms.append(f"meta length > {self.above}")
+            terms.append(f"{self.protocol} {'sport' if self.by_source_port else 'dport'} {port_set}")
+        if self.longer_than:
+            terms.append(f"meta length > {self.longer_than}")
         return " ".join(terms)
 
     def matches(self, frame: bytes, length: int) -> bool:
@@ -66,7 +66,7 @@ class Packets:
 
         ``length`` is the length of its packet, or with segmentation offload that of the longest segment.
         """
-        if self.above and length <= self.above:
+        if self.longer_than and length <= self.longer_than:
             return False
         if self.protocol == "arp":
             if frame[layout.ETHERTYPE] != layout.ARP:
@@ -87,7 +87,7 @@ class Packets:
             return False
         if not self.ports:
             return True
-        start = payload_offset if self.sender else payload_offset + 2
+        start = payload_offset if self.by_source_port else payload_offset + 2
         port = int.from_bytes(frame[start : start + 2], "big")
         return is_first_fragment and any(first <= port <= last for first, last in self.ports)
 

@@ -48,7 +48,7 @@ class UmlMachine(MachineBase):
     def command(self, agent_pipe: int) -> list[str]:
         """Return the kernel's command line. ``agent_pipe`` is the file descriptor for the agent's serial line."""
         spec, image = self.spec, self.image
-        disks = [f"ubd0={self._cow_file},{image.rootfs}", f"ubd1r={spec.seed}"]
+        disks = [f"ubd0={self._cow_file},{image.rootfs}", f"ubd1r={spec.seed_disk}"]
         disks += [f"ubd{number}={path}" for number, path in enumerate(spec.disks, start=2)]
         cards = [
             f"vec{number}:transport=tap,ifname={nic.tap},mac={nic.mac},depth=64,gro=1"
@@ -82,7 +82,7 @@ class UmlMachine(MachineBase):
         spec = self.spec
         return Sandbox(
             cached=[self.image.rootfs],
-            writable=[spec.folder, spec.seed, *spec.disks],
+            writable=[spec.folder, spec.seed_disk, *spec.disks],
             devices=[Path("/dev/net/tun")],
             shares_network=True,
             workdir=spec.folder,
@@ -224,7 +224,7 @@ class UmlDriver:
         # The compiled kernel boots in a second. A node would be back before a slow fencing device reports it as off.
         self.boot_time = 3.0 if self._uses_compiled_kernel else 0.0
 
-    def seed(self, seed: SeedDisk) -> None:
+    def configure_guest(self, seed: SeedDisk) -> None:
         """Prepare the guest for the kernel from ``fenceline kernel build``, if selected. Debian's kernel needs nothing.
         """
         if self._uses_compiled_kernel:

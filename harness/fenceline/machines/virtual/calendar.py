@@ -79,7 +79,7 @@ class Calendar:
         traffic: A checksum of all data passed to ``record_traffic``.
     """
 
-    lookahead = stretch = 0
+    lookahead = busy_slice = 0
 
     def __init__(
         self, path: Path | None = None, epoch: int = 0, turn_limit_s: float = TURN_LIMIT_S, seed: int = 0
@@ -366,7 +366,7 @@ class Calendar:
 
     def _turn(self, machine: TimeTravelClient, when: int, free_until: int, release: Job) -> None:
         """Start the turn of ``machine`` at ``when`` by calling ``release``, and serve it until it waits."""
-        machine.begin_turn(when, free_until, self._now + self.stretch)
+        machine.begin_turn(when, free_until, self._now + self.busy_slice)
         self._serving.machine = machine
         try:
             release()

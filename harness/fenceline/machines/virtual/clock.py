@@ -116,7 +116,7 @@ class VirtualClock:
         self._random_calls: Counter[str] = Counter()
         self._make_poller = make_poller
         self.calendar = Calendar(epoch=epoch, seed=seed)
-        self.calendar.lookahead, self.calendar.stretch = LATENCY - 1, BUSY_SLICE_NS
+        self.calendar.lookahead, self.calendar.busy_slice = LATENCY - 1, BUSY_SLICE_NS
         self._end_ns: int | None = None  # the time at which the calendar was closed
         self._ready: deque[_Waiter] = deque()
         self._local = threading.local()

@@ -51,14 +51,14 @@ class VirtualMachine(MachineBase):
         self._skew_s = kernel_seed(random_seed, spec.name, 0) / 2**64 * _MAX_SKEW_S
         super().__init__(replace(spec, boot_time=spec.boot_time + self._skew_s) if spec.boot_time else spec, context)
         self._clock = cast(VirtualClock, context.clock)
-        self._seed, self._boot_count = random_seed, 0
+        self._random_seed, self._boot_count = random_seed, 0
         self._is_panicking = False
         self._survival_probability = 0.0  # of cached sectors at the next power cut
         self._entry: int | None = None  # its entry in the undo journal
         self._console_tail: FileTail | None = None
         self._stream = LineStream(self._clock)
-        self.line = command_channel
-        self._media = [Medium(self.image.rootfs), Medium(spec.seed), *map(Medium, spec.disks)]
+        self.command_channel = command_channel
+        self._media = [Medium(self.image.rootfs), Medium(spec.seed_disk), *map(Medium, spec.disks)]
         self._kernel = self._create_kernel_process(kernel.binary, number)
 
     def _create_kernel_process(self, binary: Path, number: int) -> KernelProcess:
@@ -79,8 +79,8 @@ class VirtualMachine(MachineBase):
             fabric.cards[self.name, nic.network] = card
             devices.append(card)
         devices.append(Console(calendar, f"{self.name}.agent", folder / "hvc0", self._stream.feed))
-        self.line.console = Console(calendar, f"{self.name}.shell", folder / "hvc1", self.line.feed)
-        devices.append(self.line.console)
+        self.command_channel.console = Console(calendar, f"{self.name}.shell", folder / "hvc1", self.command_channel.feed)
+        devices.append(self.command_channel.console)
         return KernelProcess(
             calendar,
             binary,
@@ -117,7 +117,7 @@ class VirtualMachine(MachineBase):
         self._kernel.power_on(
             {
                 "LD_PRELOAD": str(seeded_library()),
-                "FENCELINE_SEED": str(kernel_seed(self._seed, self.name, self._boot_count)),
+                "FENCELINE_SEED": str(kernel_seed(self._random_seed, self.name, self._boot_count)),
             },
             lambda: self._on_kernel_exit(self._boot_count),
         )
@@ -170,7 +170,7 @@ class VirtualMachine(MachineBase):
         return self._clock.now_ns()
 
     def _clean_up_boot(self) -> None:
-        self.line.on_power_off()
+        self.command_channel.on_power_off()
         self._stream.end()
         if self._entry is not None:
             self.context.journal.done(self._entry)
@@ -180,7 +180,7 @@ class VirtualMachine(MachineBase):
         """Discard unflushed writes, except for the sectors that happen to reach the disk."""
         survival_probability, self._survival_probability = self._survival_probability, 0.0
         sector_counts = [
-            disk.lose_cache(survival_probability, f"{self._seed} {self._boot_count}") for disk in self._kernel.disks()
+            disk.lose_cache(survival_probability, f"{self._random_seed} {self._boot_count}") for disk in self._kernel.disks()
         ]
         if survival_probability:
             lost, kept = (sum(counts) for counts in zip(*sector_counts, strict=True))
@@ -225,7 +225,7 @@ class VirtualMachine(MachineBase):
         self._require_running()
         boot, self._is_panicking = self._boot_count, True
         with contextlib.suppress(FencelineError):  # a panicked kernel does not reply
-            ConsoleSession(self.line).run("echo c >/proc/sysrq-trigger", within=_PANIC_TIMEOUT_S, check=False)
+            ConsoleSession(self.command_channel).run("echo c >/proc/sysrq-trigger", within=_PANIC_TIMEOUT_S, check=False)
         with self.lock:
             self._is_panicking = False
             if self._boot_count == boot and self._kernel.pid is not None:
@@ -259,9 +259,9 @@ class VirtualDriver:
     boot_time = 4.0
 
     def __init__(self, context: DriverContext, kernel: VirtualKernel, random_seed: int = 0) -> None:
-        self._context, self._kernel, self._seed = context, kernel, random_seed
+        self._context, self._kernel, self._random_seed = context, kernel, random_seed
         self._machines: list[VirtualMachine] = []
-        self._lines: dict[str, CommandChannel] = {}
+        self._channels: dict[str, CommandChannel] = {}
         self._clock = cast(VirtualClock, context.clock)
         self._clock.calendar.on_cpu_burst = self._report_burst
         self._last_burst_ns: dict[str, int] = {}  # by machine
@@ -277,17 +277,17 @@ class VirtualDriver:
             self._last_burst_ns[client.name] = now
             self._context.listener(client.name, "burst", now, {})
 
-    def seed(self, seed: SeedDisk) -> None:
+    def configure_guest(self, seed: SeedDisk) -> None:
         """Add the console shell to a node's seed disk."""
         add_console_shell(seed)
 
     def session(self, node: str) -> ConsoleSession:
         """Return a session for ``node``, whose machine need not exist yet."""
-        return ConsoleSession(self._lines.setdefault(node, CommandChannel(self._clock, node)))
+        return ConsoleSession(self._channels.setdefault(node, CommandChannel(self._clock, node)))
 
     def create(self, spec: MachineSpec) -> VirtualMachine:
-        command_channel = self._lines.setdefault(spec.name, CommandChannel(self._clock, spec.name))
-        machine = VirtualMachine(spec, self._context, self._kernel, len(self._machines) + 1, self._seed, command_channel)
+        command_channel = self._channels.setdefault(spec.name, CommandChannel(self._clock, spec.name))
+        machine = VirtualMachine(spec, self._context, self._kernel, len(self._machines) + 1, self._random_seed, command_channel)
         self._machines.append(machine)
         return machine
 

@@ -29,7 +29,7 @@ class Virtual:
     name = "virtual"
     title = "machines in virtual time"
     has_bridges = False
-    has_own_time = True
+    uses_virtual_time = True
     panic_program = ""
 
     def preference(self, uri: str | None) -> int:

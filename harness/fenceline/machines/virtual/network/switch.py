@@ -73,7 +73,7 @@ class Rule:
     hits: int = 0  # frames that matched
     lost: int = 0
     held: list[tuple[Port, Frame]] = field(default_factory=list, repr=False)
-    chance: random.Random = field(default_factory=random.Random, repr=False)
+    rng: random.Random = field(default_factory=random.Random, repr=False)
     _free_at: int = 0  # when the rate limit lets the next frame pass
     _is_bad: bool = False  # the state of the ``bursts`` model
 
@@ -87,11 +87,11 @@ class Rule:
 
     def roll_loss(self) -> bool:
         """Decide at random whether a matching frame is lost, and count the loss."""
-        is_lost = bool(self.loss) and self.chance.random() < self.loss
+        is_lost = bool(self.loss) and self.rng.random() < self.loss
         if self.bursts:
             is_lost = is_lost or self._is_bad
             fails, recovers = self.bursts
-            if self.chance.random() < (recovers if self._is_bad else fails):
+            if self.rng.random() < (recovers if self._is_bad else fails):
                 self._is_bad = not self._is_bad
         self.lost += is_lost
         return is_lost
@@ -102,14 +102,14 @@ class Rule:
         if self.holds:
             self.held.append((target, frame))
             return []
-        random_fraction = self.chance.random
+        random_fraction = self.rng.random
         if self.roll_loss():
             return []
         if self.corrupt and random_fraction() < self.corrupt:
-            frame = frame.corrupted(self.chance.getrandbits(24))
+            frame = frame.corrupted(self.rng.getrandbits(24))
         delay = self.delay
         if self.jitter:
-            delay = max(0, delay + self.chance.randint(-self.jitter, self.jitter))
+            delay = max(0, delay + self.rng.randint(-self.jitter, self.jitter))
         if self.reorder and random_fraction() < self.reorder:
             delay = 0
         if self.period:
@@ -144,7 +144,7 @@ class Switch:
         ns_per_byte: float = NS_PER_BYTE,
     ) -> None:
         self.name, self.jitter, self.latency, self.ns_per_byte = name, jitter, latency, ns_per_byte
-        self._chance = random.Random(f"{seed} {name}").random
+        self._random_fraction = random.Random(f"{seed} {name}").random
         self.frames = 0
         self.ports: list[Port] = []
         self.rules: list[Rule] = []
@@ -166,7 +166,7 @@ class Switch:
     def add(self, rule: Rule) -> None:
         """Append ``rule`` to the active rules, replacing any rule with the same name."""
         self.remove(rule.name)
-        rule.chance.seed(f"{self._seed} {self.name} {rule.name}")
+        rule.rng.seed(f"{self._seed} {self.name} {rule.name}")
         self.rules.append(rule)
 
     def remove(self, name: str) -> None:
@@ -196,7 +196,7 @@ class Switch:
         targets = [port for port in self.ports if port is not source] if known_port is None else [known_port]
         source.busy_until = max(now, source.busy_until) + round(len(frame.data) * self.ns_per_byte)
         arrival_ns = source.last_arrival = max(
-            source.last_arrival, source.busy_until + self.latency + int(self._chance() * self.jitter)
+            source.last_arrival, source.busy_until + self.latency + int(self._random_fraction() * self.jitter)
         )
         for target in targets:
             if target is source:
