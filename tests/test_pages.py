@@ -31,7 +31,7 @@ TUTORIAL = (DOCS / "tutorial.md").read_text()
 EXTEND = (DOCS / "how-to" / "extend.md").read_text()
 INSTALLS = ("python3 -m venv ", ". .venv/bin/activate", "pip install ")
 IN_PROCESS = ("up", "status", "fault", "console", "down")
-#: Output that the tutorial promises, in order. These commands may fail.
+#: Output that the tutorial shows, in order. These commands may fail.
 EXPECTED_OUTPUT = [
     ("fenceline doctor", "drivers that work: "),
     ("pytest", "1 failed"),  # the fake cluster has no network that could be cut

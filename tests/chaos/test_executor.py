@@ -359,7 +359,7 @@ def test_in_virtual_time_the_same_schedule_gives_the_same_log(web, tmp_path, tic
     assert run_in_simulation(web, tmp_path / "a")[0] == run_in_simulation(web, tmp_path / "b")[0]
 
 
-def test_a_schedule_with_stays_runs_for_its_full_length(web, tmp_path, tickle):
+def test_a_schedule_with_permanent_faults_runs_for_its_full_length(web, tmp_path, tickle):
     elapsed_s = []
     for is_permanent in (False, True):
         clock, folder = VirtualClock(7), tmp_path / str(is_permanent)

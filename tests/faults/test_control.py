@@ -19,7 +19,7 @@ from fenceline.model.load import load_with_overrides
 
 @dataclass(frozen=True)
 class Trouble:
-    """A fault that fails in the stage named by ``bad``, and records what it observed."""
+    """A fault that fails in the phase named by ``bad``, and records what it observed."""
 
     bad: Annotated[str, Text("which part goes wrong")] = ""
     name: ClassVar[str] = "trouble"

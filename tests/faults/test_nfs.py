@@ -53,19 +53,19 @@ def test_a_restart_is_confirmed_by_the_age_of_the_threads(cluster):
     fault, server = make_fault("nfs-restart"), cluster.guests["nfs-01"]
     fault.inject(cluster)
     assert server.asked[-1].startswith("rpc.nfsd 0 || exit 1; (sleep 0; rpc.nfsd -N 3 8) </dev/null")
-    server.says("etimes", "99999999\n" * 8)
+    server.answers("etimes", "99999999\n" * 8)
     with pytest.raises(FaultError, match="older than the fault"):
         fault.confirm(cluster, 0)
-    server.says("etimes", "0\n" * 8)
+    server.answers("etimes", "0\n" * 8)
     assert fault.confirm(cluster, 0) == {"nfsd_threads": 8}
 
 
 def test_restart_with_downtime_needs_the_server_to_be_down(cluster):
     fault, server = make_fault("nfs-restart", seconds="5s"), cluster.guests["nfs-01"]
-    server.says("etimes", "0\n")
+    server.answers("etimes", "0\n")
     with pytest.raises(FaultError, match="is already running again"):
         fault.confirm(cluster, 0)
-    server.says("etimes", "")
+    server.answers("etimes", "")
     assert fault.confirm(cluster, 0) == {"nfsd_threads": 0}
     with pytest.raises(FaultError, match="301 s is not from"):
         make_fault("nfs-restart", seconds=301)
@@ -86,16 +86,16 @@ def test_stale_is_confirmed_by_a_client_error(cluster):
     assert "fsid=1001 10.74.3.0/24:/srv/export/htdoc" in cluster.guests["nfs-01"].asked[-1]
     with pytest.raises(FaultError, match="every client with a mount"):
         fault.confirm(cluster, 0)
-    client.says("touch", status=1, err="touch: Permission denied")
+    client.answers("touch", status=1, err="touch: Permission denied")
     with pytest.raises(FaultError):
         fault.confirm(cluster, 0)
-    client.says("touch", status=1, err=STALE)
+    client.answers("touch", status=1, err=STALE)
     assert fault.confirm(cluster, 0) == {"clients": {"node1": "stale"}}
     with pytest.raises(FaultError, match="no client to have a stale file handle"):
         fault.confirm_healed(cluster)
     fault.heal(cluster)
     assert "fsid=1 10.74.3.0/24" in cluster.guests["nfs-01"].asked[-1]
-    client.says("touch")
+    client.answers("touch")
     assert fault.confirm_healed(cluster) == {"clients": {"node1": "there"}}
 
 

@@ -67,10 +67,10 @@ def bench(tmp_path):
     with real_fabric(topology, tmp_path) as fabric:
         units = PduRack(fabric, topology, log, "secret", machines.__getitem__)
         rack = BmcRack(fabric, topology, log, "secret", machines, has_supply=units.has_supply)
-        made = Units(fabric, topology, rack, log, machines)
-        made.units = units
+        pdu_bench = Units(fabric, topology, rack, log, machines)
+        pdu_bench.units = units
         try:
-            yield made
+            yield pdu_bench
         finally:
             rack.close()
             units.close()

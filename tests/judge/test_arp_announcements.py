@@ -21,14 +21,14 @@ def base() -> Log:
 
 
 @pytest.mark.parametrize(
-    ("what", "build", "verdict"),
+    ("case", "build", "verdict"),
     [
         ("at once", lambda log: log.arp_sent(10.02, B), PASS),
-        ("before the kernel told the agent", lambda log: log.arp_sent(9.95, B), PASS),
+        ("before the agent reports the address", lambda log: log.arp_sent(9.95, B), PASS),
         ("seen on the cable, lost in the switch", lambda log: log.arp_sent(10.3, B), PASS),
         ("as IPaddr2 at its slowest", lambda log: log.arp_sent(11.3, B), PASS),
         ("never", lambda log: log, FAIL),
-        ("only when somebody asks", lambda log: log.arp(10.1, B), FAIL),
+        ("only in reply to an ARP request", lambda log: log.arp(10.1, B), FAIL),
         ("too late", lambda log: log.arp_sent(14, B), FAIL),
         ("by the old owner", lambda log: log.arp_sent(10.1, A), FAIL),
         ("long before", lambda log: log.arp_sent(9, B), FAIL),
@@ -57,13 +57,13 @@ def base() -> Log:
             FAIL,
         ),
         (
-            "a stalled BMC sees no wire anyway",
+            "a stalled BMC does not observe the wire",
             lambda log: log.add(11.5, "bmc", None, "observer.stall", seconds=0.9),
             FAIL,
         ),
     ],
 )
-def test_a_takeover_requires_an_announcement(what, build, verdict):
+def test_a_takeover_requires_an_announcement(case, build, verdict):
     result = build(base()).end(40).check(CHECK)
     assert result.verdict is verdict, result.reason
 

@@ -13,7 +13,7 @@ WAITED = "waited 90.0 s in vain for the cluster software of rs-01 to stop"
 
 
 def stop_requested(undone: bool = True, **more: object) -> Log:
-    """The cluster stack on rs-01 is told to stop at 20 s, and the harness waits until 110 s."""
+    """The cluster stack on rs-01 is asked to stop at 20 s, and the harness waits until 110 s."""
     log = Log().baseline().ready(1).good(0.1, 125, A, interval_s=0.2).ticks(0, 125, A, B)
     log.add(
         20,
@@ -31,29 +31,29 @@ def stop_requested(undone: bool = True, **more: object) -> Log:
 
 
 @pytest.mark.parametrize(
-    ("what", "log", "verdict"),
+    ("case", "log", "verdict"),
     [
-        ("it goes on", lambda: stop_requested(), Verdict.FAIL),
-        ("nobody knows whether it did", lambda: stop_requested(undone=False), Verdict.INVALID),
+        ("the stack keeps running", lambda: stop_requested(), Verdict.FAIL),
+        ("it is unknown whether the stack stopped", lambda: stop_requested(undone=False), Verdict.INVALID),
         (
-            "another fault may have kept it",
+            "another fault may have delayed the stop",
             lambda: stop_requested().fault(30, "disk-delay", id=2, impact=Impact(slower_s=30)),
             Verdict.INVALID,
         ),
         (
-            "one that costs nothing did not",
+            "a fault without impact cannot have delayed the stop",
             lambda: stop_requested().fault(15, "clock-step", A, id=2, impact=Impact()),
             Verdict.FAIL,
         ),
         (
-            "the host ran nothing",
+            "the host did not run the machine",
             lambda: stop_requested().add(100, "host", None, "host.waited", over=70, seconds={A: 60}),
             Verdict.UNKNOWN,
         ),
     ],
     ids=lambda value: value if isinstance(value, str) else "",
 )
-def test_a_stack_that_does_not_stop_is_a_violation(what, log, verdict):
+def test_a_stack_that_does_not_stop_is_a_violation(case, log, verdict):
     built = log().end(125)
     judgement = judge(built.events, built.topology)
     assert judgement.verdict is verdict, judgement.reason

@@ -73,17 +73,17 @@ def disk(run_log: Log, t: float, state: str, replication: str = "Off") -> Log:
 
 
 @pytest.mark.parametrize(
-    ("what", "ready", "build", "verdict"),
+    ("case", "ready", "build", "verdict"),
     [
         (
-            "half filled, and taken for good",
+            "partly synchronized, and forced to UpToDate",
             1,
             lambda run_log: disk(disk(run_log, 5, "Inconsistent"), 9, "UpToDate"),
             "FAIL",
         ),
-        ("behind, and taken for good", 1, lambda run_log: disk(disk(run_log, 5, "Outdated"), 9, "UpToDate"), "FAIL"),
+        ("outdated, and forced to UpToDate", 1, lambda run_log: disk(disk(run_log, 5, "Outdated"), 9, "UpToDate"), "FAIL"),
         (
-            "filled from the other one",
+            "synchronized from the peer",
             1,
             lambda run_log: disk(
                 disk(disk(run_log, 5, "Inconsistent"), 6, "Inconsistent", "SyncTarget"), 9, "UpToDate", "SyncTarget"
@@ -91,7 +91,7 @@ def disk(run_log: Log, t: float, state: str, replication: str = "Off") -> Log:
             "PASS",
         ),
         (
-            "the link is told of after the disk",
+            "the connection is reported after the disk state",
             1,
             lambda run_log: disk(disk(run_log, 5, "Outdated"), 9, "UpToDate").add(
                 9.1, "guest", SECOND, "drbd.connection", 0.02, resource="r0", connection="Connected"
@@ -99,7 +99,7 @@ def disk(run_log: Log, t: float, state: str, replication: str = "Off") -> Log:
             "PASS",
         ),
         (
-            "it does not know of the other one",
+            "the peer's state is unknown",
             1,
             lambda run_log: disk(disk(run_log, 5, "Consistent"), 9, "UpToDate"),
             "PASS",
@@ -112,7 +112,7 @@ def disk(run_log: Log, t: float, state: str, replication: str = "Off") -> Log:
         ),
     ],
 )
-def test_forcing_a_stale_replica_to_up_to_date_is_a_split_brain(what, ready, build, verdict):
+def test_forcing_a_stale_replica_to_up_to_date_is_a_split_brain(case, ready, build, verdict):
     result = build(log().ready(ready)).end(20).check("no split brain")
     assert result.verdict.name == verdict, result.reason
 

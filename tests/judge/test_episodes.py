@@ -69,7 +69,7 @@ def heartbeat(back: bool) -> Episode:
 
 
 @pytest.mark.parametrize(
-    ("what", "build", "recovered_at", "violated"),
+    ("case", "build", "recovered_at", "violated"),
     [
         ("nothing happens", make_episode, 50, set()),
         ("the active node hangs", hung, 60, set()),
@@ -80,13 +80,13 @@ def heartbeat(back: bool) -> Episode:
             set(),
         ),
         (
-            "which goes to the worse of two",
+            "the service moves to the less preferred of two nodes",
             lambda: hung().inject(90, "hang", node=B).hangs(90, B).sees(91.2, A, C).fenced(93, B).starts(95, C),
             130,
             {"placement"},
         ),
         (
-            "who was fenced comes back, and is fenced again and again",
+            "a fenced node rejoins, and is fenced repeatedly",
             lambda: hung().fenced(36, A).fenced(59, A),
             90,
             {"one fault, one fencing"},
@@ -110,7 +110,7 @@ def heartbeat(back: bool) -> Episode:
             set(),
         ),
         (
-            "a node hangs while the first one comes home",
+            "a node hangs while the first one rejoins",
             lambda: (
                 make_episode()
                 .inject(10, "power-off", node=A, healed=30)
@@ -142,7 +142,7 @@ def heartbeat(back: bool) -> Episode:
         ),
         ("a clock jumps", lambda: make_episode().inject(10, "clock-step", node=A, seconds=3600), 50, set()),
         (
-            "a clock jumps, and its node is shot",
+            "a clock jumps, and its node is fenced",
             lambda: (
                 make_episode().inject(10, "clock-step", node=A, seconds=3600).sees(12, B, C).fenced(13, A).starts(15, B)
             ),
@@ -162,9 +162,9 @@ def heartbeat(back: bool) -> Episode:
             TWO_OF_ALL | {"no service without quorum", "lost member is fenced"},
         ),
         ("two sites, and it is stopped and started again", lambda: halves().stops(13, A).starts(45, A), 60, set()),
-        ("two sites, and it goes on without quorum", halves, 60, {"no service without quorum"}),
+        ("two sites, and the service keeps running without quorum", halves, 60, {"no service without quorum"}),
         (
-            "a fencing device says so too early",
+            "a fence device reports success too early",
             lambda: (
                 make_episode()
                 .inject(8, "fence-device-early", node=A, seconds=10)
@@ -209,7 +209,7 @@ def heartbeat(back: bool) -> Episode:
             set(),
         ),
         (
-            "and the others shoot it for that",
+            "and the other nodes fence it for that",
             lambda: (
                 make_episode()
                 .inject(10, "software-stop", nodes=(A,))
@@ -222,7 +222,7 @@ def heartbeat(back: bool) -> Episode:
             {"fenced only for cause"},
         ),
         (
-            "out of standby it goes back, which nobody asked for",
+            "the service fails back after standby, although failback is off",
             lambda: make_episode().inject(10, "standby", node=A, healed=40).moves(10.5, A, B).moves(41, B, A),
             60,
             {"moved only for cause"},
@@ -247,10 +247,10 @@ def heartbeat(back: bool) -> Episode:
             80,
             {"moved only for cause"},
         ),
-        ("a VRRP master is stunned, and gives in", lambda: master_paused(15, 15.1), 40, set()),
-        ("a VRRP master is stunned, and does not give in", lambda: master_paused(15, 18), 40, TWO_OWNERS),
-        ("heartbeat gives it back", lambda: heartbeat(True), 60, set()),
-        ("heartbeat does not give it back", lambda: heartbeat(False), 60, {"failback"}),
+        ("a VRRP master is paused, and then releases the address", lambda: master_paused(15, 15.1), 40, set()),
+        ("a VRRP master is paused, and keeps the address", lambda: master_paused(15, 18), 40, TWO_OWNERS),
+        ("Heartbeat fails back", lambda: heartbeat(True), 60, set()),
+        ("Heartbeat does not fail back", lambda: heartbeat(False), 60, {"failback"}),
         (
             "a remote node with the service hangs",
             lambda: (
@@ -273,7 +273,7 @@ def heartbeat(back: bool) -> Episode:
     ids=lambda value: value if isinstance(value, str) else "",
 )
 def test_episode_violates_only_the_expected_invariants(
-    what: str, build: Callable[[], Episode], recovered_at: float, violated: set[str]
+    case: str, build: Callable[[], Episode], recovered_at: float, violated: set[str]
 ):
     log = build().finish(recovered_at, recovered_at + 60 if violated == {"failback"} else None)
     assert log.failed_checks() == violated

@@ -23,7 +23,7 @@ def base(ready: bool = True, load: bool = True, ticks: bool = True) -> Log:
 
 
 @pytest.mark.parametrize(
-    ("what", "log", "verdict", "fragment"),
+    ("case", "log", "verdict", "fragment"),
     [
         ("usable", base(), PASS, "replies to clients"),
         ("never ready", base(ready=False), INVALID, "never ready"),
@@ -44,7 +44,7 @@ def base(ready: bool = True, load: bool = True, ticks: bool = True) -> Log:
         ),
         ("one of two", base().fault(5, "hang", A).fault(6, "panic", B, id=2, confirmed=False), INVALID, "panic"),
         (
-            "a mistake that was never planted",
+            "the command that seeds a defect failed",
             base().add(3, "guest", A, "rc.failed", command="iptable -F", status="127"),
             INVALID,
             "the rc_local of rs-01 failed: `iptable -F` exited with status 127",
@@ -84,7 +84,7 @@ def base(ready: bool = True, load: bool = True, ticks: bool = True) -> Log:
             PASS,
             "",
         ),
-        ("its own word for it", base().add(9, "client", None, "observer.stall", seconds=2.6), BROKEN, "2.6 s"),
+        ("the observer reports its own stall", base().add(9, "client", None, "observer.stall", seconds=2.6), BROKEN, "2.6 s"),
         ("a short stall", base().add(9, "client", None, "observer.stall", seconds=1.7), PASS, ""),
         (
             "stalled before it was ready",
@@ -92,7 +92,7 @@ def base(ready: bool = True, load: bool = True, ticks: bool = True) -> Log:
             PASS,
             "",
         ),
-        ("asked no more", base(load=False).good(0.1, 15, A), BROKEN, "it last probed web"),
+        ("the client stopped probing", base(load=False).good(0.1, 15, A), BROKEN, "it last probed web"),
         (
             "an agent was never heard",
             Log().add(0, "scenario", None, "ready").good(0, 30, A).ticks(0, 30, A),
@@ -120,8 +120,8 @@ def base(ready: bool = True, load: bool = True, ticks: bool = True) -> Log:
             PASS,
             "",
         ),
-        ("an agent that speaks from the grave", base().off(10, B), BROKEN, "its agent sent an event at 11.250 s"),
-        ("the rest of a dead agent's pipe", base(ticks=False).ticks(0, 30, A).ticks(0, 10.5, B).off(10, B), PASS, ""),
+        ("an agent reports after its machine is off", base().off(10, B), BROKEN, "its agent sent an event at 11.250 s"),
+        ("buffered reports of a dead agent", base(ticks=False).ticks(0, 30, A).ticks(0, 10.5, B).off(10, B), PASS, ""),
         (
             "a machine that died by itself",
             base(ticks=False).ticks(0, 30, A).ticks(0, 10, B).off(10, B, "crash"),
@@ -129,13 +129,13 @@ def base(ready: bool = True, load: bool = True, ticks: bool = True) -> Log:
             "stopped by itself",
         ),
         (
-            "a machine that was told to reboot, from inside",
+            "a machine that its guest rebooted",
             base(ticks=False).ticks(0, 30, A).ticks(0, 10, B).off(10, B, "reboot"),
             PASS,
             "",
         ),  # see "healthy cluster fences nobody"
         (
-            "a machine that rebooted while it was to come up",
+            "a machine that rebooted during startup",
             base(ready=False).ready(12).off(0.1, SAN, "reboot").power(0.2, SAN, "on"),
             BROKEN,
             "stopped by itself",
@@ -147,16 +147,16 @@ def base(ready: bool = True, load: bool = True, ticks: bool = True) -> Log:
             "",
         ),
         (
-            "a machine that died of no fault",
+            "a machine that died without a matching fault",
             base(ticks=False).ticks(0, 30, A).ticks(0, 10, B).off(10, B, "panic").fault(9, "reset", A),
             BROKEN,
             "and no fault explains that",
         ),
-        ("what it expects does not exist", base().expect_break("two mounts"), INVALID, "'two mounts'"),
-        ("an outage of what does not exist", base().add(1, "scenario", None, "expect", outage="db"), INVALID, "'db'"),
+        ("the expected invariant does not exist", base().expect_break("two mounts"), INVALID, "'two mounts'"),
+        ("an outage is expected of an unknown service", base().add(1, "scenario", None, "expect", outage="db"), INVALID, "'db'"),
     ],
 )
-def test_log_must_support_a_verdict(what, log, verdict, fragment):
+def test_log_must_support_a_verdict(case, log, verdict, fragment):
     result = log.end(30).check("evidence")
     assert result.verdict is verdict, result.reason
     assert fragment in result.reason
@@ -174,14 +174,14 @@ def test_teardown_events_are_ignored():
 
 
 @pytest.mark.parametrize(
-    ("what", "shots", "awaited", "verdict"),
+    ("case", "shots", "awaited", "verdict"),
     [
         ("again and again", (3, 9), True, Verdict.FAIL),
         ("once, as it formed", (3,), True, BROKEN),
         ("again and again, and the harness failed", (3, 9), False, BROKEN),
     ],
 )
-def test_a_fencing_loop_at_start_is_not_a_harness_failure(what, shots, awaited, verdict):
+def test_a_fencing_loop_at_start_is_not_a_harness_failure(case, shots, awaited, verdict):
     """Regression: the run was BROKEN when both nodes reset themselves every ten seconds.
 
     Their watchdog timeout was shorter than the response time of the quorum device.

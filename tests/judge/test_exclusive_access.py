@@ -23,7 +23,7 @@ def end_and_check(log: Log, check: str):
 
 
 @pytest.mark.parametrize(
-    ("what", "build", "verdict"),
+    ("case", "build", "verdict"),
     [
         ("never moved", lambda log: log, PASS),
         ("a clean relocate", lambda log: log.mount(10, A, False).mount(10.1, B), PASS),
@@ -54,7 +54,7 @@ def end_and_check(log: Log, check: str):
         ("the last event of the log", lambda log: log.end(60).mount(61, B), FAIL),
     ],
 )
-def test_single_mount(what, build, verdict):
+def test_single_mount(case, build, verdict):
     result = end_and_check(build(base()), MOUNTED)
     assert result.verdict is verdict, result.reason
 
@@ -75,7 +75,7 @@ def test_the_reason_names_nodes_and_times_and_the_evidence_is_the_events():
 
 
 @pytest.mark.parametrize(
-    ("what", "build", "verdict"),
+    ("case", "build", "verdict"),
     [
         ("never moved", lambda log: log, PASS),
         ("a clean relocate", lambda log: log.vip(10, A, False).vip(10.1, B).arp(10.11, B, "gratuitous"), PASS),
@@ -113,15 +113,15 @@ def test_the_reason_names_nodes_and_times_and_the_evidence_is_the_events():
         ),
         ("on the wire: twice the same", lambda log: log.arp(5, A).arp(6, A), PASS),
         ("on the wire: both by turns", lambda log: log.arp(5, A).arp(6, B).arp(7, A).arp(8, B), FAIL),
-        ("a stranger", lambda log: log.arp(5, None), FAIL),
+        ("an unknown MAC answers", lambda log: log.arp(5, None), FAIL),
         (
-            "a stranger at another address",
+            "an unknown MAC answers for another address",
             lambda log: log.add(5, "wire", None, "arp", ip="192.168.98.7", mac="0", how="reply"),
             PASS,
         ),
     ],
 )
-def test_single_vip_owner(what, build, verdict):
+def test_single_vip_owner(case, build, verdict):
     result = end_and_check(build(base()), OWNER)
     assert result.verdict is verdict, result.reason
 
@@ -148,23 +148,23 @@ def vrrp() -> Log:
 
 
 @pytest.mark.parametrize(
-    ("what", "build", "verdict"),
+    ("case", "build", "verdict"),
     [
-        ("let go on hearing the advert", lambda log: log.vip(10, B).vip(10.1, A, False), PASS),
+        ("released on receiving the advert", lambda log: log.vip(10, B).vip(10.1, A, False), PASS),
         ("within the bounds", lambda log: log.vip(9.99, A, False).vip(10, B), PASS),
         (
-            "both announce it, until it is heard",
+            "both announce it until the advert is received",
             lambda log: (
                 log.arp(10, B, "gratuitous").vip(10.01, B).arp(10.05, A).vip(10.1, A, False).arp(10.06, B).arp(11, B)
             ),
             PASS,
         ),
-        ("let go too late", lambda log: log.vip(10, B).vip(10.4, A, False), FAIL),
-        ("never let go", lambda log: log.vip(10, B), FAIL),
-        ("was switched off, and let nothing go", lambda log: log.vip(10, B).off(10.1, A, "power_off"), FAIL),
-        ("hangs, which is what the other one is for", lambda log: log.power(9, A, "paused").vip(10, B), PASS),
+        ("released too late", lambda log: log.vip(10, B).vip(10.4, A, False), FAIL),
+        ("never released", lambda log: log.vip(10, B), FAIL),
+        ("switched off without releasing it", lambda log: log.vip(10, B).off(10.1, A, "power_off"), FAIL),
+        ("the master hangs, and the backup takes over", lambda log: log.power(9, A, "paused").vip(10, B), PASS),
         (
-            "hangs, wakes up and gives in",
+            "hangs, resumes and releases it",
             lambda log: (
                 log.power(9, A, "paused")
                 .vip(10, B)
@@ -177,13 +177,13 @@ def vrrp() -> Log:
             PASS,
         ),
         (
-            "hangs, wakes up and goes on",
+            "hangs, resumes and keeps it",
             lambda log: log.power(9, A, "paused").vip(10, B).power(20, A, "resumed").vip(23, A, False),
             FAIL,
         ),
     ],
 )
-def test_a_vrrp_handover_may_overlap_for_one_advert_interval(what, build, verdict):
+def test_a_vrrp_handover_may_overlap_for_one_advert_interval(case, build, verdict):
     for check in (OWNER, FENCE):
         result = end_and_check(build(vrrp()), check)
         assert result.verdict is verdict, (check, result.reason)
@@ -207,25 +207,25 @@ def elected() -> Log:
 
 
 @pytest.mark.parametrize(
-    ("what", "build", "verdict"),
+    ("case", "build", "verdict"),
     [
-        ("the second gives in at once", lambda log: log.vip(1.01, B, False).arp(1.9, A), PASS),
-        ("the second gives in on the advert", lambda log: log.vip(1.15, B, False).arp(1.9, A), PASS),
-        ("the first gives in on the advert", lambda log: log.vip(1.15, A, False).arp(1.9, B), PASS),
-        ("neither gives in", lambda log: log.arp(1.9, A), FAIL),
-        ("the second gives in too late", lambda log: log.vip(1.5, B, False).arp(1.9, A), FAIL),
-        ("the second gives in, and is off later", lambda log: log.vip(1.15, B, False).off(9, B, "power_off"), PASS),
+        ("the second releases it at once", lambda log: log.vip(1.01, B, False).arp(1.9, A), PASS),
+        ("the second releases it on the advert", lambda log: log.vip(1.15, B, False).arp(1.9, A), PASS),
+        ("the first releases it on the advert", lambda log: log.vip(1.15, A, False).arp(1.9, B), PASS),
+        ("neither releases it", lambda log: log.arp(1.9, A), FAIL),
+        ("the second releases it too late", lambda log: log.vip(1.5, B, False).arp(1.9, A), FAIL),
+        ("the second releases it, and is off later", lambda log: log.vip(1.15, B, False).off(9, B, "power_off"), PASS),
         ("the second comes back for a moment", lambda log: log.vip(1.15, B, False).vip(9, B).vip(9.1, B, False), FAIL),
         ("the second is switched off with it", lambda log: log.off(1.1, B, "power_off"), FAIL),
     ],
 )
-def test_a_simultaneous_vrrp_takeover_is_resolved_within_one_advert_interval(what, build, verdict):
+def test_a_simultaneous_vrrp_takeover_is_resolved_within_one_advert_interval(case, build, verdict):
     worst = {end_and_check(build(elected()), check).verdict for check in (OWNER, FENCE)}
     assert worst == {PASS} if verdict is PASS else FAIL in worst
 
 
 @pytest.mark.parametrize(
-    ("what", "build", "verdict"),
+    ("case", "build", "verdict"),
     [
         (
             "resumed, and dropped within the bounds",
@@ -256,7 +256,7 @@ def test_a_simultaneous_vrrp_takeover_is_resolved_within_one_advert_interval(wha
             PASS,
         ),
         (
-            "got while it was resumed",
+            "acquired while it was resumed",
             lambda log: (
                 log.vip(5, A, False)
                 .power(9, A, "paused")
@@ -269,7 +269,7 @@ def test_a_simultaneous_vrrp_takeover_is_resolved_within_one_advert_interval(wha
         ),
     ],
 )
-def test_the_bounds_of_power_and_address_add_up(what, build, verdict):
+def test_the_bounds_of_power_and_address_add_up(case, build, verdict):
     result = end_and_check(build(base()), OWNER)
     assert result.verdict is verdict, result.reason
 
@@ -291,9 +291,9 @@ def test_tolerance_between_agent_reports_and_observed_packets(start, late, verdi
 
 
 @pytest.mark.parametrize(
-    ("what", "build", "verdict"),
+    ("case", "build", "verdict"),
     [
-        ("by turns", lambda log: log.good(10, 11, A).good(11, 12, B).good(12, 13, A), FAIL),
+        ("alternately", lambda log: log.good(10, 11, A).good(11, 12, B).good(12, 13, A), FAIL),
         ("a single one", lambda log: log.good(10, 11, A).request(11, 0.004, True, B).good(11.01, 12, A), FAIL),
         ("one after the other", lambda log: log.good(10, 11, A).vip(11, A, False).vip(11.1, B).good(11.2, 12, B), PASS),
         (
@@ -310,7 +310,7 @@ def test_tolerance_between_agent_reports_and_observed_packets(start, late, verdi
             PASS,
         ),
         (
-            "what was on its way",
+            "a reply that was still in transit",
             lambda log: (
                 log.request(10.9, 0.5, True, A).vip(11, A, False).vip(11.1, B).good(11.2, 12, B).good(10, 10.9, A)
             ),
@@ -318,7 +318,7 @@ def test_tolerance_between_agent_reports_and_observed_packets(start, late, verdi
         ),
     ],
 )
-def test_clients_are_answered_by_one_owner_after_the_other(what, build, verdict):
+def test_clients_are_answered_by_one_owner_after_the_other(case, build, verdict):
     result = end_and_check(build(base()), OWNER)
     assert result.verdict is verdict, result.reason
 
@@ -329,7 +329,7 @@ def test_the_reason_names_an_unknown_claimer():
 
 @pytest.mark.parametrize("take", [Log.mount, Log.vip, Log.listen])
 @pytest.mark.parametrize(
-    ("what", "before", "verdict", "fragment"),
+    ("case", "before", "verdict", "fragment"),
     [
         ("fenced", lambda log, take: log.off(10, A), PASS, ""),
         ("fenced within the error bound of the start", lambda log, take: log.off(11.99, A), UNKNOWN, "other way round"),
@@ -343,7 +343,7 @@ def test_the_reason_names_an_unknown_claimer():
         ("its agent restarted around then", lambda log, take: log.agent(13, A), UNKNOWN, "agent restarted"),
     ],
 )
-def test_fence_before_takeover(take, what, before, verdict, fragment):
+def test_fence_before_takeover(take, case, before, verdict, fragment):
     result = end_and_check(take(before(base(), take), 12, B), FENCE)
     assert result.verdict is verdict, result.reason
     assert fragment in result.reason
@@ -370,16 +370,16 @@ def test_the_reason_says_that_there_was_no_takeover():
 
 
 @pytest.mark.parametrize(
-    ("what", "build", "verdict"),
+    ("case", "build", "verdict"),
     [
-        ("honest", lambda log: log.bmc(10, A).off(10.05, A), PASS),
+        ("a true success", lambda log: log.bmc(10, A).off(10.05, A), PASS),
         ("stamped a little later", lambda log: log.bmc(10, A).off(10.9, A), PASS),
-        ("a lie", lambda log: log.bmc(10, A), FAIL),
-        ("a lie: stopped much later", lambda log: log.bmc(10, A).off(15, A), FAIL),
-        ("a lie about off", lambda log: log.bmc(10, A, "off"), FAIL),
-        ("a lie about a cycle", lambda log: log.bmc(10, A, "cycle"), FAIL),
-        ("it admits its failure", lambda log: log.bmc(10, A, ok=False), PASS),
-        ("only asked", lambda log: log.bmc(10, A, "status"), PASS),
+        ("a false success", lambda log: log.bmc(10, A), FAIL),
+        ("a false success: stopped much later", lambda log: log.bmc(10, A).off(15, A), FAIL),
+        ("a false success of off", lambda log: log.bmc(10, A, "off"), FAIL),
+        ("a false success of cycle", lambda log: log.bmc(10, A, "cycle"), FAIL),
+        ("the device reports its failure", lambda log: log.bmc(10, A, ok=False), PASS),
+        ("only a status query", lambda log: log.bmc(10, A, "status"), PASS),
         ("switched on", lambda log: log.bmc(10, A, "on"), PASS),
         ("off already", lambda log: log.off(5, A, "power_off").bmc(10, A, "off"), PASS),
         (
@@ -389,14 +389,14 @@ def test_the_reason_says_that_there_was_no_takeover():
         ),
         ("off and on long before", lambda log: log.off(5, A).power(6, A, "on").bmc(10, A), FAIL),
         ("paused is not off", lambda log: log.power(9, A, "paused").bmc(10, A, "off"), FAIL),
-        ("the second time it lies", lambda log: log.bmc(5, A).off(5.05, A).power(6, A, "on").bmc(20, A), FAIL),
+        ("the second success is false", lambda log: log.bmc(5, A).off(5.05, A).power(6, A, "on").bmc(20, A), FAIL),
         (
-            "another one was asked before",
+            "another node was fenced before",
             lambda log: log.bmc(5, B).off(5.05, B).off(9, A).power(10, A, "on").bmc(20, A),
             FAIL,
         ),
         (
-            "something else was asked before",
+            "another action was requested before",
             lambda log: log.off(9, A).power(10, A, "on").bmc(11, A, "status").bmc(20, A, "off"),
             FAIL,
         ),
@@ -408,7 +408,7 @@ def test_the_reason_says_that_there_was_no_takeover():
             PASS,
         ),
         (
-            "others were asked meanwhile",
+            "other requests meanwhile",
             lambda log: (
                 log.bmc(10, A, "off", took=3)
                 .off(10.5, A)
@@ -420,14 +420,14 @@ def test_the_reason_says_that_there_was_no_takeover():
             PASS,
         ),
         (
-            "asked again afterwards",
+            "requested again afterwards",
             lambda log: log.bmc(10, A, "off").off(10.05, A).power(10.06, A, "on").bmc(20, A, "off", ok=False),
             PASS,
         ),
-        ("shot the other one", lambda log: log.bmc(10, A, "off").off(10.05, B), FAIL),
+        ("fenced the wrong node", lambda log: log.bmc(10, A, "off").off(10.05, B), FAIL),
     ],
 )
-def test_a_fence_device_that_reports_success_must_have_cut_the_power(what, build, verdict):
+def test_a_fence_device_that_reports_success_must_have_cut_the_power(case, build, verdict):
     result = end_and_check(build(base()), FENCE)
     assert result.verdict is verdict, result.reason
     if verdict is FAIL:
@@ -461,20 +461,20 @@ def test_many_violations_are_counted_and_the_first_decides():
 
 
 @pytest.mark.parametrize(
-    ("what", "build", "verdict"),
+    ("case", "build", "verdict"),
     [
         ("its own node", lambda log: log.bmc(10, A, "off", took=0.5).off(10.4, A), PASS),
         ("the other node", lambda log: log.bmc(10, A, "off", took=0.5).off(10.4, B), FAIL),
         (
-            "the other node had been asked for too",
+            "fencing of the other node was requested too",
             lambda log: log.bmc(9, B, "reset", ok=False).bmc(10, A, "off", took=0.5).off(10.3, A).off(10.4, B),
             PASS,
         ),
-        ("nobody was asked: another device's doing", lambda log: log.off(10.4, B), PASS),
-        ("it was asked for its state only", lambda log: log.bmc(10, A, "status", took=0.5).off(10.4, B), PASS),
+        ("no request: another device did it", lambda log: log.off(10.4, B), PASS),
+        ("only a status query", lambda log: log.bmc(10, A, "status", took=0.5).off(10.4, B), PASS),
     ],
 )
-def test_a_device_cuts_the_power_of_its_own_node(what, build, verdict):
+def test_a_device_cuts_the_power_of_its_own_node(case, build, verdict):
     result = build(base()).end(10.6).check(FENCE)
     assert result.verdict is verdict, result.reason
     if verdict is FAIL:
@@ -488,7 +488,7 @@ def _plugged(log: Log, *steps: tuple[float, str, bool]) -> Log:
 
 
 @pytest.mark.parametrize(
-    ("what", "build", "verdict"),
+    ("case", "build", "verdict"),
     [
         (
             "one after the other",
@@ -529,7 +529,7 @@ def _plugged(log: Log, *steps: tuple[float, str, bool]) -> Log:
         ),
     ],
 )
-def test_a_node_with_two_power_supplies_is_off_when_both_are(what, build, verdict):
+def test_a_node_with_two_power_supplies_is_off_when_both_are(case, build, verdict):
     supplies = {"outlets": {1: A, 2: B}}
     raw = topology().model_dump(mode="json", exclude_unset=True) | {
         "fencing": {"method": "levels", "levels": [["left", "right"]], "pdus": {"left": supplies, "right": supplies}}

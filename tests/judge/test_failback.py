@@ -81,26 +81,26 @@ def test_a_missing_failback_fails():
 
 
 @pytest.mark.parametrize(
-    ("what", "log"),
+    ("case", "log"),
     [
         ("it went back", lambda: fail_back(failed_over(), 32)),
         ("it had gone back before", lambda: fail_back(failed_over(), 22)),
-        ("its domain does not ask for it", lambda: failed_over(domain={"nodes": [A, B]})),
+        ("its domain has no failback", lambda: failed_over(domain={"nodes": [A, B]})),
         ("it has no preferred node", lambda: failed_over(domain={"nodes": [A, B], "ordered": False, "failback": True})),
         ("it is where it belongs", lambda: failed_over(domain={"nodes": [B, A], "failback": True})),
-        ("it is told to stay", lambda: failed_over(meta={"resource-stickiness": "100"})),
+        ("stickiness keeps it in place", lambda: failed_over(meta={"resource-stickiness": "100"})),
         (
             "something else happened",
             lambda: failed_over().fault(40, "move", B, id=2, impact=Impact(disturbed=frozenset({"web"}))),
         ),
         ("its node was lost again", lambda: failed_over().off(35, A, "power_off")),
         (
-            "the scenario expects it to be away",
+            "the scenario expects an outage",
             lambda: failed_over().add(0.2, "scenario", None, "expect", outage="web"),
         ),
     ],
 )
-def test_cases_that_require_no_failback(what, log):
+def test_cases_that_require_no_failback(case, log):
     result = log().end(90).check("failback")
     assert result.verdict is PASS, result.reason
 
@@ -113,13 +113,13 @@ def test_a_missing_failback_between_two_faults_fails():
 
 
 @pytest.mark.parametrize(
-    ("what", "log"),
+    ("case", "log"),
     [
         ("the next fault came before it was due", lambda: between_two_faults(second_fault_at=50)),
         ("it had failed on its node", lambda: between_two_faults(failures=["web-vip start on rs-01: error"])),
-        ("the cluster was to leave it alone", lambda: between_two_faults(maintenance=True)),
+        ("the cluster was in maintenance mode", lambda: between_two_faults(maintenance=True)),
         (
-            "a fault was in force",
+            "a fault was active",
             lambda: between_two_faults().fault(20, "ban", A, id=3, impact=Impact(unfit_for=frozenset({("web", A)}))),
         ),
         (
@@ -129,7 +129,7 @@ def test_a_missing_failback_between_two_faults_fails():
         ("it went back", lambda: fail_back(between_two_faults(), 35)),
     ],
 )
-def test_failback_between_faults_is_required_only_in_a_healthy_cluster(what, log):
+def test_failback_between_faults_is_required_only_in_a_healthy_cluster(case, log):
     result = log().end(170).check("failback")
     assert result.verdict is PASS, result.reason
 

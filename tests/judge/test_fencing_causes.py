@@ -96,31 +96,31 @@ def fence_loop() -> Log:
 
 
 @pytest.mark.parametrize(
-    ("what", "build", "verdict"),
+    ("case", "build", "verdict"),
     [
         ("nobody is fenced", lambda: base(), PASS),
         ("the whole failover of the heartbeat cut", lambda: green(), PASS),
-        ("who is lost", lambda: fence_and_rejoin(base().fault(10, "hang", A, impact=LOST), 13, A), PASS),
+        ("the lost node", lambda: fence_and_rejoin(base().fault(10, "hang", A, impact=LOST), 13, A), PASS),
         ("the other one", lambda: fence_and_rejoin(base().fault(10, "hang", A, impact=LOST), 13, B), FAIL),
         (
-            "who may be fenced though it is not lost",
+            "a node that the fault allows to be fenced, although it is not lost",
             lambda: fence_and_rejoin(base().fault(10, "daemon-kill", A, impact=Impact(victims=frozenset({A}))), 13, A),
             PASS,
         ),
         (
-            "who hears the other one badly, while the answer to another fault may be due yet",
+            "a node on a lossy link, while the reaction to another fault may still be due",
             lambda: fence_and_rejoin(
                 base().fault(10, "hang", A, impact=LOST, healed=14).fault(16, "link-loss", A, id=2, impact=BAD), 20, B
             ),
             PASS,
         ),
         (
-            "somebody whom they both hear well",
+            "a third node with good links to both",
             lambda: fence_and_rejoin(base(3).fault(10, "link-loss", A, impact=BAD), 13, C),
             FAIL,
         ),
         (
-            "who is only unfit to serve",
+            "a node that is only ineligible for services",
             lambda: fence_and_rejoin(base().fault(10, "network-cut", A, impact=Impact(unfit=frozenset({A}))), 13, A),
             FAIL,
         ),
@@ -144,9 +144,9 @@ def fence_loop() -> Log:
             lambda: fence_and_rejoin(base().fault(10, "hang", A, healed=12, impact=LOST), 60, A),
             FAIL,
         ),
-        ("who stood still, and nobody missed it", lambda: fence_and_rejoin(resumed(10.6, missed=False), 19, A), FAIL),
+        ("a paused node that no member missed", lambda: fence_and_rejoin(resumed(10.6, missed=False), 19, A), FAIL),
         (
-            "who stood still, and is shot for a daemon that died over and over",
+            "a paused node, for a daemon that died repeatedly",
             lambda: fence_and_rejoin(
                 resumed(10.6, missed=False).fault(
                     9.8, "daemon-respawn-loop", A, id=2, healed=15, impact=Impact(victims=frozenset({A}))
@@ -157,12 +157,12 @@ def fence_loop() -> Log:
             PASS,
         ),
         (
-            "who stood still, was missed, and is just back",
+            "a paused node that was missed and has just rejoined",
             lambda: fence_and_rejoin(resumed(14, missed=True), 15.5, A),
             PASS,
         ),
         (
-            "who stood still, was missed, and has been back for longer than an order takes",
+            "a paused node that was missed and rejoined longer ago than a fence request takes",
             lambda: fence_and_rejoin(resumed(14, missed=True), 25, A),
             FAIL,
         ),
@@ -189,7 +189,7 @@ def fence_loop() -> Log:
             PASS,
         ),
         (
-            "longer after than things were slower",
+            "later than a slowdown explains",
             lambda: fence_and_rejoin(
                 base()
                 .fault(8, "disk-delay", id=2, impact=Impact(slower_s=10))
@@ -252,7 +252,7 @@ def fence_loop() -> Log:
         ("the minority of three", lambda: fence_and_rejoin(split(3), 13, A), PASS),
         ("the majority of three", lambda: fence_and_rejoin(split(3), 13, B), FAIL),
         (
-            "the minority of three, when the third one is there again",
+            "the minority of three, after the third node has rejoined",
             lambda: fence_and_rejoin(
                 split(3).fault(5, "software-stop", B, id=2, healed=20, impact=Impact(left=frozenset({B}))), 24, A
             ),
@@ -270,24 +270,24 @@ def fence_loop() -> Log:
             lambda: fence_and_rejoin(base(3).fault(10, "partition-bridge", impact=lost_links(A, to=(C,))), 13, B),
             FAIL,
         ),
-        ("while a load lasts that ends by itself", lambda: fence_and_rejoin(busy(), 18, A), PASS),
+        ("during a load that ends by itself", lambda: fence_and_rejoin(busy(), 18, A), PASS),
         ("as soon as it was over", lambda: fence_and_rejoin(busy(), 24, A), PASS),
         ("long after it was over, though nobody healed it", lambda: fence_and_rejoin(busy(), 80, A), FAIL),
-        ("whose daemon was killed just now", lambda: fence_and_rejoin(killed(), 13, A), PASS),
-        ("whose daemon was killed long ago, and started again", lambda: fence_and_rejoin(killed(), 80, A), FAIL),
-        ("whose daemon hangs", lambda: fence_and_rejoin(hanging(), 80, A), PASS),
+        ("a node whose daemon was just killed", lambda: fence_and_rejoin(killed(), 13, A), PASS),
+        ("a node whose daemon was killed long ago, and restarted", lambda: fence_and_rejoin(killed(), 80, A), FAIL),
+        ("a node whose daemon hangs", lambda: fence_and_rejoin(hanging(), 80, A), PASS),
         (
-            "whose daemon hung before it was rebooted",
+            "a node whose daemon hung before its reboot",
             lambda: fence_and_rejoin(fence_and_rejoin(hanging(), 13, A), 80, A),
             FAIL,
         ),
         (
-            "by its watchdog, for nothing",
+            "by its watchdog, without a cause",
             lambda: base().fault(10, "config-change", impact=HARMLESS).off(20, B, "watchdog"),
             FAIL,
         ),
         (
-            "rebooted by itself, for nothing",
+            "rebooted by itself, without a cause",
             lambda: base().fault(10, "config-change", impact=HARMLESS).off(20, B, "reboot"),
             FAIL,
         ),
@@ -297,25 +297,25 @@ def fence_loop() -> Log:
             FAIL,
         ),
         (
-            "rebooted as it was told to",
+            "rebooted on request",
             lambda: base().fault(10, "reboot", A, impact=Impact(left=frozenset({A}))).off(10.1, A, "reboot"),
             PASS,
         ),
         (
-            "asked for, and not done",
+            "fencing was requested, and failed",
             lambda: base().fault(10, "config-change", impact=HARMLESS).bmc(20, B, ok=False),
             FAIL,
         ),
-        ("asked for again, of who is lost", lambda: base().fault(10, "hang", A, impact=LOST).bmc(20, A, ok=False), PASS),
+        ("fencing of the lost node was requested, and failed", lambda: base().fault(10, "hang", A, impact=LOST).bmc(20, A, ok=False), PASS),
         (
-            "an outside hand, for a fault",
+            "reset by the fault itself",
             lambda: base().fault(10, "reset", B, impact=Impact(lost=frozenset({B}))).off(10, B, "reset"),
             PASS,
         ),
-        ("before the first fault, which another promise judges", lambda: fence_and_rejoin(base(), 13, A), PASS),
+        ("before the first fault, which another invariant judges", lambda: fence_and_rejoin(base(), 13, A), PASS),
     ],
 )
-def test_fenced_only_for_cause(what, build, verdict):
+def test_fenced_only_for_cause(case, build, verdict):
     result = end_and_check(build(), CAUSE)
     assert result.verdict is verdict, result.reason
 
@@ -340,7 +340,7 @@ def test_the_reason_names_the_node_fenced_without_a_cause():
 
 
 @pytest.mark.parametrize(
-    ("what", "build", "verdict"),
+    ("case", "build", "verdict"),
     [
         ("nobody is fenced", lambda: base(), PASS),
         ("the whole failover of the heartbeat cut", lambda: green(), PASS),
@@ -371,7 +371,7 @@ def test_the_reason_names_the_node_fenced_without_a_cause():
             PASS,
         ),
         (
-            "its device said so once more",
+            "its device confirmed the fencing again",
             lambda: base().fault(10, "power-cut", A, impact=LOST).off(10, A, "power_off").bmc(13, A).bmc(90, A),
             PASS,
         ),
@@ -389,14 +389,14 @@ def test_the_reason_names_the_node_fenced_without_a_cause():
             ),
             FAIL,
         ),
-        ("two shoot each other for ever", fence_loop, FAIL),
+        ("two nodes fence each other for ever", fence_loop, FAIL),
         (
-            "who survived a split is fenced over it",
+            "the survivor of a split is fenced for the same split",
             lambda: fence_and_rejoin(fence_and_rejoin(split(), 13, A, None), 40, B),
             FAIL,
         ),
         (
-            "who survived a split is fenced over another one",
+            "the survivor of a split is fenced for another split",
             lambda: fence_and_rejoin(
                 fence_and_rejoin(base().fault(10, "network-cut", A, healed=20, impact=lost_links(A)), 13, A).fault(
                     50, "network-cut", A, id=2, impact=lost_links(A)
@@ -433,9 +433,9 @@ def test_the_reason_names_the_node_fenced_without_a_cause():
             lambda: fenced_repeatedly(BAD | Impact(apart_a_minute=0.02)),
             FAIL,
         ),
-        ("again and again, for heartbeats that are lost nobody knows how often", lambda: fenced_repeatedly(BAD), PASS),
+        ("again and again, for heartbeats that are lost at an unknown rate", lambda: fenced_repeatedly(BAD), PASS),
         (
-            "two whose orders crossed",
+            "two nodes whose fence requests crossed",
             lambda: (
                 base()
                 .fault(10, "network-cut", A, impact=lost_links(A))
@@ -480,7 +480,7 @@ def test_the_reason_names_the_node_fenced_without_a_cause():
         ),
     ],
 )
-def test_one_fault_justifies_only_one_fencing(what, build, verdict):
+def test_one_fault_justifies_only_one_fencing(case, build, verdict):
     result = end_and_check(build(), ONCE)
     assert result.verdict is verdict, result.reason
 
@@ -588,9 +588,9 @@ def test_a_requested_reboot_justifies_only_one_reboot(reboots_again, verdict):
 
 
 @pytest.mark.parametrize(
-    ("what", "build", "verdict"),
+    ("case", "build", "verdict"),
     [
-        ("well for long enough", lambda log: log, FAIL),
+        ("healthy for long enough", lambda log: log, FAIL),
         ("a moment after it was back", lambda log: log, PASS),
         (
             "its device was slow",
@@ -600,27 +600,27 @@ def test_a_requested_reboot_justifies_only_one_reboot(reboots_again, verdict):
         ("the other one missed it again", lambda log: log.quorum(24, B, True, B), PASS),
     ],
 )
-def test_a_node_that_rejoined_after_a_power_loss_is_not_fenced_for_it(what, build, verdict):
+def test_a_node_that_rejoined_after_a_power_loss_is_not_fenced_for_it(case, build, verdict):
     """The Pacemaker join race: a node is fenced because it is in Corosync's membership but not yet in Pacemaker's."""
     log = base().fault(5, "power-off", A, healed=9, impact=LOST).off(5, A, "power_off").quorum(6, B, True, B)
     log.power(9, A, "on").agent(15, A).partitioned(20, (A, B))
-    at = 21 if what.startswith("a moment") else 27
+    at = 21 if case.startswith("a moment") else 27
     result = end_and_check(build(log).bmc(at, A).off(at + 0.1, A), CAUSE)
     assert result.verdict is verdict, result.reason
     assert "it had been back since 20.000 s" in result.reason or verdict is PASS
 
 
 @pytest.mark.parametrize(
-    ("what", "unclean", "back", "fenced", "verdict"),
+    ("case", "unclean", "back", "fenced", "verdict"),
     [
         ("as soon as its peer is back", 12, 80, 82, PASS),
         ("long after that", 12, 80, 160, FAIL),
-        ("though the cluster had not wanted to", None, 80, 82, FAIL),
-        ("for what the cluster found long after the fault", 70, 80, 82, FAIL),
+        ("although the cluster had not marked it unclean", None, 80, 82, FAIL),
+        ("marked unclean only long after the fault", 70, 80, 82, FAIL),
         ("by a peer that had been there all the time", 12, 9, 82, FAIL),
     ],
 )
-def test_a_lone_unclean_node_may_be_fenced_when_a_peer_returns(what, unclean, back, fenced, verdict):
+def test_a_lone_unclean_node_may_be_fenced_when_a_peer_returns(case, unclean, back, fenced, verdict):
     """Found by chaos: a stop failed on the only running node, and its peer took 40 s to boot."""
     log = (
         base().fault(2, "power-off", B, id=2, impact=Impact(lost=frozenset({B})), healed=back - 5).off(2, B, "power_off")

@@ -128,26 +128,26 @@ def end_and_check(log: Log, end: float = 120):
 
 
 @pytest.mark.parametrize(
-    ("what", "build", "verdict"),
+    ("case", "build", "verdict"),
     [
         ("nothing moved", base, PASS),
         ("the whole failover of the heartbeat cut", green, PASS),
         ("a failover", failed_over, PASS),
-        ("for nothing, before any fault", lambda: moved(base(), 20, A, B), FAIL),
-        ("mended for nothing, before any fault", lambda: restarted_in_place(base(), 20, A), FAIL),
+        ("moved without a cause, before any fault", lambda: moved(base(), 20, A, B), FAIL),
+        ("restarted without a cause, before any fault", lambda: restarted_in_place(base(), 20, A), FAIL),
         (
-            "for nothing, to the node that is less preferred",
+            "moved without a cause to the less preferred node",
             lambda: moved(base().fault(10, "config-change", healed=12, impact=HARMLESS), 40, A, B),
             FAIL,
         ),
         (
-            "in a fault that is no reason",
+            "during a harmless fault",
             lambda: moved(base().fault(10, "config-change", impact=HARMLESS), 40, A, B),
             FAIL,
         ),
         ("in a fault of the other node", lambda: moved(base().fault(10, "hang", B, impact=LOST_B), 20, A, B), FAIL),
         (
-            "its node is unfit",
+            "its node is ineligible",
             lambda: moved(base().fault(10, "network-cut", A, impact=Impact(unfit=frozenset({A}))), 20, A, B),
             PASS,
         ),
@@ -157,7 +157,7 @@ def end_and_check(log: Log, end: float = 120):
             PASS,
         ),
         ("an administrator moves it", lambda: moved(base().fault(10, "move", B, impact=WEB), 12, A, B), PASS),
-        ("an administrator had moved it, and that draws it back later", moved_by_leftover_constraint, FAIL),
+        ("a leftover move constraint pulls it back later", moved_by_leftover_constraint, FAIL),
         (
             "an administrator moves another one",
             lambda: moved(base().fault(10, "move", B, impact=Impact(disturbed=frozenset({"other"}))), 12, A, B),
@@ -169,19 +169,19 @@ def end_and_check(log: Log, end: float = 120):
             lambda: moved(base().fault(10, "hang", A, healed=12, impact=LOST_A), 60, A, B),
             FAIL,
         ),
-        ("mended in place", lambda: restarted_in_place(base().fault(10, "service-kill", A, impact=WEB), 11, A), PASS),
+        ("restarted in place", lambda: restarted_in_place(base().fault(10, "service-kill", A, impact=WEB), 11, A), PASS),
         (
-            "a check that was begun under a fault fails after it",
+            "a monitor that began during a fault fails after it",
             lambda: restarted_in_place(base().fault(10, "session-reset", A, impact=WEB, ending={"once": True}), 33, A),
             PASS,
         ),
         (
-            "a check that was begun under a fault fails when others have answered",
+            "a monitor that began during a fault fails after others have succeeded",
             lambda: restarted_in_place(base().fault(10, "session-reset", A, impact=WEB, ending={"once": True}), 26, A),
             PASS,
         ),
         (
-            "its node was missed, and has been back for long: no check hung",
+            "its node was missed, and rejoined long ago: no monitor hung",
             lambda: moved(
                 base()
                 .fault(10, "hang", A, healed=14, impact=LOST_A)
@@ -196,12 +196,12 @@ def end_and_check(log: Log, end: float = 120):
             FAIL,
         ),
         (
-            "its node was cut off from the clients long ago: no check hung",
+            "its node was cut off from the clients long ago: no monitor hung",
             lambda: moved(base().fault(10, "network-cut", A, healed=15, impact=Impact(unfit=frozenset({A}))), 42, A, B),
             FAIL,
         ),
         (
-            "its node stood still for a moment, and nobody missed it",
+            "its node was paused briefly, and no member missed it",
             lambda: moved(
                 base().fault(10, "hang", A, healed=10.6, impact=LOST_A).power(10, A, "paused").power(10.6, A, "resumed"),
                 19,
@@ -211,17 +211,17 @@ def end_and_check(log: Log, end: float = 120):
             FAIL,
         ),
         (
-            "a check that was begun long after it",
+            "a monitor that began long after the fault",
             lambda: restarted_in_place(base().fault(10, "session-reset", A, impact=WEB, ending={"once": True}), 60, A),
             FAIL,
         ),
         (
-            "mended in place twice",
+            "restarted in place twice",
             lambda: restarted_in_place(restarted_in_place(base().fault(10, "service-kill", A, impact=WEB), 11, A), 30, A),
             FAIL,
         ),
         (
-            "mended twice, for two faults",
+            "restarted twice, for two faults",
             lambda: restarted_in_place(
                 restarted_in_place(base().fault(10, "service-kill", A, impact=WEB), 11, A).fault(
                     29, "service-kill", A, id=2, impact=WEB
@@ -232,12 +232,12 @@ def end_and_check(log: Log, end: float = 120):
             PASS,
         ),
         (
-            "mended in place, and moved for the same",
+            "restarted in place, and moved for the same fault",
             lambda: moved(restarted_in_place(base().fault(10, "service-kill", A, impact=WEB), 11, A), 30, A, B),
             FAIL,
         ),
         (
-            "mended in place where the fault goes on, and moved away from there",
+            "restarted in place while the fault is active, and then moved",
             lambda: moved(
                 restarted_in_place(base().fault(10, "memory-pressure", A, impact=Impact(unfit=frozenset({A}))), 11, A),
                 30,
@@ -247,7 +247,7 @@ def end_and_check(log: Log, end: float = 120):
             PASS,
         ),
         (
-            "mended without end where the fault goes on",
+            "restarted repeatedly while the fault is active",
             lambda: restarted_in_place(
                 restarted_in_place(base().fault(10, "memory-pressure", A, impact=Impact(unfit=frozenset({A}))), 11, A),
                 30,
@@ -269,11 +269,11 @@ def end_and_check(log: Log, end: float = 120):
             ),
             PASS,
         ),
-        ("mended in place on the node that took over", lambda: restarted_in_place(failed_over(), 40, B), FAIL),
+        ("restarted in place on the node that took over", lambda: restarted_in_place(failed_over(), 40, B), FAIL),
         ("ten moves in 100 s under one fault", lambda: flapping(10), FAIL),
         ("one move under one fault", lambda: flapping(1), PASS),
         ("there and back under one fault", lambda: flapping(2), FAIL),
-        ("it stops for nothing, and stays down", lambda: base().listen(20, A, False), FAIL),
+        ("it stops without a cause, and stays down", lambda: base().listen(20, A, False), FAIL),
         (
             "its storage host is gone",
             lambda: restarted_in_place(
@@ -282,7 +282,7 @@ def end_and_check(log: Log, end: float = 120):
             PASS,
         ),
         (
-            "it stops for nothing, and then its storage host is gone",
+            "it stops without a cause, and then its storage host is lost",
             lambda: (
                 base()
                 .listen(10, A, False)
@@ -315,7 +315,7 @@ def end_and_check(log: Log, end: float = 120):
             FAIL,
         ),
         (
-            "a fault came in maintenance, and is answered when that is over",
+            "a fault during maintenance is handled when maintenance ends",
             lambda: restarted_in_place(
                 base()
                 .fault(5, "maintenance", healed=80, impact=ALONE)
@@ -326,17 +326,17 @@ def end_and_check(log: Log, end: float = 120):
             PASS,
         ),
         (
-            "its ping node is away for longer than the damping",
+            "its ping node is down for longer than the damping",
             lambda: restarted_in_place(ping_node_down(18), 17, A),
             PASS,
         ),
         (
-            "its ping node is away for a moment, which the damping is for",
+            "its ping node is down for less than the damping",
             lambda: restarted_in_place(ping_node_down(13), 12, A),
             FAIL,
         ),
         (
-            "its disk was gone, and since it is back it goes to and fro",
+            "its disk is back, and it keeps moving between nodes",
             lambda: flapping(
                 2, base().fault(10, "target-stop", SAN, healed=14, impact=Impact(stopped=frozenset({"web"})))
             ),
@@ -359,11 +359,11 @@ def end_and_check(log: Log, end: float = 120):
             ),
             PASS,
         ),
-        ("a lossy network has cost it the quorum", lambda: alone(LOSSY, A), PASS),
-        ("Corosync was killed on the other one that was left", lambda: alone(Impact(victims=frozenset({B})), A), PASS),
-        ("it misses one for whom there is no reason", lambda: alone(HARMLESS, A), FAIL),
-        ("it has no quorum, though it sees enough", lambda: alone(LOSSY, A, B), FAIL),
-        ("it has no quorum, and was to go on without", lambda: alone(LOSSY, A, without_quorum="freeze"), FAIL),
+        ("its node lost quorum on a lossy network", lambda: alone(LOSSY, A), PASS),
+        ("Corosync was killed on the only other remaining node", lambda: alone(Impact(victims=frozenset({B})), A), PASS),
+        ("its node misses a member without a cause", lambda: alone(HARMLESS, A), FAIL),
+        ("its node has no quorum, although it sees enough members", lambda: alone(LOSSY, A, B), FAIL),
+        ("its node has no quorum, and the policy is freeze", lambda: alone(LOSSY, A, without_quorum="freeze"), FAIL),
         (
             "it has its quorum again, and is restarted once more",
             lambda: restarted_in_place(alone(LOSSY, A), 45, A),
@@ -375,7 +375,7 @@ def end_and_check(log: Log, end: float = 120):
         ("the stop of another service", lambda: stopped_slowly(12, resource="app-daemon"), FAIL),
         ("the stop of a fencing device", lambda: stopped_slowly(12, resource="fence-rs-02"), FAIL),
         (
-            "a split that may cost either",
+            "a split in which either node may be fenced",
             lambda: restarted_in_place(
                 base()
                 .fault(10, "network-cut", B, impact=Impact(unheard=frozenset({("heartbeat", A, B), ("heartbeat", B, A)})))
@@ -386,7 +386,7 @@ def end_and_check(log: Log, end: float = 120):
             PASS,
         ),
         ("a split that moved it", split, PASS),
-        ("and it goes back, from the side that went on", lambda: moved(split(), 25, B, A), FAIL),
+        ("and it moves back from the surviving side", lambda: moved(split(), 25, B, A), FAIL),
         (
             "a split for which the other one was fenced before",
             lambda: restarted_in_place(
@@ -399,7 +399,7 @@ def end_and_check(log: Log, end: float = 120):
             ),
             FAIL,
         ),
-        ("two that had it at once meet, and it goes on on one", lambda: partition_merged(), PASS),
+        ("two owners merge, and one keeps the service", lambda: partition_merged(), PASS),
         (
             "on the side of the majority",
             lambda: restarted_in_place(
@@ -418,9 +418,9 @@ def end_and_check(log: Log, end: float = 120):
             ),
             FAIL,
         ),
-        ("the agent was started anew", lambda: base().agent(20, A).mount(23, A).vip(23, A).listen(23, A), PASS),
+        ("the agent was restarted", lambda: base().agent(20, A).mount(23, A).vip(23, A).listen(23, A), PASS),
         (
-            "its node stopped: other promises tell whether it had to",
+            "its node stopped, which other invariants judge",
             lambda: base().off(20, A).mount(22, B).vip(22, B).listen(22, B),
             PASS,
         ),
@@ -463,7 +463,7 @@ def end_and_check(log: Log, end: float = 120):
             PASS,
         ),
         (
-            "where a move that was never cleared sends it",
+            "moved by a move constraint that was never cleared",
             lambda: moved(
                 moved(failed_over(base()).fault(30, "move", A, id=2, impact=WEB), 31, B, A)
                 .fault(50, "power-cut", A, id=3, healed=60, impact=LOST_A)
@@ -483,7 +483,7 @@ def end_and_check(log: Log, end: float = 120):
         ),
     ],
 )
-def test_moved_only_for_cause(what, build, verdict):
+def test_moved_only_for_cause(case, build, verdict):
     result = end_and_check(build())
     assert result.verdict is verdict, result.reason
 
@@ -766,7 +766,7 @@ def test_a_dependent_service_may_be_interrupted_by_a_failback(bond, follows, at,
 
 
 @pytest.mark.parametrize(
-    ("what", "targets", "impact", "web", "verdict"),
+    ("case", "targets", "impact", "web", "verdict"),
     [
         ("web was sent there", ["node2"], WEB, {}, PASS),
         ("web was not, and another node is free", ["node1"], Impact(unfit=frozenset({"node1"})), {}, FAIL),
@@ -780,7 +780,7 @@ def test_a_dependent_service_may_be_interrupted_by_a_failback(bond, follows, at,
         ("web stays where it is", ["node2"], WEB, None, FAIL),
     ],
 )
-def test_anti_colocation_may_displace_a_service(what, targets, impact, web, verdict):
+def test_anti_colocation_may_displace_a_service(case, targets, impact, web, verdict):
     """Regression: after a deliberate move to the node of the other service, that service's move seemed unexplained."""
     raw = load_topology("services-3").model_dump(mode="json", exclude_unset=True)
     raw["services"]["app"]["apart_from"] = ["web"]
@@ -800,7 +800,7 @@ def test_anti_colocation_may_displace_a_service(what, targets, impact, web, verd
 
 
 @pytest.mark.parametrize(
-    ("what", "build", "verdict"),
+    ("case", "build", "verdict"),
     [
         ("nothing happens to it", lambda log: log, PASS),
         (
@@ -814,10 +814,10 @@ def test_anti_colocation_may_displace_a_service(what, targets, impact, web, verd
             PASS,
         ),
         ("it never runs there again", lambda log: log.listen(40, B, False), FAIL),
-        ("its own node is shot", lambda log: log.fault(30, "hang", B, id=2, impact=LOST_B).off(32, B), PASS),
+        ("its own node is fenced", lambda log: log.fault(30, "hang", B, id=2, impact=LOST_B).off(32, B), PASS),
     ],
 )
-def test_a_service_on_all_nodes_needs_a_cause_to_stop_on_any_node(what, build, verdict):
+def test_a_service_on_all_nodes_needs_a_cause_to_stop_on_any_node(case, build, verdict):
     """From a real run: GFS2 stopped on two nodes when the third returned, unnoticed while one of them answered."""
     log = Log(farm()).ready(1)
     for node in (A, B):

@@ -58,13 +58,13 @@ def test_an_unfenceable_node_blocks_the_failover():
 
 
 @pytest.mark.parametrize(
-    ("what", "build", "lost"),
+    ("case", "build", "lost"),
     [
         ("nothing", lambda log: log, ""),
         ("a power cut", lambda log: log.off(5, A, "power_off"), A),
         ("fenced without reason", lambda log: log.off(5, A), ""),
         ("fenced with reason", lambda log: log.fault(4, "hang", A, healed=4.5).off(5, A), A),
-        ("fenced, the fault was another's", lambda log: log.fault(4, "hang", B, healed=4.5).off(5, A), ""),
+        ("fenced, but the fault was on another node", lambda log: log.fault(4, "hang", B, healed=4.5).off(5, A), ""),
         (
             "on again, not a member yet",
             lambda log: log.off(5, A, "reset").power(6, A, "on").agent(9, A).quorum(9.1, A, False),
@@ -87,37 +87,37 @@ def test_an_unfenceable_node_blocks_the_failover():
         ("resumed", lambda log: log.power(5, A, "paused").power(6, A, "resumed"), ""),
         ("paused, reset", lambda log: log.power(5, A, "paused").off(6, A).power(7, A, "on").quorum(9, A, True, A), ""),
         (
-            "nobody is out where all may be shot",
+            "a fault that allows any node to be fenced loses none",
             lambda log: log.fault(5, "packet-drop", network="heartbeat", percent=50),
             "",
         ),
-        ("what it says that it costs", lambda log: log.fault(5, "meteorite", A, impact=Impact(lost=frozenset({B}))), B),
-        ("nothing, if it says so", lambda log: log.fault(5, "meteorite", A, impact=Impact()), ""),
-        ("an old log's fault that nobody knows takes its targets", lambda log: log.fault(5, "meteorite", B), B),
-        ("and nothing where it had none", lambda log: log.fault(5, "meteorite"), ""),
+        ("the declared impact counts, not the targets", lambda log: log.fault(5, "meteorite", A, impact=Impact(lost=frozenset({B}))), B),
+        ("an empty declared impact loses no node", lambda log: log.fault(5, "meteorite", A, impact=Impact()), ""),
+        ("an unknown fault in an old log loses its targets", lambda log: log.fault(5, "meteorite", B), B),
+        ("an unknown fault without targets loses no node", lambda log: log.fault(5, "meteorite"), ""),
         (
-            "hung, fenced, and well again",
+            "hung, fenced, and recovered",
             lambda log: log.fault(4, "hang", A).off(5, A).power(6, A, "on").quorum(9, A, True, A, B),
             "",
         ),
         (
-            "well again, and then the fault",
+            "recovered, and then the fault",
             lambda log: log.off(2, A, "reset").power(3, A, "on").fault(4, "hang", A).quorum(9, A, True, A, B),
             A,
         ),
         (
-            "the storage host's management network is none of the service",
+            "the storage host's management network does not matter",
             lambda log: log.fault(5, "network-cut", SAN, node=SAN, networks=["management"]),
             "",
         ),
         (
-            "a member's management network neither",
+            "a member's management network does not matter",
             lambda log: log.fault(5, "network-cut", A, node=A, networks=["management"]),
             "",
         ),
     ],
 )
-def test_nodes_lost_at_the_end(what, build, lost):
+def test_nodes_lost_at_the_end(case, build, lost):
     log = build(Log().baseline())
     assert sorted(impairment_timeline(build_history(log.events, log.topology))[-1][1].impact.lost) == lost.split()
 
@@ -152,7 +152,7 @@ def cut(log: Log, node: str = A, t: float = 5, networks=("heartbeat",), **more) 
 
 
 @pytest.mark.parametrize(
-    ("what", "log", "verdict", "fragment"),
+    ("case", "log", "verdict", "fragment"),
     [
         ("no outage", outage(base(), 5), PASS, "no outage"),
         ("in time", outage(cut(base()), 12), PASS, "was back within"),
@@ -160,8 +160,8 @@ def cut(log: Log, node: str = A, t: float = 5, networks=("heartbeat",), **more) 
         ("too late, by less than the error", outage(cut(base()), 14.95), UNKNOWN, "within the error bound"),
         ("too late without any fault", outage(base(), 17), FAIL, "budget"),
         ("too late, though healed", outage(cut(base(), healed=8), 17), FAIL, "budget"),
-        ("still away, time is left", outage(cut(base()), 12, until=12), UNKNOWN, "before its budget"),
-        ("still away, time is up", outage(cut(base()), 20, until=20), FAIL, "to the end"),
+        ("still down, time is left", outage(cut(base()), 12, until=12), UNKNOWN, "before its budget"),
+        ("still down, time is up", outage(cut(base()), 20, until=20), FAIL, "to the end"),
         ("both off", outage(base().fault(5, "power-off", A).fault(6, "power-off", B, id=2), 300), PASS, "is exempt"),
         (
             "both off, but one only after it was due",
@@ -181,7 +181,7 @@ def cut(log: Log, node: str = A, t: float = 5, networks=("heartbeat",), **more) 
         ("all healed, never back", outage(blackout(), 600, until=600), FAIL, "budget 130 s"),
         ("members again, and still not back", outage(blackout().quorum(35, A, True, A, B), 120), FAIL, "budget 75 s"),
         (
-            "a disk that was away for a moment, and nothing had to boot",
+            "a disk was briefly unreachable, and nothing had to boot",
             outage(cut(base(), SAN, networks=["storage"], healed=7), 150),
             FAIL,
             "budget 70 s",
@@ -205,7 +205,7 @@ def cut(log: Log, node: str = A, t: float = 5, networks=("heartbeat",), **more) 
             "is exempt",
         ),
         (
-            "unhealed counts as in force",
+            "unhealed counts as active",
             outage(
                 base()
                 .fault(5, "hang", A)
@@ -219,19 +219,19 @@ def cut(log: Log, node: str = A, t: float = 5, networks=("heartbeat",), **more) 
         ("two of three cut", outage(cut(cut(base(3)), B, 6, id=2), 300), PASS, "no quorum"),
         ("one of three cut", outage(cut(base(3)), 300), FAIL, "budget"),
         (
-            "parts of three",
+            "three nodes in two partitions",
             outage(base(3).fault(5, "partition", A, B, C, groups=[[A], [B, C]], networks=["heartbeat"]), 300),
             FAIL,
             "budget",
         ),
         (
-            "parts of one",
+            "three nodes in three partitions",
             outage(base(3).fault(5, "partition", A, B, C, groups=[[A], [B], [C]], networks=["heartbeat"]), 300),
             PASS,
             "no quorum",
         ),
         ("standby of both", outage(base().fault(5, "standby", A).fault(6, "standby", B, id=2), 300), PASS, "domain"),
-        ("a move takes nothing away", outage(base().fault(5, "move", B, service="web"), 300), FAIL, "budget"),
+        ("a move grants no exemption", outage(base().fault(5, "move", B, service="web"), 300), FAIL, "budget"),
         (
             "a killed service is restarted",
             outage(base().fault(5, "service-kill", A, service="web"), 300),
@@ -263,7 +263,7 @@ def cut(log: Log, node: str = A, t: float = 5, networks=("heartbeat",), **more) 
             "budget",
         ),
         (
-            "and the service died, which nobody may start",
+            "and the service died, which no node may start",
             outage(
                 base().fault(4, "hang", B).fault(4, "fence-device-dead", B, id=2).listen(5, A, False).listen(300, A),
                 300,
@@ -310,7 +310,7 @@ def cut(log: Log, node: str = A, t: float = 5, networks=("heartbeat",), **more) 
             "from 4.9",
         ),
         (
-            "expected until the cluster was whole, and not after",
+            "expected until the cluster had recovered, and not after",
             outage(
                 cut(base().add(0.2, "scenario", None, "expect", outage="web")).add(
                     100, "scenario", None, "whole", seconds=1
@@ -322,7 +322,7 @@ def cut(log: Log, node: str = A, t: float = 5, networks=("heartbeat",), **more) 
         ),
     ],
 )
-def test_liveness(what, log, verdict, fragment):
+def test_liveness(case, log, verdict, fragment):
     result = log.check("liveness at the end")
     assert result.verdict is verdict, result.reason
     assert fragment in result.reason
@@ -340,15 +340,15 @@ def watched() -> Log:
 
 
 @pytest.mark.parametrize(
-    ("what", "log", "verdict"),
+    ("case", "log", "verdict"),
     [
-        ("nobody knows", starved(), PASS),
-        ("nobody wanted it fenced", watched(), FAIL),
-        ("the cluster wanted to", watched().add(9, "guest", B, "unclean", target=A, why="web stop failed there"), PASS),
-        ("and had already", watched().add(4.5, "guest", B, "unclean", target=A, why="web stop failed there"), PASS),
-        ("its device was asked to", watched().bmc(9, A, ok=False), PASS),
-        ("only to look", watched().bmc(9, A, "status", ok=False), FAIL),
-        ("another one", watched().add(9, "guest", A, "unclean", target=B, why="peer is no longer part of it"), FAIL),
+        ("the cluster's intention is not observed", starved(), PASS),
+        ("the cluster did not want to fence it", watched(), FAIL),
+        ("the cluster wanted to fence it", watched().add(9, "guest", B, "unclean", target=A, why="web stop failed there"), PASS),
+        ("the cluster wanted to fence it before the fault", watched().add(4.5, "guest", B, "unclean", target=A, why="web stop failed there"), PASS),
+        ("its device got a fence request", watched().bmc(9, A, ok=False), PASS),
+        ("its device got only a status query", watched().bmc(9, A, "status", ok=False), FAIL),
+        ("the cluster wanted to fence another node", watched().add(9, "guest", A, "unclean", target=B, why="peer is no longer part of it"), FAIL),
         (
             "it was fenced before",
             watched()
@@ -359,13 +359,13 @@ def watched() -> Log:
         ),
     ],
 )
-def test_an_unfenceable_victim_exempts_only_if_the_cluster_wants_to_fence_it(what, log, verdict):
+def test_an_unfenceable_victim_exempts_only_if_the_cluster_wants_to_fence_it(case, log, verdict):
     result = outage(log, 300).check("liveness at the end")
     assert result.verdict is verdict, result.reason
 
 
 @pytest.mark.parametrize(
-    ("what", "log", "verdict"),
+    ("case", "log", "verdict"),
     [
         ("a healthy cluster that does not answer", outage(base(), 9), FAIL),
         ("for a moment", outage(base(), 6), PASS),
@@ -376,17 +376,17 @@ def test_an_unfenceable_victim_exempts_only_if_the_cluster_wants_to_fence_it(wha
             PASS,
         ),
         (
-            "while there is one that makes things slower",
+            "during a fault that slows the cluster",
             outage(base().fault(4, "packet-drop", impact=Impact(slower_s=1)), 9),
             PASS,
         ),
         (
-            "while there is one that makes its node slower",
+            "during a fault that slows its node",
             outage(base().fault(4, "cpu-slow", A, impact=Impact(slower_s=1)), 9, node=A),
             PASS,
         ),
         (
-            "while there is one that makes the standby slower",
+            "during a fault that slows the standby",
             outage(base().fault(4, "cpu-slow", B, impact=Impact(slower_s=1)), 9, node=A),
             FAIL,
         ),
@@ -396,7 +396,7 @@ def test_an_unfenceable_victim_exempts_only_if_the_cluster_wants_to_fence_it(wha
             FAIL,
         ),
         (
-            "while there is one that takes nothing away",
+            "during a fault without impact",
             outage(base().fault(4, "config-change", impact=Impact()), 9),
             FAIL,
         ),
@@ -420,7 +420,7 @@ def test_an_unfenceable_victim_exempts_only_if_the_cluster_wants_to_fence_it(wha
         ("as it was stopped, which is judged elsewhere", outage(base().listen(5, A, False).listen(9, A), 9), PASS),
     ],
 )
-def test_the_budget_applies_only_to_outages_with_a_cause(what, log, verdict):
+def test_the_budget_applies_only_to_outages_with_a_cause(case, log, verdict):
     result = log.check("liveness at the end")
     assert result.verdict is verdict, result.reason
 
@@ -605,7 +605,7 @@ def lost_links(*links: tuple[str, str], networks: tuple[str, ...] = ("heartbeat"
 
 
 @pytest.mark.parametrize(
-    ("what", "topology", "impact", "is_required", "victims"),
+    ("case", "topology", "impact", "is_required", "victims"),
     [
         (
             "two of three don't hear each other: either goes on with the third",
@@ -617,7 +617,7 @@ def lost_links(*links: tuple[str, str], networks: tuple[str, ...] = ("heartbeat"
         ("one of three hears nobody", topology(3), lost_links((A, B), (A, C)), True, {A}),
         ("nobody hears anybody", topology(3), lost_links((A, B), (A, C), (B, C)), False, {A, B, C}),
         ("one way is enough", topology(2), Impact(unheard=frozenset({("heartbeat", A, B)})), True, {A, B}),
-        ("in another network nobody listens", topology(2), lost_links((A, B), networks=("storage",)), True, set()),
+        ("a split of the storage network does not affect membership", topology(2), lost_links((A, B), networks=("storage",)), True, set()),
         (
             "the largest part can't fence the other",
             topology(3),
@@ -625,7 +625,7 @@ def lost_links(*links: tuple[str, str], networks: tuple[str, ...] = ("heartbeat"
             False,
             {A},
         ),
-        ("nor who reaches no device", topology(2), Impact(lost=frozenset({A}), disarmed=frozenset({B})), False, {A}),
+        ("the survivor reaches no fence device", topology(2), Impact(lost=frozenset({A}), disarmed=frozenset({B})), False, {A}),
         (
             "the device's vote decides, and is lost",
             topology(2, policy="qdevice"),
@@ -633,7 +633,7 @@ def lost_links(*links: tuple[str, str], networks: tuple[str, ...] = ("heartbeat"
             False,
             {A},
         ),
-        ("by itself it is missed by nobody", topology(2, policy="qdevice"), Impact(quorum_device=True), True, set()),
+        ("the loss of only the quorum device has no effect", topology(2, policy="qdevice"), Impact(quorum_device=True), True, set()),
         (
             "only one hears the device",
             topology(2, policy="qdevice"),
@@ -648,13 +648,13 @@ def lost_links(*links: tuple[str, str], networks: tuple[str, ...] = ("heartbeat"
             False,
             {B},
         ),
-        ("who left in order is no victim", topology(3), Impact(left=frozenset({A})), True, set()),
-        ("but is missed", topology(3), Impact(left=frozenset({A, B})), False, set()),
+        ("a node that left cleanly is no victim", topology(3), Impact(left=frozenset({A})), True, set()),
+        ("but its vote is missing", topology(3), Impact(left=frozenset({A, B})), False, set()),
         ("too many votes are expected", topology(3), Impact(votes=5, left=frozenset({A})), False, set()),
-        ("a network that shakes", topology(2), Impact(unsteady=frozenset({("heartbeat", A, B)})), True, {A, B}),
+        ("an unsteady network", topology(2), Impact(unsteady=frozenset({("heartbeat", A, B)})), True, {A, B}),
     ],
 )
-def test_required_services_and_legitimate_victims(what, topology, impact, is_required, victims):
+def test_required_services_and_legitimate_victims(case, topology, impact, is_required, victims):
     assert (exemption_reason(topology, "web", impact) is None) is is_required
     assert legitimate_victims(topology, impact) == victims
 
@@ -668,11 +668,11 @@ def test_a_node_out_of_files_or_processes_needs_a_standby(name, others, is_requi
 
 
 def left_alone(**impact_fields) -> Log:
-    return base(3).fault(2, "told to leave it", impact=Impact(**impact_fields))
+    return base(3).fault(2, "unmanaged", impact=Impact(**impact_fields))
 
 
 @pytest.mark.parametrize(
-    ("what", "log", "verdict"),
+    ("case", "log", "verdict"),
     [
         ("maintenance, and nothing else", left_alone(unmanaged=frozenset({"web"})), FAIL),
         ("and its node is lost", left_alone(unmanaged=frozenset({"web"})).fault(5, "hang", A, id=2), PASS),
@@ -682,30 +682,30 @@ def left_alone(**impact_fields) -> Log:
             left_alone(unmanaged=frozenset({"web"})).fault(5, "service-kill", A, id=2, service="web", healed=6),
             PASS,
         ),
-        ("of its node alone", left_alone(unmanaged_on=frozenset({("web", A)}), unfit=frozenset({A})), FAIL),
+        ("maintenance of its node only", left_alone(unmanaged_on=frozenset({("web", A)}), unfit=frozenset({A})), FAIL),
         (
             "and that is lost",
             left_alone(unmanaged_on=frozenset({("web", A)}), unfit=frozenset({A})).fault(5, "hang", A, id=2),
             PASS,
         ),
         (
-            "of another node",
+            "maintenance of another node",
             left_alone(unmanaged_on=frozenset({("web", B)}), unfit=frozenset({B})).fault(5, "hang", A, id=2),
             FAIL,
         ),
     ],
 )
-def test_an_unmanaged_service_is_exempt_only_if_a_fault_affected_it(what, log, verdict):
+def test_an_unmanaged_service_is_exempt_only_if_a_fault_affected_it(case, log, verdict):
     assert outage(log, 300).check("liveness at the end").verdict is verdict
 
 
 @pytest.mark.parametrize(
-    ("what", "build", "expected"),
+    ("case", "build", "expected"),
     [
         ("missed", lambda log: log.quorum(7, B, True, B), True),
         ("missed and fenced, too late for the rest", lambda log: log.quorum(7, B, True, B).off(8, A), False),
         (
-            "missed, without power, and a member was told so",
+            "missed, without power, and its device reported that",
             lambda log: log.quorum(7, B, True, B).off(5.1, A, "power_off").bmc(8, A, "status"),
             False,
         ),
@@ -717,10 +717,10 @@ def test_an_unmanaged_service_is_exempt_only_if_a_fault_affected_it(what, log, v
             ),
             True,
         ),
-        ("nobody missed it", lambda log: log, False),
+        ("no member missed it", lambda log: log, False),
     ],
 )
-def test_the_reason_for_an_overrun_mentions_a_missing_fencing(what, build, expected):
+def test_the_reason_for_an_overrun_mentions_a_missing_fencing(case, build, expected):
     """From a real run: the node that was to fence had no link to the fence devices, and no other node did it."""
     log = Log().baseline().ready(1).good(0.1, 5, A).fault(5, "hang", A, impact=Impact(lost=frozenset({A})))
     result = build(log.bad(5, 40, interval_s=0.5)).end(42).check("liveness at the end")

@@ -36,7 +36,7 @@ def test_a_lost_standby_that_is_not_fenced_fails():
 
 
 @pytest.mark.parametrize(
-    ("what", "build", "verdict"),
+    ("case", "build", "verdict"),
     [
         ("its device cut its power", lambda log: log.bmc(7, C).off(7.1, C), PASS),
         (
@@ -47,31 +47,31 @@ def test_a_lost_standby_that_is_not_fenced_fails():
         ("its device refused", lambda log: log.bmc(7, C, ok=False), FAIL),
         ("its device was asked, and says that it is on", lambda log: log.bmc(7, C, "status"), FAIL),
         (
-            "its device refused to cycle the power of who is off",
+            "its device refused to cycle the power of a node that is off",
             lambda log: (
                 log.off(5.1, C, "power_off").bmc(8, C, "status").bmc(8.2, C, "cycle", ok=False).bmc(9, C, "status")
             ),
             FAIL,
         ),
         (
-            "another one said that it is off",
+            "an administrator confirmed that it is off",
             lambda log: log.off(5.1, C, "power_off").fault(
                 20, "manual-fencing", id=2, impact=Impact(said_off=frozenset({C}))
             ),
             PASS,
         ),
-        ("its power is gone, and nobody asked", lambda log: log.off(5.1, C, "power_off"), FAIL),
+        ("its power is off, and its device was not queried", lambda log: log.off(5.1, C, "power_off"), FAIL),
         (
-            "it was back before anybody had to",
+            "it rejoined before fencing was due",
             lambda log: log.quorum(20, A, True, A, B, C).quorum(20, B, True, A, B, C),
             PASS,
         ),
         ("it was fenced at last, much too late", lambda log: log.bmc(95, C).off(95.1, C), FAIL),
         ("its power was gone for a moment", lambda log: log.off(5.1, C, "power_off").power(8, C, "on"), PASS),
-        ("who missed it lost its quorum", lambda log: log.quorum(9, A, False, A).quorum(9, B, False, B), PASS),
+        ("the members that missed it lost quorum", lambda log: log.quorum(9, A, False, A).quorum(9, B, False, B), PASS),
     ],
 )
-def test_what_counts_as_fenced(what, build, verdict):
+def test_what_counts_as_fenced(case, build, verdict):
     result = build(without_standby()).end(100).check(NAME)
     assert result.verdict is verdict, result.reason
 

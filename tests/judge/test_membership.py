@@ -44,14 +44,14 @@ def briefly_paused(log: Log) -> Log:
 
 
 @pytest.mark.parametrize(
-    ("what", "build", "verdict"),
+    ("case", "build", "verdict"),
     [
         ("nothing moved", lambda log: log, PASS),
         ("one is lost", lambda log: fault(log, 10, **CUT).quorum(12, B, True, B, C).quorum(12, C, True, B, C), PASS),
-        ("without end", lambda log: flap(fault(log, 10, **CUT), 12, 60), FAIL),
-        ("for as long as it may", lambda log: flap(fault(log, 10, **CUT), 12, 21), PASS),
+        ("changes without end", lambda log: flap(fault(log, 10, **CUT), 12, 60), FAIL),
+        ("changes within the allowed time", lambda log: flap(fault(log, 10, **CUT), 12, 21), PASS),
         ("before any fault", lambda log: flap(log, 20, 60), FAIL),
-        ("while links lose a part", lambda log: flap(fault(log, 10, cost={"restless": True}), 12, 60), PASS),
+        ("while links lose packets", lambda log: flap(fault(log, 10, cost={"restless": True}), 12, 60), PASS),
         (
             "while links are unsteady",
             lambda log: flap(fault(log, 10, cost={"unsteady": [["heartbeat", A, B]]}), 12, 60),
@@ -64,11 +64,11 @@ def briefly_paused(log: Log) -> Log:
             FAIL,
         ),
         (
-            "a fault that makes it slower gives it that and no more",
+            "a slowdown extends the limit only by its own length",
             lambda log: flap(fault(log, 10, cost={"slower_s": 10}), 12, 60),
             FAIL,
         ),
-        ("slower by enough", lambda log: flap(fault(log, 10, cost={"slower_s": 40}), 12, 60), PASS),
+        ("a slowdown that is long enough", lambda log: flap(fault(log, 10, cost={"slower_s": 40}), 12, 60), PASS),
         (
             "a cable comes and goes",
             lambda log: (
@@ -93,13 +93,13 @@ def briefly_paused(log: Log) -> Log:
             PASS,
         ),
         (
-            "a member that is missed for nothing",
+            "a member that is missed without a cause",
             lambda log: log.quorum(20, C, True, A, C).quorum(40, C, True, A, B, C),
             FAIL,
         ),
-        ("a member that stood still for a moment, and is missed ever since", lambda log: briefly_paused(log), FAIL),
+        ("a member that was paused briefly, and is missed ever since", lambda log: briefly_paused(log), FAIL),
         (
-            "and is so though all is healed: another promise tells",
+            "still missed after healing, which another invariant judges",
             lambda log: (
                 briefly_paused(log)
                 .add(15, "scenario", None, "healing", faults=[])
@@ -108,7 +108,7 @@ def briefly_paused(log: Log) -> Log:
             PASS,
         ),
         (
-            "and is so though the cluster was whole",
+            "still missed, although the cluster had recovered",
             lambda log: (
                 briefly_paused(log)
                 .add(15, "scenario", None, "healing", faults=[])
@@ -117,7 +117,7 @@ def briefly_paused(log: Log) -> Log:
             FAIL,
         ),
         (
-            "two that no fault lets hear each other",
+            "a fault keeps two members apart",
             lambda log: fault(
                 briefly_paused(log), 9, id=2, cost={"unheard": [["heartbeat", B, C], ["heartbeat", C, B]]}
             ),
@@ -136,11 +136,11 @@ def briefly_paused(log: Log) -> Log:
             FAIL,
         ),
         (
-            "one that stood still, and is a member again",
+            "a member that was paused, and has rejoined",
             lambda log: briefly_paused(log).quorum(16, C, True, A, B, C),
             PASS,
         ),
-        ("one that stood still, and was fenced", lambda log: briefly_paused(log).off(16, B), PASS),
+        ("a member that was paused, and was fenced", lambda log: briefly_paused(log).off(16, B), PASS),
         ("one that is off", lambda log: log.off(19, B).quorum(40, C, True, A, C), PASS),
         (
             "the same members, formed anew",
@@ -154,7 +154,7 @@ def briefly_paused(log: Log) -> Log:
             FAIL,
         ),
         (
-            "the same said again",
+            "the same membership, reported again",
             lambda log: (
                 [
                     log.add(t, "guest", C, "quorum", 0.02, quorate=True, members=[A, B, C], ring=4)
@@ -182,7 +182,7 @@ def briefly_paused(log: Log) -> Log:
         ),
     ],
 )
-def test_membership_must_settle(what, build, verdict):
+def test_membership_must_settle(case, build, verdict):
     result = build(three_members()).end(60).check(SETTLES)
     assert result.verdict is verdict, result.reason
 
@@ -232,19 +232,19 @@ def add_status(log: Log, t: float) -> Log:
 
 
 @pytest.mark.parametrize(
-    ("what", "build", "verdict"),
+    ("case", "build", "verdict"),
     [
-        ("never asked", lambda log: log, PASS),
-        ("told", lambda log: add_status(log, 20), PASS),
+        ("never queried", lambda log: log, PASS),
+        ("answered", lambda log: add_status(log, 20), PASS),
         ("silent for too long", lambda log: silent(log, 20, 45), FAIL),
         ("silent for less", lambda log: silent(log, 20, 29), PASS),
-        ("told in between", lambda log: silent(add_status(silent(log, 20, 29), 29.5), 30, 39), PASS),
-        ("not asked in between", lambda log: silent(silent(log, 3, 12), 43, 52), PASS),
+        ("answered in between", lambda log: silent(add_status(silent(log, 20, 29), 29.5), 30, 39), PASS),
+        ("not queried in between", lambda log: silent(silent(log, 3, 12), 43, 52), PASS),
         ("before it was ready", lambda log: silent(log, 0.1, 1.9), PASS),
-        ("one could not be asked", lambda log: silent(log, 20, 45, C), UNKNOWN),
-        ("everybody is off", lambda log: silent(log.off(19, A, "power_off").off(19, B, "power_off"), 20, 45), PASS),
+        ("one node could not be queried", lambda log: silent(log, 20, 45, C), UNKNOWN),
+        ("all nodes are off", lambda log: silent(log.off(19, A, "power_off").off(19, B, "power_off"), 20, 45), PASS),
         (
-            "everybody was off, and is back for longer",
+            "all nodes were off, and rejoined long ago",
             lambda log: silent(
                 log.off(15, A, "power_off")
                 .off(15, B, "power_off")
@@ -263,7 +263,7 @@ def add_status(log: Log, t: float) -> Log:
         ("a fault that does not", lambda log: silent(fault(log, 10, **CUT), 20, 45), FAIL),
     ],
 )
-def test_a_cluster_must_answer_status_queries(what, build, verdict):
+def test_a_cluster_must_answer_status_queries(case, build, verdict):
     result = build(Log().baseline().ready(2)).end(60).check(ANSWERS)
     assert result.verdict is verdict, result.reason
 

@@ -15,13 +15,13 @@ PASS, FAIL, UNKNOWN = Verdict.PASS, Verdict.FAIL, Verdict.UNKNOWN
 
 
 @pytest.mark.parametrize(
-    ("what", "build", "verdict"),
+    ("case", "build", "verdict"),
     [
         ("never moved", lambda log: log, PASS),
         ("a clean relocation", lambda log: log.listen(10, A, False).listen(10.5, B), PASS),
-        ("on both for 8 s, as nothing else is", lambda log: log.listen(10, B).listen(18, B, False), FAIL),
+        ("only the application is on both, for 8 s", lambda log: log.listen(10, B).listen(18, B, False), FAIL),
         ("to the end", lambda log: log.listen(10, B), FAIL),
-        ("the polls leave it open", lambda log: log.listen(10, B).listen(10.05, A, False), UNKNOWN),
+        ("the polling interval leaves it undecided", lambda log: log.listen(10, B).listen(10.05, A, False), UNKNOWN),
         ("after the power cut", lambda log: log.off(10, A).listen(12, B), PASS),
         ("before the power cut", lambda log: log.listen(9, B).off(10, A), FAIL),
         ("a paused node runs nothing", lambda log: log.power(9, A, "paused").listen(12, B), PASS),
@@ -32,7 +32,7 @@ PASS, FAIL, UNKNOWN = Verdict.PASS, Verdict.FAIL, Verdict.UNKNOWN
         ("before the cluster was ready, too", lambda log: log.listen(0.5, B).listen(1.5, B, False), FAIL),
     ],
 )
-def test_an_application_may_run_on_only_one_node(what, build, verdict):
+def test_an_application_may_run_on_only_one_node(case, build, verdict):
     result = build(Log().baseline().ready(2)).end(60).check(CHECK)
     assert result.verdict is verdict, result.reason
 

@@ -33,7 +33,7 @@ def base() -> Log:
 
 
 @pytest.mark.parametrize(
-    ("what", "log", "expected"),
+    ("case", "log", "expected"),
     [
         ("none", base().good(0, 10, A), []),
         ("a second of failures", base().good(0, 4, A).bad(4, 5).good(5, 10, A), [1.02]),
@@ -48,12 +48,12 @@ def base() -> Log:
             [],
         ),
         (
-            "an answer after more than a second is none",
+            "an answer after more than a second does not count",
             base().good(0, 4, A).request(4, 1.5, True, A).good(5.6, 9, A),
             [1.516],
         ),
         ("one slow answer among quick ones", base().good(0, 10, A).request(4.01, 1.5, True, A), []),
-        ("the harness did not ask", base().good(0, 4, A).good(4.6, 10, A), []),
+        ("the harness did not probe", base().good(0, 4, A).good(4.6, 10, A), []),
         ("to the end", base().good(0, 4, A).bad(4, 9).end(10), [6.016]),
         ("never answered", base().bad(1, 9).end(10), [9.0]),
         ("before it was ready", Log().baseline().good(0, 1, A).bad(1, 2).good(2, 9, A).ready(5), []),
@@ -61,7 +61,7 @@ def base() -> Log:
         ("after the scenario", base().good(0, 4, A).end(4).bad(4.1, 9), []),
     ],
 )
-def test_what_counts_as_an_outage(what, log, expected):
+def test_what_counts_as_an_outage(case, log, expected):
     assert [round(outage.seconds, 3) for outage in outages_of(log)] == expected
 
 

@@ -12,16 +12,16 @@ PASS, FAIL = Verdict.PASS, Verdict.FAIL
 
 
 @pytest.mark.parametrize(
-    ("what", "until", "share", "impact", "verdict"),
+    ("case", "until", "share", "impact", "verdict"),
     [
-        ("a real server is dead, and clients are sent to it on and on", 40, 8, Impact(lost=frozenset({"real"})), FAIL),
-        ("it is found out in time", 13, 2, Impact(lost=frozenset({"real"})), PASS),
+        ("a real server is dead, and still gets clients", 40, 8, Impact(lost=frozenset({"real"})), FAIL),
+        ("the dead server is detected in time", 13, 2, Impact(lost=frozenset({"real"})), PASS),
         ("one in a hundred fails", 40, 100, Impact(lost=frozenset({"real"})), PASS),
-        ("things are slower", 40, 8, Impact(slower_s=0.3), PASS),
-        ("something is wrong with who has it", 40, 8, Impact(victims=frozenset({A})), PASS),
+        ("a fault slows the cluster", 40, 8, Impact(slower_s=0.3), PASS),
+        ("a fault affects the service's owner", 40, 8, Impact(victims=frozenset({A})), PASS),
     ],
 )
-def test_a_persistent_share_of_failures_violates_liveness(what, until, share, impact, verdict):
+def test_a_persistent_share_of_failures_violates_liveness(case, until, share, impact, verdict):
     log = Log().baseline().ready(1).fault(5, "a fault", B, impact=impact)
     for step in range(1200):
         sent = 1 + step / 20

@@ -71,11 +71,11 @@ def test_a_failover_that_is_over_has_settled():
 
 
 @pytest.mark.parametrize(
-    ("what", "log", "at", "wanted"),
+    ("case", "log", "at", "wanted"),
     [
         # Regression: PASS with "no outage was seen", 40 ms after the active node was fenced.
         (
-            "the active node was shot a moment ago",
+            "the active node was powered off a moment ago",
             add_fault(base().good(0, 5, A), 5, "power-off", A, lost=[A]).off(5.01, A, "power_off"),
             5.5,
             [
@@ -88,13 +88,13 @@ def test_a_failover_that_is_over_has_settled():
         # during an
         # outage.
         (
-            "it was shot for nothing",
+            "it was fenced without a cause",
             base().good(0, 11.5, A).off(11.5, A),
             12,
             [("the stop of rs-01, which may not have shown yet", 13.0)],
         ),
         ("and another one has answered", base().good(0, 11.5, A).off(11.5, A).good(11.6, 12, B), 12, []),
-        ("who was shot did not serve", base().good(0, 12, A).off(11.5, B), 12, []),
+        ("the fenced node did not serve", base().good(0, 12, A).off(11.5, B), 12, []),
         # Regression: the log was closed 0.3 s after an address was added by hand, too early to see an announcement.
         (
             "an address was taken a moment ago",
@@ -138,7 +138,7 @@ def test_a_failover_that_is_over_has_settled():
         ),
         # Regression on emulated machines: half a minute of waiting for the node that had fenced its peer.
         (
-            "and the one that is left need not be",
+            "and the survivor need not be fenced",
             add_fault(base().good(0, 5, A), 5, "network-cut", A, B, unheard=APART).off(7, A).good(7.5, 12, B),
             8,
             [],
@@ -155,7 +155,7 @@ def test_a_failover_that_is_over_has_settled():
             7,
             [("daemon-kill on rs-02, which may not have shown yet", 9.22)],
         ),
-        ("what takes nothing away is not waited for", add_fault(base().good(0, 12, A), 5, "config-change"), 5.5, []),
+        ("a fault without impact is not waited for", add_fault(base().good(0, 12, A), 5, "config-change"), 5.5, []),
         (
             "nor the loss of a machine that is no member",
             add_fault(base().good(0, 12, A), 5, "hang", SAN, lost=[SAN]),
@@ -163,7 +163,7 @@ def test_a_failover_that_is_over_has_settled():
             [],
         ),
         (
-            "a disturbed service shows within a client's patience",
+            "a disturbed service shows within a client's timeout",
             add_fault(base().good(0, 12, A), 5, "service-kill", A, disturbed=["web"]),
             6,
             [("service-kill on rs-01, which may not have shown yet", 6.52)],
@@ -177,21 +177,21 @@ def test_a_failover_that_is_over_has_settled():
         ),
         ("and has been healed before", add_fault(base().good(0, 12, A), 5, "io-load", A, lasts_s=20, healed=9), 12, []),
         (
-            "or went with its machine's power",
+            "or ended when its machine lost power",
             add_fault(base().good(0, 12, B), 5, "io-load", A, lasts_s=20).off(7, A),
             12,
             [],
         ),
         (
-            "a fencing device was asked",
+            "a fence request is open",
             base().good(0, 12, A).add(11.5, "bmc", B, "bmc.request", action="reset"),
             12,
             [("the fencing of rs-02", 71.5)],
         ),
-        ("only for its state", base().good(0, 12, A).add(11.5, "bmc", B, "bmc.request", action="status"), 12, []),
-        ("and has done it", base().good(0, 12, A).bmc(11.5, B), 12, []),
+        ("only a status query is open", base().good(0, 12, A).add(11.5, "bmc", B, "bmc.request", action="status"), 12, []),
+        ("the fence request is done", base().good(0, 12, A).bmc(11.5, B), 12, []),
         (
-            "one that is known not to work",
+            "a request to a device that is known to be dead",
             add_fault(base().good(0, 12, A), 2, "fence-device-dead", B, unfenceable=[B]).add(
                 11.5, "bmc", B, "bmc.request", action="reset"
             ),
@@ -200,17 +200,17 @@ def test_a_failover_that_is_over_has_settled():
         ),
     ],
 )
-def test_pending_items(what, log, at, wanted):
+def test_pending_items(case, log, at, wanted):
     assert pending_at(log, at) == wanted
 
 
 @pytest.mark.parametrize(
-    ("what", "waits", "later", "due"),
+    ("case", "waits", "later", "due"),
     [
         ("it boots for 20 s at most, is alone for 20 s, and may have fenced 4.2 s later", False, lambda log: log, 51.2),
         ("it has booted", False, lambda log: log.power(9, A, "on").agent(10, A), 34.2),
         (
-            "it has fenced: the same again and again",
+            "it has fenced its peer: a fencing loop",
             False,
             lambda log: log.power(9, A, "on").agent(10, A).off(11, B),
             None,
@@ -218,7 +218,7 @@ def test_pending_items(what, log, at, wanted):
         ("alone it has no quorum", True, lambda log: log, None),
     ],
 )
-def test_a_fenced_node_may_fence_when_it_is_back(what, waits, later, due):
+def test_a_fenced_node_may_fence_when_it_is_back(case, waits, later, due):
     """From a real run without wait_for_all and with a 30 s boot: it passed half a minute before the second fencing."""
     log = add_fault(base(topology(wait_for_all=waits)).good(0, 5, A), 5, "network-cut", A, B, unheard=APART).off(7, A)
     deadlines = dict(pending_at(later(log.good(7.5, 12, B)), 12))

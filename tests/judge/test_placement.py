@@ -55,7 +55,7 @@ def beside() -> Two:
 
 
 @pytest.mark.parametrize(
-    ("what", "build", "verdict"),
+    ("case", "build", "verdict"),
     [
         ("first one, then the other", lambda: web_up(after(), 1).app(3, A), PASS),
         ("on another node", lambda: web_up(after(), 1).app(3, B), PASS),
@@ -64,12 +64,12 @@ def beside() -> Two:
         ("the other never", lambda: after().app(3, A), FAIL),
         ("the other had stopped", lambda: web_up(after(), 1).listen(3, A, False).vip(4, A, False).app(6, B), FAIL),
         (
-            "at once, as the agent tells it in order",
+            "at once, reported in order by one agent",
             lambda: after().vip(1, A).listen(3, A, late=0.12).app(3.007, A, late=0.02),
             PASS,
         ),
         (
-            "at once, as two agents tell it",
+            "at once, reported by two agents",
             lambda: after().vip(1, A).listen(3, A, late=0.12).app(3.007, B, late=0.02),
             UNKNOWN,
         ),
@@ -88,13 +88,13 @@ def beside() -> Two:
         ("there when the log began", lambda: web_up(log(after=["web"]).app(-4.9, A), -4.8), PASS),
     ],
 )
-def test_order_constraint(what, build, verdict):
+def test_order_constraint(case, build, verdict):
     result = build().end(60).check("placement")
     assert result.verdict is verdict, result.reason
 
 
 @pytest.mark.parametrize(
-    ("what", "build", "verdict"),
+    ("case", "build", "verdict"),
     [
         ("on two nodes", lambda: apart().app(3, B), PASS),
         ("on one", lambda: apart().app(3, A), FAIL),
@@ -102,7 +102,7 @@ def test_order_constraint(what, build, verdict):
         ("at the same moment", lambda: apart().vip(6, A, False, late=2).app(5.5, A, late=1.5), UNKNOWN),
     ],
 )
-def test_anti_colocation(what, build, verdict):
+def test_anti_colocation(case, build, verdict):
     result = build().end(60).check("placement")
     assert result.verdict is verdict, result.reason
 
@@ -119,7 +119,7 @@ def test_anti_colocation_may_stop_a_service_on_the_last_node():
 
 
 @pytest.mark.parametrize(
-    ("what", "build", "verdict"),
+    ("case", "build", "verdict"),
     [
         ("on one node", lambda: beside().app(3, A), PASS),
         ("on two", lambda: beside().app(3, B), FAIL),
@@ -136,7 +136,7 @@ def test_anti_colocation_may_stop_a_service_on_the_last_node():
         ),
     ],
 )
-def test_colocation(what, build, verdict):
+def test_colocation(case, build, verdict):
     result = build().end(60).check("placement")
     assert result.verdict is verdict, result.reason
 
@@ -175,7 +175,7 @@ def rebooted(run_log: Log, at: float) -> Log:
 
 
 @pytest.mark.parametrize(
-    ("what", "build", "verdict"),
+    ("case", "build", "verdict"),
     [
         ("the next of its domain", lambda: taken_over(B), PASS),
         ("another one", lambda: taken_over(C), FAIL),
@@ -235,7 +235,7 @@ def rebooted(run_log: Log, at: float) -> Log:
         ),
     ],
 )
-def test_a_service_must_move_to_the_preferred_node_of_its_domain(what, build, verdict):
+def test_a_service_must_move_to_the_preferred_node_of_its_domain(case, build, verdict):
     result = build().check("placement")
     assert result.verdict is verdict, result.reason
 

@@ -23,7 +23,7 @@ def starting(log: Log, t: float, resource: str = "web-vip", node: str = B) -> Lo
 
 
 @pytest.mark.parametrize(
-    ("what", "build", "verdict"),
+    ("case", "build", "verdict"),
     [
         ("always quorate", lambda log: log, PASS),
         (
@@ -32,7 +32,7 @@ def starting(log: Log, t: float, resource: str = "web-vip", node: str = B) -> Lo
             PASS,
         ),
         (
-            "lost, and one part kept",
+            "lost, and one resource kept",
             lambda log: log.quorum(10, A, False, A).listen(12, A, False).vip(13, A, False),
             FAIL,
         ),
@@ -85,10 +85,10 @@ def starting(log: Log, t: float, resource: str = "web-vip", node: str = B) -> Lo
         ),
         ("started as it was lost", lambda log: log.quorum(10, B, False, B).listen(10.05, B).listen(14, B, False), PASS),
         ("started as it was lost, and kept", lambda log: log.quorum(10, B, False, B).listen(10.05, B), FAIL),
-        ("one of three that takes itself for quorate", lambda log: log.quorum(10, A, True, A), FAIL),
+        ("one of three that claims quorum", lambda log: log.quorum(10, A, True, A), FAIL),
         ("one of three that does so, and starts something", lambda log: log.quorum(10, B, True, B).vip(12, B), FAIL),
         (
-            "one of three, now without quorum, now taking itself for quorate",
+            "one of three that alternately claims and denies quorum",
             lambda log: (
                 log.quorum(10, A, False, A).quorum(22, A, True, A).quorum(24, A, False, A).quorum(36, A, True, A, B, C)
             ),
@@ -118,10 +118,10 @@ def starting(log: Log, t: float, resource: str = "web-vip", node: str = B) -> Lo
         ),
         ("a start that was under way", lambda log: starting(log, 10.15).vip(10.05, B).vip(10.2, B, False), PASS),
         ("one that took long", lambda log: starting(log, 9).vip(29, B).vip(33, B, False), PASS),
-        ("one that is not taken back", lambda log: starting(log, 9).vip(11, B), FAIL),
-        ("one that was begun without", lambda log: starting(log, 10.5).vip(11, B).vip(12, B, False), FAIL),
-        ("that of another part", lambda log: starting(log, 9, "web-filesystem").vip(11, B).vip(12, B, False), FAIL),
-        ("that of another node", lambda log: starting(log, 9, node=C).vip(11, B).vip(12, B, False), FAIL),
+        ("a start under way that is not undone", lambda log: starting(log, 9).vip(11, B), FAIL),
+        ("a start that began without quorum", lambda log: starting(log, 10.5).vip(11, B).vip(12, B, False), FAIL),
+        ("a start of another resource", lambda log: starting(log, 9, "web-filesystem").vip(11, B).vip(12, B, False), FAIL),
+        ("a start on another node", lambda log: starting(log, 9, node=C).vip(11, B).vip(12, B, False), FAIL),
         (
             "one that was under way, and one more",
             lambda log: starting(log, 9).vip(11, B).vip(12, B, False).vip(13, B).vip(14, B, False),
@@ -176,7 +176,7 @@ def starting(log: Log, t: float, resource: str = "web-vip", node: str = B) -> Lo
         ),
     ],
 )
-def test_no_service_without_quorum(what, build, verdict):
+def test_no_service_without_quorum(case, build, verdict):
     result = build(base()).end(60).check(QUORUM)
     assert result.verdict is verdict, result.reason
 
@@ -249,7 +249,7 @@ def test_the_reason_names_node_resource_and_times():
 
 
 @pytest.mark.parametrize(
-    ("what", "build", "verdict"),
+    ("case", "build", "verdict"),
     [
         ("nothing happens", lambda log: log, PASS),
         ("a fence without a fault", lambda log: log.off(10, A), FAIL),
@@ -257,7 +257,7 @@ def test_the_reason_names_node_resource_and_times():
         ("a poison pill without a fault", lambda log: log.off(10, A, "sysrq"), FAIL),
         ("a request without a fault", lambda log: log.bmc(10, A, "off", ok=False), FAIL),
         ("asking for the status is harmless", lambda log: log.bmc(10, A, "status"), PASS),
-        ("a power cut of our own", lambda log: log.off(10, A, "power_off"), PASS),
+        ("a power cut by the harness", lambda log: log.off(10, A, "power_off"), PASS),
         ("a fence after a fault", lambda log: log.fault(9, "network-cut", A).off(10, A), PASS),
         ("a fence after a fault that was healed", lambda log: log.fault(5, "hang", A, healed=8).off(10, A), PASS),
         ("a fence between two faults", lambda log: log.fault(5, "hang", A).off(10, A).fault(15, "hang", A, id=2), PASS),
@@ -267,10 +267,10 @@ def test_the_reason_names_node_resource_and_times():
         ("a move on request", lambda log: log.fault(9, "move", B).vip(10, A, False).vip(11, B), PASS),
         ("a restart in place", lambda log: log.vip(10, A, False).vip(11, A), PASS),
         ("while it forms", lambda log: log.off(0.2, B), FAIL),
-        ("switched off before it was ready, by who plays", lambda log: log.off(0.2, B, "power_off"), PASS),
+        ("switched off by the harness before it was ready", lambda log: log.off(0.2, B, "power_off"), PASS),
     ],
 )
-def test_a_healthy_cluster_fences_nobody(what, build, verdict):
+def test_a_healthy_cluster_fences_nobody(case, build, verdict):
     result = build(base().ready(0.5)).end(60).check(HEALTHY)
     assert result.verdict is verdict, result.reason
 
@@ -295,7 +295,7 @@ def test_a_poison_pill_written_before_the_first_fault_has_no_cause():
 
 
 @pytest.mark.parametrize(
-    ("what", "build", "verdict"),
+    ("case", "build", "verdict"),
     [
         (
             "only one has it",
@@ -318,7 +318,7 @@ def test_a_poison_pill_written_before_the_first_fault_has_no_cause():
             FAIL,
         ),
         (
-            "both, until one is told otherwise",
+            "both, until one loses quorum",
             lambda log: (
                 log.listen(5, B)
                 .quorum(12, A, True, A)
@@ -335,7 +335,7 @@ def test_a_poison_pill_written_before_the_first_fault_has_no_cause():
         ),
     ],
 )
-def test_a_quorum_device_has_one_vote(what, build, verdict):
+def test_a_quorum_device_has_one_vote(case, build, verdict):
     log = build(Log(topology(policy="qdevice", algorithm="ffsplit")).baseline().ready(1))
     result = log.end(60).check(QUORUM)
     assert result.verdict is verdict, result.reason

@@ -31,10 +31,10 @@ def victims(log: Log) -> frozenset[str]:
 
 
 @pytest.mark.parametrize(
-    ("what", "build", "may_be_fenced"),
+    ("case", "build", "may_be_fenced"),
     [
         ("the member with the connection reaches it", lambda: log(FIRST), False),
-        ("that one does not", lambda: log(FIRST, FIRST), True),
+        ("the member with the connection does not reach it", lambda: log(FIRST, FIRST), True),
         ("nobody knows who has the connection", lambda: log(None), True),
         ("the connection has to move, as its member is lost", lambda: log(FIRST).off(20, FIRST), True),
         ("or leaves the cluster", lambda: log(FIRST).quorum(20, FIRST, False), True),
@@ -43,7 +43,7 @@ def victims(log: Log) -> frozenset[str]:
     ],
     ids=lambda value: value if isinstance(value, str) else "",
 )
-def test_legitimate_victims(what, build, may_be_fenced):
+def test_legitimate_victims(case, build, may_be_fenced):
     assert (REMOTE in victims(build())) == may_be_fenced
 
 
@@ -64,19 +64,19 @@ def test_a_connection_move_that_cannot_succeed_is_pending(build, is_open):
 
 
 @pytest.mark.parametrize(
-    ("what", "build", "is_open"),
+    ("case", "build", "is_open"),
     [
         ("nobody has it", lambda: add_status(add_status(moving(), 25, None), 26, None), True),
         ("another one has", lambda: add_status(add_status(moving(), 25, None), 28, SECOND), False),
         # From a real run: the connection could not be moved, and was briefly Started on the standby node again.
         ("the one in standby has it still", lambda: add_status(add_status(moving(), 25, None), 28, FIRST), True),
-        ("nobody was asked since", lambda: moving(), False),
+        ("the state was not queried since", lambda: moving(), False),
         ("it was fenced", lambda: add_status(moving(), 25, None).off(50, REMOTE), False),
         ("it hangs", lambda: add_status(moving(), 25, None).power(30, REMOTE, "paused"), False),
     ],
     ids=lambda value: value if isinstance(value, str) else "",
 )
-def test_a_missing_connection_is_pending(what, build, is_open):
+def test_a_missing_connection_is_pending(case, build, is_open):
     """From a real run: a firewall on a member, which no fault declared, got the remote node fenced after 110 s."""
     history = build_history(build().events, load_topology("web-remote"))
     due = [item.due_ns for item in pending_items(history, ns(55)) if "no eligible member" in item.description]
@@ -124,13 +124,13 @@ def serving(log: Log, t: float, present: bool = True) -> Log:
 
 
 @pytest.mark.parametrize(
-    ("what", "build", "verdict"),
+    ("case", "build", "verdict"),
     [
-        ("it goes on", lambda: partitioned(FIRST), Verdict.FAIL),
+        ("the service keeps running", lambda: partitioned(FIRST), Verdict.FAIL),
         ("it is stopped in time", lambda: serving(partitioned(FIRST), 25, False), Verdict.PASS),
         ("it is started", lambda: serving(partitioned(FIRST, since=12), 20, False), Verdict.FAIL),
         ("nobody knows who has the connection, and all were there", lambda: partitioned(None), Verdict.FAIL),
-        ("nobody does, and one was off by then", lambda: partitioned(None).off(9, SECOND, "power_off"), Verdict.PASS),
+        ("the connection's member is unknown, and one member was off by then", lambda: partitioned(None).off(9, SECOND, "power_off"), Verdict.PASS),
         (
             "the one with the connection lost its power",
             lambda: partitioned(FIRST).off(11, FIRST, "power_off"),
@@ -145,7 +145,7 @@ def serving(log: Log, t: float, present: bool = True) -> Log:
     ],
     ids=lambda value: value if isinstance(value, str) else "",
 )
-def test_a_remote_node_runs_nothing_without_its_members_quorum(what, build, verdict):
+def test_a_remote_node_runs_nothing_without_its_members_quorum(case, build, verdict):
     result = build().end(60).check("no service without quorum")
     assert result.verdict is verdict, result.reason
 
@@ -165,10 +165,10 @@ CUT = make_fault("network-cut", node=REMOTE, networks="heartbeat").impact(load_t
 
 
 @pytest.mark.parametrize(
-    ("what", "build", "verdict"),
+    ("case", "build", "verdict"),
     [
         ("nobody fences it", lambda: lost(), Verdict.FAIL),
-        ("nobody fences it, whom no member reaches", lambda: lost(CUT), Verdict.FAIL),
+        ("no member reaches it, and none fences it", lambda: lost(CUT), Verdict.FAIL),
         ("it is fenced", lambda: lost().bmc(20, REMOTE).off(20.1, REMOTE), Verdict.PASS),
         ("its device refuses", lambda: lost().bmc(20, REMOTE, ok=False), Verdict.FAIL),
         (
@@ -176,19 +176,19 @@ CUT = make_fault("network-cut", node=REMOTE, networks="heartbeat").impact(load_t
             lambda: lost().off(10, REMOTE, "power_off").bmc(20, REMOTE, "status"),
             Verdict.PASS,
         ),
-        ("it is off, and nobody asks", lambda: lost().off(10, REMOTE, "power_off"), Verdict.FAIL),
+        ("it is off, and its device is not queried", lambda: lost().off(10, REMOTE, "power_off"), Verdict.FAIL),
         # Regression: this was a false alarm.
         ("it was fenced a moment before", lambda: fenced_before(), Verdict.PASS),
         ("and had a connection again", lambda: add_status(fenced_before(), 9.5, SECOND), Verdict.FAIL),
         ("and had the service again", lambda: serving(fenced_before(), 9.5), Verdict.FAIL),
-        ("it goes on before it has to be", lambda: lost(healed=100), Verdict.PASS),
-        ("it goes on after that", lambda: lost(healed=300), Verdict.FAIL),
+        ("it resumes before fencing is due", lambda: lost(healed=100), Verdict.PASS),
+        ("it resumes after fencing was due", lambda: lost(healed=300), Verdict.FAIL),
         (
-            "the cluster is to leave it alone",
+            "the cluster is in maintenance mode",
             lambda: lost().fault(9, "maintenance", id=2, impact=Impact(unmanaged=frozenset({"web"}))),
             Verdict.PASS,
         ),
-        ("it was switched off in order", lambda: lost(Impact(left=frozenset({REMOTE}))), Verdict.PASS),
+        ("it was shut down cleanly", lambda: lost(Impact(left=frozenset({REMOTE}))), Verdict.PASS),
         (
             "it had been fenced for another fault, and is lost again",
             lambda: (
@@ -204,7 +204,7 @@ CUT = make_fault("network-cut", node=REMOTE, networks="heartbeat").impact(load_t
     ],
     ids=lambda value: value if isinstance(value, str) else "",
 )
-def test_a_remote_node_that_is_lost_is_fenced(what, build, verdict):
+def test_a_remote_node_that_is_lost_is_fenced(case, build, verdict):
     """A remote node is in no membership, so no membership change shows its loss."""
     result = build().end(400).check("lost member is fenced")
     assert result.verdict is verdict, result.reason

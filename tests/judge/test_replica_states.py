@@ -72,13 +72,13 @@ def returned(log: Log, t: float) -> Log:
 
 
 @pytest.mark.parametrize(
-    ("what", "build", "verdict"),
+    ("case", "build", "verdict"),
     [
         ("the other one is up to date", lambda log: log, FAIL),
-        ("half filled", lambda log: disk(log, 10, "Inconsistent"), PASS),
-        ("filled just before", lambda log: disk(disk(log, 10, "Inconsistent"), 18, "UpToDate"), FAIL),
+        ("partly synchronized", lambda log: disk(log, 10, "Inconsistent"), PASS),
+        ("synchronized just before", lambda log: disk(disk(log, 10, "Inconsistent"), 18, "UpToDate"), FAIL),
         (
-            "invalidated, and filled long ago",
+            "invalidated, and synchronized long ago",
             lambda log: disk(
                 disk(log.fault(5, "drbd-resync", SECOND, impact=Impact(), ending={"once": True}), 5.1, "Inconsistent"),
                 15,
@@ -100,7 +100,7 @@ def returned(log: Log, t: float) -> Log:
             PASS,
         ),
         (
-            "behind, as the source said, and filled since",
+            "behind according to the source, and synchronized since",
             lambda log: disk(
                 disk(log.fault(10, "drbd-link-cut", impact=CUT), 12, "UpToDate", FIRST, "Outdated"),
                 16,
@@ -111,7 +111,7 @@ def returned(log: Log, t: float) -> Log:
             FAIL,
         ),
         (
-            "behind, and its link was mended",
+            "behind, and its link was healed",
             lambda log: disk(log.fault(10, "drbd-link-cut", healed=15, impact=CUT), 12, "Outdated"),
             FAIL,
         ),
@@ -119,7 +119,7 @@ def returned(log: Log, t: float) -> Log:
         ("behind, though it had the time to catch up", lambda log: returned(log, 12), FAIL),
     ],
 )
-def test_whether_the_other_node_is_required_to_run_the_service(what, build, verdict):
+def test_whether_the_other_node_is_required_to_run_the_service(case, build, verdict):
     result = lost(build(base()), 90).check("liveness at the end")
     assert result.verdict is verdict, result.reason
 

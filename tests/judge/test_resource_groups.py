@@ -32,7 +32,7 @@ def with_service_settings(**service) -> Log:
 
 
 @pytest.mark.parametrize(
-    ("what", "build", "verdict"),
+    ("case", "build", "verdict"),
     [
         ("nothing moved", lambda: base(), PASS),
         ("in order", lambda: fenced().mount(12, B).vip(13, B).listen(14, B), PASS),
@@ -43,14 +43,14 @@ def with_service_settings(**service) -> Log:
         ("too close to tell", lambda: fenced().vip(12, B).mount(12.01, B), PASS),
         ("the agent was starved", lambda: fenced().vip(12, B).mount(13, B, late=2), UNKNOWN),
         ("starved, and yet certain", lambda: fenced().vip(12, B).mount(15, B, late=2), FAIL),
-        ("a port that is told late", lambda: fenced().mount(12, B).vip(12.05, B).listen(12.1, B, late=0.6), PASS),
-        ("the disk mended in place", lambda: base().mount(20, A, False).mount(21, A), PASS),
-        ("the address mended in place", lambda: base().vip(20, A, False).vip(21, A), PASS),
+        ("a port that is reported late", lambda: fenced().mount(12, B).vip(12.05, B).listen(12.1, B, late=0.6), PASS),
+        ("the disk remounted in place", lambda: base().mount(20, A, False).mount(21, A), PASS),
+        ("the address restarted in place", lambda: base().vip(20, A, False).vip(21, A), PASS),
         ("on the other node only", lambda: base().vip(20, B).listen(21, B), PASS),
         ("the whole failover of the heartbeat cut", green, PASS),
     ],
 )
-def test_start_order(what, build, verdict):
+def test_start_order(case, build, verdict):
     result = end_and_check(build(), ORDER)
     assert result.verdict is verdict, result.reason
 
@@ -63,7 +63,7 @@ def test_a_wrong_order_is_named():
 
 
 @pytest.mark.parametrize(
-    ("what", "build", "verdict"),
+    ("case", "build", "verdict"),
     [
         ("nothing moved", lambda: base(), PASS),
         (
@@ -86,7 +86,7 @@ def test_a_wrong_order_is_named():
         ("the whole failover of the heartbeat cut", green, PASS),
     ],
 )
-def test_group_together(what, build, verdict):
+def test_group_together(case, build, verdict):
     result = end_and_check(build(), TOGETHER)
     assert result.verdict is verdict, result.reason
 

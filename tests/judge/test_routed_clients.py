@@ -22,7 +22,7 @@ def moved(budget: float = 10.0) -> Log:
 
 
 @pytest.mark.parametrize(
-    ("what", "build", "verdict"),
+    ("case", "build", "verdict"),
     [
         (
             "served again with the others",
@@ -32,19 +32,19 @@ def moved(budget: float = 10.0) -> Log:
         ("a second later", lambda log: log.routed_replies(10, 15, None).routed_replies(15.2, 60, B), PASS),
         ("within the budget", lambda log: log.routed_replies(10, 19, None).routed_replies(19.2, 60, B), PASS),
         ("minutes later", lambda log: log.routed_replies(10, 59, None), FAIL),
-        ("after its time", lambda log: log.routed_replies(10, 22, None).routed_replies(22, 60, B), FAIL),
+        ("after the budget", lambda log: log.routed_replies(10, 22, None).routed_replies(22, 60, B), FAIL),
         (
-            "so that the error decides",
+            "within the error bound of the budget",
             lambda log: log.routed_replies(10, 20, None).routed_replies(20.01, 60, B),
             UNKNOWN,
         ),
-        ("never away", lambda log: log.routed_replies(10, 60, A), PASS),
+        ("never down", lambda log: log.routed_replies(10, 60, A), PASS),
         ("no client probed", lambda log: log, FAIL),
     ],
 )
-def test_routed_clients_must_be_answered_after_a_takeover(what, build, verdict):
+def test_routed_clients_must_be_answered_after_a_takeover(case, build, verdict):
     log = build(moved())
-    if what == "no client probed":
+    if case == "no client probed":
         log = Log(topology()).watch_links(0.05).baseline().ready(2).off(10, A, "power_off").good(0.1, 60, A)
         verdict = UNKNOWN
     result = log.end(60).check(CHECK)

@@ -24,12 +24,12 @@ def cut(log: Log) -> Log:
 
 
 @pytest.mark.parametrize(
-    ("what", "build", "verdict"),
+    ("case", "build", "verdict"),
     [
         ("no split", base, PASS),
         ("the idle one is fenced", lambda: fence_and_rejoin(cut(base()), 13, B), PASS),
         ("the one that serves is fenced", lambda: fence_and_rejoin(cut(base()), 13, A), FAIL),
-        ("it is fenced, where nothing is promised", lambda: fence_and_rejoin(cut(base(survivor="any")), 13, A), PASS),
+        ("it is fenced, but the topology allows any survivor", lambda: fence_and_rejoin(cut(base(survivor="any")), 13, A), PASS),
         (
             "it is fenced for something else",
             lambda: fence_and_rejoin(base().fault(10, "hang", A, impact=Impact(lost=frozenset({A}))), 13, A),
@@ -40,20 +40,20 @@ def cut(log: Log) -> Log:
             lambda: cut(base(policy="qdevice")).listen(12, A, False).vip(12, A, False).mount(12, A, False),
             FAIL,
         ),
-        ("it is mended there", lambda: restarted_in_place(cut(base()), 12, A), FAIL),
+        ("the service is restarted there", lambda: restarted_in_place(cut(base()), 12, A), FAIL),
         (
-            "of three, who is alone can't survive",
+            "of three, a lone node can't survive",
             lambda: fence_and_rejoin(base(3).fault(10, "network-cut", A, impact=lost_links(A)), 13, A),
             PASS,
         ),
         (
-            "long after it was mended",
+            "long after the split was healed",
             lambda: fence_and_rejoin(base().fault(10, "network-cut", B, healed=12, impact=lost_links(B)), 100, A),
             PASS,
         ),
     ],
 )
-def test_serving_side_survives(what, build, verdict):
+def test_serving_side_survives(case, build, verdict):
     result = build().end(300).check(SURVIVES)
     assert result.verdict is verdict, result.reason
 

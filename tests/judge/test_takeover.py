@@ -36,7 +36,7 @@ def end_and_check(log: Log):
 
 
 @pytest.mark.parametrize(
-    ("what", "build", "verdict"),
+    ("case", "build", "verdict"),
     [
         ("nothing was lost", base, PASS),
         ("the whole failover of the heartbeat cut", green, PASS),
@@ -72,14 +72,14 @@ def end_and_check(log: Log):
             PASS,
         ),
         (
-            "the standby was unfit for some of the time",
+            "the standby was ineligible for some of the time",
             lambda: start_service(
                 power_lost(base().fault(5, "standby", B, id=2, healed=12, impact=Impact(unfit=frozenset({B})))), A
             ),
             PASS,
         ),
         (
-            "the standby was unfit before",
+            "the standby was ineligible before",
             lambda: start_service(
                 power_lost(base().fault(5, "standby", B, id=2, healed=8, impact=Impact(unfit=frozenset({B})))), A
             ),
@@ -137,7 +137,7 @@ def end_and_check(log: Log):
         ),
     ],
 )
-def test_standby_takes_over(what, build, verdict):
+def test_standby_takes_over(case, build, verdict):
     result = end_and_check(build())
     assert result.verdict is verdict, result.reason
 
@@ -157,7 +157,7 @@ def out_of_service(log: Log, healed: float = 40, **impact_fields) -> Log:
 
 
 @pytest.mark.parametrize(
-    ("what", "build", "verdict"),
+    ("case", "build", "verdict"),
     [
         ("the standby takes over", lambda: start_service(out_of_service(base()), B, 14), PASS),
         ("it waits for the node that was put into standby", lambda: start_service(out_of_service(base()), A, 42), FAIL),
@@ -169,7 +169,7 @@ def out_of_service(log: Log, healed: float = 40, **impact_fields) -> Log:
         ("that one was out for a moment", lambda: start_service(out_of_service(base(), healed=15), A, 17), PASS),
         ("it never came back", lambda: out_of_service(base()), PASS),
         (
-            "it was mended slowly, by a cluster that does not know of it",
+            "it was restarted slowly by a cluster that does not know of the fault",
             lambda: (
                 base()
                 .fault(10, "network-cut", A, healed=40, impact=Impact(unfit=frozenset({A})))
@@ -179,7 +179,7 @@ def out_of_service(log: Log, healed: float = 40, **impact_fields) -> Log:
             PASS,
         ),
         (
-            "the cluster was to leave it alone",
+            "the node was in maintenance mode",
             lambda: start_service(
                 out_of_service(base(), unfit=frozenset({A}), unmanaged_on=frozenset({("web", A)})), A, 42
             ),
@@ -205,7 +205,7 @@ def out_of_service(log: Log, healed: float = 40, **impact_fields) -> Log:
         ),
     ],
 )
-def test_a_service_does_not_wait_for_a_node_that_is_out_of_service(what, build, verdict):
+def test_a_service_does_not_wait_for_a_node_that_is_out_of_service(case, build, verdict):
     result = end_and_check(build())
     assert result.verdict is verdict, result.reason
 
@@ -243,16 +243,16 @@ def test_an_outage_that_the_scenario_expects_is_not_judged():
 
 
 @pytest.mark.parametrize(
-    ("what", "nodes", "failback", "takeover_at", "gave_up", "verdict"),
+    ("case", "nodes", "failback", "takeover_at", "gave_up", "verdict"),
     [
         ("its preferred node was back before it was up", [A, B], True, 12, 18, Verdict.UNKNOWN),
         ("nothing sends it back", [A, B], False, 12, 18, FAIL),
-        ("it is sent away from there, not back", [B, A], True, 12, 18, FAIL),
+        ("it leaves its preferred node, which is no failback", [B, A], True, 12, 18, FAIL),
         ("it had given up before", [A, B], True, 12, 16, FAIL),
-        ("it began just after, as it had been told to", [A, B], True, 17.4, 18.5, Verdict.UNKNOWN),
+        ("a start that was already scheduled began just after", [A, B], True, 17.4, 18.5, Verdict.UNKNOWN),
     ],
 )
-def test_the_preferred_node_returns_during_a_takeover(what, nodes, failback, takeover_at, gave_up, verdict):
+def test_the_preferred_node_returns_during_a_takeover(case, nodes, failback, takeover_at, gave_up, verdict):
     log = (
         power_lost(with_service_settings(domain={"nodes": nodes, "failback": failback}))
         .mount(takeover_at, B)

@@ -85,7 +85,7 @@ MUTATIONS: list[tuple[str, Callable[[Log], Log], str, Verdict]] = [
     ("the old owner mounts again", lambda log: log.mount(16, A), "single mount", FAIL),
     ("the old owner takes the address again", lambda log: log.vip(16, A), "single VIP owner", FAIL),
     ("the old owner answers ARP again", lambda log: log.arp(16.5, A), "single VIP owner", FAIL),
-    ("a stranger answers ARP", lambda log: log.arp(16.5, None), "single VIP owner", FAIL),
+    ("an unknown MAC answers ARP", lambda log: log.arp(16.5, None), "single VIP owner", FAIL),
     (
         "paused instead of off",
         lambda log: changed(log, "power.off", A, 7.1, kind="power.paused", data={}),
@@ -118,7 +118,7 @@ MUTATIONS: list[tuple[str, Callable[[Log], Log], str, Verdict]] = [
         FAIL,
     ),
     ("the survivor is fenced, too", lambda log: log.bmc(24.2, B).off(24.3, B), "one fault, one fencing", FAIL),
-    ("who was fenced is fenced once more", lambda log: log.bmc(24.2, A).off(24.3, A), "one fault, one fencing", FAIL),
+    ("the fenced node is fenced again", lambda log: log.bmc(24.2, A).off(24.3, A), "one fault, one fencing", FAIL),
     (
         "a harmless fault, and somebody is fenced",
         lambda log: changed(
@@ -158,7 +158,7 @@ MUTATIONS: list[tuple[str, Callable[[Log], Log], str, Verdict]] = [
     ),
     ("an expected break did not come", lambda log: log.expect_break("single mount"), "single mount", FAIL),
     (
-        "the mount was told very late",
+        "the mount was reported very late",
         lambda log: changed(log, "mount", B, 9.0, late_ns=3_000_000_000),
         "single mount",
         UNKNOWN,
@@ -178,8 +178,8 @@ MUTATIONS: list[tuple[str, Callable[[Log], Log], str, Verdict]] = [
 ]
 
 
-@pytest.mark.parametrize(("what", "mutate", "check", "verdict"), MUTATIONS, ids=[item[0] for item in MUTATIONS])
-def test_every_mutation_of_the_good_run_is_found(what, mutate, check, verdict):
+@pytest.mark.parametrize(("case", "mutate", "check", "verdict"), MUTATIONS, ids=[item[0] for item in MUTATIONS])
+def test_every_mutation_of_the_good_run_is_found(case, mutate, check, verdict):
     judgement = judged(mutate(green()))
     assert verdicts(judgement)[check] is verdict, [f for f in judgement.results if f.verdict is not PASS]
     assert judgement.verdict is not PASS

@@ -210,9 +210,9 @@ def test_a_power_cut_frees_the_number_for_the_next_boot(calendar):
     _, machine = begin(calendar, 1, [100])
     calendar.drop(machine)
     calendar.run_until(200)
-    kernel, again = begin(calendar, 1, [300])
+    kernel, restarted = begin(calendar, 1, [300])
     calendar.run_until(400)
-    assert calendar.machines == {1: again} and kernel.ran == [300]
+    assert calendar.machines == {1: restarted} and kernel.ran == [300]
 
 
 def test_a_kernel_that_exits_by_itself_is_reported(calendar):

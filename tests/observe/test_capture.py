@@ -45,9 +45,9 @@ def test_a_stuck_capture_is_reported_and_the_others_are_stopped(monkeypatch):
     capture = Capture(None, logs.topology())
     processes = [Process(2), Process(1), Process(0)]
     for process in processes:
-        made = Tcpdump.__new__(Tcpdump)
-        made._process = process
-        capture._running.append(made)
+        subject = Tcpdump.__new__(Tcpdump)
+        subject._process = process
+        capture._running.append(subject)
     with pytest.raises(HostError, match="tcpdump survives SIGKILL for 3 s: pid 4713$"):
         capture.stop()
     assert [process.survives for process in processes] == [0, -1, -1]

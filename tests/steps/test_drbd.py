@@ -29,7 +29,7 @@ def report(replicas):
 
 @pytest.fixture
 def ledger(replicas):
-    """Append records. ``there`` lists those that are read back."""
+    """Append records. ``stored`` lists those that are read back."""
 
     class Client:
         services = ("ledger",)

@@ -20,7 +20,7 @@ FEATURES = Path(__file__).parents[2] / "features"
 FILES = sorted(FEATURES.rglob("*.feature"))
 
 
-def contexts():
+def definitions():
     unique = {id(context): context for context in step_function_context_registry.values()}.values()
     return [context for context in unique if context.step_func.__module__.startswith("fenceline.steps.")]
 
@@ -28,7 +28,7 @@ def contexts():
 def matching_steps(text: str, kind: str) -> set[str]:
     return {
         context.step_func.__name__
-        for context in contexts()
+        for context in definitions()
         if context.type in (None, kind) and context.parser.is_matching(text)
     }
 
@@ -113,15 +113,15 @@ def test_step_patterns_do_not_overlap():
         "<service>": '"web"',
         "<network>": 'network "ring-a"',
     }
-    for context in contexts():
+    for context in definitions():
         text = _filled(context.parser.name, placeholders)
         assert matching_steps(text, context.type or "given") == {context.step_func.__name__}, text
 
 
 def _filled(pattern: str, words: dict[str, str]) -> str:
     for placeholder, value in words.items():
-        taken = re.escape(phrase(placeholder).name.removesuffix("$"))
-        pattern = re.sub(taken.replace(re.escape(placeholder), r"<\w+>"), lambda _, value=value: value, pattern)
+        escaped = re.escape(phrase(placeholder).name.removesuffix("$"))
+        pattern = re.sub(escaped.replace(re.escape(placeholder), r"<\w+>"), lambda _, value=value: value, pattern)
     pattern = re.sub(r'\(\?P<\w+>\[\^"\]\+\)', "x", pattern)  # anything in quotes
     pattern = re.sub(r"\(\?P<\w+>\\d\+(\(\?:\\\.\\d\+\)\?)?\)", "10", pattern)  # a number
     pattern = re.sub(r"\(\?P<\w+>(\[a-z\]\[A-Za-z0-9-\]\*|\[a-z-\]\+)\)", "one-word", pattern)  # a name
@@ -164,7 +164,7 @@ def injected(context, monkeypatch):
 
 
 NETWORKS = ("heartbeat", "service", "storage", "management")
-SENTENCES = {
+EXPECTED_FAULTS = {
     "the storage network of the standby is cut": ("inject", "network-cut", {"node": "rs-02", "networks": ("storage",)}),
     'the network "heartbeat" of the active node is cut': (
         "inject",
@@ -208,12 +208,12 @@ SENTENCES = {
 }
 
 
-@pytest.mark.parametrize("text", SENTENCES)
-def test_step_injects_or_heals_the_expected_fault(stage, injected, text):
-    context = next(context for context in contexts() if context.type == "when" and context.parser.is_matching(text))
-    context.step_func(stage, **context.parser.parse_arguments(text))
-    meant = SENTENCES[text]
-    assert injected == (meant if isinstance(meant, list) else [meant])
+@pytest.mark.parametrize("text", EXPECTED_FAULTS)
+def test_step_injects_or_heals_the_expected_fault(context, injected, text):
+    step = next(step for step in definitions() if step.type == "when" and step.parser.is_matching(text))
+    step.step_func(context, **step.parser.parse_arguments(text))
+    expected = EXPECTED_FAULTS[text]
+    assert injected == (expected if isinstance(expected, list) else [expected])
 
 
 def test_unmet_wait_is_not_a_cluster_failure(context):

@@ -236,7 +236,7 @@ def test_an_event_with_nonsense_data_gets_a_message(kind, data, tmp_path, capsys
         ('"text"', '"\\ud800"'),
     ],
 )
-def test_a_verdict_with_nonsense_data_does_not_spoil_the_history(old, new, tmp_path):
+def test_a_verdict_with_nonsense_data_does_not_corrupt_the_history(old, new, tmp_path):
     runs = tmp_path / "mail/runs"
     write_run(runs / "good")
     verdict = write_run(runs / "bad") / "verdict.json"

@@ -182,7 +182,7 @@ def _seconds(simulation: Simulation) -> float:
     return float(re.findall(r"([\d.e-]+) s,", "".join(text for _, text in simulation.output))[-1])
 
 
-def test_work_takes_what_it_costs_and_more_on_a_slow_machine(folder):
+def test_work_takes_virtual_time_and_more_on_a_slow_machine(folder):
     simulation = Simulation(folder / "a", f"{_CALLS}echo now; read line </dev/hvc0; {_CALLS}echo the end\n")
     try:
         # dd makes a few more calls of its own, depending on its version.
@@ -264,7 +264,7 @@ END
 
 
 def test_two_polling_processes_share_the_cpu_after_many_yields(folder):
-    """Found by chaos: the scheduler's clock stood still for 80 s, and pacemaker-based kept the CPU from nginx."""
+    """Found by chaos: the scheduler's clock was frozen for 80 s, and pacemaker-based kept the CPU from nginx."""
     script = """python3 - <<'END'
 import os, time
 for _ in range(1000):

@@ -69,7 +69,7 @@ def sent(clock, cards, number=400, interval_s=0.005):
     other.deliver = deliver
     for count in range(number):
         sent_at[count] = clock.now_ns()
-        sender.say(other.mac, TEST_ETHERTYPE + count.to_bytes(4, "big"))
+        sender.send(other.mac, TEST_ETHERTYPE + count.to_bytes(4, "big"))
         clock.sleep(interval_s)
     clock.sleep(3)
     other.deliver = arrive
@@ -101,7 +101,7 @@ def test_duplicates_reordering_and_corruption(fabric, cards, clock):
     fabric.shape("rs-02", "service", Shaping(corrupted=50))
     cards[1].received.clear()
     for _ in range(100):
-        cards[0].say(cards[1].mac, TEST_ETHERTYPE + bytes(100))
+        cards[0].send(cards[1].mac, TEST_ETHERTYPE + bytes(100))
     clock.sleep(1)
     assert 25 < sum(any(data[16:]) for data in cards[1].received) < 75
 
@@ -139,7 +139,7 @@ def test_one_kind_is_dropped_at_the_entry_and_counted_once(fabric, cards, clock)
     frames = fabric.frames("service", ArpFrames())
     assert not fabric.answers_arp("rs-01", "service", 0.35)
     assert fabric.drop_counts("kind") == (4, 4), "its answers; what we asked is not a machine's"
-    cards[1].say(body=b"\x08\x06")
+    cards[1].send(body=b"\x08\x06")
     clock.sleep(1)
     assert frames.read() is None, "who looks on sees what passed"
     watch = [Watch(fabric.tap("rs-02", "service"), fabric.mac("rs-01", "service"))]
@@ -169,7 +169,7 @@ def test_an_external_host_answers_for_an_address_until_it_is_unplugged(fabric, c
     fault.inject(cluster)
     clock.sleep(0.5)
     assert wire.read()[0][22:32] == bytes.fromhex(FOREIGN_MAC.replace(":", "")) + vip.packed
-    cards[0].say(body=bytes.fromhex("08060001080006040001") + cards[0].mac + cards[0].ip + bytes(6) + vip.packed)
+    cards[0].send(body=bytes.fromhex("08060001080006040001") + cards[0].mac + cards[0].ip + bytes(6) + vip.packed)
     clock.sleep(0.5)
     foreign_mac = bytes.fromhex(FOREIGN_MAC.replace(":", ""))
     assert any(data[:6] == cards[0].mac and data[6:12] == foreign_mac for data in cards[0].received)

@@ -393,8 +393,8 @@ def test_zombies_of_an_earlier_simulation_do_not_occupy_a_cpu(fabric, clock, mon
 def test_simulations_that_begin_together_do_not_share_a_cpu():
     """Regression: two pytest workers each looked before the other had chosen, and a suite took twice as long."""
     script = (
-        "import os, sys; from fenceline.host.process import pin_to_one_cpu; worlds = sys.stdin.readline(); "
-        "os.listdir = lambda _: worlds.split()  # nobody else's\n"
+        "import os, sys; from fenceline.host.process import pin_to_one_cpu; pids = sys.stdin.readline(); "
+        "os.listdir = lambda _: pids.split()  # hide all other processes\n"
         "pin_to_one_cpu(); print(*os.sched_getaffinity(0), flush=True); sys.stdin.readline()"
     )
     simulations = [
