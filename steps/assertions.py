@@ -299,7 +299,7 @@ def resources_held(context: ScenarioContext, node: str, service: str) -> list[st
     ):
         resources.add(f"listen {settings.daemon.port}")
     if not resources:
-        return sorted(resource.name for resource in context.cluster.state().parts(service) if node in resource.nodes)
+        return sorted(resource.name for resource in context.cluster.state().resources_of(service) if node in resource.nodes)
     return sorted(resources & set(context.cluster.agents.holdings_of(node)))
 
 

@@ -91,7 +91,7 @@ def test_reset_is_a_cut_and_a_start(bench):
 
 def test_a_server_keeps_running_briefly_after_its_bmc_acknowledges(bench, monkeypatch):
     """So two nodes that fence each other at the same time both die."""
-    monkeypatch.setattr(bench.rack, "_cut_s", 4.0)
+    monkeypatch.setattr(bench.rack, "_cut_time_s", 4.0)
     monkeypatch.setattr(bench.log, "clock", BlockingClock())
     assert [bench.power(node, "off")[0] for node in (FIRST, OTHER)] == [0, 0]
     assert "is on" in bench.power(FIRST, "status")[1] and bench.machines[FIRST].calls == []

@@ -9,13 +9,13 @@ from fenceline.core.errors import ClusterError, ClusterSilent, FencelineError, T
 from fenceline.core.wait import Deadline
 from fenceline.model.event import good_reply
 
-#: Seconds that the cluster may take to report where a service runs. All three timeouts scale up under emulation.
+#: Seconds that the cluster may take to report where a service runs. This and the next two scale up under emulation.
 OWNER_TIMEOUT_S = 20.0
 #: Seconds to wait for a reply that shows which node serves.
 REPLY_TIMEOUT_S = 2.0
 #: Seconds to wait for a moving service to answer on its new node, before the cluster is queried.
 MOVE_TIMEOUT_S = 30.0
-#: Seconds within which a probe must succeed for a service to count as answering. This one is not scaled.
+#: Seconds within which a probe must succeed for a service to count as answering.
 _ANSWER_TIMEOUT_S = 1.5
 
 

@@ -69,7 +69,7 @@ class ClusterState:
         Returns None if the service is down, partly down or spread over nodes. Also returns None if its node is lost,
         because the state of an unclean node is unknown.
         """
-        resources = self.parts(service)
+        resources = self.resources_of(service)
         nodes = {node for resource in resources for node in resource.nodes}
         are_all_running = all(resource.active and not resource.failed for resource in resources)
         if len(nodes) != 1 or not are_all_running:
@@ -80,7 +80,7 @@ class ClusterState:
     def owners(self, service: str) -> tuple[str, ...]:
         """Return the nodes that run all resources of ``service``. Only a cloned service has more than one."""
         nodes_by_resource: dict[str, set[str]] = {}
-        for resource in self.parts(service):
+        for resource in self.resources_of(service):
             nodes_by_resource.setdefault(resource.name, set()).update(resource.nodes)
         return tuple(
             node
@@ -88,7 +88,7 @@ class ClusterState:
             if nodes_by_resource and all(node in nodes for nodes in nodes_by_resource.values())
         )
 
-    def parts(self, service: str) -> tuple[ResourceState, ...]:
+    def resources_of(self, service: str) -> tuple[ResourceState, ...]:
         """Return the resources of ``service``."""
         return tuple(resource for resource in self.resources if service in (resource.group, resource.name))
 

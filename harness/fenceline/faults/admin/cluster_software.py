@@ -1,7 +1,4 @@
-"""Faults of the cluster software itself: stopping it, interrupting its start, and deleting its configuration.
-
-``_SoftwareFault`` confirms and heals them. Its helpers ``start_software`` and ``wait_joined`` also serve upgrades.
-"""
+"""Faults of the cluster software itself: stopping it, interrupting its start, and deleting its configuration."""
 
 from __future__ import annotations
 

@@ -25,7 +25,7 @@ FAMILY = ("Administration", "with the cluster's own commands", "the opposite com
 
 _LEAVE_TIMEOUT_S = 40.0  # time until a service must have left a node from which it is banned
 _PROPAGATION_TIMEOUT_S = 20.0  # time until a change must have reached every member
-_CONFIRM_PID_FILE = "/run/fenceline-confirm.pid"
+_CONFIRM_PID_FILE = "/run/fenceline-confirm.pid"  # the pid of stonith_admin --confirm
 # Heartbeat reports standby only after the peer has taken over everything, including a database
 _STANDBY_TIMEOUT_S = 40.0
 

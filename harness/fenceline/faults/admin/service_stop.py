@@ -48,7 +48,7 @@ class ServiceStopped(OnCluster):
 
     def confirm(self, cluster: ClusterHandle, since_ns: int) -> dict[str, Any]:
         def is_stopped() -> bool:
-            return not any(resource.nodes for resource in cluster.stack.state().parts(self.service))
+            return not any(resource.nodes for resource in cluster.stack.state().resources_of(self.service))
 
         cluster.poll(is_stopped, _STOP_TIMEOUT_S, f"{self.service} to stop", FaultError)
         return {"runs_on": "no node"}

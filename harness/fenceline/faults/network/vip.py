@@ -42,6 +42,7 @@ _ARP_REFRESH_S = 2.0  # lifetime of an entry in the clients' ARP cache (see mach
 @dataclass(frozen=True)
 class _VipFault(OnCluster):
     """Base class of faults that affect the VIP of ``service``."""
+
     service: Annotated[Service, "must have a VIP"]
 
     def _vip_and_network(self, cluster: ClusterHandle) -> tuple[str, str]:
@@ -84,7 +85,7 @@ class VipConflict(_VipFault):
         return f"stranger{number}"
 
     def inject(self, cluster: ClusterHandle) -> None:
-        """Play the foreign host: a background thread sends and receives raw frames on an extra switch port."""
+        """Simulate the foreign host: a background thread sends and receives raw frames on an extra switch port."""
         from scapy.layers.l2 import ARP, Ether  # imported here because it takes 0.4 s
 
         vip, network = self._vip_and_network(cluster)

@@ -65,7 +65,7 @@ def parse(node: str, text: str) -> NodeStatus:
 
 
 def holds_service(status: NodeStatus, preferred: str) -> bool:
-    """Return whether the member reports that it holds the services whose preferred node is ``home``."""
+    """Return whether the member reports that it holds the services whose preferred node is ``preferred``."""
     return status.holds == "all" or status.holds == ("local" if status.node == preferred else "foreign")
 
 

@@ -161,6 +161,6 @@ def _add_device(
     if agent == "fence_apc_snmp":
         # The agent's status query starts a terminal and three programs: 2 s on an idle host, 20 s on an overloaded one.
         add_operation(operations, name, "start", 0, _PDU_STATUS_TIMEOUT_S)
-    if topology.fencing.monitor_interval:  # the monitor interval of fence devices
+    if topology.fencing.monitor_interval:
         add_operation(operations, name, "monitor", topology.fencing.monitor_interval, 20)
     return primitive

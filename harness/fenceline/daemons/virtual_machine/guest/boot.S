@@ -1,4 +1,4 @@
-/* The first sector: loads the program behind it, and goes on in protected mode. */
+/* The boot sector: loads the program from the following sectors, and runs it in 32-bit protected mode. */
     .section .boot, "ax"
     .code16
     cli
@@ -7,14 +7,14 @@
     movw %ax, %es
     movw %ax, %ss
     movw $0x7c00, %sp
-    movw $packet, %si
-    movb $0x42, %ah             /* read by sector; the BIOS has left the drive in DL */
+    movw $disk_address_packet, %si
+    movb $0x42, %ah             /* BIOS extended read; the boot drive is still in DL */
     int $0x13
     jc failed
-    inb $0x92, %al              /* all of the memory, not every second megabyte */
+    inb $0x92, %al              /* enable the A20 line, to address more than 1 MiB */
     orb $2, %al
     outb %al, $0x92
-    lgdt table
+    lgdt gdt_pointer
     movl %cr0, %eax
     orl $1, %eax
     movl %eax, %cr0
@@ -39,15 +39,15 @@ protected:
     call main
 
     .align 4
-packet:
+disk_address_packet:
     .byte 16, 0
-    .word 64                    /* sectors */
-    .word 0, 0x7e0              /* to right behind this one */
-    .quad 1                     /* from the second on */
+    .word 64                    /* number of sectors */
+    .word 0, 0x7e0              /* destination: right after the boot sector */
+    .quad 1                     /* first sector to read */
 gdt:
     .quad 0, 0x00cf9a000000ffff, 0x00cf92000000ffff
-table:
-    .word table - gdt - 1
+gdt_pointer:
+    .word gdt_pointer - gdt - 1
     .long gdt
     .org 510
     .word 0xaa55
@@ -57,7 +57,7 @@ table:
 interrupt:
     pushal
     cld
-    call acknowledge
+    call acknowledge_interrupt
     popal
     iret
 

@@ -1,18 +1,19 @@
-/* Two disks: the image, with this program, its settings and the ledger; and a small one that each host has of its own,
-   with the host's name, by which a machine that was moved knows who runs it. */
+/* The two virtio disks. The image holds this program, its settings and the ledger (the appended records, one per
+   sector). The host disk is local to each cluster node and holds the node's name, so that the machine knows where
+   it runs after a migration. */
 #include "machine.h"
 
 enum { READ = 0, WRITE = 1, FLUSH = 4, CAN_FLUSH = 1 << 9 };
-enum { SETTINGS = 100, LEDGER = 2048, CHUNK = 128 };  /* in sectors */
+enum { SETTINGS_SECTOR = 100, LEDGER_SECTOR = 2048, CHUNK_SECTORS = 128 };  /* the disks are read in chunks */
 
-static struct device *image, *host, *busy;
+static struct device *image, *host_disk, *busy_disk;
 static struct { u32 type, zero; u64 sector; } request;
 static volatile u8 status;
-static char name[SECTOR], told[SECTOR], chunk[CHUNK * SECTOR];
-static u32 asked, end, last, sequence, size, can_flush;
-int is_moved, has_image;
+static char name[SECTOR], settings_sector[SECTOR], chunk[CHUNK_SECTORS * SECTOR];
+static u32 checked_at_tick, next_sector, last_number, sequence, image_sectors, can_flush;
+int host_changed, image_is_readable;
 
-static int done(void) { return busy->queues[0].used[1] != busy->queues[0].seen; }
+static int is_transfer_done(void) { return busy_disk->queues[0].used[1] != busy_disk->queues[0].used_consumed; }
 
 static int transfer(struct device *disk, u32 type, u32 sector, void *data, u32 length)
 {
@@ -23,10 +24,10 @@ static int transfer(struct device *disk, u32 type, u32 sector, void *data, u32 l
     table[0] = (struct descriptor){ (u32)&request, sizeof request, 1, length ? 1 : 2 };
     table[1] = (struct descriptor){ (u32)data, length, type == READ ? 3 : 1, 2 };
     table[2] = (struct descriptor){ (u32)&status, 1, 2, 0 };
-    busy = disk;
-    queue_give(disk, 0, 0);
-    machine_wait(done);
-    queue_take(&disk->queues[0]);
+    busy_disk = disk;
+    queue_submit(disk, 0, 0);
+    machine_wait(is_transfer_done);
+    queue_next_used(&disk->queues[0]);
     return status == 0;
 }
 
@@ -42,65 +43,65 @@ void disks_start(void)
             image = disk;
             can_flush = features;
             for (int byte = 3; byte >= 0; byte--)
-                size = size << 8 | device_setting(disk, byte);
+                image_sectors = image_sectors << 8 | device_config_byte(disk, byte);
         } else
-            host = disk;
+            host_disk = disk;
     }
-    transfer(image, READ, SETTINGS, told, SECTOR);
-    for (end = LEDGER; end + CHUNK <= size; end += CHUNK) {
-        transfer(image, READ, end, chunk, sizeof chunk);
-        for (u32 i = 0; i < CHUNK; i++)
+    transfer(image, READ, SETTINGS_SECTOR, settings_sector, SECTOR);
+    for (next_sector = LEDGER_SECTOR; next_sector + CHUNK_SECTORS <= image_sectors; next_sector += CHUNK_SECTORS) {
+        transfer(image, READ, next_sector, chunk, sizeof chunk);
+        for (u32 i = 0; i < CHUNK_SECTORS; i++)
             if (!chunk[i * SECTOR]) {
-                end += i;
+                next_sector += i;
                 return;
             }
     }
 }
 
-const char *settings(void) { return told; }
+const char *settings(void) { return settings_sector; }
 
 const char *host_name(void)
 {
-    if (host && transfer(host, READ, 0, chunk, SECTOR))
+    if (host_disk && transfer(host_disk, READ, 0, chunk, SECTOR))
         for (u32 i = 0; i < SECTOR; i++) {
             char c = chunk[i] == '\n' ? 0 : chunk[i];
-            is_moved |= name[i] != c;
+            host_changed |= name[i] != c;
             name[i] = c;
         }
-    /* who can't reach his disk must not seem to serve; at most once a tick, as it is far away */
-    if (asked != ticks + 1)
-        has_image = transfer(image, READ, SETTINGS, told, SECTOR);
-    asked = ticks + 1;
+    /* A machine that cannot read its image must not appear to serve. The image is remote, so check once per tick. */
+    if (checked_at_tick != ticks + 1)
+        image_is_readable = transfer(image, READ, SETTINGS_SECTOR, settings_sector, SECTOR);
+    checked_at_tick = ticks + 1;
     return name;
 }
 
 int ledger_append(u32 number, int sync)
 {
     static char record[SECTOR];
-    if (number == last)
-        return 1;  /* asked again, as our answer was lost */
-    if (end >= size)
+    if (number == last_number)
+        return 1;  /* a retransmission: our reply was lost */
+    if (next_sector >= image_sectors)
         return 0;
     for (u32 i = 0; i < SECTOR; i++)
         record[i] = 0;
     char *to = put_text(put_number(record, number), " ");
     to = put_text(put_text(to, host_name()), " ");
     put_text(put_number(to, ++sequence), "\n");
-    if (!transfer(image, WRITE, end, record, SECTOR) || (sync && can_flush && !transfer(image, FLUSH, 0, 0, 0)))
+    if (!transfer(image, WRITE, next_sector, record, SECTOR) || (sync && can_flush && !transfer(image, FLUSH, 0, 0, 0)))
         return 0;
-    end++;
-    last = number;
+    next_sector++;
+    last_number = number;
     return 1;
 }
 
-/* From the disk each time, not from what we remember: another one may have written there. */
-u32 ledger_text(char *text, u32 room)
+/* Always reads the disk instead of a cached copy, because a second instance of this machine may have written there. */
+u32 ledger_text(char *text, u32 capacity)
 {
     char *to = text;
-    for (u32 sector = LEDGER; sector + CHUNK <= size; sector += CHUNK) {
+    for (u32 sector = LEDGER_SECTOR; sector + CHUNK_SECTORS <= image_sectors; sector += CHUNK_SECTORS) {
         transfer(image, READ, sector, chunk, sizeof chunk);
-        for (u32 i = 0; i < CHUNK; i++) {
-            if (!chunk[i * SECTOR] || to + SECTOR > text + room)
+        for (u32 i = 0; i < CHUNK_SECTORS; i++) {
+            if (!chunk[i * SECTOR] || to + SECTOR > text + capacity)
                 return to - text;
             to = put_text(to, chunk + i * SECTOR);
         }

@@ -1,4 +1,4 @@
-/* What there is of a PC for a program that is alone on it: ports, interrupts, PCI, virtio's first interface. */
+/* A minimal PC runtime for a bare-metal program: I/O ports, interrupts, PCI and legacy virtio. */
 typedef unsigned char u8;
 typedef unsigned short u16;
 typedef unsigned int u32;
@@ -10,33 +10,33 @@ struct descriptor { u64 address; u32 length; u16 flags, next; };
 struct used { u32 id, length; };
 
 struct queue {
-    u16 size, seen;
+    u16 size, used_consumed;
     struct descriptor *table;
     volatile u16 *available;  /* flags, index, ring */
-    volatile u16 *used;       /* flags, index; then entries */
+    volatile u16 *used;       /* flags, index, then struct used entries */
 };
 
 struct device { u16 port; struct queue queues[2]; };
 
-extern volatile u32 ticks;  /* 20 a second */
+extern volatile u32 ticks;  /* timer ticks, 20 per second */
 
 void machine_start(void);
-void machine_wait(int (*is_there)(void));  /* sleeps until it is so; it is asked after each interrupt */
-struct device *find_device(u16 id, int place);  /* the one of that number among those of the PCI device id, or 0 */
-u32 device_start(struct device *device, u32 wanted, int queues);  /* returns the features that both have */
-u8 device_setting(struct device *device, int place);
-void queue_give(struct device *device, int queue, u16 first);
-struct used *queue_take(struct queue *queue);  /* what the device has done with, or 0 */
+void machine_wait(int (*condition)(void));  /* sleeps until the condition holds; checks after each interrupt */
+struct device *find_device(u16 id, int index);  /* the index-th virtio device with this PCI id, or 0 */
+u32 device_start(struct device *device, u32 features, int queues);  /* returns the negotiated features */
+u8 device_config_byte(struct device *device, int offset);
+void queue_submit(struct device *device, int queue, u16 first);
+struct used *queue_next_used(struct queue *queue);  /* the next buffer that the device has finished, or 0 */
 
 void disks_start(void);
-const char *host_name(void);  /* of who runs us now */
-extern int is_moved;          /* that was another one before */
-extern int has_image;         /* the image could be read, too */
-const char *settings(void);   /* the text that whoever made the image wrote there */
+const char *host_name(void);  /* the cluster node that runs this machine now */
+extern int host_changed;          /* set by host_name() when the name is new */
+extern int image_is_readable;         /* set by host_name() */
+const char *settings(void);   /* the text that the host wrote into the image */
 int ledger_append(u32 number, int sync);
-u32 ledger_text(char *text, u32 room);
+u32 ledger_text(char *text, u32 capacity);
 
 void copy(void *to, const void *from, u32 length);
-u32 number_in(const char **text);
+u32 parse_number(const char **text);
 char *put_text(char *to, const char *text);
 char *put_number(char *to, u32 number);

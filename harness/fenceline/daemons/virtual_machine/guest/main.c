@@ -1,38 +1,40 @@
-/* The guest of a virtual machine that a cluster runs: answers at one address what Fenceline's ledger is asked by HTTP.
+/* The guest program of a virtual machine resource: a minimal HTTP server for Fenceline's append workload.
 
-   There is no system below it, so that under emulation within emulation it answers a second after its power-on; Linux
-   takes a minute there. It keeps nothing of a connection but the one long answer that is on its way: whoever gets no
-   answer asks again, as TCP does.  */
+   It runs without an operating system, so that it answers one second after power-on even under nested emulation,
+   where Linux would need a minute. It keeps no connection state, except for the one long response that is being
+   sent. It relies on the client's TCP to retransmit a request that got no response. */
 #include "machine.h"
 
-enum { FRAMES = 64, ROOM = 2048, HEADER = 10, MOST = 1400, TEXT = 4 << 20, WINDOW = 32 << 10 };
+enum { FRAMES = 64, FRAME_BYTES = 2048, VIRTIO_HEADER_BYTES = 10 };
+enum { MAX_SEGMENT_BYTES = 1400, MAX_RESPONSE_BYTES = 4 << 20, SEND_WINDOW_BYTES = 32 << 10 };
 enum { FIN = 1, SYN = 2, RST = 4, PUSH = 8, ACK = 16 };
 
-struct frame {  /* TCP in IP in Ethernet, behind virtio's header; numbers as on the wire */
+struct frame {  /* TCP in IPv4 in Ethernet, after the virtio header; in network byte order */
     u8 to[6], from[6];
     u16 protocol;
-    u8 version, service; u16 length, id, fragment; u8 hops, kind; u16 sum; u32 source, target;
+    u8 version, service; u16 length, id, fragment; u8 ttl, ip_protocol; u16 sum; u32 source, target;
     u16 source_port, target_port; u32 sequence, acknowledged; u8 offset, flags; u16 window, tcp_sum, urgent;
     char data[];
 } __attribute__((packed));
 
 struct arp {
     u8 to[6], from[6];
-    u16 protocol, hardware, what; u8 lengths[2]; u16 operation;
+    u16 protocol, hardware, protocol_type; u8 lengths[2]; u16 operation;
     u8 sender[6]; u32 sender_ip; u8 target[6]; u32 target_ip;
 } __attribute__((packed));
 
-static struct device *card;
-static u8 received[FRAMES][ROOM], sent[FRAMES][ROOM], mac[6];
-static u32 address, sync, is_sent, is_gone;
+static struct device *nic;
+static u8 received[FRAMES][FRAME_BYTES], sent[FRAMES][FRAME_BYTES], mac[6];
+static u32 address, sync, frames_queued, frames_completed;
 static u16 port;
-static struct { struct frame peer; u32 base, length, sent, seen, since; } stream;  /* the long answer */
-static char text[TEXT];
+/* The one response that needs more than one segment. */
+static struct { struct frame peer; u32 base, length, sent, acked, progress_tick; } stream;
+static char text[MAX_RESPONSE_BYTES];
 
 static u16 swap16(u16 value) { return value << 8 | value >> 8; }
 static u32 swap32(u32 value) { return __builtin_bswap32(value); }
 
-u32 number_in(const char **from)
+u32 parse_number(const char **from)
 {
     u32 number = 0;
     while (**from >= '0' && **from <= '9')
@@ -63,33 +65,34 @@ static u32 sum(const void *data, u32 length, u32 total)
     return length ? total + (byte[0] << 8) : total;
 }
 
-static u16 folded(u32 total)
+static u16 fold_checksum(u32 total)
 {
     total = (total & 0xffff) + (total >> 16);
     return swap16(~(total + (total >> 16)));
 }
 
-static int has_room(void)
+static int has_free_frame(void)
 {
-    while (queue_take(&card->queues[1]))
-        is_gone++;
-    return is_sent - is_gone < FRAMES;
+    while (queue_next_used(&nic->queues[1]))
+        frames_completed++;
+    return frames_queued - frames_completed < FRAMES;
 }
 
 static void *next_frame(void)
 {
-    machine_wait(has_room);
-    return sent[is_sent % FRAMES] + HEADER;
+    machine_wait(has_free_frame);
+    return sent[frames_queued % FRAMES] + VIRTIO_HEADER_BYTES;
 }
 
 static void send(u32 length)
 {
-    u16 place = is_sent++ % FRAMES;
-    card->queues[1].table[place] = (struct descriptor){ (u32)sent[place], HEADER + (length < 60 ? 60 : length), 0, 0 };
-    queue_give(card, 1, place);
+    u16 slot = frames_queued++ % FRAMES;
+    nic->queues[1].table[slot] =
+        (struct descriptor){ (u32)sent[slot], VIRTIO_HEADER_BYTES + (length < 60 ? 60 : length), 0, 0 };
+    queue_submit(nic, 1, slot);
 }
 
-static void answer_tcp(const struct frame *peer, u32 sequence, u32 acknowledged, u8 flags, const char *data, u32 length)
+static void send_tcp(const struct frame *peer, u32 sequence, u32 acknowledged, u8 flags, const char *data, u32 length)
 {
     struct frame *frame = next_frame();
     u32 header = flags & SYN ? 24 : 20;
@@ -101,12 +104,12 @@ static void answer_tcp(const struct frame *peer, u32 sequence, u32 acknowledged,
     frame->length = swap16(20 + header + length);
     frame->id = 0;
     frame->fragment = swap16(0x4000);
-    frame->hops = 64;
-    frame->kind = 6;
+    frame->ttl = 64;
+    frame->ip_protocol = 6;
     frame->sum = 0;
     frame->source = address;
     frame->target = peer->source;
-    frame->sum = folded(sum(&frame->version, 20, 0));
+    frame->sum = fold_checksum(sum(&frame->version, 20, 0));
     frame->source_port = peer->target_port;
     frame->target_port = peer->source_port;
     frame->sequence = swap32(sequence);
@@ -116,67 +119,67 @@ static void answer_tcp(const struct frame *peer, u32 sequence, u32 acknowledged,
     frame->window = swap16(16384);
     frame->tcp_sum = frame->urgent = 0;
     if (flags & SYN)
-        copy(frame->data, "\2\4\5\264", 4);  /* segments of 1460 at most */
+        copy(frame->data, "\2\4\5\264", 4);  /* option: maximum segment size 1460 */
     copy(frame->data + header - 20, data, length);
-    frame->tcp_sum = folded(sum(&frame->source, 8 + header + length, 6 + header + length));
+    frame->tcp_sum = fold_checksum(sum(&frame->source, 8 + header + length, 6 + header + length));
     send(34 + header + length);
 }
 
-static void go_on(void)
+static void continue_stream(void)
 {
-    while (stream.sent < stream.length && stream.sent - stream.seen < WINDOW) {
+    while (stream.sent < stream.length && stream.sent - stream.acked < SEND_WINDOW_BYTES) {
         u32 length = stream.length - stream.sent;
-        length = length > MOST ? MOST : length;
-        u8 last = stream.sent + length == stream.length ? FIN | PUSH : 0;
-        answer_tcp(&stream.peer, stream.base + stream.sent, swap32(stream.peer.acknowledged), ACK | last,
+        length = length > MAX_SEGMENT_BYTES ? MAX_SEGMENT_BYTES : length;
+        u8 end_flags = stream.sent + length == stream.length ? FIN | PUSH : 0;
+        send_tcp(&stream.peer, stream.base + stream.sent, swap32(stream.peer.acknowledged), ACK | end_flags,
                    text + stream.sent, length);
         stream.sent += length;
     }
 }
 
-static int begins(const char *data, const char *with)
+static int starts_with(const char *data, const char *prefix)
 {
-    while (*with && *data == *with)
-        data++, with++;
-    return !*with;
+    while (*prefix && *data == *prefix)
+        data++, prefix++;
+    return !*prefix;
 }
 
-/* A request is one segment. */
-static void answer_request(struct frame *frame, const char *data, u32 length)
+/* A request must fit into one segment. */
+static void handle_request(struct frame *frame, const char *data, u32 length)
 {
-    static char body[TEXT];
+    static char body[MAX_RESPONSE_BYTES];
     u32 size = 0;
-    const char *asked = data, *host = host_name();
-    int ok = has_image;
-    if (begins(data, "POST /append")) {
-        while (*asked && !begins(asked, "\r\n\r\n"))
-            asked++;
-        if (!*asked || !asked[4])
-            return;  /* the rest is still on its way: it will come again as one */
-        asked += 4;
-        ok = ok && ledger_append(number_in(&asked), sync);
-    } else if (begins(data, "GET /ledger"))
-        size = ledger_text(body, TEXT - SECTOR);
+    const char *cursor = data, *host = host_name();
+    int ok = image_is_readable;
+    if (starts_with(data, "POST /append")) {
+        while (*cursor && !starts_with(cursor, "\r\n\r\n"))
+            cursor++;
+        if (!*cursor || !cursor[4])
+            return;  /* the body is missing: the client will retransmit the request as one segment */
+        cursor += 4;
+        ok = ok && ledger_append(parse_number(&cursor), sync);
+    } else if (starts_with(data, "GET /ledger"))
+        size = ledger_text(body, MAX_RESPONSE_BYTES - SECTOR);
     char *to = put_text(text, ok ? "HTTP/1.0 200 x\r\nContent-Length: " : "HTTP/1.0 500 x\r\nContent-Length: ");
     to = put_text(put_number(to, size), "\r\nX-Node: ");
     to = put_text(put_text(to, host), "\r\n\r\n");
     copy(to, body, size);
     size += to - text;
-    u32 sequence = swap32(frame->acknowledged), heard = swap32(frame->sequence) + length;
-    if (size <= MOST) {
-        answer_tcp(frame, sequence, heard, ACK | PUSH | FIN, text, size);
+    u32 sequence = swap32(frame->acknowledged), acknowledged = swap32(frame->sequence) + length;
+    if (size <= MAX_SEGMENT_BYTES) {
+        send_tcp(frame, sequence, acknowledged, ACK | PUSH | FIN, text, size);
         return;
     }
     copy(&stream.peer, frame, sizeof stream.peer);
-    stream.peer.acknowledged = swap32(heard);
+    stream.peer.acknowledged = swap32(acknowledged);
     stream.base = sequence;
     stream.length = size;
-    stream.sent = stream.seen = 0;
-    stream.since = ticks;
-    go_on();
+    stream.sent = stream.acked = 0;
+    stream.progress_tick = ticks;
+    continue_stream();
 }
 
-static void take_tcp(struct frame *frame)
+static void handle_tcp(struct frame *frame)
 {
     u32 header = (frame->offset >> 4) * 4;
     u32 length = swap16(frame->length) - 20 - header;
@@ -185,31 +188,31 @@ static void take_tcp(struct frame *frame)
     if (frame->flags & RST)
         return;
     if (frame->target_port != port) {
-        answer_tcp(frame, acknowledged, sequence + length + !!(frame->flags & (SYN | FIN)), RST | ACK, 0, 0);
+        send_tcp(frame, acknowledged, sequence + length + !!(frame->flags & (SYN | FIN)), RST | ACK, 0, 0);
     } else if (frame->flags & SYN) {
-        answer_tcp(frame, sequence ^ 0x5bd1e995, sequence + 1, SYN | ACK, 0, 0);
-    } else if (length && length < MOST + 100) {
+        send_tcp(frame, sequence ^ 0x5bd1e995, sequence + 1, SYN | ACK, 0, 0);
+    } else if (length && length < MAX_SEGMENT_BYTES + 100) {
         data[length] = 0;
-        answer_request(frame, data, length);
+        handle_request(frame, data, length);
     } else if (frame->flags & FIN) {
-        answer_tcp(frame, acknowledged, sequence + 1, ACK, 0, 0);
+        send_tcp(frame, acknowledged, sequence + 1, ACK, 0, 0);
     } else if (frame->source_port == stream.peer.source_port && frame->source == stream.peer.source) {
-        if (acknowledged - stream.base <= stream.length && acknowledged - stream.base > stream.seen) {
-            stream.seen = acknowledged - stream.base;
-            stream.since = ticks;
+        if (acknowledged - stream.base <= stream.length && acknowledged - stream.base > stream.acked) {
+            stream.acked = acknowledged - stream.base;
+            stream.progress_tick = ticks;
         }
-        go_on();
+        continue_stream();
     }
 }
 
-static void say_address(const u8 *to, const u8 *target, u32 target_ip, u16 operation)
+static void send_arp(const u8 *to, const u8 *target, u32 target_ip, u16 operation)
 {
     struct arp *arp = next_frame();
     copy(arp->to, to, 6);
     copy(arp->from, mac, 6);
     arp->protocol = swap16(0x0806);
     arp->hardware = swap16(1);
-    arp->what = swap16(0x0800);
+    arp->protocol_type = swap16(0x0800);
     arp->lengths[0] = 6;
     arp->lengths[1] = 4;
     arp->operation = swap16(operation);
@@ -220,59 +223,60 @@ static void say_address(const u8 *to, const u8 *target, u32 target_ip, u16 opera
     send(sizeof *arp);
 }
 
-static void take(void *raw)
+static void handle_frame(void *raw)
 {
     struct arp *arp = raw;
     struct frame *frame = raw;
     if (arp->protocol == swap16(0x0806) && arp->operation == swap16(1) && arp->target_ip == address)
-        say_address(arp->from, arp->sender, arp->sender_ip, 2);
-    else if (frame->protocol == swap16(0x0800) && frame->version == 0x45 && frame->target == address && frame->kind == 6)
-        take_tcp(frame);
+        send_arp(arp->from, arp->sender, arp->sender_ip, 2);
+    else if (frame->protocol == swap16(0x0800) && frame->version == 0x45 && frame->target == address
+             && frame->ip_protocol == 6)
+        handle_tcp(frame);
 }
 
-static int news(void)
+static int has_work(void)
 {
-    static u32 before;
-    struct queue *queue = &card->queues[0];
-    int is_late = stream.seen < stream.length && ticks != before;
-    before = ticks;
-    return is_late || queue->used[1] != queue->seen;
+    static u32 previous_ticks;
+    struct queue *queue = &nic->queues[0];
+    int is_retransmit_check_due = stream.acked < stream.length && ticks != previous_ticks;
+    previous_ticks = ticks;
+    return is_retransmit_check_due || queue->used[1] != queue->used_consumed;
 }
 
 void main(void)
 {
-    static const u8 everybody[6] = { 255, 255, 255, 255, 255, 255 };
+    static const u8 broadcast[6] = { 255, 255, 255, 255, 255, 255 };
     machine_start();
     disks_start();
-    const char *told = settings();  /* as "192.168.86.201 80 1": the address, the port, whether to sync */
-    for (int i = 0; i < 4; i++, told++)
-        address |= number_in(&told) << 8 * i;
-    port = swap16(number_in(&told));
-    told++;
-    sync = number_in(&told);
-    card = find_device(0x1000, 0);
-    device_start(card, 0, 2);
+    const char *cursor = settings();  /* such as "192.168.86.201 80 1": address, port, whether to sync */
+    for (int i = 0; i < 4; i++, cursor++)
+        address |= parse_number(&cursor) << 8 * i;
+    port = swap16(parse_number(&cursor));
+    cursor++;
+    sync = parse_number(&cursor);
+    nic = find_device(0x1000, 0);
+    device_start(nic, 0, 2);
     for (int i = 0; i < 6; i++)
-        mac[i] = device_setting(card, i);
+        mac[i] = device_config_byte(nic, i);
     for (int i = 0; i < FRAMES; i++) {
-        card->queues[0].table[i] = (struct descriptor){ (u32)received[i], ROOM, 2, 0 };
-        queue_give(card, 0, i);
+        nic->queues[0].table[i] = (struct descriptor){ (u32)received[i], FRAME_BYTES, 2, 0 };
+        queue_submit(nic, 0, i);
     }
     host_name();
     for (;;) {
-        if (is_moved)
-            say_address(everybody, everybody, address, 1);
-        is_moved = 0;
-        machine_wait(news);
+        if (host_changed)  /* announce the address with a gratuitous ARP */
+            send_arp(broadcast, broadcast, address, 1);
+        host_changed = 0;
+        machine_wait(has_work);
         struct used *used;
-        while ((used = queue_take(&card->queues[0]))) {
-            take(received[used->id] + HEADER);
-            queue_give(card, 0, used->id);
+        while ((used = queue_next_used(&nic->queues[0]))) {
+            handle_frame(received[used->id] + VIRTIO_HEADER_BYTES);
+            queue_submit(nic, 0, used->id);
         }
-        if (stream.seen < stream.length && ticks - stream.since > 5) {  /* something was lost on the way */
-            stream.sent = stream.seen;
-            stream.since = ticks;
-            go_on();
+        if (stream.acked < stream.length && ticks - stream.progress_tick > 5) {  /* no progress: retransmit */
+            stream.sent = stream.acked;
+            stream.progress_tick = ticks;
+            continue_stream();
         }
     }
 }
