@@ -57,7 +57,7 @@ def stream(simulation):
     """A guest observer, and a fake stream that feeds it."""
     observer, fake_stream = GuestObserver("rs-01", simulation.log, simulation.loop), FakeStream()
     observer.attach(fake_stream)
-    yield observer, fake_stream.say
+    yield observer, fake_stream.feed
     observer.close()
 
 

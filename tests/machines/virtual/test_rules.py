@@ -143,7 +143,7 @@ def test_one_kind_is_dropped_at_the_entry_and_counted_once(fabric, cards, clock)
     clock.sleep(1)
     assert frames.read() is None, "who looks on sees what passed"
     watch = [Watch(fabric.tap("rs-02", "service"), fabric.mac("rs-01", "service"))]
-    assert fabric.count_frames(watch, 1.0, cards[0].say) == [1], "another kind passes"
+    assert fabric.count_frames(watch, 1.0, cards[0].send) == [1], "another kind passes"
     fabric.remove_rules("kind")
     assert fabric.answers_arp("rs-01", "service", 0.5) and not fabric.has_rules("kind")
 
