@@ -188,7 +188,8 @@ def check_short_deadtime(config: SourceConfig, _budget: float) -> Iterator[Diagn
         yield diagnostic_at(
             *(location for _, location in too_short),
             message=(
-                f"deadtime is {too_short[0].seconds:g} s: a node that is busy for that long is declared dead, and both nodes run the services"
+                f"deadtime is {too_short[0].seconds:g} s: a node that is busy for that long is declared dead, and "
+                "both nodes run the services"
             ),
         )
 
