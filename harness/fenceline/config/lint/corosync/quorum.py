@@ -177,8 +177,8 @@ def check_expected_votes(config: SourceConfig, _budget: float) -> Iterator[Diagn
                 setting.location,
                 device_votes.location,
                 message=(
-                    f"expected_votes is {expected}, including {device_votes.value} for the quorum device: fewer than two "
-                    "votes are left for the nodes, so Corosync does not start"
+                    f"expected_votes is {expected}, including {device_votes.value} for the quorum device: fewer "
+                    "than two votes are left for the nodes, so Corosync does not start"
                 ),
             )
         elif nodes and (device_votes or not config.has_quorum_device) and expected != actual:

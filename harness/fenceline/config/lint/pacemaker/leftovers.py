@@ -165,9 +165,9 @@ def check_missing_stickiness(config: CibConfig, _budget: float) -> Iterator[Diag
         yield diagnostic_at(
             *(members[0].location for members in movable_services),
             message=(
-                f"{' and '.join(members[0].top_level_id for members in movable_services)} have no resource-stickiness, so "
-                "Pacemaker spreads them evenly: when a lost node returns, one of them moves there, with a second "
-                "outage"
+                f"{' and '.join(members[0].top_level_id for members in movable_services)} have no "
+                "resource-stickiness, so Pacemaker spreads them evenly: when a lost node returns, one of them moves "
+                "there, with a second outage"
             ),
         )
 

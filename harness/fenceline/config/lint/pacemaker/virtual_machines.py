@@ -126,6 +126,7 @@ def check_guest_definition(config: SourceConfig, _budget: float) -> Iterator[Dia
                 yield diagnostic_at(
                     definition.at(definition.line_of(cached.start())),
                     message=(
-                        f"cache={cached[1]}: older versions of libvirt refuse to migrate {name} live, because one host does not see the other's cache: use cache=none"
+                        f"cache={cached[1]}: older versions of libvirt refuse to migrate {name} live, because one "
+                        "host does not see the other's cache: use cache=none"
                     ),
                 )

@@ -195,7 +195,8 @@ def check_delay_direction(config: CibConfig, budget: float) -> Iterator[Diagnost
         yield diagnostic_at(
             *locations,
             message=(
-                f"the delay protects {other}, but the services prefer {preferred_node}: in a partition the active node is fenced"
+                f"the delay protects {other}, but the services prefer {preferred_node}: in a partition the active "
+                "node is fenced"
             ),
         )
 

@@ -74,7 +74,8 @@ def _colocated_mount_points(cib: Cib, resource: Primitive) -> list[str]:
         for other in colocated
         if other.type == "Filesystem" and len(directory := other.value("directory")) > 1
     ]
-    return mount_points if len(set(mount_points)) == len(mount_points) else []  # duplicate-mount-point-or-fsid reports duplicates
+    # Another rule reports duplicates.
+    return mount_points if len(set(mount_points)) == len(mount_points) else []
 
 
 def data_directories(config: CibConfig) -> Iterator[tuple[Primitive, str, str, str]]:
