@@ -249,8 +249,8 @@ class StackModel(Strict):
         """Return the services that the stack moves together with ``service``, beyond the topology's constraints."""
         return ()
 
-    def resource_of(self, topology: TopologyView, service: str, part: Any) -> str | None:
-        """Return the name that ``start_log`` and ``stop_log`` use for ``part``, a resource of ``service``, or None if
+    def resource_of(self, topology: TopologyView, service: str, resource: Any) -> str | None:
+        """Return the name that ``start_log`` and ``stop_log`` use for ``resource``, a resource of ``service``, or None if
         unknown.
         """
         return None

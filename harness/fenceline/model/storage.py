@@ -163,8 +163,8 @@ class StorageKind:
         """Return shell commands that start the storage when a member boots, for stacks that do not manage it."""
         return []
 
-    def mount(self, topology: TopologyView, part: MountedResource, name: str) -> Mount:
-        """Return the mount arguments for ``part``, a file system resource on the disk ``name``."""
+    def mount(self, topology: TopologyView, filesystem: MountedResource, name: str) -> Mount:
+        """Return the mount arguments for ``filesystem``, a file system resource on the disk ``name``."""
         raise NotImplementedError
 
     # -- resources for a resource manager ------------------------------------------------------------------

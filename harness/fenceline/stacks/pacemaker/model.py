@@ -17,7 +17,7 @@ if TYPE_CHECKING:
 class Pacemaker(PacemakerSettings):
     """Pacemaker on Corosync."""
 
-    def resource_of(self, topology: TopologyView, service: str, part: Any) -> str | None:
+    def resource_of(self, topology: TopologyView, service: str, resource: Any) -> str | None:
         from fenceline.stacks.pacemaker.cib import resource_name
 
         settings = topology.services[service]
@@ -25,7 +25,7 @@ class Pacemaker(PacemakerSettings):
             return None
         # A virtual machine configures its own address.
         return resource_name(
-            service, settings.daemon if is_virtual_machine(settings) and part.kind == "vip" else part, settings.group
+            service, settings.daemon if is_virtual_machine(settings) and resource.kind == "vip" else resource, settings.group
         )
 
     def problems(self, topology: TopologyView) -> list[str]:

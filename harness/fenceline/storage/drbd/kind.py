@@ -154,9 +154,9 @@ class DrbdKind(StorageKind):
 
         return resources.up_commands(topology)
 
-    def mount(self, topology: Topology, part: Filesystem, name: str) -> Mount:
+    def mount(self, topology: Topology, filesystem: Filesystem, name: str) -> Mount:
         resource = next(drbd for drbd in self.settings(topology) if drbd.name == name)
-        return Mount(self.device(topology, name), resource.filesystem, part.options)
+        return Mount(self.device(topology, name), resource.filesystem, filesystem.options)
 
     def promotables(self, topology: Topology) -> tuple[Promotable, ...]:
         """Return the resources, which run on both nodes and are promoted on one, or on both in dual-primary mode."""

@@ -97,13 +97,13 @@ class IscsiKind(StorageKind):
         watches_keys = node == self.host(topology) and SCSI in topology.fencing.devices
         return {"keys": target.watched_keys(topology)} if watches_keys else {}
 
-    def mount(self, topology: Topology, part: Filesystem, name: str) -> Mount:
+    def mount(self, topology: Topology, filesystem: Filesystem, name: str) -> Mount:
         from fenceline.storage.iscsi.clustered_lvm import volume_path
 
         lun = self.lun(topology, name)
         assert lun.filesystem is not None  # validation refuses to mount a LUN without one
         return Mount(
-            volume_path(name) if lun.clustered_lvm else self.device(topology, name), lun.filesystem, part.options
+            volume_path(name) if lun.clustered_lvm else self.device(topology, name), lun.filesystem, filesystem.options
         )
 
     def activation(self, topology: Topology, name: str) -> ManagedResource | None:

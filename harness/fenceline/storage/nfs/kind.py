@@ -65,10 +65,10 @@ class NfsKind(StorageKind):
         elif node in topology.cluster_nodes:
             server.seed_client(seed)
 
-    def mount(self, topology: Topology, part: Filesystem, name: str) -> Mount:
+    def mount(self, topology: Topology, filesystem: Filesystem, name: str) -> Mount:
         from fenceline.storage.nfs.server import mount_options
 
-        return Mount(self.device(topology, name), "nfs", mount_options(self.settings(topology), part.options))
+        return Mount(self.device(topology, name), "nfs", mount_options(self.settings(topology), filesystem.options))
 
     def wire_protocol(self, topology: Topology) -> WireProtocol:
         from fenceline.storage.nfs import server, wire
