@@ -250,9 +250,7 @@ class StackModel(Strict):
         return ()
 
     def resource_of(self, topology: TopologyView, service: str, resource: Any) -> str | None:
-        """Return the name that ``start_log`` and ``stop_log`` use for ``resource``, a resource of ``service``, or None if
-        unknown.
-        """
+        """Return the name that ``start_log`` and ``stop_log`` use for a resource of ``service``, or None."""
         return None
 
     def clears_failures(self, topology: TopologyView, service: str) -> bool:

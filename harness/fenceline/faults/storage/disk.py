@@ -284,8 +284,8 @@ class WriteCacheLies(_DiskFault):
         free_kib = int(self._run(cluster, "sed -n 's/^MemAvailable: *\\([0-9]*\\) kB/\\1/p' /proc/meminfo").out)
         if cache_kib > free_kib * 0.8:
             raise FaultError(
-                f"{cluster.topology.storage.iscsi.target} has {free_kib // 1024} MiB of memory left, and the cache needs "
-                f"{cache_kib // 1024}: give it more memory, or make the LUN smaller"
+                f"{cluster.topology.storage.iscsi.target} has {free_kib // 1024} MiB of memory left, and the cache "
+                f"needs {cache_kib // 1024}: give it more memory, or make the LUN smaller"
             )
         # Clear the header: a RAM disk that is built into the kernel may still hold an earlier snapshot.
         self._run(
