@@ -14,7 +14,7 @@ from typing import Any
 from fenceline.judge import judge, load_run
 from fenceline.model.load import TopologyError
 from fenceline.model.run_folder import read_run_facts, reporting_bad_events
-from fenceline.model.verdict import Judgement, Verdict
+from fenceline.model.verdict import Verdict
 from fenceline.report.pages import render
 from fenceline.report.tables import worst_failover
 from fenceline.report.timeline import timeline_svg

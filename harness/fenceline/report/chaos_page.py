@@ -79,8 +79,8 @@ def _distribution_text(seconds: Sequence[float]) -> str:
         return "none"
     stats = distribution(list(seconds))
     return (
-        f"n={stats.n}, median {stats.median:.2f} s ({stats.median_low:.2f} to {stats.median_high:.2f}), p95 {stats.p95:.2f} s, max "
-        f"{stats.maximum:.2f} s"
+        f"n={stats.n}, median {stats.median:.2f} s ({stats.median_low:.2f} to {stats.median_high:.2f}), "
+        f"p95 {stats.p95:.2f} s, max {stats.maximum:.2f} s"
     )
 
 

@@ -135,13 +135,13 @@ def _import_attachment(attachment: dict[str, Any], source: Path, target: Path) -
         return None
     content: str | bytes
     if kind == "image/svg+xml":
-        content, ending = safe_svg(path), "svg"
+        content, suffix = safe_svg(path), "svg"
     elif kind in _PASSIVE_TYPES:
-        content, ending = path.read_bytes(), _PASSIVE_TYPES[kind]
+        content, suffix = path.read_bytes(), _PASSIVE_TYPES[kind]
     else:
         content = _text_of(path.read_text(errors="replace")) if kind == "text/html" else path.read_bytes()
-        kind, ending = "text/plain", "txt"
-    written = create_file(target, f"{path.stem}.{ending}", content)
+        kind, suffix = "text/plain", "txt"
+    written = create_file(target, f"{path.stem}.{suffix}", content)
     path.unlink()  # a result that names one file many times must not multiply it
     return {"name": str(attachment.get("name")), "source": written.name, "type": kind}
 

@@ -97,10 +97,10 @@ def _separating_prefix(nodes: Sequence[Directive]) -> int:
 
 
 def shared_link_network(nodes: Sequence[Directive]) -> tuple[str, bool]:
-    """Describe it if the links of ``nodes`` share one network.
+    """Check whether the links of ``nodes`` share one network.
 
     Returns:
-        (the description or "", whether they share the network whatever its netmask is)
+        (a description of that or "", whether they share the network whatever its netmask is)
     """
     mask = _separating_prefix(nodes)
     if mask <= 24 or mask == 30:  # two direct cables, each with a /30 network, are common

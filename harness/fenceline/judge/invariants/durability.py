@@ -75,8 +75,8 @@ def durability(history: History) -> CheckResult:
                 tally.add(
                     Verdict.UNKNOWN,
                     failed_read.t_ns,
-                    f"{len(later)} records of {service} were acknowledged after it "
-                    f"was read, and could not be read at {history.at(failed_read.t_ns)}: {failed_read.data.get('error')}",
+                    f"{len(later)} records of {service} were acknowledged after it was read, and could not be read "
+                    f"at {history.at(failed_read.t_ns)}: {failed_read.data.get('error')}",
                     failed_read,
                 )
         checked = sum(event.t_ns <= (last_ns or 0) for event in acknowledged)
