@@ -30,7 +30,7 @@ def was_fenced(node: str | None = None):
     return lambda event: is_fencing(event) and (node is None or event.node == node)
 
 
-def was_found_off(context: ScenarioContext, node: str):
+def was_already_off(context: ScenarioContext, node: str):
     """Return a predicate for events in which a fence device reports success for a node that had already lost power.
 
     No power is cut in that case, but the cluster regards the node as fenced.
@@ -65,9 +65,9 @@ def failed_reply(service: str, since_ns: int, kinds: Collection[str] = ("reply",
 @needs("fencing")
 def is_fenced(context: ScenarioContext, node: str, seconds: str) -> None:
     name = context.node(node)
-    is_cut, is_found_off = was_fenced(name), was_found_off(context, name)
+    is_cut, is_already_off = was_fenced(name), was_already_off(context, name)
     context.since_fault.expect_event(
-        lambda event: is_cut(event) or is_found_off(event),
+        lambda event: is_cut(event) or is_already_off(event),
         float(seconds),
         f"{name} fenced",
         context.moments.fault_step_start_ns,
@@ -162,9 +162,9 @@ def answers(context: ScenarioContext, service: str, seconds: str) -> None:
 
 @then(phrase(r"<service> stops answering within <seconds>"))
 def stops_answering(context: ScenarioContext, service: str, seconds: str) -> None:
-    made_ns = context.moments.fault_step_start_ns
+    since_ns = context.moments.fault_step_start_ns
     context.since_fault.expect_event(
-        failed_reply(service, made_ns), float(seconds), f"{service} not answering", made_ns
+        failed_reply(service, since_ns), float(seconds), f"{service} not answering", since_ns
     )
 
 
@@ -288,15 +288,8 @@ def resources_held(context: ScenarioContext, node: str, service: str) -> list[st
     settings = topology.services[service]
     resources = {f"mount {resource.mountpoint}" for resource in settings.filesystems}
     resources |= {f"address {resource.address}" for resource in settings.vips}
-    if (
-        settings.daemon
-        and not topology.stack.runs_everywhere
-        and not any(
-            other.daemon and other.daemon.port == settings.daemon.port
-            for name, other in topology.services.items()
-            if name != service
-        )
-    ):
+    other_ports = {other.daemon.port for name, other in topology.services.items() if name != service and other.daemon}
+    if settings.daemon and not topology.stack.runs_everywhere and settings.daemon.port not in other_ports:
         resources.add(f"listen {settings.daemon.port}")
     if not resources:
         return sorted(resource.name for resource in context.cluster.state().resources_of(service) if node in resource.nodes)

@@ -27,7 +27,7 @@ def all_answered(context: ScenarioContext, service: str, seconds: str) -> None:
     )
 
 
-def _is_in_front(context: ScenarioContext, service: str, node: str) -> bool:
+def _answers_through_others(context: ScenarioContext, service: str, node: str) -> bool:
     """Return whether other machines answer on behalf of ``node``: a director's real servers, or an NFS server's
     client."""
     real_servers = context.cluster.topology.services[service].real_servers
@@ -37,7 +37,7 @@ def _is_in_front(context: ScenarioContext, service: str, node: str) -> bool:
 @then(phrase(r"only <node> answers for <service> during <seconds>"))
 def only_answers(context: ScenarioContext, node: str, service: str, seconds: str) -> None:
     name = context.node(node)
-    if _is_in_front(context, service, name):
+    if _answers_through_others(context, service, name):
         stays(context, service, node, seconds)
         return
     only_answered_by(context, service, name, float(seconds), "machine")
@@ -46,7 +46,7 @@ def only_answers(context: ScenarioContext, node: str, service: str, seconds: str
 @then(phrase(r"<node> answers for <service> within <seconds>"))
 def machine_answers(context: ScenarioContext, node: str, service: str, seconds: str) -> None:
     name = context.node(node)
-    if _is_in_front(context, service, name):
+    if _answers_through_others(context, service, name):
         relocates(context, service, node, seconds)
         return
     context.since_fault.expect_event(

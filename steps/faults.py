@@ -67,6 +67,7 @@ def placeholder(cls: type[Fault], name: str, kind: str) -> _Placeholder:
         TypeError: If the kind is unknown, or cannot be derived from a parameter.
     """
     if "|" in kind:
+        # each choice is TEXT=VALUE, or only TEXT if that is also the value
         value_by_text = dict((choice.split("=") * 2)[:2] for choice in kind.split("|"))
         return _Placeholder(
             f"(?P<NAME>{'|'.join(map(re.escape, value_by_text))})",
@@ -170,7 +171,7 @@ def _as_step(
     function.__module__, function.__name__ = __name__, cls.name if faults else f"heal {cls.name}"
     vars(function).update(faults=faults, needs_of=needs, display=display_text(cls, step_text, keyword))
 
-    def understand(context: ScenarioContext, texts: dict[str, str]) -> None:
+    def check_arguments(context: ScenarioContext, texts: dict[str, str]) -> None:
         """Resolve the step's arguments, and raise if the fault is incompatible with the topology."""
         arguments = parameters(cls, step_text, context, texts)
         for fault_parameters in _for_each_network(cls, arguments) if faults else ():
@@ -178,7 +179,7 @@ def _as_step(
             if reason:
                 raise FaultError(reason)
 
-    vars(function)["understand"] = understand
+    vars(function)["check_arguments"] = check_arguments
     return function
 
 

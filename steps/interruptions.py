@@ -28,7 +28,8 @@ def not_interrupted(context: ScenarioContext, service: str) -> None:
         )
         waited_s = (at_ns - waiting_since_ns) / 1e9
         host_delay = host_delay_s(events, waiting_since_ns, at_ns)
-        assert host_delay > waited_s / 2, message
+        is_caused_by_host = host_delay > waited_s / 2
+        assert is_caused_by_host, message
         undecided_reason = undecided_reason or (
             f"{message}; but runnable machines waited for a CPU of the host for {host_delay:.1f} s of those "
             f"{waited_s:.1f} s"
@@ -66,7 +67,7 @@ def interruptions(context: ScenarioContext, service: str) -> Iterator[tuple[int,
             serving_nodes.add(event.data["from"])
             if len(serving_nodes) > 1 and settings.active == "one" and not settings.real_servers:
                 yield event.t_ns, f"answers came from {', '.join(sorted(map(str, serving_nodes)))}", event.t_ns
-        # certainly after the When, despite reporting delay
+        # count only changes that certainly came after the When step, given their timestamps' error bounds
         elif is_change and event.node in topology.service_nodes and event.t_ns - event.late_ns >= since_ns:
             yield event.t_ns, f"{resource} {'began' if _is_present(event) else 'ended'} on {event.node}", event.t_ns
 

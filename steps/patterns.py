@@ -127,8 +127,8 @@ def _step(
     def register(function: Callable[..., Any]) -> Callable[..., Any]:
         if isinstance(pattern, parsers.re):
             vars(pattern)["display"] = display_pattern(pattern.regex.pattern)  # the readable form, for lists of steps
-        if not hasattr(function, "understand"):
-            vars(function)["understand"] = _argument_checker(pattern)
+        if not hasattr(function, "check_arguments"):
+            vars(function)["check_arguments"] = _argument_checker(pattern)
         pytest_bdd.step(pattern, keyword, stacklevel=2)(_with_context_fixture(function))
         return function
 

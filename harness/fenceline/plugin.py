@@ -118,18 +118,18 @@ def _configure_remote_runs(config: pytest.Config) -> None:
     target, allure, progress = _remote_target(config), config.getoption("--alluredir", None), TerminalWriter(config)
     options = option_arguments(config, "seed", "repeat", "rebuild", "release")
     assert target is not None
-    join: Callable[[], Fleet | SshWorker]
+    connect: Callable[[], Fleet | SshWorker]
     if option(config, "scheduler"):
-        join = functools.partial(Fleet, target, identity(), progress, run_scenario_job, option(config, "certificates"))
+        connect = functools.partial(Fleet, target, identity(), progress, run_scenario_job, option(config, "certificates"))
         options += option_arguments(config, "driver", "libvirt-uri")
     else:
-        join = functools.partial(SshWorker, target, identity(), progress)
+        connect = functools.partial(SshWorker, target, identity(), progress)
         options += (
             ["--fenceline-driver=libvirt"] if option(config, "driver") == AUTO else option_arguments(config, "driver")
         )
     config.pluginmanager.register(
         RemoteScenarios(
-            join,
+            connect,
             options,
             _runs_dir(config),
             Path(allure) if allure else None,
@@ -252,7 +252,7 @@ def _enter_user_namespace(config: pytest.Config) -> None:
 @pytest.hookimpl(optionalhook=True)
 def pytest_xdist_node_collection_finished(node: Any, ids: list[str]) -> None:
     """Make the xdist controller, which collects nothing itself, wait for its workers to clean up."""
-    if any(".feature::" in identity for identity in ids):
+    if any(".feature::" in test_id for test_id in ids):
         _end_on_sigterm(node.config)
         node.nodemanager.EXIT_TIMEOUT = _WORKER_EXIT_TIMEOUT_S
         # execnet, which starts xdist's workers, has no public access to their processes
@@ -456,13 +456,13 @@ def pytest_pyfunc_call(pyfuncitem: pytest.Function) -> Generator[None, object, o
             context.progress(f"the result could not be reported: {failure!r}")
     if error is not None:
         raise error
-    if context.span is not None and context.run.info.point_ns is None:
+    if context.sweep_range is not None and context.run.info.point_ns is None:
         from fenceline.judge.verdict import load_run
 
-        pyfuncitem.stash[_POINTS] = context.span.points(load_run(context.run.folder)[0])
+        pyfuncitem.stash[_POINTS] = context.sweep_range.points(load_run(context.run.folder)[0])
     if judgement is not None and judgement.verdict is not Verdict.PASS:
-        kind = InvariantViolated if judgement.verdict is Verdict.FAIL else NotJudged
-        raise kind(
+        error_class = InvariantViolated if judgement.verdict is Verdict.FAIL else NotJudged
+        raise error_class(
             f"verdict {judgement.verdict}: {judgement.reason}\n"
             f"run folder: {context.run.folder}; judge it again: fenceline judge {context.run.folder}"
         )
@@ -521,13 +521,12 @@ def pytest_bdd_after_step(request: pytest.FixtureRequest, step: Step) -> None:
 def pytest_bdd_step_error(request: pytest.FixtureRequest, step: Step, exception: BaseException) -> None:
     # Only a failed assertion is the cluster's failure. Other errors have the events `broken` and `fault.unconfirmed`.
     # The judge decides whether a silent cluster was silent for too long.
-    status = (
-        "failed"
-        if isinstance(exception, AssertionError)
-        else "undecided"
-        if isinstance(exception, (ClusterSilent, Undecided))
-        else "error"
-    )
+    if isinstance(exception, AssertionError):
+        status = "failed"
+    elif isinstance(exception, (ClusterSilent, Undecided)):
+        status = "undecided"
+    else:
+        status = "error"
     _record_step(request, step, status, str(exception))
 
 

@@ -159,15 +159,15 @@ def test_arguments_of_third_party_steps_are_not_checked():
     @then(phrase("<service> is well on <node>"))
     def ours(scene, service, node): ...
 
-    theirs.understand(reading, {"service": "cron", "node": "rs-01"})
+    theirs.check_arguments(reading, {"service": "cron", "node": "rs-01"})
     with pytest.raises(FaultError, match="no service 'cron'"):
-        ours.understand(reading, {"service": "cron", "node": "node rs-01"})
+        ours.check_arguments(reading, {"service": "cron", "node": "node rs-01"})
 
 
 def test_arguments_that_need_a_running_cluster_are_not_checked():
     def step(scene): ...
 
-    step.understand = lambda scene, words: scene.cluster.stack.state()
+    step.check_arguments = lambda scene, words: scene.cluster.stack.state()
     context = SimpleNamespace(step_func=step, parser=SimpleNamespace(parse_arguments=lambda text: {}))
     assert _unknown_reference(context, "x", [StaticContext(load_topology("web-iscsi"), "web", "rs-01")]) is None
 

@@ -48,10 +48,10 @@ def test_a_missing_event_is_reported():
 
 
 def test_a_sweep_needs_virtual_time_and_may_occur_once():
-    context = SimpleNamespace(clock=SimpleNamespace(is_repeatable=False), span=None)
+    context = SimpleNamespace(clock=SimpleNamespace(is_repeatable=False), sweep_range=None)
     with pytest.raises(ClusterError, match="only machines in virtual time"):
         arm_sweep(context, "fencing starts", "fencing starts", 0, print, "it")
-    context = SimpleNamespace(clock=SimpleNamespace(is_repeatable=True), span=span())
+    context = SimpleNamespace(clock=SimpleNamespace(is_repeatable=True), sweep_range=span())
     with pytest.raises(ClusterError, match="only one step"):
         arm_sweep(context, "fencing starts", "fencing starts", 0, print, "it")
 

@@ -71,13 +71,13 @@ def main(argv: Sequence[str] | None = None) -> int:
     except BrokenPipeError:
         # The reader, such as head, has left. Keep Python from complaining when it flushes at exit.
         os.dup2(os.open(os.devnull, os.O_WRONLY), sys.stdout.fileno())
-        return 141
+        return 141  # 128 + SIGPIPE, as a shell reports it
     except Exception as error:
         if os.environ.get("FENCELINE_DEBUG"):
             raise
         text, status = _explain(error)
         print(f"fenceline: {text}", file=sys.stderr)
-        return max(status, 2) if getattr(args, "answers", False) else status
+        return max(status, 2) if getattr(args, "is_check", False) else status
 
 
 def _enter_user_namespace(args: argparse.Namespace) -> None:
@@ -86,7 +86,7 @@ def _enter_user_namespace(args: argparse.Namespace) -> None:
     from fenceline.machines.drivers import needs_network
 
     if needs_network(getattr(args, "driver", None)):
-        rootless.reexec_if_unprivileged(sys.orig_argv, network=getattr(args, "asks_the_network", False))
+        rootless.reexec_if_unprivileged(sys.orig_argv, network=getattr(args, "needs_internet", False))
 
 
 def _explain(error: Exception) -> tuple[str, int]:

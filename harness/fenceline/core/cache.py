@@ -41,13 +41,15 @@ def is_truncated(path: Path) -> bool:
 def _declared_size(file: BinaryIO) -> int:
     header = file.read(1024)
     if _ELF64.startswith(header[: len(_ELF64)]):
+        # Elf64_Ehdr: e_phoff, e_shoff, e_phentsize, e_phnum, e_shentsize, e_shnum
         segments_at, sections_at, segment_size, segments, section_size, sections = struct.unpack_from(
             "<32xQQ6xHHHH", header
         )
         file.seek(segments_at)
+        # Elf64_Phdr: p_offset, p_filesz
         extents = [struct.unpack_from("<8xQ16xQ", file.read(segment_size)) for _ in range(segments)]
         return int(max([sections_at + sections * section_size, *(offset + size for offset, size in extents)]))
-    if header[0x202:0x206] == b"HdrS":
+    if header[0x202:0x206] == b"HdrS":  # a bzImage, which counts in sectors of 512 and paragraphs of 16 bytes
         setup_sectors, paragraphs = struct.unpack_from("<B2xI", header, 0x1F1)
         return int((setup_sectors + 1) * 512 + (paragraphs - 1) * 16)  # the last paragraph may be incomplete
     return 0

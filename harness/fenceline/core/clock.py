@@ -1,4 +1,4 @@
-"""The injected clock of a cluster. No other code reads the host's time or sleeps by itself.
+"""The clock that all code of a cluster is given. No other code reads the host's time or sleeps by itself.
 
 For machines that run in real time, the clock is the host's ``CLOCK_MONOTONIC``. The virtual driver supplies its own
 clock, on which waiting advances the simulation. All waiting must therefore go through the clock: for a duration
@@ -24,7 +24,7 @@ class Clock(Protocol):
 
     #: The name that reports show beside measured times. The host's clock is "real".
     name: str
-    #: Whether the clock starts a new simulation whose trace depends only on the seed. Runs never share such a clock.
+    #: Whether the clock starts a new simulation whose events depend only on the seed. Runs never share such a clock.
     is_repeatable: bool
 
     @property

@@ -18,7 +18,7 @@ def code_key() -> str:
     package_files = [path for path in package.rglob("*") if path.relative_to(package).parts[0] not in linked]
     for folder, paths in (
         (package, package_files),
-        *((shipped(name), shipped(name).rglob("*")) for name in linked[:2]),
+        *((shipped(name), shipped(name).rglob("*")) for name in ("steps", "topologies")),
     ):
         for path in sorted(paths):
             if path.suffix in _SUFFIXES and path.is_file():

@@ -14,7 +14,7 @@ from fenceline.core.errors import HostError
 
 #: A disk that cannot take this much counts as full. Consoles and captures are written by other processes, which report
 #: no errors, and the last blocks of a disk come and go with temporary files.
-_LEAST_FREE_BYTES = 128 * 2**10
+_MIN_FREE_BYTES = 128 * 2**10
 _FULL = (errno.ENOSPC, errno.EDQUOT)
 
 
@@ -38,7 +38,7 @@ def is_full(folder: Path) -> bool:
     existing = next(path for path in (folder.absolute(), *folder.absolute().parents) if os.path.exists(path))
     try:
         with tempfile.TemporaryFile(dir=existing) as probe:
-            os.posix_fallocate(probe.fileno(), 0, _LEAST_FREE_BYTES)
+            os.posix_fallocate(probe.fileno(), 0, _MIN_FREE_BYTES)
     except OSError as error:
         return error.errno in _FULL
     return False

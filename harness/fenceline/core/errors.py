@@ -1,6 +1,7 @@
 """Errors of the harness, its host and its input.
 
-None of them is an AssertionError, so Allure shows them as broken and never as failed.
+None of them is an AssertionError, so test reports show them as errors and never as failures of the cluster. The
+verdicts that they lead to are described in ``fenceline.model.verdict``.
 """
 
 from __future__ import annotations

@@ -21,6 +21,7 @@ Span = tuple[int, int]
 
 # Names. They cover the metadata of fence-agents and resource-agents, and the usual services' own files.
 
+#: A parameter of such a name holds a secret, unless the name also matches ``_HARMLESS_NAME``.
 _SECRET_NAME = re.compile(
     r"passw|passphrase|passcode|secret|credential|community|pwd|pswd?$|kennwort|"
     r"(pass|pw|psk|token|creds?|[a-z_]key|[a-z_]auth|_kg|_cookie|_pin|_otp|_salt|webhook(_url)?)(_?\d+)?$"
@@ -29,21 +30,24 @@ _SECRET_NAME = re.compile(
 _AMBIGUOUS_NAME = re.compile(r"key|auth|kg|pin|otp|salt|bearer|identity|authorization|.*key_id")
 #: A secret's name with a qualifier (``apikey_prod``), or a setting (``token_warning``), so the value decides.
 _QUALIFIED_NAME = re.compile(r"(api_?key|access_?key|token|db_?pass|^pass)_")
+#: Names of settings that concern a secret without holding it, such as ``password_file``.
 _HARMLESS_NAME = re.compile(
     r"(file|script|path|dir|method|type|prot|timeout|encryption|program|command|cmd|backend|length|check|chat|sync|"
     r"server|name|enable|empty|authentication|bypass|secauth|apiauth|lifetime|policy)$|^(old)?pwd_?dir|^chpasswd$|"
     r"(proxy|cgi|wsgi|grpc|memcached)_?pass$|(transition|operation|pub|public|cache|hash|sort|reservation|ssl)_?key$"
 )
+#: Names of parameters that point to a file with a secret.
 _SECRET_FILE_NAME = re.compile(
     r"(?i)(pass(w(or)?d)?|pwd?|secret|key|token|identity|credentials?)[_-]?(file|script|path)$|ssl_?key$"
 )
 
 # Values.
 
+#: Values that are never secrets: booleans, placeholders and the sources of nsswitch.conf(5).
 _SWITCH = re.compile(
     r"(?i)yes|no|on|off|true|false|none|[01]|\.\.\.\W*|@bmc-password@|"
     r"(compat|files)( [a-z ]+)?"
-)  # nsswitch.conf(5)
+)
 _PATH = re.compile(
     r"(/(etc|usr|var|srv|opt|root|home|run|dev|mnt|tmp|s?bin)|~|\.\.?)/[\w./@+-]*|"
     r"/[a-z][a-z\d_-]*/[a-z\d_./-]+|[\w./-]+\.(key|pem|crt|keytab)"
@@ -58,14 +62,17 @@ _LETTERS_AND_DIGITS = re.compile(r"(?=.*\d)(?=.*[A-Za-z])\S{8,}")
 _ONE_WORD = re.compile(r"\s*(?![\w.-]+=[^=\s]|[a-z\d-]+(\.[a-z\d-]+)+\s*\Z)[^\s<]{12,}\s*")
 _PUBLIC_FILE = re.compile(r"hostname|haresources|.*\.html?")
 _ADDRESS = re.compile(r"\d+(\.\d+){3}([:/]\d+)?")
-#: Such a value may also be a keyword, so it is replaced only where it stands as a secret, and in comments.
+#: Such a value may also be a keyword, so it is replaced only where it is used as a secret, and in comments.
 _ORDINARY = re.compile(
     r".{0,5}|[A-Za-z][a-z]{0,6}|[A-Z]{0,7}|\d{0,7}|(?i:password|pacemaker|corosync|heartbeat|"
     r"hacluster|postgres(ql)?|keepalived|filesystem|resource|primitive|location|property|interval|"
     r"username|database|replication|localhost|infinity|promoted|mandatory|power_cycle)"
 )
+#: An ordinary word of a sentence, or a number.
 _PROSE = re.compile(r"[A-Za-z][a-z]*([-'][a-z]+)*[.,:;)]*|[A-Z]+|.{0,5}|[\d.]+[a-z]*")
+#: A shell variable. The groups are its name and its default value.
 _VARIABLE = re.compile(r"\$\{?([A-Za-z_]\w*|[\d@*])(?:\[[^\]]*\])?(?::?[-=]([^}]*)|:?\?[^}]*)?\}?")
+#: The start of a Jinja or ERB expression.
 _TEMPLATE = re.compile(r"\{\{|\{%|<%")
 #: Where a configuration names its nodes, resources and agents: these names are public, whatever else they are.
 _IDENTIFIER = re.compile(
@@ -76,6 +83,7 @@ _IDENTIFIER = re.compile(
 
 # Syntax.
 
+#: A value in double or single quotes, in XML's ``&quot;``, or in escaped quotes.
 _QUOTED = (
     r'"(?P<double>(?:\\.|[^"\\\n])*\\?)"'
     r"""|\$?'(?P<single>(?:[^'\n]|'\\''|'"'"')*)'|"""
@@ -88,17 +96,24 @@ _VALUE = re.compile(rf"{_QUOTED}|(?P<bare>(?:{_EXPANSION}{_BARE})+)")
 _SHELL_VALUE = re.compile(rf"""{_QUOTED}|(?P<bare>(?:{_EXPANSION}\\\S|[^\s"'`<>|,;&()\\]|,(?![\w-]+=))+)""")
 _IS_SHELL = re.compile(r"\A#!|^[ \t]*(sudo )?(pcs|crm) ", re.MULTILINE)
 _NAME = r"(?P<name>[A-Za-z_][\w.-]{0,80})"
+#: What precedes the value in ``name=value``, ``name => value`` or ``"name": value``.
 _ASSIGNMENT = re.compile(rf"""(?<![\w.]){_NAME}(?:["'\]]*[ \t]+=>?[ \t]*|["'\]]*=>?|["'] ?:[ \t]*)(?!=)""")
+#: A name at the start of a line, even a commented one, up to its value.
 _DIRECTIVE = re.compile(rf"^[ \t]*(?:[#!;-][ \t]*)?{_NAME}(?P<sign>[ \t]*[=:][ \t]*|[ \t]+)", re.MULTILINE)
+#: An unquoted value that runs to the end of its line.
 _LINE_REST = re.compile(r"""(?!["'])(?P<bare>[^\s=](?:[^\n=]*?[^\s=;\\])??)[ \t]*(?:;|[ \t]#.*)?\r?$""", re.MULTILINE)
 _LINE_END = re.compile(r"""["']?[ \t]*(?:[;}#!]|\r?$)""", re.MULTILINE)
+#: What precedes the value in ``--name value`` or ``setenv name value``.
 _OPTION = re.compile(rf"(?<![\w-])(?:--?|(?:set|setenv|SetEnv)[ \t]+(?=\w)){_NAME}(?:[ \t]|\\\n)+(?!-)")
+#: What precedes the value in ``name -v value``, as crm_resource and crm_attribute take it.
 _ATTRIBUTE_UPDATE = re.compile(rf"(?<![\w.-]){_NAME}[ \t]+(?:-v|--parameter-value|--update)[ \t=]+")
+#: A name in prose, up to its value: "password is ...".
 _IN_SENTENCE = re.compile(rf"(?<![\w./-]){_NAME}(?=(?P<sign>:?[ \t]+(?:(?:is|was):?[ \t]+)?))")
 _COMMENT = re.compile(r"(?:^|(?<=\s))#(?![!\w]).*|^[ \t]*[#!;](?!!|uname).*|<!--[^<]*", re.MULTILINE)
 _TAG = re.compile(r"""<[\w:-]+\s(?:[^<>"']|"[^"<]*"|'[^'<]*')*>""")
 _ATTRIBUTE = re.compile(r"""(?<![\w-])(name|key|value)\s*=\s*(?:"([^"]*)"|'([^']*)')""")
 _CONTENT = r">\s*+(?:<!\[CDATA\[)?(?P<value>(?<=CDATA\[)[^\n]{1,400}?(?=\]\]>)|[^<>\n]++(?=\s*</))"
+#: XML elements whose text is the value. The name is the tag, or the attribute ``name`` or ``key``.
 _ELEMENTS = (
     re.compile(rf"<{_NAME}(?:\s[^<>]*)?{_CONTENT}"),
     re.compile(rf"""<[\w:-]+\s(?:name|key)=["']{_NAME}["']{_CONTENT}"""),
@@ -112,9 +127,11 @@ _NAMED_ARGUMENTS = tuple(
         rf"^([ \t]*+){_NAME}:[ \t]*(?:[|>]-?)?\r?\n\1[ \t]+(?=\S*[^\s:]\r?$)",
     )
 )
+#: The other arguments of one shell command.
 _ARGUMENTS = r"(?:\\\n|[^\n|;&]){0,400}?\s"
+#: ``echo`` or ``printf``, up to the text that it prints.
 _PRINT = r"""\b(?:echo[ \t]+(?:-\w+[ \t]+)?|printf[ \t]+(?:["']%s(?:\\n)?["'][ \t]+)?+)"""
-#: What stands before a secret that has no name.
+#: The text that precedes a secret without a name, such as ``mysql -p``.
 _PREFIXES = tuple(
     re.compile(pattern, re.MULTILINE)
     for pattern in (
@@ -147,10 +164,10 @@ _PREFIXES = tuple(
         *(rf"^[ \t]*createUser{_ARGUMENTS}(?:{protocol})[\d-]*[ \t]+" for protocol in ("MD5|SHA", "DES|AES")),
         r"^[ \t]*neighbor[ \t]+\S+[ \t]+password[ \t]+",
         r"(?i)\bx-(?:api-key|auth-token)[: \t]+",
-        r"^[ \t]*\d+[ \t]+(?i:sha1|md5|sha256|sha512)[ \t]+",
+        r"^[ \t]*\d+[ \t]+(?i:sha1|md5|sha256|sha512)[ \t]+",  # authkeys(5)
     )
-)  # authkeys(5)
-#: The group is the secret.
+)
+#: Secrets that are recognised by their own form. In each pattern, the first group is the secret.
 _PATTERNS = tuple(
     re.compile(pattern, re.MULTILINE)
     for pattern in (
@@ -189,7 +206,7 @@ _VRRP_LENGTH = 8
 
 
 def is_secret(name: str, value: str | None = None) -> bool:
-    """Return whether the parameter ``name`` holds a secret. A ``value`` that is a switch or a path is none."""
+    """Return whether the parameter ``name`` holds a secret. A boolean or a path as ``value`` is no secret."""
     key = re.sub(r"[.-]", "_", name).lower().strip("_")
     if _HARMLESS_NAME.search(key):
         # A parameter for a secret's file may have the secret itself in it by mistake.
@@ -322,7 +339,8 @@ class Secrets:
             reference = _VARIABLE.fullmatch(value)
             expands = shell[text] and text[start - 1 : start] != "'"
             is_computed = _TEMPLATE.match(value) or (expands and value.startswith(("$(", "`")))
-            if reference and (expands or reference[1] in variables or reference[1].isupper() or "{" in value):
+            looks_like_variable = reference and (reference[1] in variables or reference[1].isupper() or "{" in value)
+            if reference and (expands or looks_like_variable):
                 sources = [
                     (other, span)
                     for other, span in assigned.pop(reference[1], [])

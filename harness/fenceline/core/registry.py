@@ -37,10 +37,10 @@ GROUPS = {
     "daemon": "fenceline.daemons",
     "driver": "fenceline.drivers",
     "fault": "fenceline.faults",
-    "promise": "fenceline.promises",
+    "promise": "fenceline.promises",  # invariants
     "step": "fenceline.steps",
     "importer": "fenceline.importers",
-    "finding": "fenceline.findings",
+    "finding": "fenceline.findings",  # lint rules
 }
 
 T = TypeVar("T")

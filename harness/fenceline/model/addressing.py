@@ -1,10 +1,10 @@
 """The address plan of a topology.
 
-These are pure functions, so that the guests' configuration, the fabric, the BMCs and the observers agree without
-coordination. A machine has the same host number in every network:
+These are pure functions, so that the guests' configuration, the virtual networks, the BMCs and the observers agree
+without coordination. A machine has the same host number in every network:
 
 - .1 Fenceline (.9 in the service network, where it acts as the client)
-- .8 the router in front of the routed client
+- .8 the router of the routed client, a test client that reaches the services from another subnet
 - .11 to .26 cluster nodes, continued at .1.11 to .1.94 in larger subnets
 - .31 remote nodes, continued at .2.11 to .2.100
 - .41 storage hosts, .51 quorum devices, .61 real servers, .71 client machines
@@ -40,6 +40,7 @@ MAX_OF_ROLE: dict[NodeRole, int] = {
 }
 VIP_FIRST = 128
 _FREE_LAST = 239  # higher addresses may be Fenceline's: see ``_free_address``
+#: The host number of the first machine of each role.
 _FIRST = {"cluster": 11, "remote": 31, "storage": 41, "quorum-device": 51, "real-server": 61, "client": 71}
 _BMC_OFFSET = 100
 _PDU_FIRST = 101
@@ -54,11 +55,9 @@ def host_number(topology: TopologyFields, node: str) -> int:
     role = topology.nodes[node].role
     number = topology.nodes_with(role).index(node)
     overflow = number - _CAPACITY.get(role, MAX_HELPERS)
-    return (
-        _FIRST[role] + number
-        if overflow < 0 or role not in _OVERFLOW_BLOCK
-        else 256 * _OVERFLOW_BLOCK[role] + _OVERFLOW_FIRST + overflow
-    )
+    if overflow < 0 or role not in _OVERFLOW_BLOCK:
+        return _FIRST[role] + number
+    return 256 * _OVERFLOW_BLOCK[role] + _OVERFLOW_FIRST + overflow
 
 
 def longest_prefix(roles: Iterable[str]) -> int:

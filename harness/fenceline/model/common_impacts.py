@@ -1,5 +1,8 @@
 """Impacts that several faults share: the loss of machines, links and disks.
 
+An ``Impact`` says what a fault takes from the cluster, and thus which reactions the judge accepts. Its fields are
+described in ``impact.py``.
+
 The functions are pure and tolerate unknown names. A fault rejects an unknown name in its own check, with its own
 message.
 """

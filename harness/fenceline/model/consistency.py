@@ -32,6 +32,8 @@ _REQUIRED_NETWORKS: dict[NetworkRole, str] = {
     "heartbeat": "it carries the members' heartbeats",
     "management": "Fenceline needs it to reach the machines, even without fence devices",
 }
+#: The memory below which a guest does not boot.
+_MIN_MEMORY_BYTES = 192 * 2**20
 #: The roles that at most one network may have.
 _SINGLE_NETWORKS: tuple[NetworkRole, ...] = ("management", "storage", "service")
 
@@ -139,7 +141,7 @@ def _node_problems(topology: TopologyFields) -> list[str]:
                         f"nodes.{name}.networks: {management!r} (management) is missing; "
                         "the harness reaches the node through it"
                     )
-        if node.memory < 192 * 2**20:
+        if node.memory < _MIN_MEMORY_BYTES:
             problems.append(f"nodes.{name}.memory: {node.memory // 2**20}M is too little to boot, use at least 256M")
     return problems
 
@@ -216,8 +218,7 @@ def _application_problems(topology: TopologyFields, path: str, service: Service,
     elif resource.kind == "daemon" and resource.daemon_kind.stored_data and service.filesystem is None:
         problems.append(
             f"{path}: {resource.name} keeps {resource.daemon_kind.stored_data} on the group's file system, and there "
-            "is "
-            "none"
+            "is none"
         )
     elif resource.kind == "daemon" and resource.document_root is None and service.filesystem is None:
         problems.append(f"{path}.document_root: required, because the group has no file system")

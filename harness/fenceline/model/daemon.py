@@ -1,8 +1,10 @@
-"""The plug-in interface for applications that need Python code to set up.
+"""The plug-in interface for applications that a cluster runs as a service, such as nginx or MariaDB.
 
-Most applications need no code and are declared in YAML (see ``declared_daemons.py``). Each of the others is a
-``DaemonKind``, found through the entry points ``fenceline.daemons``. A service uses it with the resource ``{kind:
-daemon, name: ...}``. Other packages learn about the application only through this interface.
+A topology calls such an application a daemon, and uses it as the resource ``{kind: daemon, name: nginx}``. A subclass
+of ``DaemonKind`` says how to configure it on the nodes, which resource agent starts it, and how clients probe it. The
+subclasses are found through the entry points ``fenceline.daemons``.
+
+An application that needs no Python code is declared in YAML instead: see ``declared_daemons.py``.
 """
 
 from __future__ import annotations
@@ -13,9 +15,10 @@ from typing import Any, ClassVar
 from fenceline.core.registry import Registry
 from fenceline.model.topology_view import TopologyView
 
-#: The database user, which needs no password because the test networks are isolated, and the table of the append
-#: workload.
-DATABASE_USER, RECORDS_TABLE = "fenceline", "fenceline.ledger"
+#: The user as which test clients log in to a database. It has no password, because the test networks are isolated.
+DATABASE_USER = "fenceline"
+#: The table into which test clients commit numbered records, to detect lost writes.
+RECORDS_TABLE = "fenceline.ledger"
 
 
 class DaemonKind:
@@ -23,7 +26,7 @@ class DaemonKind:
 
     #: The name in a topology and in the registry.
     name: ClassVar[str]
-    #: Whether this kind applies to a resource that gives no name.
+    #: Whether a resource ``{kind: daemon}`` without a ``name`` means this application.
     is_default: ClassVar[bool] = False
     #: The default resource agent and the default port.
     agent: ClassVar[str]
@@ -34,18 +37,19 @@ class DaemonKind:
     protocol: ClassVar[str] = "http"
     #: Whether it supports the append workload: clients commit numbered records and read them back.
     supports_appends: ClassVar[bool] = False
-    #: Whether it forwards requests to real servers instead of answering them.
+    #: Whether it is a load balancer, which forwards requests to other machines (real servers).
     is_proxy: ClassVar[bool] = False
-    #: What it must store on the group's file system, for messages ("its data"), or "" if it needs no file system.
+    #: Completes the error message "NAME keeps ... on the group's file system", for example "its data". Empty if the
+    #: application needs no file system.
     stored_data: ClassVar[str] = ""
-    #: Whether a virtual machine can run it without an operating system.
+    #: Whether it can be the application inside a VirtualDomain resource, whose tiny guest has no operating system.
     runs_bare: ClassVar[bool] = False
-    #: For kernel threads, which no signal reaches: a shell command that stops them, and fails if none is running.
+    #: The shell command that kills the application if it consists of kernel threads, like nfsd, which signals do not
+    #: reach. It must fail if none is running. Empty for an ordinary process.
     kill_command: ClassVar[str] = ""
 
     def restarts(self, agent: str) -> bool:
-        """Return whether the application, if ``agent`` started it, is restarted on its node without the stack's
-        help."""
+        """Return whether the application restarts by itself after a crash, if the resource ``agent`` started it."""
         return False
 
     def problems(self, topology: TopologyView) -> list[str]:
@@ -53,13 +57,16 @@ class DaemonKind:
         return []
 
     def seed(self, seed: Any, name: str, service: Any) -> None:
-        """Add what a node needs to run the service ``name`` to ``seed``: its setup files and commands.
+        """Add the application's configuration files and setup commands to a cluster node.
 
-        ``seed`` is a ``fenceline.guest.seed.SeedDisk``.
+        Args:
+            seed: The disk from which the node configures itself at boot (``fenceline.guest.seed.SeedDisk``).
+            name: The name of the service that the application belongs to.
+            service: That service's settings (``fenceline.model.service.Service``).
         """
 
     def seed_helper(self, topology: TopologyView, node: str, seed: Any) -> None:
-        """Add to ``seed`` what the services need on ``node``, which is a real server or a client and not a member."""
+        """Like ``seed``, for a ``node`` outside the cluster: a load balancer's real server, or a client machine."""
 
     def parameters(self, name: str, service: Any) -> dict[str, str]:
         """Return the parameters of its OCF agent for the service ``name``."""
@@ -78,5 +85,5 @@ DAEMON_KINDS: Registry[DaemonKind] = Registry("daemon")
 
 
 def default_daemon() -> str:
-    """Return the name of the application that applies to a resource that gives no name."""
+    """Return the name of the application that a resource ``{kind: daemon}`` without a ``name`` means."""
     return next(name for name, kind in DAEMON_KINDS.items() if kind.is_default)

@@ -62,7 +62,7 @@ def _agent_problems(topology: TopologyFields, path: str, service: Service, resou
             f"{path}.port: with heartbeat a group can have only one application, and it needs a port to be observed"
         )
     if resource.probe and resource.port is None:
-        problems.append(f"{path}.port: required, because clients probe it (ask)")
+        problems.append(f"{path}.port: required, because clients probe it")
     if resource.probe and service.client is not None:
         problems.append(f"{path}.probe: not allowed, because this service is probed through {service.client.node}")
     if resource.parameters and not resource.agent.startswith("ocf:"):

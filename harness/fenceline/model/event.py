@@ -50,7 +50,7 @@ unclean            guest     {target, why}: it wants to fence target, for the lo
 start.begin        guest     {resource}: node's cluster software logged that it starts or promotes the resource
 stop.begin         guest     {resource}: node's cluster software logged that it stops the resource
 rc.failed          guest     {command, status}: a command of the node's ``rc_local`` exited with a non-zero status
-agent.start        guest     {}: the agent (re)started, so all that was known about this guest is void
+agent.start        guest     {}: the agent (re)started, so its earlier reports no longer apply
 bmc.request        bmc       {action: on | off | cycle | reset | status, from: ip}
 bmc.done           bmc       {action, ok: bool, error}; also {mode} if the BMC misbehaves, and {device} for a PDU
 outlet             bmc       {device, outlet: int, on: bool}: a PDU switched one of the node's power supplies

@@ -1,8 +1,8 @@
 """The impact of a fault: what the cluster lacks while the fault is active.
 
-Each fault declares its impact, and the ``fault.begin`` event carries it. The judge knows nothing else about a fault:
-the impact alone decides what is required of the cluster, which nodes may be fenced and which services may be
-interrupted. An impact justifies exemptions only for what it names.
+Each fault declares its impact, and the ``fault.begin`` event carries it. The judge, which checks a run's event log,
+knows nothing else about a fault. The impact alone decides what is required of the cluster, which nodes may be fenced
+and which services may be interrupted.
 
 The field names of ``Impact`` are keys in the event log, so they must not change.
 """

@@ -261,7 +261,7 @@ def _friendly_message(item: Mapping[str, Any]) -> str | None:
 
 
 def merged(base: dict[str, Any], patch: dict[str, Any]) -> dict[str, Any]:
-    """Return the topology ``base`` with ``patch`` merged over it. An empty mapping clears the value that it replaces."""
+    """Return the topology ``base`` with ``patch`` merged over it. An empty mapping clears the value in ``base``."""
     return _merge(with_current_keys(base, TOPOLOGY_KEYS), with_current_keys(patch, TOPOLOGY_KEYS))
 
 

@@ -1,4 +1,8 @@
-"""Impacts of packet loss, delay and rate limits. See also ``fenceline.model.common_impacts``."""
+"""Impacts of packet loss, delay and rate limits.
+
+An ``Impact`` says what a fault takes from the cluster, and thus which reactions the judge accepts. Its fields are
+described in ``impact.py``.
+"""
 
 from __future__ import annotations
 
@@ -107,15 +111,16 @@ def links_unreliable(topology: Topology, links: Iterable[Link], percent: float =
     splits_per_minute = (
         Totem.of(topology).expected_splits(percent / 100, 60) if heartbeat_links and topology.stack.on_corosync else 0.0
     )
+    affected_remotes = frozenset(
+        node
+        for network, *pair in heartbeat_links
+        if network == heartbeat_networks(topology)[0] and set(pair) - remotes <= members
+        for node in remotes & set(pair)
+    )
     return Impact(
         unsteady=frozenset(link for link in heartbeat_links if set(link[1:]) <= members),
         apart_a_minute=round(splits_per_minute, 3),
-        victims=frozenset(
-            node
-            for network, *pair in heartbeat_links
-            if network == heartbeat_networks(topology)[0] and remotes & set(pair) and set(pair) - remotes <= members
-            for node in remotes & set(pair)
-        ),
+        victims=affected_remotes,
     )
 
 

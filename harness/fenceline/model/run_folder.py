@@ -1,4 +1,7 @@
-"""Files of a run folder. The folder may be somebody else's, so no symbolic link in it is followed out of it."""
+"""Read the files of a run folder, in which one test run saved its event log, topology and verdict.
+
+The folder may be somebody else's, so no symbolic link in it is followed out of it.
+"""
 
 from __future__ import annotations
 
@@ -38,16 +41,16 @@ class _Facts(BaseModel):
     topology: str = ""
     driver: str = ""
     driver_used: str | None = None
-    begun: str = ""
+    begun: str = ""  # the start time, in ISO format
     host: str = ""
     host_kernel: str = ""
-    code: str = ""
+    code: str = ""  # the hash of Fenceline's code
     tags: list[str] = []
     seed: int | None = None
     repetition: int = Field(1, ge=1)
     point_ns: int = 0
     versions: dict[str, str | None] | None = None
-    given: _TopologyReference | None = None
+    given: _TopologyReference | None = None  # the topology and the overrides that the scenario named
 
 
 def run_file(folder: Path, name: str) -> Path:

@@ -146,8 +146,8 @@ class StackModel(Strict):
     base_units: ClassVar[tuple[str, ...]] = ()
     #: The main process of the last unit, for ``pgrep -x``.
     first_process: ClassVar[str] = ""
-    #: A Python file for the guests that uses only the standard library. Its ``watch(config, tell)`` creates the thread
-    #: that reports membership and quorum to the guest agent. None if the stack has no such program.
+    #: A Python file for the guests that uses only the standard library. Its ``watch(config, report)`` creates the
+    #: thread that reports membership and quorum to the guest agent. None if the stack has no such program.
     membership: ClassVar[Path | None] = None
     #: Additional Debian packages for the guest image.
     packages: ClassVar[frozenset[str]] = frozenset()

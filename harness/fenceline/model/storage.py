@@ -150,8 +150,9 @@ class StorageKind:
         return ()
 
     def seed(self, topology: TopologyView, node: str, seed: Any, secret: str) -> None:
-        """Configure ``node`` as the host or as a user of the storage, through ``seed`` (``fenceline.guest.seed.SeedDisk``).
+        """Configure ``node`` as the host or as a user of the storage.
 
+        ``seed`` is the disk from which the node configures itself at boot (``fenceline.guest.seed.SeedDisk``).
         ``secret`` is shared by all nodes of this cluster, and by no other cluster.
         """
 

@@ -83,14 +83,14 @@ class Totem:
         ``loss_rate``.
         """
         rotations = seconds / self.hold
-        token = rotations * _probability_of_more_losses(loss_rate, self.tolerated_losses(), self.members)
+        token_losses = rotations * _probability_of_more_losses(loss_rate, self.tolerated_losses(), self.members)
         unanswered = 1 - (1 - loss_rate) ** 2  # the ping or its answer
         pings = seconds / self.ping_interval * self.members * (self.members - 1)
         down = unanswered ** math.ceil(self.ping_timeout / self.ping_interval)
         stays_down = 1 - (1 - unanswered) ** (PONG_COUNT + 1)
         # all links of a pair must fail at once, each with the same probability
-        link = pings * (down * stays_down) ** self.links
-        return token + link
+        link_failures = pings * (down * stays_down) ** self.links
+        return token_losses + link_failures
 
     def tolerated_loss_rate(self, seconds: float) -> float:
         """Return the largest loss rate, in steps of 0.001, that causes a split within ``seconds`` at most 0.5 % of the

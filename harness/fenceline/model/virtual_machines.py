@@ -16,7 +16,7 @@ MIN_MEMORY_BYTES = 512 * 2**20
 def is_virtual_machine(service: Any) -> bool:
     """Return whether ``service`` is a virtual machine, so that its address and application are not on the node.
 
-    The stub for a virtual machine of an adopted cluster does not count.
+    The stub that ``fenceline adopt`` runs in place of a user's virtual machine does not count.
     """
     return service.daemon is not None and service.daemon.kind == "daemon" and service.daemon.agent == AGENT
 

@@ -93,12 +93,12 @@ class AnchoredAction:
     def _run(self, event: Event) -> None:
         # the delay counts from the event's timestamp, not from its arrival
         self._log.clock.sleep(self._delay - (self._log.clock.now_ns() - event.t_ns) / 1e9)
-        after = (self._log.clock.now_ns() - event.t_ns) / 1e9
+        actual_delay_s = (self._log.clock.now_ns() - event.t_ns) / 1e9
         self._log.record(
             "fault",
             event.node,
             "anchor",
-            {"what": self.what, "after_s": round(after, 4), "wanted_s": self._delay, "event": event.kind},
+            {"what": self.what, "after_s": round(actual_delay_s, 4), "wanted_s": self._delay, "event": event.kind},
         )
         try:
             self._action()

@@ -61,7 +61,7 @@ class ScenarioContext:
         self.faults = ScenarioFaults(self)
         self.anchors = Anchors(run.log, self.node)
         self.judge = InterimJudge(self)
-        self.span: SweepRange | None = None  # the range of a sweep step, if the scenario has one
+        self.sweep_range: SweepRange | None = None  # the range of a sweep step, if the scenario has one
 
     # -- set-up --------------------------------------------------------------------------------------------
 
@@ -81,9 +81,9 @@ class ScenarioContext:
         def begin() -> None:
             self.run.begin(topology, {})
 
-        reused = self.pool.reused
+        reused_before = self.pool.reused
         self._cluster = self.pool.acquire(topology, begin, self.run.folder / "consoles", self.run.info.seed)
-        self.run.note(reused=self.pool.reused > reused, given={"topology": self.given[0], "changes": changes})
+        self.run.note(reused=self.pool.reused > reused_before, given={"topology": self.given[0], "changes": changes})
         self._cluster.waits.first_probes(_CLIENT_TIMEOUT_S * self._cluster.driver.slowdown)
         self._cluster.waits.routed_replies(_CLIENT_TIMEOUT_S * self._cluster.driver.slowdown)
         self.run.start_captures(self._cluster)
@@ -196,6 +196,7 @@ class ScenarioContext:
             else reason_to_skip_recovery(self.run.log.events(), cluster.topology)
         )
         if skip_reason is not None:
+            # the event "whole" records the result of the recovery
             self.run.log.record("scenario", None, "whole", {"skipped": skip_reason})
             return
         with cluster.progress.step(f"{cluster.topology.name}: healing all faults and waiting for recovery"):

@@ -1,7 +1,7 @@
 """The end of a scenario: wait until the run has settled, heal the faults, and wait for the cluster to recover.
 
-Each phase is recorded for the judge, in the events ``settled``, ``healing`` and ``whole`` (see
-``fenceline.model.event``).
+A run has settled when no invariant needs further events for its result. The three phases are recorded for the judge in
+the events ``settled``, ``healing`` and ``whole`` (the result of the recovery): see ``fenceline.model.event``.
 """
 
 from __future__ import annotations
@@ -211,7 +211,10 @@ def heal_and_recover(cluster: Any) -> bool:
     """
     log: EventLog = cluster.log
     log.record("scenario", None, "healing", {"faults": [active.fault.name for active in cluster.faults.active]})
-    if cluster.faults.heal_all() and (not _wait_for_first_member(cluster) or cluster.faults.heal_all()):
+    unhealed = cluster.faults.heal_all()
+    if unhealed and _wait_for_first_member(cluster):
+        unhealed = cluster.faults.heal_all()
+    if unhealed:
         return False
     recovery = _Recovery(cluster)
     start_s = log.clock.now()
@@ -291,7 +294,8 @@ class _Recovery:
         self._reboot()
         self.problems = self.cluster.problems()
         failures = [problem for problem in self.problems if problem.startswith(FAILED_ACTION)]
-        if failures and not self.cleaned and (len(failures) == len(self.problems) or self._needs_administrator()):
+        needs_cleanup, only_failures_remain = failures and not self.cleaned, len(failures) == len(self.problems)
+        if needs_cleanup and (only_failures_remain or self._needs_administrator()):
             self._clean_up(failures)
             return False
         if not self.problems:

@@ -127,7 +127,7 @@ def similar_steps(kind: str, text: str, definitions: Iterable[Any]) -> list[str]
             if existing.startswith(f"{wanted} "):
                 similarity = max(similarity, _PREFIX_SIMILARITY)  # the text is right but incomplete
             if existing in equivalents:
-                similarity = 1.5
+                similarity = 1.5  # a known paraphrase outranks every merely similar text
             if definition.parser.is_matching(text):
                 similarity = 2.0  # the text is right but has the wrong keyword
             if similarity >= _MIN_SIMILARITY and is_fenceline_step(definition):

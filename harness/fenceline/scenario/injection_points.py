@@ -1,4 +1,4 @@
-"""Injection points: the events of a trace after which an extra action may change what the cluster does.
+"""Injection points: the events of a run after which an extra action may change what the cluster does.
 
 Sweeps use them, and so does the step "at every moment between ...".
 """

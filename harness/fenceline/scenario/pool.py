@@ -110,11 +110,7 @@ class ClusterPool:
             A message for each fault that could not be healed.
         """
         self.log.switch(None)
-        if (
-            judgement is not None
-            and not judgement.is_clean
-            and not (judgement.proved_nothing and not any(node.rc_local for node in cluster.topology.nodes.values()))
-        ):
+        if judgement is not None and not _permits_reuse(judgement, cluster):
             self.close()
             return []
         problems = cluster.faults.heal_all()
@@ -131,6 +127,13 @@ class ClusterPool:
                 with contextlib.suppress(OSError):  # the terminal may be gone, or the output may be on a full disk
                     self.progress(f"{cluster.topology.name}: taken down")
                 cluster.down()
+
+
+def _permits_reuse(judgement: Judgement, cluster: Cluster) -> bool:
+    if judgement.is_clean:
+        return True
+    # a failed rc_local command makes a run INVALID, just as an ineffective fault does
+    return judgement.proved_nothing and not any(node.rc_local for node in cluster.topology.nodes.values())
 
 
 def reset_placement(cluster: Cluster) -> None:

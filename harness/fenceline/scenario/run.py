@@ -30,7 +30,7 @@ from fenceline.observe.log import EventLog
 
 
 def software_fingerprint(driver: str, topology: Topology) -> dict[str, Any]:
-    """Return what a trace depends on besides its seed, with the keys of run.json.
+    """Return what a deterministic run depends on besides its seed, with the keys of run.json.
 
     These are ``code``, and the ``versions`` of this installation's kernel and image.
     """
@@ -165,7 +165,7 @@ class Run:
         self.log.record("scenario", None, "broken", {"reason": message, **awaited})
 
     def end(self) -> Judgement:
-        """Close the scenario, judge the whole log and write the verdict down.
+        """Close the scenario, judge the whole log and save the verdict.
 
         A run whose evidence could not be written is never PASS.
         """
@@ -181,6 +181,7 @@ class Run:
             try:
                 if self.log.clock.is_repeatable:
                     self.bursts = sum(event.kind == "burst" for event in events)
+                    # two runs are identical if their hashes of the events (course) and of the traffic are equal
                     self.note(course=trace_hash(events), traffic=self.log.clock.traffic, bursts=self.bursts)
                 replace_file(self.folder / "verdict.json", judgement_to_json(judgement))
             except OSError as error:

@@ -1,5 +1,7 @@
 """The capabilities that steps require, and the check at collection time that the scenario's topology has them.
 
+A capability is a feature of a cluster, such as "fencing", "quorum" or "DRBD".
+
 In this module a ``definition`` is pytest-bdd's ``StepFunctionContext``.
 """
 
@@ -148,11 +150,11 @@ def topology_of(steps: Iterable[Any], project_folders: Sequence[Path] = ()) -> T
 
 def _unknown_reference(definition: Any, text: str, contexts_by_active_node: Iterable[StaticContext]) -> str | None:
     """Return a message if the step ``text`` names something that does not exist, whichever node is active."""
-    resolve = _mark(definition.step_func, "understand")
+    check_arguments = _mark(definition.step_func, "check_arguments")
     problems = []
-    for static_context in contexts_by_active_node if resolve else ():
+    for static_context in contexts_by_active_node if check_arguments else ():
         try:
-            resolve(static_context, definition.parser.parse_arguments(text) or {})
+            check_arguments(static_context, definition.parser.parse_arguments(text) or {})
             return None
         except FencelineError as error:
             problems.append(error.message)

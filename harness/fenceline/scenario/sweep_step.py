@@ -72,9 +72,9 @@ def arm_sweep(context: Any, first: str, last: str, max_points: int, action: Call
             "at every moment: this step needs deterministic runs, which only machines in virtual time have: choose "
             "another --driver, and tag the scenario for it"
         )
-    if context.span is not None:
+    if context.sweep_range is not None:
         raise ClusterError("a scenario can have only one step that runs at every moment")
-    context.span = SweepRange(
+    context.sweep_range = SweepRange(
         anchor_predicate(first, context.node),
         anchor_predicate(last, context.node),
         (first, last),

@@ -1,4 +1,4 @@
-"""Track which node holds a VIP, to find the director that a real server's reply came through."""
+"""Track which node holds a VIP, to find the load balancer that forwarded a request."""
 
 from __future__ import annotations
 

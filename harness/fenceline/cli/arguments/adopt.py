@@ -15,7 +15,7 @@ def add_lint(commands: Commands) -> None:
         "a complete cluster, the rules check what is there and a warning goes to stderr. Secrets are masked.\n"
         "`python -m fenceline.config.lint.reference` lists all rules.\n"
         "exit status: 0 no errors (there may be notes); 1 errors; 2 wrong usage, or the files cannot be read.",
-        answers=True,
+        is_check=True,
     )
     lint.add_argument("files", nargs="+", metavar="FILE", help="configuration files, folders or archives")
     lint.add_argument(
@@ -83,7 +83,7 @@ def add_accept(commands: Commands) -> None:
         "(as `pytest features/` does) and writes the report as one HTML file.\n"
         "exit status: 0 every scenario passed and the configuration has no problems; 1 a scenario failed or the\n"
         "configuration has problems; 2 undecided, or the scenarios could not be run.",
-        answers=True,
+        is_check=True,
     )
     accept.set_defaults(makes_network=True)
     accept.add_argument("--only", metavar="WORDS", help="run only the scenarios that match, as with pytest's -k")

@@ -25,7 +25,7 @@ def lazy(module: str, function: str) -> Callable[[argparse.Namespace], int]:
 class _Parser(argparse.ArgumentParser):
     """Accepts options between positional arguments, and reports unknown ones with the subcommand's own usage."""
 
-    _is_inside = False
+    _is_parsing = False
 
     def add_argument(self, *args, **kwargs):
         action = super().add_argument(*args, **kwargs)
@@ -35,15 +35,15 @@ class _Parser(argparse.ArgumentParser):
         return action
 
     def parse_known_args(self, args=None, namespace=None):
-        if self._is_inside:
+        if self._is_parsing:
             return super().parse_known_args(args, namespace)
-        has_own_order = any(action.nargs in (argparse.PARSER, argparse.REMAINDER) for action in self._actions)
-        self._is_inside = True  # parse_known_intermixed_args calls this method again.
+        order_matters = any(action.nargs in (argparse.PARSER, argparse.REMAINDER) for action in self._actions)
+        self._is_parsing = True  # parse_known_intermixed_args calls this method again.
         try:
-            parse = super().parse_known_args if has_own_order else self.parse_known_intermixed_args
+            parse = super().parse_known_args if order_matters else self.parse_known_intermixed_args
             parsed, unknown = parse(args, namespace)
         finally:
-            self._is_inside = False
+            self._is_parsing = False
         if unknown:
             self.error(f"unrecognized arguments: {' '.join(unknown)}")
         return parsed, unknown
@@ -64,14 +64,14 @@ class Commands:
         text: str,
         epilog: str = "",
         *,
-        answers: bool = False,
+        is_check: bool = False,
     ) -> argparse.ArgumentParser:
         """Add the command ``name``, and return its parser.
 
         Args:
             run: The command's function, or None if it only has subcommands.
             text: Its one-line help.
-            answers: Whether exit status 1 means that the command found something. Errors then exit with 2.
+            is_check: Whether exit status 1 means that the command found something. Errors then exit with 2.
         """
         parser = self._sub.add_parser(
             name,
@@ -82,7 +82,7 @@ class Commands:
             allow_abbrev=False,
         )
         if run is not None:
-            parser.set_defaults(run=run, answers=answers)
+            parser.set_defaults(run=run, is_check=is_check)
             # Every command takes them, and `fenceline --help` describes them once.
             trust.add_options(parser.add_argument, help=argparse.SUPPRESS, default=argparse.SUPPRESS)
         return parser

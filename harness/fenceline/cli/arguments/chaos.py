@@ -30,7 +30,7 @@ def add_sweep(commands: Commands) -> None:
         "To resume an interrupted sweep, give the same --output.\n"
         "example: fenceline sweep cut.yaml --fault power-off node=each --from 'fencing starts' --max-runs 20 -j 2\n"
         "exit status: 0 all invariants held; 1 one was violated; 2 it could not run; 3 inconclusive.",
-        answers=True,
+        is_check=True,
     )
     _add_schedule(sweep)
     sweep.add_argument(
@@ -100,7 +100,7 @@ def _add_machines(parser: argparse.ArgumentParser, *, by_schedule: bool = False)
 
 def _add_run(chaos: Commands) -> None:
     run = chaos.add(
-        "run", lazy("chaos", "run"), "generate and run episodes on one topology", _CHAOS_EPILOG, answers=True
+        "run", lazy("chaos", "run"), "generate and run episodes on one topology", _CHAOS_EPILOG, is_check=True
     )
     add_topology(run)
     run.add_argument(
@@ -140,7 +140,7 @@ def _add_run(chaos: Commands) -> None:
 
 
 def _add_replay(chaos: Commands) -> None:
-    replay = chaos.add("replay", lazy("chaos", "replay"), "run a schedule again", _CHAOS_EPILOG, answers=True)
+    replay = chaos.add("replay", lazy("chaos", "replay"), "run a schedule again", _CHAOS_EPILOG, is_check=True)
     _add_schedule(replay)
     replay.add_argument("--times", type=positive, default=1, metavar="N", help="how often to run it (default: once)")
     _add_machines(replay, by_schedule=True)
@@ -154,7 +154,7 @@ def _add_shrink(chaos: Commands) -> None:
         "Repeats the schedule to measure its failure rate. Then removes actions, simplifies parameters and shortens\n"
         "the times. A change is kept if the same invariant is still violated about as often.\n"
         "exit status: 1 it failed again; 2 it could not run; 3 it did not fail again.",
-        answers=True,
+        is_check=True,
     )
     _add_schedule(shrink)
     shrink.add_argument(
@@ -188,7 +188,7 @@ def _add_nightly(chaos: Commands) -> None:
         "To resume an interrupted campaign, even after kill -9, give the same --output.\n"
         "exit status: 0 no new finding; 1 a finding that no earlier campaign had; 2 it could not run;\n"
         "3 inconclusive (the last lines say why); 130 interrupted.",
-        answers=True,
+        is_check=True,
     )
     nightly.add_argument(
         "plan", metavar="PLAN", help="a YAML file with topologies, profiles, time, length, seed, clusters and disk"

@@ -44,7 +44,7 @@ def add_image(commands: Commands) -> None:
         help="build the images of this topology (default: the standard image)",
     )
     add_deb(build)
-    build.set_defaults(makes_network=True, asks_the_network=True)
+    build.set_defaults(makes_network=True, needs_internet=True)
     prune = image.add(
         "prune",
         lazy("host", "image_prune"),

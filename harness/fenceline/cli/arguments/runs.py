@@ -20,7 +20,7 @@ def add_judge(commands: Commands) -> None:
         lazy("runs", "judge"),
         "judge a saved run again; needs no root and no cluster",
         _JUDGE_EPILOG,
-        answers=True,
+        is_check=True,
     )
     add_run_folder(judge)
     judge.add_argument("--json", action="store_true", help="print the complete result as JSON")
@@ -35,7 +35,7 @@ def add_replay(commands: Commands) -> None:
         "At that moment a prompt offers each node's shell and files, gdb and single steps; `help` lists the commands.\n"
         "exit status: 0 the replay equals the saved run; 1 it differs, or ends before the moment;\n"
         "2 RUN cannot be replayed: it did not use virtual time, or used other code, another kernel or image.",
-        answers=True,
+        is_check=True,
     )
     add_run_folder(replay)
     replay.add_argument(
@@ -84,7 +84,7 @@ def add_history(commands: Commands) -> None:
         "a Cliff's delta of 0.33 or more, and a difference above the error bound. Only runs from the same host are\n"
         "compared, and from each set only those with its newest software.\n"
         "exit status: 0 not slower; 1 slower; 2 unreadable input; 3 too few comparable runs.",
-        answers=True,
+        is_check=True,
     )
     compare.add_argument("before", metavar="BEFORE")
     compare.add_argument("after", metavar="AFTER")
@@ -97,7 +97,7 @@ def add_history(commands: Commands) -> None:
         "check, and all others must not. Create the runs with:\n"
         "  pytest features -m 'known_bad or twin' --runs-dir DIR\n"
         "exit status: 0 every defect was caught, with no false alarm; 1 otherwise; 2 there are no runs.",
-        answers=True,
+        is_check=True,
     )
     matrix.add_argument("--markdown", action="store_true", help="print a Markdown table")
     add_runs_dir(matrix)

@@ -1,4 +1,7 @@
-"""The commands ``adopt`` and ``accept``."""
+"""The commands ``adopt`` and ``accept``.
+
+``adopt`` turns an existing cluster's configuration files into a test project. ``accept`` runs that project's scenarios.
+"""
 
 from __future__ import annotations
 

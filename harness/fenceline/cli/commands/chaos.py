@@ -1,4 +1,8 @@
-"""The commands ``chaos run``, ``replay``, ``shrink`` and ``coverage``."""
+"""The commands ``chaos run``, ``replay``, ``shrink`` and ``coverage``.
+
+A schedule is a list of faults with their times, generated from a seed and a profile. An episode is one run of a
+schedule on a cluster. A soak test runs many episodes on the same cluster.
+"""
 
 from __future__ import annotations
 
@@ -23,6 +27,7 @@ if TYPE_CHECKING:
     from fenceline.chaos.soak import Soak
     from fenceline.scenario.pool import ClusterPool
 
+#: Exit statuses.
 VIOLATED, INCONCLUSIVE, INTERRUPTED = 1, 3, 130
 #: How often a schedule is repeated before and after shrinking, on a driver that is not deterministic.
 _REPETITIONS = 5
@@ -170,9 +175,9 @@ def _stopped(cause: KeyboardInterrupt | DiskFullError, outcomes: list[Outcome]) 
     return INTERRUPTED
 
 
-def _exit_status(of_verdicts: int, of_stop: int) -> int:
-    """A violated invariant comes first, then the reason for stopping early."""
-    return of_verdicts if of_verdicts == VIOLATED else of_stop or of_verdicts
+def _exit_status(verdict_status: int, stop_status: int) -> int:
+    """Combine two exit statuses. A violated invariant takes precedence over the reason for stopping early."""
+    return verdict_status if verdict_status == VIOLATED else stop_status or verdict_status
 
 
 def sample_soak(soak: Soak, pool: ClusterPool, outcome: Outcome) -> bool:

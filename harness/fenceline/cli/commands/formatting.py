@@ -134,9 +134,9 @@ def judgement_text(judgement: dict[str, Any]) -> str:
     for outage in judgement["outages"]:
         lines += [
             "",
-            *(f"outage of {line}" if not number else line for number, line in enumerate(outage_lines(outage))),
+            *(f"outage of {line}" if number == 0 else line for number, line in enumerate(outage_lines(outage))),
         ]
-    if judgement["findings"]:
+    if judgement["findings"]:  # the check results
         lines += [
             "",
             *table(

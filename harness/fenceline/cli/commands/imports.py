@@ -1,4 +1,4 @@
-"""The command ``import``."""
+"""The command ``import``, which converts a cluster's configuration files to a topology."""
 
 from __future__ import annotations
 

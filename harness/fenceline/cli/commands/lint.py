@@ -1,4 +1,4 @@
-"""The command ``lint``."""
+"""The command ``lint``, which checks a cluster's configuration files without starting any machine."""
 
 from __future__ import annotations
 

@@ -1,4 +1,8 @@
-"""The command ``chaos nightly``: it runs a campaign, confirms its findings and writes its report."""
+"""The command ``chaos nightly``: it runs a campaign, confirms its findings and writes its report.
+
+A campaign is a long, resumable series of chaos episodes, which are runs with generated faults. A finding is a group of
+failed episodes with the same invariant, cluster state and active faults.
+"""
 
 from __future__ import annotations
 

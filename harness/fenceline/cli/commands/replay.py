@@ -1,4 +1,4 @@
-"""The command ``replay``."""
+"""The command ``replay``: it repeats a saved virtual-time run exactly, and pauses it for inspection."""
 
 from __future__ import annotations
 

@@ -1,4 +1,7 @@
-"""The command ``sweep``."""
+"""The command ``sweep``: it reruns a schedule of faults many times, with a second fault at a different point each time.
+
+A point is an event of the first run, such as a mount or a fence request.
+"""
 
 from __future__ import annotations
 
@@ -120,6 +123,7 @@ def _plan(args: argparse.Namespace, project: Project) -> tuple[SweepPlan, Topolo
     topology = topology_of(base, project.topologies)
     name, *pairs = args.fault
     cls = fault_class(name)
+    # `node=each` is validated with the first node in its place
     each = {
         pair.partition("=")[0]: EACH
         for pair in pairs

@@ -19,7 +19,7 @@ from fenceline.lab import control
 from fenceline.model.load import load_run_topology
 from fenceline.model.topology import Topology
 
-_COMMAND_TIMEOUT_S = 3600.0  # In real time, which a command in virtual time can need much of on a busy host.
+_COMMAND_TIMEOUT_S = 3600.0  # In real time, because a simulation can be slow on a busy host.
 #: Runs in a private mount namespace. It makes machine names resolve, and lets ssh work without options.
 _RESOLVE_NAMES_SCRIPT = (
     f'mount --bind "$0/{HOSTS}" /etc/hosts && if [ -e /etc/ssh/ssh_config ]; then mount --bind "$0/{SSH_CONFIG}" '

@@ -4,4 +4,4 @@ findings:
 - [cib.xml:67]
 topology:
   services.ledger-ip.domain.nodes: [led1, led2, led3]
-  stack.down: []
+  stack.expected_down: []
