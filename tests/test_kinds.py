@@ -305,7 +305,7 @@ from fenceline.model.load import TopologyError, find_topology, parse_topology, t
 from fenceline.model.storage import storage_kinds_in
 from fenceline.stacks.capabilities import capabilities_of
 from fenceline.storage.mounting import mount_of
-from fenceline.guest.seed import Seed
+from fenceline.guest.seed import SeedDisk
 raw = yaml.safe_load(find_topology("web-iscsi").read_text())
 raw["storage"] = {"tapes": {"robot": "san-01", "tapes": ["www"]}}
 part = next(part for part in raw["services"]["web"]["group"] if part["kind"] == "filesystem")
@@ -316,7 +316,7 @@ try:
     problem = parse_topology(raw, "here") and ""
 except TopologyError as error:
     problem = str(error)
-seed = Seed()
+seed = SeedDisk()
 for kind in storage_kinds_in(topology):
     kind.seed(topology, "rs-01", seed, "")
 mount = mount_of(topology, topology.services["web"].filesystem)
@@ -399,12 +399,12 @@ DAEMON_KINDS.register(Grinder.name, Grinder())
 DAEMON_CHECK = """
 import json, yaml
 from fenceline.daemons.seeding import seed_daemon
-from fenceline.guest.seed import Seed
+from fenceline.guest.seed import SeedDisk
 from fenceline.model.load import TopologyError, find_topology, parse_topology
 raw = yaml.safe_load(find_topology("web-iscsi").read_text())
 group = raw["services"]["web"]["group"]
 group[2]["name"] = "grinder"
-topology, seed = parse_topology(raw, "here"), Seed()
+topology, seed = parse_topology(raw, "here"), SeedDisk()
 service = topology.services["web"]
 seed_daemon(seed, "web", service)
 errors = []

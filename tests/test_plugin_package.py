@@ -111,9 +111,9 @@ def test_seed_of_a_member(run):
         "-c",
         CHECK
         + """
-from fenceline.guest.seed import Seed
+from fenceline.guest.seed import SeedDisk
 from fenceline.stacks.base import make_stack
-seed = Seed()
+seed = SeedDisk()
 make_stack(topology, {}, "", lambda node: True).seed_member("pg-02", seed)
 patroni_yml = yaml.safe_load(seed.files["/etc/patroni/config.yml"][0])
 assert patroni_yml["bootstrap"]["dcs"]["ttl"] == 20 and patroni_yml["watchdog"]["mode"] == "required"

@@ -25,7 +25,7 @@ def plan(tmp_path):
         bridge=lambda network: f"br-{network}",
         tap=lambda node, network: f"tap-{node}-{network}",
     )
-    driver = SimpleNamespace(boot_time=4.0, seed=lambda seed: seed.setup.append("the driver's own"))
+    driver = SimpleNamespace(boot_time=4.0, configure_guest=lambda seed: seed.setup.append("the driver's own"))
     topology = load_topology("web-iscsi")
     images = {node: SimpleNamespace(rootfs=tmp_path / node, boots_itself=False) for node in topology.nodes}
     machine_plan = MachinePlan(topology, Secrets(bytes(32)), images, fabric, stack, driver, tmp_path, tmp_path / "consoles")

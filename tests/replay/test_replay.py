@@ -176,8 +176,8 @@ def run_prompt(lines, *typed):
     run.cluster = SimpleNamespace(
         clock=run.clock,
         machines={
-            "rs-01": SimpleNamespace(power=lambda: Power.ON, pid=4711, line=shell.line),
-            "rs-02": SimpleNamespace(power=lambda: Power.OFF, pid=None, line=None),
+            "rs-01": SimpleNamespace(power=lambda: Power.ON, pid=4711, command_channel=shell.line),
+            "rs-02": SimpleNamespace(power=lambda: Power.OFF, pid=None, command_channel=None),
         },
     )
     debugger = Debugger(lines, parse_breakpoint("2.25s"), Prompt(read, output.append))
@@ -247,7 +247,7 @@ def test_a_machine_that_is_still_booting_refuses_commands(lines):
     run = FakeRun()
     run.cluster = SimpleNamespace(
         clock=run.clock,
-        machines={"rs-01": SimpleNamespace(power=lambda: Power.ON, pid=1, line=CommandChannel(run.clock, "rs-01"))},
+        machines={"rs-01": SimpleNamespace(power=lambda: Power.ON, pid=1, command_channel=CommandChannel(run.clock, "rs-01"))},
     )
     pauses = []
 

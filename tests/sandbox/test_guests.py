@@ -69,7 +69,7 @@ def test_a_guest_that_took_qemu_over_finds_no_host_file(libvirt_rig, markers, tm
 
     def monitor(command: str) -> str:
         return libvirt_qemu.qemuMonitorCommand(
-            machine.run.domain, command, libvirt_qemu.VIR_DOMAIN_QEMU_MONITOR_COMMAND_HMP
+            machine.boot.domain, command, libvirt_qemu.VIR_DOMAIN_QEMU_MONITOR_COMMAND_HMP
         )
 
     answers = [

@@ -260,7 +260,7 @@ def build(topology, output):
         if guest.debs:
             recipe_key(guest)
     fabric = SimpleNamespace(mac=lambda *_: "", bridge=lambda *_: "", tap=lambda *_: "")
-    driver = SimpleNamespace(boot_time=0.0, seed=lambda seed: None)
+    driver = SimpleNamespace(boot_time=0.0, configure_guest=lambda seed: None)
     images = dict.fromkeys(topology.nodes, SimpleNamespace(rootfs=output / "image", boots_itself=False))
     stack = make_stack(topology, {}, SECRETS.bmc_password, lambda node: True)
     specs = list(MachinePlan(topology, SECRETS, images, fabric, stack, driver, output, output / "consoles").specs())

@@ -306,7 +306,8 @@ def require_sandbox() -> None:
     """
     if not NO_SANDBOX.is_given and (problem := sandbox_problem()):
         raise HostError(
-            f"guests and other untrusted code run only in a sandbox, which this host cannot provide: {problem}. If you trust all input, run without it: {NO_SANDBOX.usage}"
+            f"guests and other untrusted code run only in a sandbox, which this host cannot provide: "
+            f"{problem}. If you trust all input, run without it: {NO_SANDBOX.usage}"
         )
 
 

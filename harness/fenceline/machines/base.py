@@ -106,8 +106,7 @@ class MachineBase:
     def _handle_kernel_exit(self, status: int, console: FileTail | None, default_reason: str = "crash") -> None:
         """Record that a User-Mode Linux kernel exited with ``status``, and restart the machine if that was a reset.
 
-        The event's ``why`` is "sysrq" for a reset that left no message on the console, as after ``echo b
-        >/proc/sysrq-trigger``.
+        The event's ``why`` is "sysrq" for a reset that left no message on the console, as after SysRq-b.
         """
         why = shutdown_reason(console, "sysrq" if status == RESET_STATUS else default_reason)
         self._record_power_off(why, self.context.clock.now_ns())

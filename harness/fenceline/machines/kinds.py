@@ -38,15 +38,15 @@ class RealTimeKind:
         """Return the cluster's networks as bridges in a private network namespace.
 
         Raises:
-            HostError: If a network sets ``line`` (its latency and bandwidth), which a bridge cannot provide.
+            HostError: If a network sets ``link_quality`` (latency and bandwidth), which a bridge cannot provide.
         """
         from fenceline.machines.network.fabric import Fabric
 
         for name, network in topology.networks.items():
             if network.link_quality is not None:
                 raise HostError(
-                    f"networks.{name}.link_quality: only a network in virtual time has a configurable latency and bandwidth: "
-                    "try another --driver, or the faults packet-delay and rate-limit"
+                    f"networks.{name}.link_quality: only a network in virtual time has a configurable latency and "
+                    "bandwidth: try another --driver, or the faults packet-delay and rate-limit"
                 )
         return Fabric(identity, topology, journal)
 

@@ -155,8 +155,7 @@ class Machine(Protocol):
         """Make all CPU work take ``slowness`` times as long from now on. Virtual time only."""
 
     def fail_sectors(self, disk: int, sectors: range) -> None:
-        """Make all reads and writes of ``sectors`` fail. ``disk`` is an index into ``spec.disks``. Virtual time only.
-        """
+        """Make reads and writes of ``sectors`` fail. ``disk`` is an index into ``spec.disks``. Virtual time only."""
 
     def tear_writes(self, survival_probability: float) -> None:
         """Cut the power so that each cached sector reaches its disk with ``survival_probability``. Virtual time only.

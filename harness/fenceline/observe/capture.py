@@ -25,8 +25,7 @@ class Capture:
         self._running: list[Any] = []
 
     def start(self, folder: Path) -> bool:
-        """Capture into ``folder``/NETWORK.pcap0 and .pcap1 in rotation until ``stop``. Return whether that is possible.
-        """
+        """Capture into ``folder``/NETWORK.pcap0 and .pcap1 until ``stop``. Return whether that is possible."""
         self.stop()
         for name, network in self._topology.networks.items():
             if network.role in ROLES:

@@ -1,5 +1,4 @@
-"""Append numbered records to the ledger, Fenceline's small HTTP server (``fenceline.guest.ledger``), one per request.
-"""
+"""Append numbered records to the ledger, Fenceline's small HTTP server (``fenceline.guest.ledger``)."""
 
 from __future__ import annotations
 

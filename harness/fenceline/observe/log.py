@@ -162,8 +162,7 @@ class EventLog:
         self._written_count: int | None = None  # the number of events in the file, once it is closed
 
     def _on_write_failure(self, file: LogFile) -> None:
-        """Stop using ``file`` after a write error. Its ``broken`` event goes before the events that were not written.
-        """
+        """Stop using ``file`` after a write error. Its ``broken`` event goes before the unwritten events."""
         with self._changed:
             if file is self._file:
                 self._end_file(file)

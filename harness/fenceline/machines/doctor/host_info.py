@@ -90,8 +90,7 @@ class HostInfo:
         )
 
     def dead_journals(self) -> list[str]:
-        """Return the names of the undo journals that killed runs have left behind. A live run keeps its journal locked.
-        """
+        """Return the names of the undo journals that killed runs left behind. A live run locks its journal."""
         names = []
         for path in sorted((state_dir() / "journal").glob("*.jsonl")):
             try:

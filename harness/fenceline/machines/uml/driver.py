@@ -225,8 +225,7 @@ class UmlDriver:
         self.boot_time = 3.0 if self._uses_compiled_kernel else 0.0
 
     def configure_guest(self, seed: SeedDisk) -> None:
-        """Prepare the guest for the kernel from ``fenceline kernel build``, if selected. Debian's kernel needs nothing.
-        """
+        """Prepare the guest for the kernel from ``fenceline kernel build``. Debian's kernel needs nothing."""
         if self._uses_compiled_kernel:
             add_modprobe_stub(seed)
 

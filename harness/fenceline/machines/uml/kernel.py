@@ -213,7 +213,7 @@ def fetch_uml_kernel(folder: Path, final: Path, log: Path, progress: Callable[[s
         (folder / "uml-kernel.json").write_text(json.dumps(record, indent=2) + "\n")
         return kernel
     raise UmlKernelError(
-        f"no UML kernel: {'; '.join(reasons)}; install the host's package as a fallback: apt-get install user-mode-linux"
+        f"no UML kernel: {'; '.join(reasons)}; install the host's as a fallback: apt-get install user-mode-linux"
     )
 
 

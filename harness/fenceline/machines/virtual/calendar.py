@@ -139,8 +139,7 @@ class Calendar:
         return self._now if machine is None else machine.words[NOW_WORD]
 
     def at(self, when: int, job: Job) -> None:
-        """Schedule ``job`` for ``when``, or for now if that is past. Jobs of one instant run in the order of the calls.
-        """
+        """Schedule ``job`` for ``when``, or for now if that is past. Jobs of one instant run in call order."""
         machine = self._serving.machine
         if machine is None:
             self._job_number += 1

@@ -3,7 +3,7 @@
 The clock manages the thread that created it and the threads that it started. They run one at a time, each until it
 waits, in the order in which they became ready. When none is ready, the thread that waited last steps the ``Calendar``
 (the scheduler of the simulated machines) until one is. So the harness's computations take no virtual time, and the
-course of a run does not depend on the host's load.
+outcome of a run does not depend on the host's load.
 """
 
 from __future__ import annotations

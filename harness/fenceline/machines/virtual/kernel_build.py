@@ -97,7 +97,8 @@ def find_kernel() -> VirtualKernel | None:
         try:
             metadata = json.loads(metadata_file.read_text())
             is_incomplete = any(is_truncated(metadata_file.with_name(name)) for name in _OUTPUTS)
-            if is_incomplete or not has_sizes(metadata_file.parent, metadata.get("sizes", {})):  # older kernels have no sizes
+            # Older kernels have no sizes.
+            if is_incomplete or not has_sizes(metadata_file.parent, metadata.get("sizes", {})):
                 continue
             candidates.append(
                 (metadata_file.stat().st_mtime, VirtualKernel(metadata_file.with_name("linux"), metadata["source"], metadata["recipe"]))

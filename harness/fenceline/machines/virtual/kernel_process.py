@@ -15,7 +15,6 @@ from fenceline.machines.kernel_process import start_kernel, write_reset_script
 from fenceline.machines.virtual.calendar import Calendar
 from fenceline.machines.virtual.devices.disk import Disk
 from fenceline.machines.virtual.devices.vhost import Device
-from fenceline.machines.virtual.network.nic import NetworkCard
 from fenceline.machines.virtual.time_travel import TimeTravelClient
 from fenceline.machines.virtual.work_costs import PROFILES, WorkCosts
 

@@ -308,7 +308,9 @@ class Device:
     def _map_memory(self, payload: bytes) -> None:
         count = int.from_bytes(payload[:4], "little")
         if count != 1 or not self._descriptors:
-            raise MachineError(f"the guest at {self.name} has {count} memory regions, but only one is supported; give it less memory")
+            raise MachineError(
+                f"the guest at {self.name} has {count} memory regions, but only one is supported; give it less memory"
+            )
         guest_address, size, _, offset = struct.unpack_from("<QQQQ", payload, 8)
         fd = self._descriptors.pop(0)
         try:
