@@ -37,9 +37,9 @@ class WorkCosts:
         return [f"tt_{field.name}_cost={cost_ns}" for field in fields(self) if (cost_ns := getattr(self, field.name))]
 
 
-#: The values of a topology's ``cpu_cost`` key. "free" charges just enough for a library that busy-waits for a timer (libqb)
-#: to make progress. "server" is calibrated with benchmarks/work_costs.py, so that failovers take as long as on the uml
-#: driver.
+#: The values of a topology's ``cpu_cost`` key. "free" charges just enough for a library that busy-waits for a timer
+#: (libqb) to make progress. "server" is calibrated with benchmarks/work_costs.py, so that failovers take as long as on
+#: the uml driver.
 PROFILES = {
     "free": WorkCosts(syscall=10_000, clock=1_000),
     "server": WorkCosts(
