@@ -55,7 +55,10 @@ def main() -> int:
     print(f"| distinct after episodes | {' | '.join(map(str, checkpoints))} |\n|---|{'---|' * len(checkpoints)}")
     for label, keys_of in COUNTED.items():
         for name, (injections, _) in campaigns.items():
-            counts = (len(set().union(*(keys_of(injection) for injection in injections if injection[0] <= number))) for number in checkpoints)
+            counts = (
+                len(set().union(*(keys_of(injection) for injection in injections if injection[0] <= number)))
+                for number in checkpoints
+            )
             print(f"| {label}: {name} | {' | '.join(map(str, counts))} |")
     for name, (_, sequences) in campaigns.items():
         counts = (len({sequence for episode, sequence in sequences if episode <= number}) for number in checkpoints)

@@ -113,7 +113,9 @@ class Model:
         return active_node if node == ACTIVE_NODE_NOW else str(node)
 
 
-def _exposed_by(fault: str | None = None, state: str = "", role: str = "", other_fault: str = "") -> Callable[[list[Injection]], bool]:
+def _exposed_by(
+    fault: str | None = None, state: str = "", role: str = "", other_fault: str = ""
+) -> Callable[[list[Injection]], bool]:
     def rule(injections: list[Injection]) -> bool:
         return any(
             (fault is None or injection.fault == fault)
@@ -172,7 +174,12 @@ def episodes_needed(
             guide.learn(
                 schedule,
                 [
-                    (injection.state.partition(":")[0], injection.fault, injection.role, "+".join(sorted(injection.active_faults)))
+                    (
+                        injection.state.partition(":")[0],
+                        injection.fault,
+                        injection.role,
+                        "+".join(sorted(injection.active_faults)),
+                    )
                     for injection in injections
                 ],
                 states,

@@ -24,7 +24,6 @@ from functools import cached_property
 from itertools import pairwise, product
 from pathlib import Path
 
-from fenceline.core.aliases import current_invariant
 from fenceline.chaos.campaign_store import STORE_FILE, CampaignStore
 from fenceline.chaos.confirmation import Confirmation, ConfirmPlan
 from fenceline.chaos.generation.generator import ScheduleGenerator
@@ -37,6 +36,7 @@ from fenceline.chaos.workers.pool import WorkerPool
 from fenceline.chaos.workers.process import worker_command
 from fenceline.cli.commands.chaos import reap_dead
 from fenceline.cli.commands.cluster import log_progress
+from fenceline.core.aliases import current_invariant
 from fenceline.core.project import current_project
 from fenceline.faults import FAULTS
 from fenceline.faults.samples import chaos_samples
@@ -173,7 +173,9 @@ def seeded_defects(runs: Path) -> Iterator[SeededDefect]:
     for path in sorted(runs.rglob("run.json")):
         facts, (events, _) = json.loads(path.read_text()), load_run(path.parent)
         invariants = frozenset(
-            current_invariant(event.data["break"]) for event in events if event.kind == "expect" and "break" in event.data
+            current_invariant(event.data["break"])
+            for event in events
+            if event.kind == "expect" and "break" in event.data
         )
         if not invariants:
             continue
@@ -245,7 +247,9 @@ def main() -> int:
     try:
         for _ in range(options.most):
             load_outcomes(defects, options.output)
-            if remaining := [defect for defect in defects if defect.detecting_episode is None and not defect.never_generated]:
+            if remaining := [
+                defect for defect in defects if defect.detecting_episode is None and not defect.never_generated
+            ]:
                 run_next_episodes(remaining, options.output.absolute(), options.jobs)
     except KeyboardInterrupt:
         log_progress("interrupted; these are the results so far")
@@ -253,7 +257,10 @@ def main() -> int:
     print("| defect | topology | result | details |\n|---|---|---|---|")
     for defect in defects:
         print(f"| {defect.title} | {defect.scenario_schedule.topology} | {' | '.join(_result(defect))} |")
-    print("\n" + ", ".join(f"{count} {value}" for value, count in Counter(_result(defect)[0] for defect in defects).items()))
+    print(
+        "\n"
+        + ", ".join(f"{count} {value}" for value, count in Counter(_result(defect)[0] for defect in defects).items())
+    )
     return 0
 
 

@@ -112,7 +112,9 @@ def triggered_defects(outcome: Outcome) -> set[str]:
 @cache
 def _generator(*faults: str) -> ScheduleGenerator:
     profile = _PROFILE.model_copy(update={"faults": dict.fromkeys(faults, 1)}) if faults else _PROFILE
-    return ScheduleGenerator(load_with_overrides(_TOPOLOGY, (), _OVERRIDES, "the benchmark"), profile, title="seeded defects")
+    return ScheduleGenerator(
+        load_with_overrides(_TOPOLOGY, (), _OVERRIDES, "the benchmark"), profile, title="seeded defects"
+    )
 
 
 @cache

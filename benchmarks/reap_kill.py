@@ -78,7 +78,9 @@ def main() -> int:
     return int(bool(all_leftovers))
 
 
-def kill_and_reap(folder: Path, journal_lines: int | None, kill_after_s: float, run_duration_s: float) -> tuple[bool, str, list[str]]:
+def kill_and_reap(
+    folder: Path, journal_lines: int | None, kill_after_s: float, run_duration_s: float
+) -> tuple[bool, str, list[str]]:
     """Start, kill and reap one run. It is killed when its journal has ``journal_lines``, or else after
     ``kill_after_s``.
 
@@ -98,7 +100,10 @@ def kill_and_reap(folder: Path, journal_lines: int | None, kill_after_s: float, 
         env={**os.environ, "FENCELINE_STATE": str(state)},
     )
     while time.monotonic() - start < (3 * run_duration_s if journal_lines else kill_after_s) and child.poll() is None:
-        if journal_lines and sum(len(path.read_bytes().splitlines()) for path in state.glob("journal/*")) >= journal_lines:
+        if (
+            journal_lines
+            and sum(len(path.read_bytes().splitlines()) for path in state.glob("journal/*")) >= journal_lines
+        ):
             break
         time.sleep(0.002)
     elapsed_s = time.monotonic() - start
@@ -125,7 +130,11 @@ def kill_and_reap(folder: Path, journal_lines: int | None, kill_after_s: float, 
     leftovers += (
         residue(names, groups) + _loop_devices([*names, str(folder)]) + [str(path) for path in state.glob("journal/*")]
     )
-    return was_alive, f"at {elapsed_s:.1f} s" + (f", {journal_lines} lines of journal" if journal_lines else "") + failed, leftovers
+    return (
+        was_alive,
+        f"at {elapsed_s:.1f} s" + (f", {journal_lines} lines of journal" if journal_lines else "") + failed,
+        leftovers,
+    )
 
 
 def residue(names: list[str], groups: list[tuple[int, int]]) -> list[str]:

@@ -94,11 +94,15 @@ def fit(measured_us: dict[str, float]) -> WorkCosts:
 
     base = times(free_costs)
     counts = {
-        name: {kind: (time_us - base[kind]) / 100 for kind, time_us in times(replace(free_costs, **{name: cost})).items()}
+        name: {
+            kind: (time_us - base[kind]) / 100 for kind, time_us in times(replace(free_costs, **{name: cost})).items()
+        }
         for name, cost in raised.items()
     }  # how often one operation of each kind incurs each cost
     PROFILES["free"] = free_costs
-    fixed = {kind: base[kind] - sum(counts[name][kind] * getattr(free_costs, name) / 1000 for name in names) for kind in base}
+    fixed = {
+        kind: base[kind] - sum(counts[name][kind] * getattr(free_costs, name) / 1000 for name in names) for kind in base
+    }
     costs = dict.fromkeys(names, 0.0)  # microseconds
     for _ in range(2000):  # coordinate descent on the relative error, with non-negative costs
         for name in names:

@@ -292,7 +292,9 @@ def resources_held(context: ScenarioContext, node: str, service: str) -> list[st
     if settings.daemon and not topology.stack.runs_everywhere and settings.daemon.port not in other_ports:
         resources.add(f"listen {settings.daemon.port}")
     if not resources:
-        return sorted(resource.name for resource in context.cluster.state().resources_of(service) if node in resource.nodes)
+        return sorted(
+            resource.name for resource in context.cluster.state().resources_of(service) if node in resource.nodes
+        )
     return sorted(resources & set(context.cluster.agents.holdings_of(node)))
 
 

@@ -120,7 +120,9 @@ def _configure_remote_runs(config: pytest.Config) -> None:
     assert target is not None
     connect: Callable[[], Fleet | SshWorker]
     if option(config, "scheduler"):
-        connect = functools.partial(Fleet, target, identity(), progress, run_scenario_job, option(config, "certificates"))
+        connect = functools.partial(
+            Fleet, target, identity(), progress, run_scenario_job, option(config, "certificates")
+        )
         options += option_arguments(config, "driver", "libvirt-uri")
     else:
         connect = functools.partial(SshWorker, target, identity(), progress)

@@ -14,7 +14,11 @@ LB, HA, NAS, LD = "*/keepalived.conf", "haproxy.cfg", "cluster.conf", "*/ldirect
 NO_LIMIT = (" migration-threshold=1", "")
 #: (rule id, cluster, {file: [(old text, new text)]})
 FIELD_DEFECTS = [
-    ("promotable-database-settings", "crm-pgsql-replication", {"crm.txt": [NO_LIMIT, ("rep_mode=sync", "rep_mode=none§")]}),
+    (
+        "promotable-database-settings",
+        "crm-pgsql-replication",
+        {"crm.txt": [NO_LIMIT, ("rep_mode=sync", "rep_mode=none§")]},
+    ),
     (
         "heartbeat-wrong-bmc",
         "hb-nfs-dopd",
@@ -57,7 +61,11 @@ FIELD_DEFECTS = [
     ),
     ("keepalived-instances-differ", "ka-three-vmac", {"gw3/*": [("vrrp_version 3", "vrrp_version 2§")]}),
     ("keepalived-ineffective-weight", "ka-three-vmac", {LB: [("weight -70", "weight -25§")]}),
-    ("keepalived-instances-differ", "ka-firewalls", {"keepalived.conf": [("@fw-south 192.0.2.2\n", "@fw-south 192.0.2.3§\n")]}),
+    (
+        "keepalived-instances-differ",
+        "ka-firewalls",
+        {"keepalived.conf": [("@fw-south 192.0.2.2\n", "@fw-south 192.0.2.3§\n")]},
+    ),
     (
         "keepalived-sync-group-single-member",
         "ka-firewalls",
@@ -78,7 +86,11 @@ FIELD_DEFECTS = [
     ("keepalived-check-targets-cluster", "ka-firewalls", {"conf.d/scripts.conf": [("192.0.2.6", "192.0.2.1§")]}),
     ("keepalived-check-targets-cluster", "ka-firewalls", {"conf.d/scripts.conf": [("192.0.2.6", "192.0.2.2§")]}),
     ("keepalived-check-misspelt-process", "ka-nginx-unicast", {LB: [("process nginx\n", "process ngnix§\n")]}),
-    ("keepalived-checked-service-stopped", "ka-nginx-unicast", {"notify.sh": [("fault) :", "fault) systemctl stop nginx§")]}),
+    (
+        "keepalived-checked-service-stopped",
+        "ka-nginx-unicast",
+        {"notify.sh": [("fault) :", "fault) systemctl stop nginx§")]},
+    ),
     ("lvs-quorum-or-sorry-server", "ka-sorry-server", {LB: [("quorum 2\n", "quorum 40§\n")]}),
     ("lvs-quorum-or-sorry-server", "ka-sorry-server", {LB: [("2.30 443", "2.21 443§")]}),
     ("lvs-zero-weight", "ka-sorry-server", {LB: [("22 443 {\n        weight 10", "22 443 {\n        weight 0§")]}),
@@ -120,7 +132,11 @@ FIELD_DEFECTS = [
     ("haproxy-disabled-servers", "ka-proxies-with-peers", {HA: [("9000 check\n", "9000 check disabled§\n")]}),
     ("haproxy-slow-check", "ka-proxies-with-peers", {HA: [("inter 3s", "inter 3m§")]}),
     ("haproxy-multiple-writers", "ka-galera", {HA: [("72:3306 check backup", "72:3306 check§")]}),
-    ("haproxy-clustercheck-tcp-only", "ka-galera", {HA: [("3306\n    option httpchk\n    default", "3306\n    default§")]}),
+    (
+        "haproxy-clustercheck-tcp-only",
+        "ka-galera",
+        {HA: [("3306\n    option httpchk\n    default", "3306\n    default§")]},
+    ),
     ("galera-cluster-address", "ka-galera", {"60*": [("10.61.0.71,10.61.0.72,10.61.0.73", "§")]}),
     ("haresources-duplicate-resource", "hb-mail-web", {"*/haresources": [("/dev/vg_www/data", "§/dev/vg_mail/spool")]}),
     ("haresources-duplicate-resource", "hb-mail-web", {"*/haresources": [("::/srv/www", "§::/var/spool/mail")]}),
@@ -182,14 +198,26 @@ FIELD_DEFECTS = [
     ("sbd-settings", "sbd-copies", {"*/sbd": [("/dev/disk/by-id/scsi-36000d-sbd1", "/dev/sdb§")]}),
     ("keepalived-instances-differ", "ka-three", {"g2/*": [("10.63.1.3\n   }", "10.63.1.4§\n   }")]}),
     ("keepalived-instances-differ", "ka-three", {"g2/*": [("53/24 dev ens3", "53/24 dev ens4§")]}),
-    ("keepalived-wrong-tracked-interface", "ka-three", {LB: [("   track_s", "   track_interface {\n      eth0§\n   }\n   track_s")]}),
+    (
+        "keepalived-wrong-tracked-interface",
+        "ka-three",
+        {LB: [("   track_s", "   track_interface {\n      eth0§\n   }\n   track_s")]},
+    ),
     ("haproxy-harmful-setting", "ka-proxies-with-peers", {HA: [("backend api\n", "backend api\n    mode tcp§\n")]}),
-    ("haproxy-harmful-setting", "ka-proxies-with-peers", {HA: [("bind 127.0.0.1:8404", "bind 172.30.4.101:80 transparent§")]}),
+    (
+        "haproxy-harmful-setting",
+        "ka-proxies-with-peers",
+        {HA: [("bind 127.0.0.1:8404", "bind 172.30.4.101:80 transparent§")]},
+    ),
     ("haproxy-harmful-setting", "ka-proxies-with-peers", {HA: [("server  50s", "server  50§")]}),
     ("haproxy-invalid-config", "ka-proxies-with-peers", {HA: [("if is_api", "if is_ap§")]}),
     ("cman-not-unfenced", "cman-scsi", {NAS: [("nodeid", "§nodeid"), ("<unfence>", "<!--"), ("</unfence>", "-->")]}),
     ("cman-domain-without-order", "cman-scsi", {NAS: [('ordered="1"', 'ordered="0"§')]}),
-    ("node-has-half-of-votes", "cman-scsi", {NAS: [('nodeid="1"', 'nodeid="1" votes="3"§'), ('votes="3"/>', 'votes="5"/>')]}),
+    (
+        "node-has-half-of-votes",
+        "cman-scsi",
+        {NAS: [('nodeid="1"', 'nodeid="1" votes="3"§'), ('votes="3"/>', 'votes="5"/>')]},
+    ),
     ("drbd-hosts", "hb-nfs-dopd", {"*/drbd.conf": [("on nfs-right", "§on nfs-right.example.org")]}),
     (
         "corosync-invalid-config",
@@ -209,7 +237,11 @@ FIELD_DEFECTS = [
         },
     ),
     ("sbd-settings", "sbd-copies", {"crm.txt": [("params pcmk", "params sbd_device=/dev/disk/by-id/x§ pcmk")]}),
-    ("data-not-on-shared-storage", "drbd-copies", {"crm.txt": [("directory=/var/lib/mysql", "§directory=/var/lib/mysq")]}),
+    (
+        "data-not-on-shared-storage",
+        "drbd-copies",
+        {"crm.txt": [("directory=/var/lib/mysql", "§directory=/var/lib/mysq")]},
+    ),
     ("mysql-replica-identity", "ka-mysql", {"db2/my.cnf": [("server_id = 2", "server_id = 1§")]}),
     ("database-loopback-only", "ka-mysql", {"*/my.cnf": [("0.0.0.0", "127.0.0.1§")]}),
     ("keepalived-broken-check", "ka-mysql", {"chk_mysql.sh": [("2>&1\n", "2>&1\nexit 0§\n")]}),
@@ -217,7 +249,11 @@ FIELD_DEFECTS = [
     ("cman-fsid-twice", "cman-samba-gfs", {NAS: [('fsid="12346"', 'fsid="12345"§')]}),
     ("corosync-differs", "corosync-v1-copies", {"erp2/corosync.conf": [("5405", "5505§")]}),
     ("two-node", "corosync-v1-copies", {"crm.txt": [("policy=ignore", "policy=stop§")]}),
-    ("keepalived-tracked-checks-differ", "ka-web-three", {"web2/*": [("track_script {\n        nginx_alive", "track_script {§")]}),
+    (
+        "keepalived-tracked-checks-differ",
+        "ka-web-three",
+        {"web2/*": [("track_script {\n        nginx_alive", "track_script {§")]},
+    ),
     ("haresources-differ", "hb-own-lines", {"gw1/ha.cf": [("node gw2", "node gw3§")]}),
     ("initdead", "hb-own-lines", {"gw1/ha.cf": [("deadtime 15", "deadtime 45§")]}),
     (
@@ -248,7 +284,11 @@ FIELD_DEFECTS = [
     ("ctdb-addresses", "pcs-ctdb-samba", {"public_addresses": [("1.102", "1.12§")]}),
     ("ctdb-addresses", "pcs-ctdb-samba", {"public_addresses": [("10.12.1.102", "10.21.1.102§")]}),
     ("samba-share-on-local-disk", "pcs-ctdb-samba", {"smb.conf": [("/srv/share/data", "/srv/data§")]}),
-    ("multipath-alias-undefined", "crm-mysql-multipath", {"multipath.conf": [("alias mysqldata", "alias mysql-data§")]}),
+    (
+        "multipath-alias-undefined",
+        "crm-mysql-multipath",
+        {"multipath.conf": [("alias mysqldata", "alias mysql-data§")]},
+    ),
     ("multipath-alias-undefined", "crm-mysql-multipath", {"crm.txt": [("mapper/mysqldata", "mapper/mpathb§")]}),
     ("multipath-disk-blacklisted", "crm-mysql-multipath", {"multipath.conf": [("^sda$", "^sd[a-z]§")]}),
     ("multipath-disk-blacklisted", "crm-mysql-multipath", {"multipath.conf": [('devnode "^sda$"', 'wwid "36005.*"§')]}),
@@ -261,7 +301,11 @@ FIELD_DEFECTS = [
     ("database-not-durable", "crm-mysql-multipath", {"my.cnf": [("sync_binlog = 1", "sync-binlog = 0§")]}),
     ("database-loopback-only", "crm-mysql-multipath", {"my.cnf": [("bind-address = 0.0.0.0", "skip-networking§")]}),
     ("wrong-config-file-path", "crm-mysql-multipath", {"crm.txt": [('config="/etc', '§config="/etc/mysql')]}),
-    ("wrong-config-file-path", "crm-apache-status", {"crm.txt": [("/etc/apache2/apache2.conf", "/etc/httpd/httpd.conf§")]}),
+    (
+        "wrong-config-file-path",
+        "crm-apache-status",
+        {"crm.txt": [("/etc/apache2/apache2.conf", "/etc/httpd/httpd.conf§")]},
+    ),
     ("wrong-config-file-path", "crm-nginx-status", {"crm.txt": [("nginx/nginx.conf", "nginx/shop.conf§")]}),
     ("monitor-url-not-served", "crm-apache-status", {"crm.txt": [("127.0.0.1:8080", "§127.0.0.1")]}),
     ("monitor-url-not-served", "crm-apache-status", {"status.conf": [("/server-status", "/status§")]}),
@@ -322,8 +366,16 @@ FIELD_DEFECTS = [
     ),
     ("drbd-clone", "crm-nfs-drbd", {"crm.txt": [("clone-node-max=1", "clone-node-max=2§")]}),
     ("sap-or-iscsi-parameter-mismatch", "crm-sap-ensa2", {"crm.txt": [("/usr/sap/HA1/ERS10", "§/usr/sap/HA1/ERS11")]}),
-    ("keepalived-nopreempt-lower-priority", "ka-galera", {"lb1/*": [("    nopreempt\n", ""), ("state BACKUP", "state BACKUP§")]}),
-    ("mysql-replica-identity", "ka-mysql", {"db2/my.cnf": [("log_bin = mysql-bin\n", ""), ("server_id", "§server_id")]}),
+    (
+        "keepalived-nopreempt-lower-priority",
+        "ka-galera",
+        {"lb1/*": [("    nopreempt\n", ""), ("state BACKUP", "state BACKUP§")]},
+    ),
+    (
+        "mysql-replica-identity",
+        "ka-mysql",
+        {"db2/my.cnf": [("log_bin = mysql-bin\n", ""), ("server_id", "§server_id")]},
+    ),
     (
         "lock-manager-missing",
         "pcs-ctdb-samba",
@@ -350,10 +402,18 @@ FIELD_DEFECTS = [
         for line in ("127.0.1.1 n2 n2-hb1", "10.90.10.1 n2-hb1")
     ),
     ("haproxy-bind-conflict", "ka-proxies-with-peers", {HA: [("172.30.5.31:9000", "172.30.4.101:80§")]}),
-    ("harmful-node-setting", "ka-galera", {"60*": [("[galera]", '[galera]\nwsrep_provider_options="pc.ignore_sb=yes"§')]}),
+    (
+        "harmful-node-setting",
+        "ka-galera",
+        {"60*": [("[galera]", '[galera]\nwsrep_provider_options="pc.ignore_sb=yes"§')]},
+    ),
     ("harmful-node-setting", "crm-guests", {"libvirt-guests": [("", "ON_BOOT=start§\n")]}),
     ("vm-disk-not-shared", "crm-guests", {"dns.xml": [("", "<domain>\n<source file='/dns.img'/>§\n</domain>")]}),
-    ("firewall-blocks-cluster-traffic", "ka-mysql", {"rules.v4": [("", ":INPUT DROP [0:0]§\n-A INPUT -p tcp -j ACCEPT\n")]}),
+    (
+        "firewall-blocks-cluster-traffic",
+        "ka-mysql",
+        {"rules.v4": [("", ":INPUT DROP [0:0]§\n-A INPUT -p tcp -j ACCEPT\n")]},
+    ),
     *(
         ("settings-differ", "ka-mysql", {"db2/my.cnf": [("server_id = 2", f"server_id = 2\n{line}§")]})
         for line in ("lower_case_table_names = 1", "gtid-mode = ON", "replicate-do-db = shop")
@@ -401,7 +461,11 @@ FIELD_DEFECTS = [
         {"*/my.cnf": [("server_id", "read_only = 1§\nserver_id")], "master.sh": [("read_only=0", "wait_timeout=99")]},
     ),
     ("keepalived-harmful-value", "ka-sorry-server", {LB: [("    interface ", "    interface lo§ #")]}),
-    ("keepalived-harmful-value", "ka-three", {LB: [('"/usr/bin/dig +short @127.0.0.1 health.local"', '"/tmp/dns.sh"§')]}),
+    (
+        "keepalived-harmful-value",
+        "ka-three",
+        {LB: [('"/usr/bin/dig +short @127.0.0.1 health.local"', '"/tmp/dns.sh"§')]},
+    ),
     ("haproxy-harmful-setting", "ka-proxies-with-peers", {HA: [("server  50s", "server  30ms§")]}),
     (
         "haproxy-harmful-setting",
@@ -423,10 +487,18 @@ FIELD_DEFECTS = [
         },
     ),
     ("mysql-auto-increment-collision", "ka-mysql", {"*/my.cnf": [("increment = 2\n", "increment = 1§\n")]}),
-    ("harmful-option-value", "crm-guests", {"crm.txt": [('dns.xml" hypervisor', 'dns.xml" force_stop=yes§ hypervisor')]}),
+    (
+        "harmful-option-value",
+        "crm-guests",
+        {"crm.txt": [('dns.xml" hypervisor', 'dns.xml" force_stop=yes§ hypervisor')]},
+    ),
     ("harmful-option-value", "crm-booth", {"crm.txt": [("=10min", "=10min multiple-active=block§")]}),
     ("shutdown-escalation-too-short", "crm-booth", {"crm.txt": [("=stop\n", "=stop shutdown-escalation=1min§\n")]}),
-    ("clone-colocated-with-primitive", "crm-haproxy-everywhere", {"crm.txt": [("inf: vip cl-proxy", "inf: cl-proxy vip§")]}),
+    (
+        "clone-colocated-with-primitive",
+        "crm-haproxy-everywhere",
+        {"crm.txt": [("inf: vip cl-proxy", "inf: cl-proxy vip§")]},
+    ),
     ("database-multiple-primaries", "crm-redis", {"crm.txt": [("notify=true", "notify=true promoted-max=2§")]}),
     ("no-failover-target", "crm-guests", {"crm.txt": [("interleave=true", "interleave=true clone-max=2§")]}),
     ("fence-device-bad-parameter", "crm-booth", {"crm.txt": [("base=5s", "base=5s pcmk_delay_max=2s§")]}),
@@ -482,7 +554,11 @@ FIELD_DEFECTS = [
         "crm-haproxy-everywhere",
         {"corosync.conf": [("quorum\n", "quorum\n    last_man_standing: 1§\n")]},
     ),
-    ("ticket-covers-part-of-group", "crm-booth", {"crm.txt": [("g-ledger loss-policy=fence", "db-ip loss-policy=stop§")]}),
+    (
+        "ticket-covers-part-of-group",
+        "crm-booth",
+        {"crm.txt": [("g-ledger loss-policy=fence", "db-ip loss-policy=stop§")]},
+    ),
     (
         "undefined-node-attribute",
         "crm-booth",
@@ -505,7 +581,11 @@ FIELD_DEFECTS = [
         "ka-three",
         {"site.conf": [("", "server:\n    interface: 127.0.0.1§\n    interface: ::1\n")]},
     ),
-    ("keepalived-mixed-address-families", "ka-mysql", {LB: [("label bond0:1", "label bond0:1\n        2001:db8::5/64§")]}),
+    (
+        "keepalived-mixed-address-families",
+        "ka-mysql",
+        {LB: [("label bond0:1", "label bond0:1\n        2001:db8::5/64§")]},
+    ),
     (
         "listens-on-ipv4-only",
         "ka-nginx-unicast",
@@ -671,10 +751,18 @@ FIELD_DEFECTS = [
     ("group-out-of-order", "crm-firewalls", {"crm.txt": [("gw-out way-out", "way-out gw-out§")]}),
     ("group-out-of-order", "crm-names-and-proxy", {"crm.txt": [("fs0 ip0 dns", "fs0 dns ip0§")]}),
     ("agent-address-not-colocated", "crm-firewalls", {"crm.txt": [("source=198.51.100.2", "source=198.51.100.3§")]}),
-    ("agent-address-not-colocated", "crm-names-and-proxy", {"crm.txt": [("monitor_ip=10.30.0.53", "monitor_ip=10.30.0.35§")]}),
+    (
+        "agent-address-not-colocated",
+        "crm-names-and-proxy",
+        {"crm.txt": [("monitor_ip=10.30.0.53", "monitor_ip=10.30.0.35§")]},
+    ),
     ("ping-ineffective", "crm-firewalls", {"crm.txt": [("eth-out meta", "eth-out meta clone-max=1§")]}),
     ("order-without-promote", "crm-iscsi-target", {"crm.txt": [("ms_lun:promote g", "ms_lun:start g§")]}),
-    ("drbd-obsolete-fence-peer-script", "crm-iscsi-target", {"lun0.res": [("crm-fence-peer.9.sh", "crm-fence-peer.sh§")]}),
+    (
+        "drbd-obsolete-fence-peer-script",
+        "crm-iscsi-target",
+        {"lun0.res": [("crm-fence-peer.9.sh", "crm-fence-peer.sh§")]},
+    ),
     ("drbd-address-mismatch", "crm-iscsi-target", {"lun0.res": [("10.8.3.2:7788", "10.8.2.2:7788§")]}),
     ("monitor-url-not-served", "crm-names-and-proxy", {"crm.txt": [("squid_port=3128", "squid_port=8080§")]}),
     ("option-misspelt", "crm-hana-azure", {"crm.txt": [("AUTOMATED_REGISTER", "§AUTOMATED_REGISTR")]}),
@@ -752,7 +840,11 @@ FIELD_DEFECTS = [
     ("data-not-on-shared-storage", "crm-two-groups", {"crm.txt": [("dove post", "dove\ngroup g-smtp§ post")]}),
     ("data-not-on-shared-storage", "crm-two-groups", {"postgresql.conf": [("/srv/pg/15", "/srv/mail/15§")]}),
     ("listens-on-wrong-address", "crm-two-groups", {"main.cf": [("= 10.11.0.51", "= 10.11.0.15§")]}),
-    ("resource-missing-from-group", "pcs-kdump-first", {"cfg.sh": [("interval=10s --group db", "interval=10s --group dbs§")]}),
+    (
+        "resource-missing-from-group",
+        "pcs-kdump-first",
+        {"cfg.sh": [("interval=10s --group db", "interval=10s --group dbs§")]},
+    ),
     (
         "kdump-level-after-power-fencing",
         "pcs-kdump-first",
@@ -837,7 +929,13 @@ LOOKALIKES = [
     ("corosync-hostnames", {"main.cf": [("", "# /etc/postfix/main.cf\nsmtp_bind_address = 10.1.4.1\n")]}),
     ("ka-mail", {"mx12/*": [("via 10.77.0.1 ", "via 10.77.0.2 ")]}),  # Each director has its own router.
     *(
-        ("ka-mail", {f"mx1{number}/*": [("10.78.0.0/16 via 10.77.0.1", route_suffix)] for number, route_suffix in enumerate(pair, 1)})
+        (
+            "ka-mail",
+            {
+                f"mx1{number}/*": [("10.78.0.0/16 via 10.77.0.1", route_suffix)]
+                for number, route_suffix in enumerate(pair, 1)
+            },
+        )
         for pair in (
             ("10.78.0.1 via 10.77.0.1", "10.78.0.1/32 via 10.77.0.1"),
             ("default via fe80::1", "::/0 via fe80::1"),

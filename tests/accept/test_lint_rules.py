@@ -20,7 +20,12 @@ MORE_DRBD = """resource r1 {
 #: (rule id, correct cluster, {file: [(old text, new text)]}, a word in the line that must be reported)
 DEFECTS = [
     ("fencing-off", "pacemaker", {"crm.txt": [("stonith-enabled=true", "stonith-enabled=false")]}, "stonith-enabled"),
-    ("test-only-fence-agent", "pacemaker", {"crm.txt": [("two stonith:fence_ipmilan", "two stonith:external/ssh")]}, "ssh"),
+    (
+        "test-only-fence-agent",
+        "pacemaker",
+        {"crm.txt": [("two stonith:fence_ipmilan", "two stonith:external/ssh")]},
+        "ssh",
+    ),
     ("no-fencing-delay", "pacemaker", {"crm.txt": [(" pcmk_delay_base=8s", "")]}, "primitive fence-one"),
     (
         "no-fencing-delay",
@@ -219,7 +224,12 @@ DEFECTS = [
         },
         "label",
     ),
-    ("leftover-location-constraint", "pacemaker", {"crm.txt": [("location home g 50: one", "location cli-prefer-g g inf: one")]}, "cli-"),
+    (
+        "leftover-location-constraint",
+        "pacemaker",
+        {"crm.txt": [("location home g 50: one", "location cli-prefer-g g inf: one")]},
+        "cli-",
+    ),
     ("node-in-standby", "pacemaker", {"crm.txt": [("node 2: two", "node 2: two attributes standby=on")]}, "standby"),
     (
         "cluster-in-maintenance",
@@ -233,7 +243,12 @@ DEFECTS = [
         {"crm.txt": [("group g vg fs ip web", "group g vg fs ip web meta target-role=Stopped")]},
         "Stopped",
     ),
-    ("resource-stopped-or-unmanaged", "pacemaker", {"crm.txt": [("meta migration", "meta is-managed=false migration")]}, "is-managed"),
+    (
+        "resource-stopped-or-unmanaged",
+        "pacemaker",
+        {"crm.txt": [("meta migration", "meta is-managed=false migration")]},
+        "is-managed",
+    ),
     ("order-without-colocation", "drbd", {"crm.txt": [("colocation on-drbd inf: g ms:Promoted\n", "")]}, "after-drbd"),
     (
         "colocation-without-order",
@@ -269,7 +284,12 @@ DEFECTS = [
         "60000",
     ),
     ("drbd-syntax-error", "drbd", {"r0.res": [("protocol C;", "protocol C\n        cram-hmac-alg sha1;")]}, "protocol"),
-    ("drbd-bad-option-value", "drbd", {"r0.res": [("protocol C;", "protocol C;\n        ping-timeout 500;")]}, "ping-timeout"),
+    (
+        "drbd-bad-option-value",
+        "drbd",
+        {"r0.res": [("protocol C;", "protocol C;\n        ping-timeout 500;")]},
+        "ping-timeout",
+    ),
     ("drbd-bad-option-value", "drbd", {"r0.res": [("/crm-fence-peer.sh", "/crm-unfence-peer.sh")]}, "fence-peer"),
     *(
         ("drbd-address-mismatch", "drbd", {"r0.res": [("resource r0", MORE_DRBD + "resource r0"), *changes]}, "address")
@@ -582,7 +602,12 @@ DEFECTS = [
         '"bb"',
     ),
     ("cman-invalid-name-or-nodeid", "cman", {"cluster.conf": [(' nodeid="3"', "")]}, 'name="c"'),
-    ("cman-invalid-name-or-nodeid", "cman", {"cluster.conf": [('name="c" config', 'name="render-farm-north" config')]}, "render-farm"),
+    (
+        "cman-invalid-name-or-nodeid",
+        "cman",
+        {"cluster.conf": [('name="c" config', 'name="render-farm-north" config')]},
+        "render-farm",
+    ),
     (
         "cman-not-unfenced",
         "cman",
@@ -627,7 +652,12 @@ DEFECTS = [
         {"cluster.conf": [('<ip address="10.1.4.80"/>', '<ip address="10.1.4.80"/>\n<script ref="wbe"/>')]},
         "wbe",
     ),
-    ("cman-no-recovery-or-autostart", "cman", {"cluster.conf": [('name="s">', 'name="s" recovery="disable">')]}, "disable"),
+    (
+        "cman-no-recovery-or-autostart",
+        "cman",
+        {"cluster.conf": [('name="s">', 'name="s" recovery="disable">')]},
+        "disable",
+    ),
     ("constraint-unknown-reference", "pacemaker", {"crm.txt": [("home g 50: one", "home g 50: oen")]}, "oen"),
     (
         "constraint-unknown-reference",
@@ -635,7 +665,12 @@ DEFECTS = [
         {"crm.txt": [("not-one fence-one -inf: one", "not-one fence-one -inf: oen")]},
         "oen",
     ),
-    ("constraint-unknown-reference", "drbd", {"crm.txt": [("ms:promote g:start", "ms:promote g:start\norder x fs wbe")]}, "wbe"),
+    (
+        "constraint-unknown-reference",
+        "drbd",
+        {"crm.txt": [("ms:promote g:start", "ms:promote g:start\norder x fs wbe")]},
+        "wbe",
+    ),
     ("invalid-address-or-netmask", "pacemaker", {"crm.txt": [("ip=10.1.4.80", "ip=10.1.4.800")]}, "800"),
     ("invalid-address-or-netmask", "cman", {"cluster.conf": [("10.1.4.80", "10.1.4")]}, "10.1.4"),
     (
@@ -645,7 +680,12 @@ DEFECTS = [
         "300",
     ),
     ("corosync-invalid-config", "pacemaker", {"corosync.conf": [("token: 3000", "token: 3s")]}, "3s"),
-    ("booth-ticket-timeouts", "booth", {"booth.conf": [("acquire-after = 60", "acquire-after = 60\nexpire = 60")]}, "expire"),
+    (
+        "booth-ticket-timeouts",
+        "booth",
+        {"booth.conf": [("acquire-after = 60", "acquire-after = 60\nexpire = 60")]},
+        "expire",
+    ),
     (
         "booth-resource-misconfigured",
         "booth",
@@ -774,7 +814,12 @@ DEFECTS = [
         {"crm.txt": [("location home", "fencing_topology one: fence-one two: fence-one\nlocation home")]},
         "fencing_topology",
     ),
-    ("node-without-fence-device", "pacemaker", {"crm.txt": [("pcmk_host_list=two", "pcmk_host_list=one")]}, "fence-one"),
+    (
+        "node-without-fence-device",
+        "pacemaker",
+        {"crm.txt": [("pcmk_host_list=two", "pcmk_host_list=one")]},
+        "fence-one",
+    ),
     (
         "heartbeat-no-working-link",
         "heartbeat",
@@ -810,14 +855,24 @@ DEFECTS = [
         },
         "real_server",
     ),
-    ("resource-does-not-require-fencing", "pacemaker", {"crm.txt": [("fs ip web", "fs ip web meta requires=quorum")]}, "requires"),
+    (
+        "resource-does-not-require-fencing",
+        "pacemaker",
+        {"crm.txt": [("fs ip web", "fs ip web meta requires=quorum")]},
+        "requires",
+    ),
     (
         "corosync-invalid-config",
         "pacemaker",
         {"corosync.conf": [("ring0_addr: 10.1.1.2", "ring0_addr: 10.1.1.1")]},
         "ring0_addr: 10.1.1.1",
     ),
-    ("corosync-invalid-config", "pacemaker", {"corosync.conf": [("token: 3000", "transport: udpu\n    token: 3000")]}, "udpu"),
+    (
+        "corosync-invalid-config",
+        "pacemaker",
+        {"corosync.conf": [("token: 3000", "transport: udpu\n    token: 3000")]},
+        "udpu",
+    ),
     (
         "haresources-unknown-node",
         "heartbeat",
@@ -881,8 +936,18 @@ DEFECTS = [
         "expected_votes",
     ),
     ("corosync-invalid-config", "gfs2", {"setup.sh": [("wait_for_all=1", "auto_tie_breaker=1")]}, "setup"),
-    ("corosync-links-not-independent", "pacemaker", {"corosync.conf": [("10.1.2.1", "10.1.1.3"), ("10.1.2.2", "10.1.1.4")]}, "node {"),
-    ("corosync-links-not-independent", "pacemaker", {"corosync.conf": [("10.1.1.2", "10.1.2.3"), ("10.1.2.2", "10.1.1.2")]}, "node {"),
+    (
+        "corosync-links-not-independent",
+        "pacemaker",
+        {"corosync.conf": [("10.1.2.1", "10.1.1.3"), ("10.1.2.2", "10.1.1.4")]},
+        "node {",
+    ),
+    (
+        "corosync-links-not-independent",
+        "pacemaker",
+        {"corosync.conf": [("10.1.1.2", "10.1.2.3"), ("10.1.2.2", "10.1.1.2")]},
+        "node {",
+    ),
     (
         "quorum-device-inside-cluster",
         "pacemaker",
@@ -899,7 +964,12 @@ DEFECTS = [
     ("bmc-target-mismatch", "pacemaker", {"crm.txt": [(" pcmk_host_list=two", "")]}, "fence-two"),
     ("redundant-power-not-fenced", "cabinet", {"crm.txt": [("p1,p2", "p1 p2")]}, "fencing_topology"),
     ("redundant-power-not-fenced", "cabinet", {"crm.txt": [("one: p1,p2 two: q", "two: q")]}, "primitive p1"),
-    ("redundant-power-not-fenced", "cabinet", {"crm.txt": [("fencing_topology one: p1,p2 two: q\n", "")]}, "primitive p1"),
+    (
+        "redundant-power-not-fenced",
+        "cabinet",
+        {"crm.txt": [("fencing_topology one: p1,p2 two: q\n", "")]},
+        "primitive p1",
+    ),
     (
         "startup-fencing",
         "pacemaker",
@@ -940,7 +1010,12 @@ DEFECTS = [
         {"crm.txt": [("    stonith-timeout", "    start-failure-is-fatal=false stonith-timeout")]},
         "start-failure-is-fatal",
     ),
-    ("storage-constraint-missing", "pacemaker", {"crm.txt": [("group g vg fs ip web", "group g fs ip web")]}, "primitive fs"),
+    (
+        "storage-constraint-missing",
+        "pacemaker",
+        {"crm.txt": [("group g vg fs ip web", "group g fs ip web")]},
+        "primitive fs",
+    ),
     ("storage-constraint-missing", "drbd", {"crm.txt": [("ms:promote g:start", "g:start ms:promote")]}, "order"),
     ("colocation-not-mandatory", "drbd", {"crm.txt": [("on-drbd inf:", "on-drbd 500:")]}, "on-drbd"),
     ("disk-mounted-twice", "gfs2", {"setup.sh": [("fstype=gfs2", "fstype=ext4")]}, "create fs"),
@@ -978,7 +1053,12 @@ DEFECTS = [
     ("drbd-clone", "drbd", {"crm.txt": [(" notify=true", "")]}, "clone ms"),
     ("drbd-clone", "drbd", {"crm.txt": [("notify=true", "notify=true promoted-max=2")]}, "promoted-max"),
     ("no-failover-target", "pacemaker", {"crm.txt": [("home g 50: one", "home g -inf: two")]}, "location home"),
-    ("no-failover-target", "drbd", {"crm.txt": [("home g 50: one", "home ms role=Promoted -inf: two")]}, "location home"),
+    (
+        "no-failover-target",
+        "drbd",
+        {"crm.txt": [("home g 50: one", "home ms role=Promoted -inf: two")]},
+        "location home",
+    ),
     (
         "leftover-location-constraint",
         "drbd",
@@ -998,7 +1078,12 @@ DEFECTS = [
         {"crm.txt": [("    stonith-timeout", "    stop-all-resources=true stonith-timeout")]},
         "stop-all",
     ),
-    ("resource-stopped-or-unmanaged", "pacemaker", {"crm.txt": [("meta migration", "meta maintenance=true migration")]}, "maintenance"),
+    (
+        "resource-stopped-or-unmanaged",
+        "pacemaker",
+        {"crm.txt": [("meta migration", "meta maintenance=true migration")]},
+        "maintenance",
+    ),
     ("keepalived-undefined-check", "keepalived", {"lb1/keepalived.conf": [("        web\n", "        wbe\n")]}, "wbe"),
     ("order-without-then-action", "drbd", {"crm.txt": [("ms:promote g:start", "ms:promote g")]}, "order"),
     ("two-node", "pacemaker", {"corosync.conf": [("two_node: 1", "auto_tie_breaker: 1")]}, "auto_tie_breaker"),

@@ -156,7 +156,11 @@ SEEDED_DEFECTS = [
             ]
         },
     ),
-    ("node-without-fence-device", "07", {"crm.txt": [("primitive vcenter", "primitive§ vcenter"), (";forge-b:forge-b_prod", "")]}),
+    (
+        "node-without-fence-device",
+        "07",
+        {"crm.txt": [("primitive vcenter", "primitive§ vcenter"), (";forge-b:forge-b_prod", "")]},
+    ),
     (
         "keepalived-ineffective-weight",
         "09",
@@ -165,7 +169,11 @@ SEEDED_DEFECTS = [
             **{f"lb{number}/keepalived.conf": [("    sync_group_tracking_weight\n", "")] for number in (1, 2)},
         },
     ),
-    ("keepalived-sync-group-single-member", "09", {"lb1/keepalived.conf": [("    group {", "    group {§"), ("        PUBLIC6\n", "")]}),
+    (
+        "keepalived-sync-group-single-member",
+        "09",
+        {"lb1/keepalived.conf": [("    group {", "    group {§"), ("        PUBLIC6\n", "")]},
+    ),
     (
         "heartbeat-misspelt-node",
         "08",
@@ -220,7 +228,11 @@ SEEDED_DEFECTS = [
     ),
     ("colocation-without-score", "06", {"cib.xml": [('score="2000" rsc="rsc_ip', '§rsc="rsc_ip')]}),
     ("date-spec-never-matches", "11", {"cib.xml": [('hours="0-5"', '§hours="22-5"')]}),
-    ("agent-address-not-colocated", "04", {"nas-cluster.sh": [("source_host=10.40.120.40", "source_host=10.40.120.41§")]}),
+    (
+        "agent-address-not-colocated",
+        "04",
+        {"nas-cluster.sh": [("source_host=10.40.120.40", "source_host=10.40.120.41§")]},
+    ),
     ("agent-address-not-colocated", "04", {"nas-cluster.sh": [("\tnfs_shared", "\tnfs_ip=10.40.120.4 nfs_shared§")]}),
     ("listens-on-wrong-address", "03", {"60-ha.cnf": [("0.0.0.0", "10.31.7.21§")]}),
     ("listens-on-wrong-address", "09", {"haproxy.cfg": [("172.21.5.10:80", "172.21.5.19:80§")]}),
@@ -228,11 +240,23 @@ SEEDED_DEFECTS = [
     ("database-loopback-only", "02", {"postgresql.conf": [("'*'", "'localhost'§")]}),
     ("haproxy-nonlocal-bind", "09", {"haproxy.cfg": [("172.21.5.10:80 transparent", "172.21.5.10:80§")]}),
     ("data-not-on-shared-storage", "04", {"nas-cluster.sh": [("infodir=/srv/nas/state", "infodir=/var/lib/nfs§")]}),
-    ("data-not-on-shared-storage", "04", {"nas-cluster.sh": [("\tdirectory=/srv/nas/projects", "\tdirectory=/srv/nas/project§")]}),
+    (
+        "data-not-on-shared-storage",
+        "04",
+        {"nas-cluster.sh": [("\tdirectory=/srv/nas/projects", "\tdirectory=/srv/nas/project§")]},
+    ),
     ("data-not-on-shared-storage", "03", {"60-ha.cnf": [("/var/lib/mysql-ha", "/var/lib/mysql§")]}),
-    ("data-not-on-shared-storage", "02", {"postgresql.conf": [("directory = '/srv/pg/main'", "directory = '/var/pg'§")]}),
+    (
+        "data-not-on-shared-storage",
+        "02",
+        {"postgresql.conf": [("directory = '/srv/pg/main'", "directory = '/var/pg'§")]},
+    ),
     ("duplicate-mount-point-or-fsid", "04", {"nas-cluster.sh": [("fsid=12", "fsid=11§")]}),
-    ("duplicate-mount-point-or-fsid", "04", {"nas-cluster.sh": [('directory="/srv/nas/$fs"', 'directory="/srv/nas/home"§')]}),
+    (
+        "duplicate-mount-point-or-fsid",
+        "04",
+        {"nas-cluster.sh": [('directory="/srv/nas/$fs"', 'directory="/srv/nas/home"§')]},
+    ),
     ("wrong-volume-group-activated", "01", {"crm.txt": [("vgname=vg_web", "vgname=vg_www§")]}),
     (
         "utilization-exceeded-or-ignored",
@@ -246,7 +270,11 @@ SEEDED_DEFECTS = [
             ]
         },
     ),
-    ("utilization-exceeded-or-ignored", "11", {"cib.xml": [('id="vm-mail-hv_memory" name="hv_memory"', '§id="vm-mail-memory" name="memory"')]}),
+    (
+        "utilization-exceeded-or-ignored",
+        "11",
+        {"cib.xml": [('id="vm-mail-hv_memory" name="hv_memory"', '§id="vm-mail-memory" name="memory"')]},
+    ),
     (
         "fence-targets-swapped",
         "07",
@@ -265,7 +293,11 @@ SEEDED_DEFECTS = [
             ]
         },
     ),
-    ("fence-targets-swapped", "01", {"crm.txt": [("10.20.9.11", "10.20.9.1X§"), ("10.20.9.12", "10.20.9.11¤"), ("1X", "12")]}),
+    (
+        "fence-targets-swapped",
+        "01",
+        {"crm.txt": [("10.20.9.11", "10.20.9.1X§"), ("10.20.9.12", "10.20.9.11¤"), ("1X", "12")]},
+    ),
     ("fence-plug-mapped-twice", "04", {"nas-cluster.sh": [('nas2:4" pcmk_delay', 'nas2:3" §pcmk_delay')]}),
     (
         "duplicate-operation",
@@ -342,7 +374,11 @@ SEEDED_DEFECTS = [
             ]
         },
     ),
-    ("heartbeat-ping-targets-cluster", "08", {f"{name}/ha.cf": [("192.168.77.1\n", "192.168.77.50§\n")] for name in ("alpha", "beta")}),
+    (
+        "heartbeat-ping-targets-cluster",
+        "08",
+        {f"{name}/ha.cf": [("192.168.77.1\n", "192.168.77.50§\n")] for name in ("alpha", "beta")},
+    ),
     ("heartbeat-auth-key-missing", "08", {f"{name}/authkeys": [("auth 2", "auth 1§")] for name in ("alpha", "beta")}),
     ("cman-incomplete-fencing-or-link", "10", {"cluster.conf": [('"ilo-gamma"/>', '"ilo-gama"/>§')]}),
     (
@@ -352,7 +388,11 @@ SEEDED_DEFECTS = [
     ),
     ("drbd-invalid-device-or-address", "02", {"drbd.d/pgdata.res": [("$", WAL.replace("7789; }", "7788; }§"))]}),
     ("drbd-invalid-device-or-address", "02", {"drbd.d/pgdata.res": [("$", WAL.replace("drbd1;", "drbd0;§"))]}),
-    ("drbd-split-brain-discards-writes", "02", {"drbd.d/global_common.conf": [("1pri disconnect;", "1pri violently-as0p;§")]}),
+    (
+        "drbd-split-brain-discards-writes",
+        "02",
+        {"drbd.d/global_common.conf": [("1pri disconnect;", "1pri violently-as0p;§")]},
+    ),
     (
         "drbd-primary-at-boot",
         "02",
@@ -388,8 +428,16 @@ SEEDED_DEFECTS = [
             ]
         },
     ),
-    ("promotable-database-settings", "01", {"crm.txt": [("location l-fence-alpha", REPLICAS.replace("notify=true", "§"))]}),
-    ("promotable-database-settings", "01", {"crm.txt": [("location l-fence-alpha", REPLICAS.replace('beta"', 'bta"§'))]}),
+    (
+        "promotable-database-settings",
+        "01",
+        {"crm.txt": [("location l-fence-alpha", REPLICAS.replace("notify=true", "§"))]},
+    ),
+    (
+        "promotable-database-settings",
+        "01",
+        {"crm.txt": [("location l-fence-alpha", REPLICAS.replace('beta"', 'bta"§'))]},
+    ),
     ("option-misspelt", "05", {"setup.sh": [("no-quorum-policy", "no-quorum-polcy§")]}),
     ("option-misspelt", "05", {"setup.sh": [("=freeze", "=freez§")]}),
     ("option-misspelt", "01", {"crm.txt": [("failure-timeout", "failure-timout§")]}),
@@ -421,8 +469,16 @@ SEEDED_DEFECTS = [
     ),
     ("lvm-settings", "01", {"lvm.conf": [("$", '# lvm.conf\nglobal {\n\tsystem_id_source = "none"§\n}\n')]}),
     ("multipath-queues-forever", "03", {"multipath.conf": [("$", "defaults {\n\tno_path_retry queue§\n}\n")]}),
-    ("cluster-filesystem-mkfs-mismatch", "05", {"setup.sh": [("# job", "mkfs.gfs2 -j 3 -t rendr:scratch /dev/x§\n# job")]}),
-    ("cluster-filesystem-mkfs-mismatch", "05", {"setup.sh": [("# job", "mkfs.gfs2 -j 2 -t render:scratch /dev/x§\n# job")]}),
+    (
+        "cluster-filesystem-mkfs-mismatch",
+        "05",
+        {"setup.sh": [("# job", "mkfs.gfs2 -j 3 -t rendr:scratch /dev/x§\n# job")]},
+    ),
+    (
+        "cluster-filesystem-mkfs-mismatch",
+        "05",
+        {"setup.sh": [("# job", "mkfs.gfs2 -j 2 -t render:scratch /dev/x§\n# job")]},
+    ),
     ("mount-loses-writes", "01", {"crm.txt": [("noatime", "§noatime,nobarrier")]}),
     ("mount-loses-writes", "08", {f"{name}/haresources": [("rw,hard", "§rw,soft")] for name in ("alpha", "beta")}),
     (
@@ -588,7 +644,9 @@ SEEDED_DEFECTS = [
         "lvs-invalid-real-server",
         "09",
         {
-            f"lb{number}/keepalived.conf": [("$", LVS.replace("5.11 443 {§", (f"5.10 443 {{\n    lvs_method {forwarding}")))]
+            f"lb{number}/keepalived.conf": [
+                ("$", LVS.replace("5.11 443 {§", (f"5.10 443 {{\n    lvs_method {forwarding}")))
+            ]
             for number, forwarding in ((1, "DR¤"), (2, "NAT§"))
         },
     ),
@@ -621,7 +679,11 @@ SEEDED_DEFECTS = [
         {"crm.txt": [("primitive pg ", "¤primitive pg ")], "postgresql.conf": [("5432", "5433§")]},
     ),
     *(
-        ("quorum-device-heuristics-ineffective", "07", {"corosync.conf": [("votes: 1\n", f"votes: 1\n{HEURISTICS}".replace(*words))]})
+        (
+            "quorum-device-heuristics-ineffective",
+            "07",
+            {"corosync.conf": [("votes: 1\n", f"votes: 1\n{HEURISTICS}".replace(*words))]},
+        )
         for words in (
             ("mode: on", "mode: off§"),
             (HEURISTICS, "heuristics {\nmode: on§\n}\n"),
@@ -659,8 +721,16 @@ SEEDED_DEFECTS = [
         },
     ),
     ("acl-role-undefined-or-ignored", "11", {"cib.xml": [('<role id="look"/>', '<role id="lok"/>§')]}),
-    ("acl-role-undefined-or-ignored", "11", {"cib.xml": [('name="enable-acl" value="true"', 'name="enable-acl" value="false"§')]}),
-    ("group-not-ordered-or-colocated", "01", {"crm.txt": [("p-ip-www p-apache\n", "p-ip-www p-apache meta collocated=false§\n")]}),
+    (
+        "acl-role-undefined-or-ignored",
+        "11",
+        {"cib.xml": [('name="enable-acl" value="true"', 'name="enable-acl" value="false"§')]},
+    ),
+    (
+        "group-not-ordered-or-colocated",
+        "01",
+        {"crm.txt": [("p-ip-www p-apache\n", "p-ip-www p-apache meta collocated=false§\n")]},
+    ),
     (
         "constraint-contradicts-group",
         "01",
@@ -694,10 +764,18 @@ SEEDED_DEFECTS = [
     ),
     ("fence-device-bad-parameter", "01", {"crm.txt": [("pcmk_host_list=beta", "privlvl=user pcmk_host_list=beta§")]}),
     ("fence-device-bad-parameter", "01", {"crm.txt": [("ip=10.20.9.12", "ip=10.20.4.80§")]}),
-    ("fence-device-bad-parameter", "01", {"crm.txt": [("pcmk_host_list=beta", "pcmk_host_check=none pcmk_host_list=beta§")]}),
+    (
+        "fence-device-bad-parameter",
+        "01",
+        {"crm.txt": [("pcmk_host_list=beta", "pcmk_host_check=none pcmk_host_list=beta§")]},
+    ),
     ("invalid-fstype-or-iscsi-target", "01", {"crm.txt": [("fstype=ext4", "fstype=etx4§")]}),
     ("invalid-fstype-or-iscsi-target", "01", {"crm.txt": [('"iqn.2019', '"ign.2019§')]}),
-    ("invalid-fstype-or-iscsi-target", "08", {f"{name}/haresources": [("::nfs", "::xfs§")] for name in ("alpha", "beta")}),
+    (
+        "invalid-fstype-or-iscsi-target",
+        "08",
+        {f"{name}/haresources": [("::nfs", "::xfs§")] for name in ("alpha", "beta")},
+    ),
     ("application-loopback-only", "01", {"sites-available-intraweb.conf": [("$", "Listen 127.0.0.1:80§\n")]}),
     (
         "sbd-disks",
@@ -771,9 +849,17 @@ SEEDED_DEFECTS = [
         "07",
         {"crm.txt": [("primitive vcenter", "¤primitive vcenter"), ("ip=vcenter.example.net", "§")]},
     ),
-    ("cman-incomplete-fencing-or-link", "10", {"cluster.conf": [('name="pdu1" port="1" action="off"', 'name="pdu1" action="off"§')]}),
+    (
+        "cman-incomplete-fencing-or-link",
+        "10",
+        {"cluster.conf": [('name="pdu1" port="1" action="off"', 'name="pdu1" action="off"§')]},
+    ),
     ("cman-incomplete-fencing-or-link", "10", {"cluster.conf": [('"ilo-beta" agent="fence_ilo4"', '"ilo-beta"§')]}),
-    ("drbd-invalid-device-or-address", "02", {"drbd.d/pgdata.res": [("address 172.20.20.2:7788;", ""), ("on db2 {", "on db2 {§")]}),
+    (
+        "drbd-invalid-device-or-address",
+        "02",
+        {"drbd.d/pgdata.res": [("address 172.20.20.2:7788;", ""), ("on db2 {", "on db2 {§")]},
+    ),
     (
         "keepalived-ineffective-weight",
         "09",
@@ -923,14 +1009,26 @@ SEEDED_DEFECTS = [
             ]
         },
     ),
-    ("resource-missing-from-group", "01", {"crm.txt": [("p-ip-www p-apache\n", "p-apache\n"), ("primitive p-ip", "§primitive p-ip")]}),
-    ("resource-missing-from-group", "01", {"crm.txt": [("p-ip-www p-apache\n", "p-ip-www\n"), ("primitive p-ap", "§primitive p-ap")]}),
+    (
+        "resource-missing-from-group",
+        "01",
+        {"crm.txt": [("p-ip-www p-apache\n", "p-apache\n"), ("primitive p-ip", "§primitive p-ip")]},
+    ),
+    (
+        "resource-missing-from-group",
+        "01",
+        {"crm.txt": [("p-ip-www p-apache\n", "p-ip-www\n"), ("primitive p-ap", "§primitive p-ap")]},
+    ),
     (
         "resource-missing-from-group",
         "01",
         {"crm.txt": [("group g-web p-iscsi-www", "group g-web"), ("primitive p-iscsi", "§primitive p-iscsi")]},
     ),
-    ("resource-missing-from-group", "07", {"crm.txt": [("forge gitea", "forge"), ("primitive gitea", "§primitive gitea")]}),
+    (
+        "resource-missing-from-group",
+        "07",
+        {"crm.txt": [("forge gitea", "forge"), ("primitive gitea", "§primitive gitea")]},
+    ),
     ("agent-misspelt", "01", {"crm.txt": [("beta stonith:fence_ipmilan", "beta stonith:fence_impilan§")]}),
     ("agent-misspelt", "05", {"setup.sh": [("systemd:nginx", "systemd:ngnix§")]}),
     ("agent-misspelt", "08", {f"{name}/haresources": [("vsftpd", "vsfptd§")] for name in ("alpha", "beta")}),
@@ -1070,7 +1168,11 @@ SEEDED_DEFECTS = [
         "07",
         {"crm.txt": [("systemd:gitea", 'docker params image=gitea run_opts="--restart=always -v /srv/forge:/data"§')]},
     ),
-    ("data-not-on-shared-storage", "07", {"crm.txt": [("systemd:gitea", 'docker params run_opts="-v /srv/tea:/data"§')]}),
+    (
+        "data-not-on-shared-storage",
+        "07",
+        {"crm.txt": [("systemd:gitea", 'docker params run_opts="-v /srv/tea:/data"§')]},
+    ),
     (
         "cloud-vip-not-routed",
         "07",
@@ -1197,9 +1299,17 @@ SEEDED_DEFECTS = [
         },
     ),
     ("mounted-read-only", "10", {"cluster.conf": [('"1" options="noatime"', '"1" options="ro"§')]}),
-    ("data-not-on-shared-storage", "02", {"postgresql.conf": [("$", "archive_command = 'gzip < %p > /var/lib/wal/%f.gz'§\n")]}),
+    (
+        "data-not-on-shared-storage",
+        "02",
+        {"postgresql.conf": [("$", "archive_command = 'gzip < %p > /var/lib/wal/%f.gz'§\n")]},
+    ),
     ("mounted-read-only", "02", {"crm.txt": [("noatime", "ro,noatime§")]}),
-    ("drbd-timeout-or-resync-rate", "02", {"drbd.d/global_common.conf": [("ping-timeout 10;", "ping-timeout 10;\ntimeout 100§;")]}),
+    (
+        "drbd-timeout-or-resync-rate",
+        "02",
+        {"drbd.d/global_common.conf": [("ping-timeout 10;", "ping-timeout 10;\ntimeout 100§;")]},
+    ),
     ("drbd-timeout-or-resync-rate", "02", {"drbd.d/global_common.conf": [("c-max-rate 200M", "c-max-rate 200§")]}),
     (
         "data-not-on-shared-storage",
@@ -1222,7 +1332,11 @@ SEEDED_DEFECTS = [
         },
     ),
     ("proxy-backend-fixed-address", "07", {"nginx-forge.conf": [("127.0.0.1", "10.50.1.11§")]}),
-    ("galera-two-node-no-arbitrator", "01", {"crm.txt": [("location l-fence-alpha", GALERA.replace("two_node_mode=true", "§"))]}),
+    (
+        "galera-two-node-no-arbitrator",
+        "01",
+        {"crm.txt": [("location l-fence-alpha", GALERA.replace("two_node_mode=true", "§"))]},
+    ),
     (
         "data-not-on-shared-storage",
         "01",
@@ -1250,7 +1364,11 @@ SEEDED_DEFECTS = [
     ),
     ("unusable-listen-settings", "08", {"vsftpd.conf": [("=30100", "=3010§"), ("pasv_min", "¤pasv_min")]}),
     ("unusable-listen-settings", "08", {"vsftpd.conf": [("listen=YES", "listen=NO§")]}),
-    ("harmful-option-value", "01", {"crm.txt": [("pcmk_host_list=beta", "pcmk_reboot_action=status pcmk_host_list=beta§")]}),
+    (
+        "harmful-option-value",
+        "01",
+        {"crm.txt": [("pcmk_host_list=beta", "pcmk_reboot_action=status pcmk_host_list=beta§")]},
+    ),
     (
         "colocation-without-order",
         "02",

@@ -26,7 +26,11 @@ DEFECT_VARIANTS = [
         "drbd",
         {"crm.txt": [("location home g 50: one", "location home ms rule $role=Master 50: #uname eq two")]},
     ),
-    ("fencing-delay-protects-standby", "pacemaker", {"crm.txt": [("location home g 50: one", "location home { ip web } 50: two")]}),
+    (
+        "fencing-delay-protects-standby",
+        "pacemaker",
+        {"crm.txt": [("location home g 50: one", "location home { ip web } 50: two")]},
+    ),
     (
         "fence-device-runs-on-target",
         "pacemaker",
@@ -738,15 +742,17 @@ def test_a_leftover_constraint_is_reported_with_its_effect(location, words):
     diagnostics = diagnose(
         with_changes("pacemaker", {"crm.txt": [("location home", f"location {location}\nlocation home")]})
     )
-    assert [words in diagnostic.message for diagnostic in diagnostics if diagnostic.rule == "leftover-location-constraint"] == [True]
+    assert [
+        words in diagnostic.message for diagnostic in diagnostics if diagnostic.rule == "leftover-location-constraint"
+    ] == [True]
 
 
 def test_standby_until_reboot_is_reported():
     """crm_standby --lifetime=reboot writes the attribute to the status section."""
     text = (DATA.parent / "cases" / "cib-standby-until-restart" / "cib.xml").read_text()
-    assert [diagnostic.location for diagnostic in diagnose({"cib.xml": text}) if diagnostic.rule == "node-in-standby"] == [
-        "cib.xml:4"
-    ]
+    assert [
+        diagnostic.location for diagnostic in diagnose({"cib.xml": text}) if diagnostic.rule == "node-in-standby"
+    ] == ["cib.xml:4"]
 
 
 @pytest.mark.parametrize(

@@ -247,7 +247,8 @@ def test_dc_scenarios_need_more_than_two_nodes():
 
 
 @pytest.mark.parametrize(
-    ("name", "expected_step"), [("04-nfs-pair", "no service ran without quorum"), ("09-haproxy-keepalived", "answers within")]
+    ("name", "expected_step"),
+    [("04-nfs-pair", "no service ran without quorum"), ("09-haproxy-keepalived", "answers within")],
 )
 def test_one_node_starts_alone(name, expected_step):
     text = adopted(name).files["features/acceptance.feature"][0]

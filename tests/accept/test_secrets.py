@@ -122,7 +122,9 @@ INPUTS = {
         f'pcs resource create db ocf:heartbeat:mysql {WORDS} check_passwd="$V"\n'
         f"add() {{ pcs resource create $1 Dummy token=$2; }}\nadd other {secret(208)}\n"
     },
-    "keepalived": with_secret("keepalived", "advert_int 1", f"authentication {{ auth_pass {secret(204)} }}\nadvert_int 1"),
+    "keepalived": with_secret(
+        "keepalived", "advert_int 1", f"authentication {{ auth_pass {secret(204)} }}\nadvert_int 1"
+    ),
     "heartbeat": with_secret("heartbeat", "sha1 secret", f"sha1 {secret(205)}"),
     "drbd": with_secret("drbd", "common {", f'common {{\n net {{ shared-secret "{secret(206)}"; }}'),
     "refused": {"crm.txt": f"{CRM}primitive x Dummy params api_key={secret(207)} op monitor {{a={secret(207)}\n"},

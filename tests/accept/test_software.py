@@ -335,7 +335,11 @@ WRONG = [
             ]
         },
     ),
-    ("node-without-fence-device", "bundle", {"cib.xml": [("a b c far", "a b c"), ('<primitive id="f"', '§<primitive id="f"')]}),
+    (
+        "node-without-fence-device",
+        "bundle",
+        {"cib.xml": [("a b c far", "a b c"), ('<primitive id="f"', '§<primitive id="f"')]},
+    ),
     (
         "disk-not-fenced",
         "bundle",
@@ -414,7 +418,11 @@ WRONG = [
     ("multipath-duplicate-entry", "ctdb", {"multipath.conf": [("36000002", "36000001§")]}),
     ("group-name-misspelt", "oracle", {"ora.sh": [("10.1.4.80 --group oracl", "10.1.4.80 --group orcal§")]}),
     # a name that is misspelled in one place is reported once
-    ("constraint-unknown-reference", "guests", {"crm.txt": [("after Mandatory: cl-store", "after Mandatory: cl-stoer§")]}),
+    (
+        "constraint-unknown-reference",
+        "guests",
+        {"crm.txt": [("after Mandatory: cl-store", "after Mandatory: cl-stoer§")]},
+    ),
     ("constraint-unknown-reference", "guests", {"crm.txt": [("clone cl-store", "clone cl-stoer§")]}),
     ("constraint-unknown-reference", "qdevice", {"crm.txt": [("not-one fence-one", "not-one fence-oen§")]}),
     ("node-names-differ", "qdevice", {"crm.txt": [("node 1: one", "node 1: oen§")]}),

@@ -436,7 +436,8 @@ def test_no_string_of_a_case_reaches_the_host(case, seed, tmp_path, audit):
         changes_words = attempt == 0 or "keepalived" in case.name or "heartbeat" in case.name or seed % 2
         texts = {
             name: "".join(
-                STRING.sub(inject_payload, line) if (name, number) in target_lines else line for number, line in enumerate(lines, 1)
+                STRING.sub(inject_payload, line) if (name, number) in target_lines else line
+                for number, line in enumerate(lines, 1)
             )
             for name, lines in files.items()
         }

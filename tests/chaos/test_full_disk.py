@@ -41,7 +41,9 @@ def python_on(disk: SmallDisk, *arguments: object) -> tuple[int, str]:
         stderr=subprocess.STDOUT,
         timeout=WAIT_TIMEOUT_S,
     )
-    assert not any(fragment in done.stdout for fragment in ("Traceback", "INTERNALERROR", "internal error")), done.stdout
+    assert not any(fragment in done.stdout for fragment in ("Traceback", "INTERNALERROR", "internal error")), (
+        done.stdout
+    )
     return done.returncode, done.stdout
 
 

@@ -11,7 +11,7 @@ import sys
 import pytest
 import yaml
 
-from fenceline.chaos.generation.generator import Situation, ScheduleGenerator
+from fenceline.chaos.generation.generator import ScheduleGenerator, Situation
 from fenceline.chaos.generation.moments import failover_moments
 from fenceline.chaos.generation.survivability import Footprint, Survivability
 from fenceline.chaos.profile import Profile, known_profiles, load_profile
@@ -158,7 +158,9 @@ def test_a_survivable_schedule_never_exempts_a_service(topology):
 
 def test_a_survivable_schedule_never_takes_both_nodes_down(web):
     """Without the survivability check, the second node would go down while the first still boots."""
-    profile = Profile(families={"node": 1}, interval=(1, 3), max_active=8, share_during_failover=0, share_on_active_node=0)
+    profile = Profile(
+        families={"node": 1}, interval=(1, 3), max_active=8, share_during_failover=0, share_on_active_node=0
+    )
     assert _clashes(web, profile) == 0
     assert _clashes(web, profile.model_copy(update={"mode": "any"})) > 20
 
@@ -180,7 +182,9 @@ def _clashes(topology, profile) -> int:
 
 
 def test_the_profile_limits_the_number_of_active_faults(web):
-    profile = Profile(mode="any", families={"network": 1}, interval=(1, 2), duration=(20, 30), max_active=2, share_during_failover=0)
+    profile = Profile(
+        mode="any", families={"network": 1}, interval=(1, 2), duration=(20, 30), max_active=2, share_during_failover=0
+    )
     for seed in range(4):
         actions = ScheduleGenerator(web, profile).generate(seed, 120).actions
         for action in actions:
@@ -188,11 +192,15 @@ def test_the_profile_limits_the_number_of_active_faults(web):
 
 
 def test_faults_with_the_same_claim_do_not_overlap(web):
-    profile = Profile(mode="any", faults={"standby": 1}, interval=(1, 2), duration=(20, 30), max_active=8, share_during_failover=0)
+    profile = Profile(
+        mode="any", faults={"standby": 1}, interval=(1, 2), duration=(20, 30), max_active=8, share_during_failover=0
+    )
     for seed in range(10):
         standbys = sorted(
             (action.parameters["node"], action.at, action.lasts)
-            for action in ScheduleGenerator(web, profile.model_copy(update={"share_on_active_node": 0})).generate(seed, 90).actions
+            for action in ScheduleGenerator(web, profile.model_copy(update={"share_on_active_node": 0}))
+            .generate(seed, 90)
+            .actions
         )
         assert all(
             earlier[0] != later[0] or later[1] >= earlier[1] + earlier[2]

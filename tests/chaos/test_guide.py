@@ -7,7 +7,7 @@ from collections import Counter
 import pytest
 
 from benchmarks.chaos_guidance import Model
-from fenceline.chaos.generation.generator import Situation, ScheduleGenerator
+from fenceline.chaos.generation.generator import ScheduleGenerator, Situation
 from fenceline.chaos.generation.guide import Guide
 from fenceline.chaos.history import open_chaos_history
 from fenceline.chaos.outcome import Outcome
@@ -52,7 +52,9 @@ def test_guided_schedules_hit_more_transient_states(generator):
 
 
 def test_guided_schedules_do_not_wait_for_a_takeover_that_nothing_causes(web):
-    harmless = ScheduleGenerator(web, Profile(mode="any", faults={"config-change": 1, "dns-gone": 1}, share_during_failover=1))
+    harmless = ScheduleGenerator(
+        web, Profile(mode="any", faults={"config-change": 1, "dns-gone": 1}, share_during_failover=1)
+    )
     assert any(action.after for seed in range(20) for action in harmless.generate(seed, 60).actions)
     assert not any(action.after for seed in range(20) for action in Guide().schedule(harmless, seed, 60).actions)
 
@@ -107,8 +109,12 @@ def test_the_history_keeps_hits_and_the_corpus(tmp_path, generator):
         assert history.learn(base, outcome, "2026-01-01")
         assert not history.learn(base, outcome, "2026-01-01"), "one episode counts once"
     with open_chaos_history(path) as history:
-        assert history.situation_counts("web-iscsi") == {Situation("fencing", "stun", "serves", ("disk-full", "hang")): 1}
-        assert history.situation_counts("ledger-drbd") == {} and history.coverage_counts() == {("fencing", "stun", "serves"): 1}
+        assert history.situation_counts("web-iscsi") == {
+            Situation("fencing", "stun", "serves", ("disk-full", "hang")): 1
+        }
+        assert history.situation_counts("ledger-drbd") == {} and history.coverage_counts() == {
+            ("fencing", "stun", "serves"): 1
+        }
         assert history.corpus("web-iscsi") == [(base, 1)] and history.corpus("ledger-drbd") == []
 
 
@@ -133,7 +139,9 @@ def test_coverage_is_drawn_as_svg():
 
 
 def test_guided_actions_during_a_takeover_target_the_surviving_node(web):
-    generator = ScheduleGenerator(web, Profile(mode="any", faults={"power-off": 1, "dns-gone": 1}, share_during_failover=1))
+    generator = ScheduleGenerator(
+        web, Profile(mode="any", faults={"power-off": 1, "dns-gone": 1}, share_during_failover=1)
+    )
     targeted = [
         schedule.actions[1]
         for seed in range(60)

@@ -72,7 +72,9 @@ def test_a_campaign_keeps_its_results_and_says_that_it_was_interrupted(tmp_path)
     with python_in(
         tmp_path, "-c", FAKE_FENCELINE, tmp_path / "script.json", "chaos", "nightly", "plan.yaml", "-o", "night"
     ) as process:
-        eventually(lambda: (episode_log.exists() and episode_log.read_text().count("\n") == 3) or process.poll() is not None)
+        eventually(
+            lambda: (episode_log.exists() and episode_log.read_text().count("\n") == 3) or process.poll() is not None
+        )
         os.killpg(process.pid, signal.SIGTERM)
         output = process.communicate(timeout=WAIT_TIMEOUT_S)[0]
     assert process.returncode == 130 and "interrupted" in output and "2 PASS" in output, output

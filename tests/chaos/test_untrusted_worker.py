@@ -227,7 +227,10 @@ def test_malformed_answers_over_ssh_break_only_their_scenarios(tmp_path, uri):  
     (tmp_path / "there").write_text(f"#!/bin/sh\necho '{{}}'\n{script}")
     no_identity_check = "import fenceline.chaos.workers.identity\nfenceline.chaos.workers.identity.identity = dict\n"
     done = session(
-        tmp_path, *[PASSING_SCRIPT] * 4, options=("--fenceline-libvirt-uri", address), conftest=CONFTEST + no_identity_check
+        tmp_path,
+        *[PASSING_SCRIPT] * 4,
+        options=("--fenceline-libvirt-uri", address),
+        conftest=CONFTEST + no_identity_check,
     )
     assert "1 passed" in done.output and "3 errors" in done.output and "Traceback" not in done.output, done.output
     assert (tmp_path / "runs" / "old" / "run.json").read_text() == "mine"

@@ -28,7 +28,9 @@ def plan(tmp_path):
     driver = SimpleNamespace(boot_time=4.0, configure_guest=lambda seed: seed.setup.append("the driver's own"))
     topology = load_topology("web-iscsi")
     images = {node: SimpleNamespace(rootfs=tmp_path / node, boots_itself=False) for node in topology.nodes}
-    machine_plan = MachinePlan(topology, Secrets(bytes(32)), images, fabric, stack, driver, tmp_path, tmp_path / "consoles")
+    machine_plan = MachinePlan(
+        topology, Secrets(bytes(32)), images, fabric, stack, driver, tmp_path, tmp_path / "consoles"
+    )
     return SimpleNamespace(plan=machine_plan, seeded=seeded)
 
 

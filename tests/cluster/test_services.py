@@ -71,7 +71,9 @@ def test_without_a_client_the_cluster_is_queried(cluster, node, ok):
 
 def test_with_real_servers_the_vip_holder_serves(tmp_path):
     with make_cluster(load_topology("lvs-keepalived"), tmp_path) as cluster:
-        name, service = next((name, candidate) for name, candidate in cluster.topology.services.items() if candidate.real_servers)
+        name, service = next(
+            (name, candidate) for name, candidate in cluster.topology.services.items() if candidate.real_servers
+        )
         first, second = cluster.topology.cluster_nodes[:2]
         real_server = cluster.topology.nodes_with("real-server")[0]
         cluster.client.services = (name,)
@@ -108,7 +110,9 @@ def test_steps_and_roles_use_the_answering_node(cluster, tmp_path, monkeypatch):
     with answers(cluster, "rs-02"):
         context = make_context(cluster, tmp_path, "web")
         injected = []
-        monkeypatch.setattr(context.faults, "inject", lambda name, **parameters: injected.append((name, parameters["node"])))
+        monkeypatch.setattr(
+            context.faults, "inject", lambda name, **parameters: injected.append((name, parameters["node"]))
+        )
         step_for(context, 'the process of "web" is killed')()
         step_for(context, 'the process of "web" hangs')()
     assert injected == [("service-kill", "rs-02"), ("service-stop", "rs-02")]

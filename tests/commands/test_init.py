@@ -165,12 +165,16 @@ def test_the_commands_of_a_ci_file_are_valid(new_project, service):
     assert {" ".join(arguments) for arguments in fenceline_calls} >= {"image build", "doctor", "report"}
     for arguments in fenceline_calls:
         assert callable(make_parser().parse_args([re.sub(r"\$\w+", "77", argument) for argument in arguments]).run)
-    assert [arguments[:3] for arguments in fenceline_calls if arguments[0] == "chaos"] == [["chaos", "nightly", "nightly.yaml"]]
+    assert [arguments[:3] for arguments in fenceline_calls if arguments[0] == "chaos"] == [
+        ["chaos", "nightly", "nightly.yaml"]
+    ]
     runs = [arguments[1:] for arguments in calls if arguments[0] == "pytest"]
     assert len(runs) == 2 and all(
         {"--junitxml=junit.xml", "--alluredir=allure-results"} <= {*arguments} for arguments in runs
     )
-    (nightly,) = (arguments for arguments in runs if any(argument.startswith("--fenceline-repeat=") for argument in arguments))
+    (nightly,) = (
+        arguments for arguments in runs if any(argument.startswith("--fenceline-repeat=") for argument in arguments)
+    )
     assert any(argument.startswith("--fenceline-seed=$") for argument in nightly)
 
 

@@ -26,7 +26,9 @@ def plug_in(tmp_path, monkeypatch):
         for name, text in {"__init__": "", **modules}.items():
             (folder / f"{name}.py").write_text(text)
         loaded = Registry("fault")
-        monkeypatch.setattr(registry, "entry_points", lambda group: [EntryPoint(point, point, group) for point in points])
+        monkeypatch.setattr(
+            registry, "entry_points", lambda group: [EntryPoint(point, point, group) for point in points]
+        )
         module = type(sys)("coffee_registry")
         module.FOUND = loaded
         monkeypatch.setitem(sys.modules, "coffee_registry", module)

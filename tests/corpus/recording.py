@@ -49,11 +49,11 @@ def run_episodes(name: str, folder: Path) -> None:
     """
     generator = ScheduleGenerator(load_topology(name), load_profile("everything"), None, "everything")
     first_seed = 1000 * (TOPOLOGIES.index(name) + 1)
-    schedules = (
-        generator.generate(seed, _EPISODE_LENGTH_S, "virtual") for seed in range(first_seed, first_seed + 100)
-    )
+    schedules = (generator.generate(seed, _EPISODE_LENGTH_S, "virtual") for seed in range(first_seed, first_seed + 100))
     wanted = [schedule for schedule in schedules if schedule.actions][: _FEWER_EPISODES.get(name, _EPISODES)]
     folder.mkdir(parents=True, exist_ok=True)
-    with episode_runner(folder, current_project(), "virtual", None, None, lambda _: None, reuse_simulations=True) as runner:
+    with episode_runner(
+        folder, current_project(), "virtual", None, None, lambda _: None, reuse_simulations=True
+    ) as runner:
         for schedule in wanted:
             print(f"{name}, seed {schedule.seed}: {runner.run(schedule, 'corpus').verdict}", flush=True)

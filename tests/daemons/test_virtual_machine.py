@@ -162,7 +162,9 @@ def test_only_machine_services_get_the_libvirt_files():
 
 
 def test_each_machine_has_its_own_identity():
-    first, second = (ET.fromstring(machine.domain_xml(name, TOPOLOGY.services[name])) for name in ("guest-1", "guest-2"))
+    first, second = (
+        ET.fromstring(machine.domain_xml(name, TOPOLOGY.services[name])) for name in ("guest-1", "guest-2")
+    )
     for path in ("uuid", "name", "devices/interface/mac", "devices/disk/source"):
         assert ET.tostring(first.find(path)) != ET.tostring(second.find(path))
     assert first.find("devices/interface/mac").get("address") == "52:54:01:a8:57:c9"

@@ -448,7 +448,12 @@ def test_claim_is_shared_only_if_both_faults_share_it():
         def claims(self, topology):
             return {Claim("it", shared=self.shared)}
 
-    for first_shares, second_shares, refused in ((True, True, False), (True, False, True), (False, True, True), (False, False, True)):
+    for first_shares, second_shares, refused in (
+        (True, True, False),
+        (True, False, True),
+        (False, True, True),
+        (False, False, True),
+    ):
         claims = ClaimTracker(topology, [active_of(Mine(second_shares))], list, HOST_CLOCK)
         assert (claims.conflict(Mine(first_shares)) is not None) is refused
 

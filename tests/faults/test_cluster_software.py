@@ -110,7 +110,11 @@ def test_exit_is_awaited_on_the_node_and_then_checked(systemd_cluster, status):
     answers = iter([0, 0, status, 1])
     systemd_cluster.sessions[OTHER].answer = lambda command: next(answers)
     systemd_cluster.faults.inject(make_fault("software-stop", nodes=(OTHER,)))
-    assert [line.partition(" -x ")[0] for line in _commands(systemd_cluster, OTHER)[1:]] == ["pgrep", "timeout 2 pidwait", "pgrep"]
+    assert [line.partition(" -x ")[0] for line in _commands(systemd_cluster, OTHER)[1:]] == [
+        "pgrep",
+        "timeout 2 pidwait",
+        "pgrep",
+    ]
 
 
 def test_software_that_keeps_running_is_an_error(systemd_cluster):
@@ -129,7 +133,10 @@ def test_unreachable_node_leaves_the_stop_unknown(systemd_cluster):
     systemd_cluster.sessions[OTHER].answer = fail
     with pytest.raises(FaultError, match="for the cluster software of rs-02 to stop"):
         systemd_cluster.faults.inject(make_fault("software-stop", nodes=(OTHER,)))
-    assert systemd_cluster.log.events()[-1].kind == "fault.unconfirmed" and "undone" not in systemd_cluster.log.events()[-1].data
+    assert (
+        systemd_cluster.log.events()[-1].kind == "fault.unconfirmed"
+        and "undone" not in systemd_cluster.log.events()[-1].data
+    )
 
 
 def test_node_fenced_during_the_stop_counts_as_stopped(systemd_cluster):

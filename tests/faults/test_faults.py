@@ -198,7 +198,9 @@ def test_cables_are_cut_in_order_and_restored_in_reverse(cluster):
                 super().up()
                 order.append(f"{self.machine.name} up")
 
-        cluster.machines[name].link = lambda network, name=name, link_class=RecordingLink: link_class(cluster.machines[name], network)
+        cluster.machines[name].link = lambda network, name=name, link_class=RecordingLink: link_class(
+            cluster.machines[name], network
+        )
     active = cluster.faults.inject(
         make_fault("cut-one-by-one", nodes="rs-01,rs-02", networks="heartbeat", interval=0.1)
     )

@@ -120,7 +120,10 @@ def test_kernel_accepts_the_rules(cluster, monkeypatch, name, parameters, expect
     monkeypatch.setattr(cluster.sessions[NODE], "run", lambda command, within, text: rules.append(text))
     make_fault(name, node=NODE, **parameters).inject(cluster)
     done = subprocess.run(
-        ["unshare", "-n", "python3", "-c", _PROBE_SCRIPT, rules[0]], capture_output=True, text=True, timeout=WAIT_TIMEOUT_S
+        ["unshare", "-n", "python3", "-c", _PROBE_SCRIPT, rules[0]],
+        capture_output=True,
+        text=True,
+        timeout=WAIT_TIMEOUT_S,
     )
     assert done.returncode == 0, done.stderr
     received, counted = done.stdout.split("\n", 1)

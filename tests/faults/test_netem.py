@@ -12,7 +12,9 @@ from tests.fakes import make_cluster
 LOST = "200 packets transmitted, 190 received, 5% packet loss, time 995ms\nrtt min/avg/max/mdev = 1/2/3/1 ms\n"
 
 
-@pytest.mark.parametrize(("at_port", "sender", "destination"), [(False, "rs-01", "10.71.1.12"), (True, "rs-02", "10.71.1.11")])
+@pytest.mark.parametrize(
+    ("at_port", "sender", "destination"), [(False, "rs-01", "10.71.1.12"), (True, "rs-02", "10.71.1.11")]
+)
 def test_ping_request_passes_through_netem(tmp_path, at_port, sender, destination):
     with make_cluster(load_topology("web-iscsi"), tmp_path) as cluster:
         cluster.fabric.queues = lambda node, network: frozenset({"netem"} if at_port else ())

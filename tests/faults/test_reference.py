@@ -16,7 +16,9 @@ BUILT_IN = {name: cls for name, cls in FAULTS.items() if cls.__module__.startswi
 
 def test_the_page_is_up_to_date():
     written = Path(__file__).parents[2] / "docs" / "reference" / "faults.md"
-    assert written.read_text() == page(BUILT_IN.values()), "python -m fenceline.reference.faults > docs/reference/faults.md"
+    assert written.read_text() == page(BUILT_IN.values()), (
+        "python -m fenceline.reference.faults > docs/reference/faults.md"
+    )
 
 
 @pytest.mark.parametrize("name", sorted(BUILT_IN))

@@ -333,5 +333,9 @@ def test_impact_of_node_maintenance(web):
     def impact_of(**parameters):
         return make_fault("node-maintenance", node=NODE, **parameters).impact(web)
 
-    assert impact_of() == impact_of(services="web") == Impact(unfit=frozenset({NODE}), unmanaged_on=frozenset({("web", NODE)}))
+    assert (
+        impact_of()
+        == impact_of(services="web")
+        == Impact(unfit=frozenset({NODE}), unmanaged_on=frozenset({("web", NODE)}))
+    )
     assert impact_of(services=()) == Impact(unfit=frozenset({NODE}))

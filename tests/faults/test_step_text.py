@@ -108,7 +108,9 @@ def context(monkeypatch):
 
 def run_step(context: RecordingContext, text: str, kind: str = "when") -> list[Any]:
     """Run the step with the given text, and return what it did."""
-    definitions = [(parsers.re(pattern), function) for step_kind, pattern, function in fault_steps() if step_kind == kind]
+    definitions = [
+        (parsers.re(pattern), function) for step_kind, pattern, function in fault_steps() if step_kind == kind
+    ]
     ((parser, function),) = [entry for entry in definitions if entry[0].is_matching(text)]
     context.done.clear()
     function(context, **(parser.parse_arguments(text) or {}))
@@ -139,7 +141,9 @@ def test_computed_values_use_the_context_and_arguments(context):
 
 
 def test_shared_heal_step_heals_whichever_fault_is_active(context):
-    assert run_step(context, "the standby is dry again") == [[("coffee", {"node": "rs-02"}), ("soup", {"node": "rs-02"})]]
+    assert run_step(context, "the standby is dry again") == [
+        [("coffee", {"node": "rs-02"}), ("soup", {"node": "rs-02"})]
+    ]
 
 
 def test_derived_fault_does_not_inherit_steps(context):
@@ -148,7 +152,9 @@ def test_derived_fault_does_not_inherit_steps(context):
 
 def test_requirements_follow_from_the_step_text(context):
     needed = {
-        function.display: function.needs_of for step_kind, _, function in fault_steps() if function.faults == ("coffee",)
+        function.display: function.needs_of
+        for step_kind, _, function in fault_steps()
+        if function.faults == ("coffee",)
     }
     known = needed['KIND coffee makes "DAEMON" of NODE wet in the NETWORK']
     assert known({"kind": "black", "daemon": "sbd", "node": "the standby", "network": "heartbeat network"}) == {

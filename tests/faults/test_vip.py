@@ -58,7 +58,9 @@ class Announcer:
         body = b"\x00\x01\x08\x00\x06\x04\x00\x02" + self.guest.mac + self.vip + b"\xff" * 6 + self.vip + bytes(18)
         for _ in range(3):
             os.write(self.guest._fd, b"\xff" * 6 + self.guest.mac + b"\x08\x06" + body)
-        arp_request = b"\x00\x01\x08\x00\x06\x04\x00\x01" + self.guest.mac + self.vip + bytes(6) + self.vip[:3] + b"\xfe"
+        arp_request = (
+            b"\x00\x01\x08\x00\x06\x04\x00\x01" + self.guest.mac + self.vip + bytes(6) + self.vip[:3] + b"\xfe"
+        )
         os.write(self.guest._fd, b"\xff" * 6 + self.guest.mac + b"\x08\x06" + arp_request + bytes(18))
 
 

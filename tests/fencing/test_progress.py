@@ -60,4 +60,6 @@ def test_a_manual_power_on_waits_for_the_device(cluster):
     cluster.clock.soon(4, device)
     cluster.power_on(NODE)
     assert machine.power() is Power.ON and cluster.clock.now_ns() - started_at >= 4 * SECOND
-    assert [event.kind for event in log.events() if event.t_ns >= started_at and event.kind == "power.on"] == ["power.on"]
+    assert [event.kind for event in log.events() if event.t_ns >= started_at and event.kind == "power.on"] == [
+        "power.on"
+    ]

@@ -120,7 +120,9 @@ def test_an_ordinary_user_is_reexecuted_with_the_same_arguments(monkeypatch):
         [sys.executable, "-m", "pytest", "features/"], environment={"PATH": "/bin", "A": "b"}
     )
     command, environment = became[0]
-    assert command[0] == "unshare" and "--net" in command and command[-4:] == [sys.executable, "-m", "pytest", "features/"]
+    assert (
+        command[0] == "unshare" and "--net" in command and command[-4:] == [sys.executable, "-m", "pytest", "features/"]
+    )
     assert environment["A"] == "b" and environment[rootless.INSIDE_VARIABLE] == "1"
 
 

@@ -67,7 +67,10 @@ def failures(files: Sequence[Path], times: int, seed: int | None = None) -> Iter
         name = rng.choice(list(texts))
         text = corrupt(rng, texts[name]) if rng.random() < 0.7 else corrupt(rng, corrupt(rng, texts[name]))
         try:
-            draft = import_sources([Source(file_name, text if file_name == name else original) for file_name, original in texts.items()], "x")
+            draft = import_sources(
+                [Source(file_name, text if file_name == name else original) for file_name, original in texts.items()],
+                "x",
+            )
             validate_topology(draft.raw, "corrupted")
         except FencelineError as error:
             if not error.message:
@@ -82,7 +85,9 @@ def main(
     """Fuzz all examples in turn, as often as requested. Return 1 if anything failed."""
     times, seed = int(arguments[0]), int(arguments[1]) if len(arguments) > 1 else 0
     per_example = -(-times // len(examples))
-    reports = [failure for index, files in enumerate(examples) for failure in failures(files, per_example, seed * 1000 + index)]
+    reports = [
+        failure for index, files in enumerate(examples) for failure in failures(files, per_example, seed * 1000 + index)
+    ]
     print("\n".join(reports))
     print(f"{per_example * len(examples)} {what}, {len(reports)} with a traceback")
     return bool(reports)

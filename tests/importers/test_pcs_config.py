@@ -154,7 +154,9 @@ def test_defect_is_reported_at_its_line(text):
     text = text.replace("(id:location-g-b)", "(id:cli-prefer-g)").replace("(id: location-g-b)", "(id: cli-prefer-g)")
     diagnostics = run_rules(read_source_config(classify_sources([source("config.txt", text)])), 60.0)
     line = next(number for number, item in enumerate(text.splitlines(), 1) if "cli-prefer" in item)
-    assert [item.location for item in diagnostics if item.rule == "leftover-location-constraint"] == [f"config.txt:{line}"]
+    assert [item.location for item in diagnostics if item.rule == "leftover-location-constraint"] == [
+        f"config.txt:{line}"
+    ]
     assert any("no device fences b" in item.message for item in diagnostics)
 
 

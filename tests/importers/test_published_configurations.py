@@ -285,7 +285,13 @@ PING = (
 def test_connectivity_rules(rule, expected_rule):
     topology, draft = imported(source("crm", f"{PING}location l x rule {rule}\n"))
     ping = topology.stack.ping
-    assert (ping.hosts, ping.rule, ping.services, ping.monitor, ping.dampen) == (("client",), expected_rule, ("x",), 10, 5)
+    assert (ping.hosts, ping.rule, ping.services, ping.monitor, ping.dampen) == (
+        ("client",),
+        expected_rule,
+        ("x",),
+        10,
+        5,
+    )
     assert not any("rsc_location" in note for note in draft.notes), draft.notes
 
 

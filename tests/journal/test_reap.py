@@ -92,7 +92,9 @@ def test_a_live_run_is_left_alone(folder, tmp_path, child):
     journal.close(remove=False)
     (result,) = reap(folder)
     assert not result.alive and len(result.undone) == 2
-    assert not own_folder.exists() and child.wait(WAIT_TIMEOUT_S) == -signal.SIGKILL and not (folder / "a.jsonl").exists()
+    assert (
+        not own_folder.exists() and child.wait(WAIT_TIMEOUT_S) == -signal.SIGKILL and not (folder / "a.jsonl").exists()
+    )
 
 
 def test_a_fully_undone_journal_is_removed(folder):

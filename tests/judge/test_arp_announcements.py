@@ -47,8 +47,16 @@ def base() -> Log:
             ),
             FAIL,
         ),
-        ("too late, on a machine that is slower", lambda log: log.fault(3, "cpu-slow", B, impact=SLOW).arp_sent(14, B), PASS),
-        ("too late, and the other one is slower", lambda log: log.fault(3, "cpu-slow", A, impact=SLOW).arp_sent(14, B), FAIL),
+        (
+            "too late, on a machine that is slower",
+            lambda log: log.fault(3, "cpu-slow", B, impact=SLOW).arp_sent(14, B),
+            PASS,
+        ),
+        (
+            "too late, and the other one is slower",
+            lambda log: log.fault(3, "cpu-slow", A, impact=SLOW).arp_sent(14, B),
+            FAIL,
+        ),
         ("never, on a machine that is slower", lambda log: log.fault(3, "cpu-slow", B, impact=SLOW), FAIL),
         ("the observer was stalled", lambda log: log.add(11.5, "client", None, "observer.stall", seconds=0.9), UNKNOWN),
         (

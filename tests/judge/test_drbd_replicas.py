@@ -81,7 +81,12 @@ def disk(run_log: Log, t: float, state: str, replication: str = "Off") -> Log:
             lambda run_log: disk(disk(run_log, 5, "Inconsistent"), 9, "UpToDate"),
             "FAIL",
         ),
-        ("outdated, and forced to UpToDate", 1, lambda run_log: disk(disk(run_log, 5, "Outdated"), 9, "UpToDate"), "FAIL"),
+        (
+            "outdated, and forced to UpToDate",
+            1,
+            lambda run_log: disk(disk(run_log, 5, "Outdated"), 9, "UpToDate"),
+            "FAIL",
+        ),
         (
             "synchronized from the peer",
             1,
@@ -122,7 +127,10 @@ def test_forcing_a_stale_replica_to_up_to_date_is_a_split_brain(case, ready, bui
 
 def test_consecutive_primaries_pass():
     run_log = role(
-        role(role(role(log(), 0.1, FIRST, "Primary"), 0.1, SECOND, "Secondary"), 5, FIRST, "Secondary"), 6, SECOND, "Primary"
+        role(role(role(log(), 0.1, FIRST, "Primary"), 0.1, SECOND, "Secondary"), 5, FIRST, "Secondary"),
+        6,
+        SECOND,
+        "Primary",
     )
     result = run_log.end(9).check("single writer")
     assert result.verdict is Verdict.PASS and "r0: node1, node2" in result.reason
@@ -146,7 +154,9 @@ def test_a_paused_primary_is_still_primary():
 
 
 def test_an_overlap_within_the_error_bounds_is_unknown():
-    run_log = role(role(role(log(), 0.1, FIRST, "Primary"), 5, SECOND, "Primary", late=2), 5.05, FIRST, "Secondary", late=2)
+    run_log = role(
+        role(role(log(), 0.1, FIRST, "Primary"), 5, SECOND, "Primary", late=2), 5.05, FIRST, "Secondary", late=2
+    )
     assert run_log.end(9).check("single writer").verdict is Verdict.UNKNOWN
 
 

@@ -84,7 +84,12 @@ def base(ready: bool = True, load: bool = True, ticks: bool = True) -> Log:
             PASS,
             "",
         ),
-        ("the observer reports its own stall", base().add(9, "client", None, "observer.stall", seconds=2.6), BROKEN, "2.6 s"),
+        (
+            "the observer reports its own stall",
+            base().add(9, "client", None, "observer.stall", seconds=2.6),
+            BROKEN,
+            "2.6 s",
+        ),
         ("a short stall", base().add(9, "client", None, "observer.stall", seconds=1.7), PASS, ""),
         (
             "stalled before it was ready",
@@ -153,7 +158,12 @@ def base(ready: bool = True, load: bool = True, ticks: bool = True) -> Log:
             "and no fault explains that",
         ),
         ("the expected invariant does not exist", base().expect_break("two mounts"), INVALID, "'two mounts'"),
-        ("an outage is expected of an unknown service", base().add(1, "scenario", None, "expect", outage="db"), INVALID, "'db'"),
+        (
+            "an outage is expected of an unknown service",
+            base().add(1, "scenario", None, "expect", outage="db"),
+            INVALID,
+            "'db'",
+        ),
     ],
 )
 def test_log_must_support_a_verdict(case, log, verdict, fragment):

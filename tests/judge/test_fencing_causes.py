@@ -261,7 +261,9 @@ def fence_loop() -> Log:
         (
             "of three, one hears both others: one of those",
             lambda: fence_and_rejoin(
-                base(3).fault(10, "partition-bridge", impact=lost_links(A, to=(C,))).partitioned(12, (A, B), (C,)), 13, C
+                base(3).fault(10, "partition-bridge", impact=lost_links(A, to=(C,))).partitioned(12, (A, B), (C,)),
+                13,
+                C,
             ),
             PASS,
         ),
@@ -306,7 +308,11 @@ def fence_loop() -> Log:
             lambda: base().fault(10, "config-change", impact=HARMLESS).bmc(20, B, ok=False),
             FAIL,
         ),
-        ("fencing of the lost node was requested, and failed", lambda: base().fault(10, "hang", A, impact=LOST).bmc(20, A, ok=False), PASS),
+        (
+            "fencing of the lost node was requested, and failed",
+            lambda: base().fault(10, "hang", A, impact=LOST).bmc(20, A, ok=False),
+            PASS,
+        ),
         (
             "reset by the fault itself",
             lambda: base().fault(10, "reset", B, impact=Impact(lost=frozenset({B}))).off(10, B, "reset"),
@@ -324,7 +330,9 @@ def test_fenced_only_for_cause(case, build, verdict):
 def test_a_node_with_a_frozen_file_system_may_be_fenced(fenced, verdict):
     """rs-02 lost power and could not be fenced for a long time. Its checks failed, and it fences rs-01 when it
     returns."""
-    log = lost().fault(10.6, "power-off", B, impact=Impact(lost=frozenset({B}))).bmc(fenced, B).power(fenced + 1, B, "on")
+    log = (
+        lost().fault(10.6, "power-off", B, impact=Impact(lost=frozenset({B}))).bmc(fenced, B).power(fenced + 1, B, "on")
+    )
     log.quorum(fenced + 4, B, True, A, B).quorum(fenced + 4, A, True, A, B)
     result = end_and_check(fence_and_rejoin(log, fenced + 12, A), CAUSE)
     assert result.verdict is verdict, result.reason
@@ -335,7 +343,9 @@ def test_the_reason_names_the_node_fenced_without_a_cause():
     for fragment in (B, "was fenced at 24.000 s", "config-change does not justify"):
         assert fragment in result.reason
     assert [event["kind"] for event in result.evidence] == ["bmc.request", "power.off"]
-    after = end_and_check(fence_and_rejoin(base().fault(10, "config-change", healed=12, impact=HARMLESS), 100, B), CAUSE)
+    after = end_and_check(
+        fence_and_rejoin(base().fault(10, "config-change", healed=12, impact=HARMLESS), 100, B), CAUSE
+    )
     assert "with no fault active" in after.reason
 
 
@@ -353,7 +363,9 @@ def test_the_reason_names_the_node_fenced_without_a_cause():
         (
             "twice, for two faults",
             lambda: fence_and_rejoin(
-                fence_and_rejoin(base().fault(10, "hang", A, impact=LOST), 13, A).fault(35, "hang", A, id=2, impact=LOST),
+                fence_and_rejoin(base().fault(10, "hang", A, impact=LOST), 13, A).fault(
+                    35, "hang", A, id=2, impact=LOST
+                ),
                 40,
                 A,
             ),
@@ -551,7 +563,9 @@ def test_a_node_without_quorum_resets_itself_with_diskless_sbd(sbd, device, verd
     """The quorum device was down, and the other node was shut down for an update."""
     two = topology(policy="qdevice", algorithm="ffsplit").model_copy(update={"fencing": Fencing(method="sbd", sbd=sbd)})
     log = Log(two).baseline().ready(1).fault(10, "quorum-device-stop", impact=Impact(quorum_device=device))
-    log.fault(20, "shutdown", B, id=2, impact=Impact(left=frozenset({B}))).off(25, B, "shutdown").quorum(25, A, False, A)
+    log.fault(20, "shutdown", B, id=2, impact=Impact(left=frozenset({B}))).off(25, B, "shutdown").quorum(
+        25, A, False, A
+    )
     assert end_and_check(log.off(35, A, "watchdog"), CAUSE).verdict is verdict
 
 
@@ -561,7 +575,9 @@ def test_a_reset_at_every_boot_without_quorum_is_a_loop(regained, verdict):
         update={"fencing": Fencing(method="sbd", sbd=Sbd(watchdog_timeout=8))}
     )
     log = Log(two).baseline().ready(1).fault(10, "quorum-device-stop", impact=Impact(quorum_device=True))
-    log.fault(20, "shutdown", B, id=2, impact=Impact(left=frozenset({B}))).off(25, B, "shutdown").quorum(25, A, False, A)
+    log.fault(20, "shutdown", B, id=2, impact=Impact(left=frozenset({B}))).off(25, B, "shutdown").quorum(
+        25, A, False, A
+    )
     log.off(35, A, "watchdog").power(36, A, "on").agent(50, A).quorum(51, A, regained, A).quorum(60, A, False, A)
     assert end_and_check(log.off(70, A, "watchdog"), ONCE).verdict is verdict
 
@@ -623,7 +639,9 @@ def test_a_node_that_rejoined_after_a_power_loss_is_not_fenced_for_it(case, buil
 def test_a_lone_unclean_node_may_be_fenced_when_a_peer_returns(case, unclean, back, fenced, verdict):
     """Found by chaos: a stop failed on the only running node, and its peer took 40 s to boot."""
     log = (
-        base().fault(2, "power-off", B, id=2, impact=Impact(lost=frozenset({B})), healed=back - 5).off(2, B, "power_off")
+        base()
+        .fault(2, "power-off", B, id=2, impact=Impact(lost=frozenset({B})), healed=back - 5)
+        .off(2, B, "power_off")
     )
     log.power(back - 5, B, "on").agent(back - 4, B).quorum(back, B, True, A, B)
     log.fault(10, "process-exhaustion", A, impact=VICTIM, healed=14)
@@ -665,6 +683,8 @@ def test_a_node_that_leaves_in_maintenance_with_a_cluster_file_system_may_be_fen
 )
 def test_a_node_still_down_when_maintenance_ends_may_be_fenced(since, until, back, fenced, verdict):
     """From a real run: "node2 will be fenced: fence-node1 is thought to be active there"."""
-    log = Log().baseline().ready(1).fault(since, "maintenance", healed=until, impact=Impact(unmanaged=frozenset({"web"})))
+    log = (
+        Log().baseline().ready(1).fault(since, "maintenance", healed=until, impact=Impact(unmanaged=frozenset({"web"})))
+    )
     log.fault(10, "software-stop", B, id=2, healed=back, impact=Impact(left=frozenset({B})))
     assert fence_and_rejoin(log, fenced, B).end(60).check(CAUSE).verdict is verdict

@@ -19,7 +19,9 @@ def waited(log: Log, begin: float, end: float, *waits_s: float, period_s: float 
     """Add one sample a second from ``begin`` to ``end``, with the time that each machine waited."""
     at = begin + period_s
     while at <= end + 1e-6:
-        log.add(at, "host", None, "host.waited", over=period_s, seconds=dict(zip((A, B, "san-01"), waits_s, strict=False)))
+        log.add(
+            at, "host", None, "host.waited", over=period_s, seconds=dict(zip((A, B, "san-01"), waits_s, strict=False))
+        )
         at += period_s
     return log
 

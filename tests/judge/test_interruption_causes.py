@@ -55,7 +55,11 @@ def split() -> Log:
     log = (
         base()
         .fault(
-            10, "network-cut", A, healed=18, impact=Impact(unheard=frozenset({("heartbeat", A, B), ("heartbeat", B, A)}))
+            10,
+            "network-cut",
+            A,
+            healed=18,
+            impact=Impact(unheard=frozenset({("heartbeat", A, B), ("heartbeat", B, A)})),
         )
         .quorum(11, B, True, B)
         .off(12, A)
@@ -71,7 +75,11 @@ def partition_merged() -> Log:
     log = (
         base()
         .fault(
-            10, "network-cut", A, healed=30, impact=Impact(unheard=frozenset({("heartbeat", A, B), ("heartbeat", B, A)}))
+            10,
+            "network-cut",
+            A,
+            healed=30,
+            impact=Impact(unheard=frozenset({("heartbeat", A, B), ("heartbeat", B, A)})),
         )
         .mount(13, B)
         .vip(13, B)
@@ -92,7 +100,9 @@ def flapping(times: int, log: Log | None = None) -> Log:
 
 def ping_node_down(healed: float) -> Log:
     """No node may run the service while a ping node is down, which is detected after 6 s."""
-    return base().fault(10, "ping-lost", healed=healed, impact=Impact(stopped=frozenset({"web"})), ending={"borne_s": 6})
+    return base().fault(
+        10, "ping-lost", healed=healed, impact=Impact(stopped=frozenset({"web"})), ending={"borne_s": 6}
+    )
 
 
 def moved_by_leftover_constraint() -> Log:
@@ -169,7 +179,11 @@ def end_and_check(log: Log, end: float = 120):
             lambda: moved(base().fault(10, "hang", A, healed=12, impact=LOST_A), 60, A, B),
             FAIL,
         ),
-        ("restarted in place", lambda: restarted_in_place(base().fault(10, "service-kill", A, impact=WEB), 11, A), PASS),
+        (
+            "restarted in place",
+            lambda: restarted_in_place(base().fault(10, "service-kill", A, impact=WEB), 11, A),
+            PASS,
+        ),
         (
             "a monitor that began during a fault fails after it",
             lambda: restarted_in_place(base().fault(10, "session-reset", A, impact=WEB, ending={"once": True}), 33, A),
@@ -203,7 +217,10 @@ def end_and_check(log: Log, end: float = 120):
         (
             "its node was paused briefly, and no member missed it",
             lambda: moved(
-                base().fault(10, "hang", A, healed=10.6, impact=LOST_A).power(10, A, "paused").power(10.6, A, "resumed"),
+                base()
+                .fault(10, "hang", A, healed=10.6, impact=LOST_A)
+                .power(10, A, "paused")
+                .power(10.6, A, "resumed"),
                 19,
                 A,
                 B,
@@ -217,7 +234,9 @@ def end_and_check(log: Log, end: float = 120):
         ),
         (
             "restarted in place twice",
-            lambda: restarted_in_place(restarted_in_place(base().fault(10, "service-kill", A, impact=WEB), 11, A), 30, A),
+            lambda: restarted_in_place(
+                restarted_in_place(base().fault(10, "service-kill", A, impact=WEB), 11, A), 30, A
+            ),
             FAIL,
         ),
         (
@@ -347,7 +366,11 @@ def end_and_check(log: Log, end: float = 120):
             lambda: flapping(
                 2,
                 base().fault(
-                    5, "target-stop", SAN, healed=11, impact=Impact(stopped=frozenset({"web"}), victims=frozenset({A, B}))
+                    5,
+                    "target-stop",
+                    SAN,
+                    healed=11,
+                    impact=Impact(stopped=frozenset({"web"}), victims=frozenset({A, B})),
                 ),
             ),
             FAIL,
@@ -360,7 +383,11 @@ def end_and_check(log: Log, end: float = 120):
             PASS,
         ),
         ("its node lost quorum on a lossy network", lambda: alone(LOSSY, A), PASS),
-        ("Corosync was killed on the only other remaining node", lambda: alone(Impact(victims=frozenset({B})), A), PASS),
+        (
+            "Corosync was killed on the only other remaining node",
+            lambda: alone(Impact(victims=frozenset({B})), A),
+            PASS,
+        ),
         ("its node misses a member without a cause", lambda: alone(HARMLESS, A), FAIL),
         ("its node has no quorum, although it sees enough members", lambda: alone(LOSSY, A, B), FAIL),
         ("its node has no quorum, and the policy is freeze", lambda: alone(LOSSY, A, without_quorum="freeze"), FAIL),
@@ -378,7 +405,9 @@ def end_and_check(log: Log, end: float = 120):
             "a split in which either node may be fenced",
             lambda: restarted_in_place(
                 base()
-                .fault(10, "network-cut", B, impact=Impact(unheard=frozenset({("heartbeat", A, B), ("heartbeat", B, A)})))
+                .fault(
+                    10, "network-cut", B, impact=Impact(unheard=frozenset({("heartbeat", A, B), ("heartbeat", B, A)}))
+                )
                 .partitioned(11, (A,), (B,)),
                 12,
                 A,
@@ -391,7 +420,9 @@ def end_and_check(log: Log, end: float = 120):
             "a split for which the other one was fenced before",
             lambda: restarted_in_place(
                 base()
-                .fault(10, "network-cut", B, impact=Impact(unheard=frozenset({("heartbeat", A, B), ("heartbeat", B, A)})))
+                .fault(
+                    10, "network-cut", B, impact=Impact(unheard=frozenset({("heartbeat", A, B), ("heartbeat", B, A)}))
+                )
                 .partitioned(11, (A,), (B,))
                 .off(13, B),
                 20,
@@ -503,7 +534,9 @@ def test_a_service_fails_back_once_if_its_domain_says_so(domain, verdict):
     if verdict is PASS:
         repeated = moved(
             moved(
-                moved(failed_over(with_service_settings(domain=domain)), 22, B, A).fault(40, "move", B, id=3, impact=WEB),
+                moved(failed_over(with_service_settings(domain=domain)), 22, B, A).fault(
+                    40, "move", B, id=3, impact=WEB
+                ),
                 41,
                 A,
                 B,
@@ -869,11 +902,15 @@ def test_making_room_for_the_services_of_a_lost_node_is_a_cause(placement, verdi
     ("requested_at", "done_at", "mode", "verdict"),
     [(12, 25, "gentle", PASS), (22, 25, "gentle", FAIL), (12, 15, "gentle", FAIL), (12, 25, "slow", FAIL)],
 )
-def test_a_node_shut_down_by_its_fence_device_may_stop_its_service_after_fencing_its_peer(requested_at, done_at, mode, verdict):
+def test_a_node_shut_down_by_its_fence_device_may_stop_its_service_after_fencing_its_peer(
+    requested_at, done_at, mode, verdict
+):
     """From a real run: both nodes fenced, and the one that was shut down stopped its service 2 s after the other was
     off.
     """
-    log = base().fault(10, "network-cut", B, impact=Impact(unheard=frozenset({("heartbeat", A, B), ("heartbeat", B, A)})))
+    log = base().fault(
+        10, "network-cut", B, impact=Impact(unheard=frozenset({("heartbeat", A, B), ("heartbeat", B, A)}))
+    )
     log.partitioned(11, (A,), (B,)).off(13, B).add(requested_at, "bmc", A, "bmc.request", action="off")
     log.add(done_at, "bmc", A, "bmc.done", action="off", ok=True, mode=mode)
     assert end_and_check(restarted_in_place(log, 20, A)).verdict is verdict

@@ -91,7 +91,11 @@ def test_an_unfenceable_node_blocks_the_failover():
             lambda log: log.fault(5, "packet-drop", network="heartbeat", percent=50),
             "",
         ),
-        ("the declared impact counts, not the targets", lambda log: log.fault(5, "meteorite", A, impact=Impact(lost=frozenset({B}))), B),
+        (
+            "the declared impact counts, not the targets",
+            lambda log: log.fault(5, "meteorite", A, impact=Impact(lost=frozenset({B}))),
+            B,
+        ),
         ("an empty declared impact loses no node", lambda log: log.fault(5, "meteorite", A, impact=Impact()), ""),
         ("an unknown fault in an old log loses its targets", lambda log: log.fault(5, "meteorite", B), B),
         ("an unknown fault without targets loses no node", lambda log: log.fault(5, "meteorite"), ""),
@@ -344,11 +348,23 @@ def watched() -> Log:
     [
         ("the cluster's intention is not observed", starved(), PASS),
         ("the cluster did not want to fence it", watched(), FAIL),
-        ("the cluster wanted to fence it", watched().add(9, "guest", B, "unclean", target=A, why="web stop failed there"), PASS),
-        ("the cluster wanted to fence it before the fault", watched().add(4.5, "guest", B, "unclean", target=A, why="web stop failed there"), PASS),
+        (
+            "the cluster wanted to fence it",
+            watched().add(9, "guest", B, "unclean", target=A, why="web stop failed there"),
+            PASS,
+        ),
+        (
+            "the cluster wanted to fence it before the fault",
+            watched().add(4.5, "guest", B, "unclean", target=A, why="web stop failed there"),
+            PASS,
+        ),
         ("its device got a fence request", watched().bmc(9, A, ok=False), PASS),
         ("its device got only a status query", watched().bmc(9, A, "status", ok=False), FAIL),
-        ("the cluster wanted to fence another node", watched().add(9, "guest", A, "unclean", target=B, why="peer is no longer part of it"), FAIL),
+        (
+            "the cluster wanted to fence another node",
+            watched().add(9, "guest", A, "unclean", target=B, why="peer is no longer part of it"),
+            FAIL,
+        ),
         (
             "it was fenced before",
             watched()
@@ -488,7 +504,9 @@ def test_a_node_held_back_by_sbd_delay_start_is_not_eligible(stopped, verdict):
     """From a real run: Corosync had quorum 14 s before Pacemaker started, and the other node was stopped in between."""
     log = Log(topology().model_copy(update={"fencing": load_topology("web-iscsi-sbd").fencing})).baseline().ready(0.5)
     log.fault(2, "reset", B, healed=8, impact=Impact(lost=frozenset({B}))).off(2, B, "reset").power(6, B, "on")
-    log.agent(7, B).quorum(9, B, True, A, B).fault(stopped, "software-stop", A, id=2, impact=Impact(left=frozenset({A})))
+    log.agent(7, B).quorum(9, B, True, A, B).fault(
+        stopped, "software-stop", A, id=2, impact=Impact(left=frozenset({A}))
+    )
     log.listen(stopped, A, False).mount(stopped + 33, B).vip(stopped + 33, B).listen(stopped + 33, B)
     result = outage(log, stopped + 33, begin=stopped).check("liveness at the end")
     assert result.verdict is verdict, result.reason
@@ -532,7 +550,9 @@ def test_an_unobserved_end_is_unknown():
     assert result.verdict is UNKNOWN and "4.0 s earlier" in result.reason
 
 
-@pytest.mark.parametrize(("end", "verdict", "fragment"), [(30, FAIL, "acknowledged no record"), (12, PASS, "no outage")])
+@pytest.mark.parametrize(
+    ("end", "verdict", "fragment"), [(30, FAIL, "acknowledged no record"), (12, PASS, "no outage")]
+)
 def test_a_service_that_acknowledges_no_writes_is_down(end, verdict, fragment):
     """The disk of the service is full or read-only."""
     log = base().fault(10, "disk-full", A, impact=Impact(victims=frozenset({A}))).good(0, 60, A, interval_s=0.1)
@@ -556,10 +576,15 @@ def test_a_service_that_just_returned_may_have_a_record_in_flight():
 
 def test_two_outages_between_two_records_are_not_a_write_outage():
     """The service had only just returned when the next fault began."""
-    log = base().fault(10, "hang", A, impact=Impact(victims=frozenset({A}))).append(9.9, 1, A).good(0, 10, A, interval_s=0.1)
-    log.fault(18, "hang", B, id=2, impact=Impact(victims=frozenset({B}))).bad(10, 17).good(17, 18, B, interval_s=0.1).bad(
-        18, 25
+    log = (
+        base()
+        .fault(10, "hang", A, impact=Impact(victims=frozenset({A})))
+        .append(9.9, 1, A)
+        .good(0, 10, A, interval_s=0.1)
     )
+    log.fault(18, "hang", B, id=2, impact=Impact(victims=frozenset({B}))).bad(10, 17).good(
+        17, 18, B, interval_s=0.1
+    ).bad(18, 25)
     for number, sent in enumerate(range(10, 25, 2), 2):
         log.append(sent, number, A, ok=False, took=2)
     result = log.good(25, 60, A, interval_s=0.1).append(26.1, 20, A).end(60).check("liveness at the end")
@@ -617,7 +642,13 @@ def lost_links(*links: tuple[str, str], networks: tuple[str, ...] = ("heartbeat"
         ("one of three hears nobody", topology(3), lost_links((A, B), (A, C)), True, {A}),
         ("nobody hears anybody", topology(3), lost_links((A, B), (A, C), (B, C)), False, {A, B, C}),
         ("one way is enough", topology(2), Impact(unheard=frozenset({("heartbeat", A, B)})), True, {A, B}),
-        ("a split of the storage network does not affect membership", topology(2), lost_links((A, B), networks=("storage",)), True, set()),
+        (
+            "a split of the storage network does not affect membership",
+            topology(2),
+            lost_links((A, B), networks=("storage",)),
+            True,
+            set(),
+        ),
         (
             "the largest part can't fence the other",
             topology(3),
@@ -625,7 +656,13 @@ def lost_links(*links: tuple[str, str], networks: tuple[str, ...] = ("heartbeat"
             False,
             {A},
         ),
-        ("the survivor reaches no fence device", topology(2), Impact(lost=frozenset({A}), disarmed=frozenset({B})), False, {A}),
+        (
+            "the survivor reaches no fence device",
+            topology(2),
+            Impact(lost=frozenset({A}), disarmed=frozenset({B})),
+            False,
+            {A},
+        ),
         (
             "the device's vote decides, and is lost",
             topology(2, policy="qdevice"),
@@ -633,7 +670,13 @@ def lost_links(*links: tuple[str, str], networks: tuple[str, ...] = ("heartbeat"
             False,
             {A},
         ),
-        ("the loss of only the quorum device has no effect", topology(2, policy="qdevice"), Impact(quorum_device=True), True, set()),
+        (
+            "the loss of only the quorum device has no effect",
+            topology(2, policy="qdevice"),
+            Impact(quorum_device=True),
+            True,
+            set(),
+        ),
         (
             "only one hears the device",
             topology(2, policy="qdevice"),
@@ -664,7 +707,9 @@ def test_required_services_and_legitimate_victims(case, topology, impact, is_req
 def test_a_node_out_of_files_or_processes_needs_a_standby(name, others, is_required):
     """Found by chaos: the standby's Pacemaker was stopped, and the service was required of a node out of file
     handles."""
-    assert (exemption_reason(topology(2), "web", make_fault(name, node=A).impact(topology(2)) | others) is None) is is_required
+    assert (
+        exemption_reason(topology(2), "web", make_fault(name, node=A).impact(topology(2)) | others) is None
+    ) is is_required
 
 
 def left_alone(**impact_fields) -> Log:

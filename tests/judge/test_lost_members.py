@@ -23,7 +23,9 @@ LOST = Impact(lost=frozenset({C}))
 
 def without_standby(impact: Impact = LOST, fencing: str = "ipmi", **fault) -> Log:
     """The last of three members runs nothing and hangs at 5 s. The others drop it a second later."""
-    log = Log(topology(3, fencing=fencing)).baseline().ready(1).good(1, 9, A).fault(5, "hang", C, impact=impact, **fault)
+    log = (
+        Log(topology(3, fencing=fencing)).baseline().ready(1).good(1, 9, A).fault(5, "hang", C, impact=impact, **fault)
+    )
     return log.quorum(6, A, True, A, B).quorum(6, B, True, A, B)
 
 
@@ -105,7 +107,9 @@ def test_the_time_restarts_when_fencing_becomes_possible():
 @pytest.mark.parametrize(("repaired_at", "refusals", "verdict"), [(20, 0, FAIL), (20, 10, PASS), (90, 0, PASS)])
 def test_a_repaired_device_is_retried_unless_the_cluster_has_given_up(repaired_at, refusals, verdict):
     """Pacemaker tries ten times, and then once every 15 minutes."""
-    log = without_standby().fault(3, "fence-device-dead", id=2, healed=repaired_at, impact=Impact(unfenceable=frozenset({C})))
+    log = without_standby().fault(
+        3, "fence-device-dead", id=2, healed=repaired_at, impact=Impact(unfenceable=frozenset({C}))
+    )
     for t in range(refusals):
         log.bmc(7 + t, C, ok=False)
     assert log.end(300).check(NAME).verdict is verdict
@@ -115,7 +119,9 @@ def test_no_fencing_is_required_while_it_is_disabled():
     log, cluster_topology = without_standby(), topology(3)
     log.fault(3, "fencing-off", id=2, impact=FencingOff().impact(cluster_topology))
     assert log.end(100).check(NAME).verdict is PASS
-    assert not pending_items(build_history([event for event in log.events if event.t_ns < ns(50)], cluster_topology), ns(50))
+    assert not pending_items(
+        build_history([event for event in log.events if event.t_ns < ns(50)], cluster_topology), ns(50)
+    )
 
 
 def test_a_node_that_stopped_its_resource_manager_cleanly_is_not_fenced():

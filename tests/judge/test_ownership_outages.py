@@ -37,7 +37,9 @@ def taken_over(address_at: float | None, data: float | None = 0.01) -> TwoServic
         "group": [{"kind": "filesystem", "lun": "data", "mountpoint": "/srv/data"}],
         "failover_budget": 10,
     }
-    log = TwoServiceLog(parse_topology(raw, "a test")).baseline().other(0.01, A).ready(1).good(0.1, 10, A, interval_s=0.1)
+    log = (
+        TwoServiceLog(parse_topology(raw, "a test")).baseline().other(0.01, A).ready(1).good(0.1, 10, A, interval_s=0.1)
+    )
     if data is not None:
         log.data(data, B)
     log.fault(10, "power-cut", A, impact=Impact(lost=frozenset({A}))).off(10, A, "power_off").quorum(11, B, True, B)

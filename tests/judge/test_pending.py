@@ -188,7 +188,12 @@ def test_a_failover_that_is_over_has_settled():
             12,
             [("the fencing of rs-02", 71.5)],
         ),
-        ("only a status query is open", base().good(0, 12, A).add(11.5, "bmc", B, "bmc.request", action="status"), 12, []),
+        (
+            "only a status query is open",
+            base().good(0, 12, A).add(11.5, "bmc", B, "bmc.request", action="status"),
+            12,
+            [],
+        ),
         ("the fence request is done", base().good(0, 12, A).bmc(11.5, B), 12, []),
         (
             "a request to a device that is known to be dead",

@@ -152,7 +152,10 @@ def test_a_service_must_stay_in_its_restricted_domain(restricted, to, verdict):
     raw = topology(3).model_dump(mode="json", exclude_unset=True)
     raw["services"]["web"]["domain"] = {"nodes": [A, B], "restricted": restricted}
     run_log = (
-        Log(parse_topology(raw, "a test")).baseline().ready(1).fault(5, "standby", B, impact=Impact(unfit=frozenset({B})))
+        Log(parse_topology(raw, "a test"))
+        .baseline()
+        .ready(1)
+        .fault(5, "standby", B, impact=Impact(unfit=frozenset({B})))
     )
     run_log.off(10, A).mount(12, to).vip(13, to).listen(14, to)
     result = run_log.end(60).check("placement")
@@ -216,7 +219,9 @@ def rebooted(run_log: Log, at: float) -> Log:
             "the next one was let in again a moment ago",
             lambda: taken_over(
                 C,
-                before=lambda log: log.fault(20, "network-cut", B, id=2, healed=58, impact=Impact(unfit=frozenset({B}))),
+                before=lambda log: log.fault(
+                    20, "network-cut", B, id=2, healed=58, impact=Impact(unfit=frozenset({B}))
+                ),
             ),
             PASS,
         ),

@@ -120,7 +120,11 @@ def starting(log: Log, t: float, resource: str = "web-vip", node: str = B) -> Lo
         ("one that took long", lambda log: starting(log, 9).vip(29, B).vip(33, B, False), PASS),
         ("a start under way that is not undone", lambda log: starting(log, 9).vip(11, B), FAIL),
         ("a start that began without quorum", lambda log: starting(log, 10.5).vip(11, B).vip(12, B, False), FAIL),
-        ("a start of another resource", lambda log: starting(log, 9, "web-filesystem").vip(11, B).vip(12, B, False), FAIL),
+        (
+            "a start of another resource",
+            lambda log: starting(log, 9, "web-filesystem").vip(11, B).vip(12, B, False),
+            FAIL,
+        ),
         ("a start on another node", lambda log: starting(log, 9, node=C).vip(11, B).vip(12, B, False), FAIL),
         (
             "one that was under way, and one more",

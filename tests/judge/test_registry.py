@@ -80,7 +80,9 @@ def test_an_invariant_appears_in_the_reference(coffee):
 
 def test_the_page_is_up_to_date():
     written = Path(__file__).parents[2] / "docs" / "reference" / "invariants.md"
-    assert written.read_text() == page(BUILT_IN), "python -m fenceline.reference.invariants > docs/reference/invariants.md"
+    assert written.read_text() == page(BUILT_IN), (
+        "python -m fenceline.reference.invariants > docs/reference/invariants.md"
+    )
 
 
 def test_each_invariant_has_a_description_and_a_unique_order():

@@ -21,7 +21,11 @@ def log(holder: str | None, cut: str = SECOND) -> Log:
     topology = load_topology("web-remote")
     resource = {"name": REMOTE, "active": holder is not None, "nodes": [holder] if holder else []}
     impact = make_fault("one-way", sender=REMOTE, receiver=cut, networks="heartbeat").impact(topology)
-    return Log(topology).add(5, "stack", FIRST, "state", resources=[resource]).fault(10, "one-way", REMOTE, cut, impact=impact)
+    return (
+        Log(topology)
+        .add(5, "stack", FIRST, "state", resources=[resource])
+        .fault(10, "one-way", REMOTE, cut, impact=impact)
+    )
 
 
 def victims(log: Log) -> frozenset[str]:
@@ -130,7 +134,11 @@ def serving(log: Log, t: float, present: bool = True) -> Log:
         ("it is stopped in time", lambda: serving(partitioned(FIRST), 25, False), Verdict.PASS),
         ("it is started", lambda: serving(partitioned(FIRST, since=12), 20, False), Verdict.FAIL),
         ("nobody knows who has the connection, and all were there", lambda: partitioned(None), Verdict.FAIL),
-        ("the connection's member is unknown, and one member was off by then", lambda: partitioned(None).off(9, SECOND, "power_off"), Verdict.PASS),
+        (
+            "the connection's member is unknown, and one member was off by then",
+            lambda: partitioned(None).off(9, SECOND, "power_off"),
+            Verdict.PASS,
+        ),
         (
             "the one with the connection lost its power",
             lambda: partitioned(FIRST).off(11, FIRST, "power_off"),

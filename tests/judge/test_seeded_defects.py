@@ -13,7 +13,7 @@ from fenceline.judge import judge
 from fenceline.model.impact import Impact
 from fenceline.model.verdict import Verdict
 from tests.judge.logs import A, B, Log, farm, green
-from tests.judge.seeded_defects import HARMLESS, DEFECTS, LogSpan
+from tests.judge.seeded_defects import DEFECTS, HARMLESS, LogSpan
 from tests.judge.seeded_defects.__main__ import extend_log, judge_defect
 
 #: Defects that do not fit these logs, because they need DRBD or dependent services.
@@ -49,7 +49,9 @@ def hang_and_move() -> Log:
     log = Log().baseline().watch_links(0.05).ready(2).good(0.1, 5, A).routed_replies(0.1, 4.9, A).ticks(0.1, 5, A)
     log.fault(5, "hang", A, impact=Impact(lost=frozenset({A})), ending={"gone_with": [A]}).power(5, A, "paused")
     log.quorum(6.2, B, True, B).bmc(7, A, "off").off(7.1, A).mount(7.5, B).vip(7.7, B).arp(7.72, B, "gratuitous")
-    log.arp_sent(7.72, B).listen(8, B).bad(5.02, 8, took=0.5, interval_s=0.1).good(8.1, 20, B).routed_replies(8.2, 20, B)
+    log.arp_sent(7.72, B).listen(8, B).bad(5.02, 8, took=0.5, interval_s=0.1).good(8.1, 20, B).routed_replies(
+        8.2, 20, B
+    )
     log.power(10, A, "on").agent(12, A).quorum(12.5, A, True, A, B).quorum(12.5, B, True, A, B).ticks(12, 30, A)
     log.fault(20, "move", B, id=2, healed=25, impact=Impact(disturbed=frozenset({"web"})))
     log.listen(20.2, B, False).vip(20.3, B, False).mount(20.5, B, False).mount(20.8, A).vip(21, A).listen(21.3, A)

@@ -29,7 +29,11 @@ def cut(log: Log) -> Log:
         ("no split", base, PASS),
         ("the idle one is fenced", lambda: fence_and_rejoin(cut(base()), 13, B), PASS),
         ("the one that serves is fenced", lambda: fence_and_rejoin(cut(base()), 13, A), FAIL),
-        ("it is fenced, but the topology allows any survivor", lambda: fence_and_rejoin(cut(base(survivor="any")), 13, A), PASS),
+        (
+            "it is fenced, but the topology allows any survivor",
+            lambda: fence_and_rejoin(cut(base(survivor="any")), 13, A),
+            PASS,
+        ),
         (
             "it is fenced for something else",
             lambda: fence_and_rejoin(base().fault(10, "hang", A, impact=Impact(lost=frozenset({A}))), 13, A),

@@ -215,7 +215,11 @@ def test_with_sbd_a_standby_that_had_the_time_is_not_exempt():
         update={"fencing": Fencing(method="sbd", sbd=Sbd(luns=("sbd",), watchdog_timeout=1))}
     )
     log = (
-        Log(sbd_topology).baseline().ready(1).fault(10, "power-cut", A, healed=12, impact=LOST_A).off(10, A, "power_off")
+        Log(sbd_topology)
+        .baseline()
+        .ready(1)
+        .fault(10, "power-cut", A, healed=12, impact=LOST_A)
+        .off(10, A, "power_off")
     )
     log.quorum(11, B, True, B).power(20, A, "on").agent(22, A).quorum(24, A, True, A, B).quorum(24, B, True, A, B)
     assert end_and_check(start_service(log, A, 30)).verdict is FAIL

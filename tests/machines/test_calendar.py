@@ -162,7 +162,8 @@ def test_a_busy_machine_runs_ahead_and_is_interrupted_at_its_own_time(calendar):
     Busy(calendar.path, 1, [100]).start()
     machine = calendar.start(1, "node-1")
     calendar.at(
-        200, lambda: (calendar.send_interrupt(1, lambda: seen.append(machine.words[NOW_WORD])), seen.append(calendar.now))
+        200,
+        lambda: (calendar.send_interrupt(1, lambda: seen.append(machine.words[NOW_WORD])), seen.append(calendar.now)),
     )
     assert calendar.step() and (calendar.now, machine.local) == (100, 1100)
     calendar.run_until(300)

@@ -12,7 +12,7 @@ from fenceline.host.packages import host_packages
 from fenceline.machines.doctor import checks
 from fenceline.machines.doctor.checks import GIB, State
 from fenceline.machines.doctor.host_info import HostInfo
-from fenceline.machines.doctor.report import all_checks, run_checks, format_report, missing_packages
+from fenceline.machines.doctor.report import all_checks, format_report, missing_packages, run_checks
 from fenceline.machines.libvirt import checks as libvirt_checks
 from fenceline.machines.virtual import checks as virtual_checks
 from fenceline.machines.virtual.kernel_build import VirtualKernel

@@ -125,7 +125,9 @@ def test_a_kernel_whose_cache_was_moved_finds_its_library_again(tmp_path):
     folder = image.folder / "uml"
     (folder / "lib").mkdir(parents=True)
     shutil.copy(shutil.which("true"), folder / "linux.uml")
-    subprocess.run(["patchelf", "--set-interpreter", "/gone/lib/ld-linux-x86-64.so.2", folder / "linux.uml"], check=True)
+    subprocess.run(
+        ["patchelf", "--set-interpreter", "/gone/lib/ld-linux-x86-64.so.2", folder / "linux.uml"], check=True
+    )
     relocate_kernel(image)  # it has no library of its own
     for name in ("ld-linux-x86-64.so.2", "libc.so.6"):
         shutil.copy(Path("/lib/x86_64-linux-gnu") / name, folder / "lib")

@@ -432,7 +432,9 @@ def test_the_complete_agent(running_agent):
 
     soon(
         0.1,
-        lambda: run_and_wait(f"mount -t tmpfs disk {running_agent.mountpoint}", "mount", mounted=True, source="disk", fstype="tmpfs"),
+        lambda: run_and_wait(
+            f"mount -t tmpfs disk {running_agent.mountpoint}", "mount", mounted=True, source="disk", fstype="tmpfs"
+        ),
         lambda: run_and_wait(f"umount {running_agent.mountpoint}", "mount", mounted=False, source="disk"),
     )
     soon(

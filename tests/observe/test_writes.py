@@ -65,7 +65,10 @@ def test_data_that_looks_like_a_command_is_ignored():
     body = pdu(lun=7) * 4
     head = pdu(0x05, data=len(body))[:HEADER_BYTES]
     assert writes(
-        Stream(), segment(head), segment(body, 1000 + HEADER_BYTES), segment(pdu(lun=1), 1000 + HEADER_BYTES + len(body))
+        Stream(),
+        segment(head),
+        segment(body, 1000 + HEADER_BYTES),
+        segment(pdu(lun=1), 1000 + HEADER_BYTES + len(body)),
     ) == [1]
 
 

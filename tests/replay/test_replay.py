@@ -247,7 +247,9 @@ def test_a_machine_that_is_still_booting_refuses_commands(lines):
     run = FakeRun()
     run.cluster = SimpleNamespace(
         clock=run.clock,
-        machines={"rs-01": SimpleNamespace(power=lambda: Power.ON, pid=1, command_channel=CommandChannel(run.clock, "rs-01"))},
+        machines={
+            "rs-01": SimpleNamespace(power=lambda: Power.ON, pid=1, command_channel=CommandChannel(run.clock, "rs-01"))
+        },
     )
     pauses = []
 

@@ -67,7 +67,9 @@ def test_missing_node_or_npm_is_reported(tools, tmp_path, gone, message):
         allure_html(tmp_path / "allure-results", tmp_path / "allure.html")
 
 
-@pytest.mark.parametrize(("variable", "message"), [("BROKEN", "node failed: Error: no"), ("SILENT", "wrote no index.html")])
+@pytest.mark.parametrize(
+    ("variable", "message"), [("BROKEN", "node failed: Error: no"), ("SILENT", "wrote no index.html")]
+)
 def test_a_failure_of_allure_is_reported_in_one_line(tools, tmp_path, monkeypatch, variable, message):
     monkeypatch.setenv(variable, "1")
     with pytest.raises(NoAllure, match=message) as caught:

@@ -219,7 +219,9 @@ def test_a_faults_duration_is_logged(cluster):
     cluster.sessions[A].answer = lambda command: (0, "0 100000")  # sectors written
     cluster.faults.inject(make_fault("io-load", node=A, seconds=7))
     cluster.faults.inject(make_fault("standby", node=B))
-    durations = {event.data["fault"]: event.data.get("lasts_s") for event in log.events() if event.kind == "fault.begin"}
+    durations = {
+        event.data["fault"]: event.data.get("lasts_s") for event in log.events() if event.kind == "fault.begin"
+    }
     assert durations == {"io-load": 7.0, "standby": None}
 
 
@@ -334,7 +336,9 @@ def test_remaining_problems_are_logged(healthy, damage, expected):
     ("replication", "takes_s", "is_recovered", "within"),
     [("SyncTarget", 300, True, 440), ("SyncTarget", 5000, False, 440), ("Off", 300, False, 240)],
 )
-def test_a_resync_that_is_under_way_is_given_the_time_that_it_needs(tmp_path, replication, takes_s, is_recovered, within):
+def test_a_resync_that_is_under_way_is_given_the_time_that_it_needs(
+    tmp_path, replication, takes_s, is_recovered, within
+):
     """Under load DRBD resyncs at 0.7 MiB/s by default, which can exceed the usual deadline."""
     with make_cluster(load_topology("mysql-drbd-heartbeat"), tmp_path) as cluster:
         healthy_drbd = dict(cluster.drbd["vm02"])
@@ -346,7 +350,9 @@ def test_a_resync_that_is_under_way_is_given_the_time_that_it_needs(tmp_path, re
 
 def test_configurations_that_differ(healthy, monkeypatch):
     monkeypatch.setattr("fenceline.scenario.ending.configuration_digests", lambda cluster: {A: "a" * 64, B: "b" * 64})
-    assert recovery_data(healthy)["problems"] == ["the nodes' configurations differ: rs-01 aaaaaaaaaaaa, rs-02 bbbbbbbbbbbb"]
+    assert recovery_data(healthy)["problems"] == [
+        "the nodes' configurations differ: rs-01 aaaaaaaaaaaa, rs-02 bbbbbbbbbbbb"
+    ]
 
 
 def test_a_failure_is_cleaned_up_once_all_the_rest_is_well(healthy, monkeypatch):
@@ -379,7 +385,9 @@ def test_early_cleanup_if_the_topology_needs_an_administrator(healthy, monkeypat
         web = topology.services["web"].model_copy(update=change)
         healthy.topology = topology.model_copy(update={"services": {"web": web}})
     else:
-        healthy.topology = topology.model_copy(update={"fencing": topology.fencing.model_copy(update={"method": "none"})})
+        healthy.topology = topology.model_copy(
+            update={"fencing": topology.fencing.model_copy(update={"method": "none"})}
+        )
     healthy.answering.update(web=False)
     healthy.stack.changes = {"failures": ("web-nginx_start_0 on rs-01: error",)}
 

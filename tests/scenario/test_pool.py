@@ -33,7 +33,9 @@ def rig(tmp_path, web, monkeypatch):
         def make(self, topology, log, consoles, options, progress):
             assert options is OPTIONS and log is self.pool.log
             (tmp_path / str(len(self.created))).mkdir()
-            self.created.append(FakeCluster(topology, log, tmp_path / str(len(self.created)) / "consoles", options, progress))
+            self.created.append(
+                FakeCluster(topology, log, tmp_path / str(len(self.created)) / "consoles", options, progress)
+            )
             return self.created[-1]
 
         def begin(self):

@@ -231,7 +231,10 @@ def test_an_unsupported_row_is_refused_and_not_skipped(tmp_path):
     path.write_text("Feature: f\n" + FARM.replace("farm", farm))
     reported = list(capability_problems(path, get_feature(str(tmp_path), path.name), step_definitions()))
     assert [
-        fragment for line in reported for fragment in ("process web", f"failover {farm}", "has no service 'web'") if fragment in line
+        fragment
+        for line in reported
+        for fragment in ("process web", f"failover {farm}", "has no service 'web'")
+        if fragment in line
     ] == ["process web", f"failover {farm}", "has no service 'web'"]
     assert not any("web-iscsi" in line for line in reported)
 

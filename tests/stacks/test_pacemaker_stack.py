@@ -241,7 +241,9 @@ def test_seed_of_a_member(stack):
     ],
     ids=["2.1", "3.0"],
 )
-@pytest.mark.parametrize("next_line", ["Pacemaker CIB manager successfully started and accepting connections", "Exiting"])
+@pytest.mark.parametrize(
+    "next_line", ["Pacemaker CIB manager successfully started and accepting connections", "Exiting"]
+)
 def test_cib_manager_has_priority_only_until_it_listens(web, tmp_path, forked, next_line):
     seed = SeedDisk()
     PacemakerStack(web, {}, "secret", lambda node: True).seed_member("rs-01", seed)

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import pytest
 
-from fenceline.reference.steps import load_steps, page
 from fenceline.core.aliases import STEP_TEXTS
+from fenceline.reference.steps import load_steps, page
 from fenceline.steps.aliases import current_text
 
 #: (keyword, former text, name of the step function, arguments) for every step that was reworded.

@@ -48,7 +48,10 @@ def test_a_new_owner_announced_itself(judged):  # noqa: F811 - the fixture
 def test_clients_behind_a_router_are_answered(context):
     def record_reply(kind="reply.routed", ok=True, sent_ago=0.0, service="web"):
         context.run.log.record(
-            "client", "rs-02", kind, {"service": service, "ok": ok, "sent_ns": context.clock.ago(sent_ago), "from": "rs-02"}
+            "client",
+            "rs-02",
+            kind,
+            {"service": service, "ok": ok, "sent_ns": context.clock.ago(sent_ago), "from": "rs-02"},
         )
 
     record_reply("reply")

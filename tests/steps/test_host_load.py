@@ -74,7 +74,13 @@ def test_polled_conditions(context, step):
 
 def test_expected_violation(context):
     fault_was(context, 5)
-    red(assertions.invariant_violated, context, "single mount", "2", match="a violation of the invariant 'single mount'$")
+    red(
+        assertions.invariant_violated,
+        context,
+        "single mount",
+        "2",
+        match="a violation of the invariant 'single mount'$",
+    )
     record_host_delay(context, 4.0, 5)
     with pytest.raises(Undecided, match="a violation of the invariant 'single mount'; but for 4"):
         assertions.invariant_violated(context, "single mount", "2")

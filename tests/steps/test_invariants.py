@@ -102,7 +102,10 @@ def test_invariant_violated(judged):
     make_violation = BROKEN["single mount"][0]
     green(assertions.invariant_violated, broken_after(0.1, make_violation()), "single mount", SOON)
     green(
-        assertions.invariant_violated, broken_after(0.1, make_violation().expect_break("single mount")), "single mount", SOON
+        assertions.invariant_violated,
+        broken_after(0.1, make_violation().expect_break("single mount")),
+        "single mount",
+        SOON,
     )
     red(
         assertions.invariant_violated,

@@ -88,7 +88,9 @@ def injection_step(action: Action, writer: StepWriter) -> str:
 def _step_value_text(value: object) -> str:
     """Return a parameter's value as a step takes it: "a,b" for a list, and "a,b|c" for a list of lists."""
     if isinstance(value, list | tuple):
-        return ("|" if any(isinstance(item, list | tuple) for item in value) else ",").join(map(_step_value_text, value))
+        return ("|" if any(isinstance(item, list | tuple) for item in value) else ",").join(
+            map(_step_value_text, value)
+        )
     return str(value)
 
 

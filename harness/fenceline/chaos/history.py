@@ -14,11 +14,11 @@ from pathlib import Path
 
 import yaml
 
-from fenceline.core.aliases import current_invariant
 from fenceline.chaos.generation.generator import Situation
 from fenceline.chaos.outcome import Outcome
 from fenceline.chaos.schedule import Schedule, ScheduleError, dump_schedule, parse_schedule
 from fenceline.chaos.states import sequence_key
+from fenceline.core.aliases import current_invariant
 from fenceline.model.documents import parse_yaml
 from fenceline.report import history
 
@@ -68,7 +68,8 @@ class ChaosHistory:
         if not inserted.rowcount:
             return False
         self._db.executemany(
-            "INSERT INTO chaos_injection VALUES (?, ?, ?, ?, ?)", [(inserted.lastrowid, *injection) for injection in outcome.hits]
+            "INSERT INTO chaos_injection VALUES (?, ?, ?, ?, ?)",
+            [(inserted.lastrowid, *injection) for injection in outcome.hits],
         )
         if not outcome.course:
             return False
@@ -126,7 +127,9 @@ class ChaosHistory:
 
     def findings(self) -> list[tuple[str, str, str, int, str]]:
         """Return (campaign, topology, kind, count, folder) for every finding of every campaign, oldest first."""
-        rows = self._db.execute("SELECT night, topology, kind, count, folder FROM chaos_finding ORDER BY night, topology, kind")
+        rows = self._db.execute(
+            "SELECT night, topology, kind, count, folder FROM chaos_finding ORDER BY night, topology, kind"
+        )
         findings = {}
         for campaign, topology, saved_kind, count, folder in rows:
             invariant, separator, circumstances = saved_kind.partition(" | ")

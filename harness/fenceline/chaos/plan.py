@@ -21,8 +21,8 @@ from typing import Protocol
 from pydantic import Field, ValidationError, field_validator, model_validator
 from pydantic_core import to_json
 
-from fenceline.core.aliases import CHAOS_KEYS, with_current_keys, with_former_keys
 from fenceline.chaos.random_stream import RandomStream
+from fenceline.core.aliases import CHAOS_KEYS, with_current_keys, with_former_keys
 from fenceline.core.errors import FencelineError
 from fenceline.machines import drivers
 from fenceline.model.documents import errors_text, read_mapping

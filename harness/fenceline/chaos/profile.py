@@ -74,9 +74,15 @@ class Profile(Strict):
     interval: tuple[Duration, Duration] = Field(
         (4.0, 20.0), description="the range of the time from one injection to the next, in seconds"
     )
-    share_during_failover: float = Field(0.25, ge=0, le=1, description="the share of actions that wait for a moment of a failover")
-    share_unhealed: float = Field(0.0, ge=0, le=1, description="the share of faults that stay active until the episode ends")
-    share_on_active_node: float = Field(0.3, ge=0, le=1, description="the share of faults that hit whichever node is active then")
+    share_during_failover: float = Field(
+        0.25, ge=0, le=1, description="the share of actions that wait for a moment of a failover"
+    )
+    share_unhealed: float = Field(
+        0.0, ge=0, le=1, description="the share of faults that stay active until the episode ends"
+    )
+    share_on_active_node: float = Field(
+        0.3, ge=0, le=1, description="the share of faults that hit whichever node is active then"
+    )
 
     @model_validator(mode="before")
     @classmethod

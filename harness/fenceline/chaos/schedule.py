@@ -112,7 +112,9 @@ class Schedule(Strict):
     profile: SingleLine | None = Field(None, description="the profile that it was generated from")
     mode: Literal["survivable", "any", "maintenance"] = "any"
     length: Duration = Field(0.0, description="the duration in seconds")
-    full_length: bool = Field(False, description="whether the episode lasts its full length even if all actions are done")
+    full_length: bool = Field(
+        False, description="whether the episode lasts its full length even if all actions are done"
+    )
     actions: tuple[Action, ...] = ()
 
     @model_validator(mode="before")

@@ -21,10 +21,10 @@ from fenceline.core.paths import remove_folder
 from fenceline.daemons import tables
 from fenceline.fencing.bmc import bmc_settings
 from fenceline.guest import fence
-from fenceline.guest.common_setup import create_seed_disk, add_rc_local
-from fenceline.guest.user_image import add_user_image_files
+from fenceline.guest.common_setup import add_rc_local, create_seed_disk
 from fenceline.guest.seed import SeedDisk
 from fenceline.guest.ssh import KEY_BYTES, KeyPair, Session, make_key, write_private_key
+from fenceline.guest.user_image import add_user_image_files
 from fenceline.journal.journal import Journal, open_entries, state_dir
 from fenceline.machines.image.guest_image import GuestImage
 from fenceline.machines.network.protocols import Networks

@@ -104,7 +104,10 @@ class Services:
         since_ns = cluster.clock.now_ns()
         try:
             event, _ = cluster.log.wait_for(
-                good_reply(service, since_ns), REPLY_TIMEOUT_S * cluster.driver.slowdown, f"{service} to answer", since_ns
+                good_reply(service, since_ns),
+                REPLY_TIMEOUT_S * cluster.driver.slowdown,
+                f"{service} to answer",
+                since_ns,
             )
         except Timeout:
             return self.owner(service)

@@ -334,7 +334,11 @@ def types_of(cls: type) -> dict[str, ParameterType]:
 def help_of(cls: type, name: str) -> str:
     """Return the help text of a parameter: its meaning, if declared, and the values that it accepts."""
     parameter_type, meaning = _declarations(cls)[name]
-    accepted = f"{parameter_type.description}, {parameter_type.limits}" if parameter_type.limits else parameter_type.description
+    accepted = (
+        f"{parameter_type.description}, {parameter_type.limits}"
+        if parameter_type.limits
+        else parameter_type.description
+    )
     return f"{meaning}: {accepted}" if meaning else accepted
 
 

@@ -30,5 +30,8 @@ def is_being_fenced(events: Sequence[Event], node: str, now_ns: int) -> bool:
                 return False
             power_cut = event
         if power_cut is not None and last_bmc_event is not None:
-            return last_bmc_event.kind == "bmc.request" or now_ns - max(last_bmc_event.t_ns, power_cut.t_ns) < _IDLE_TIMEOUT_NS
+            return (
+                last_bmc_event.kind == "bmc.request"
+                or now_ns - max(last_bmc_event.t_ns, power_cut.t_ns) < _IDLE_TIMEOUT_NS
+            )
     return False

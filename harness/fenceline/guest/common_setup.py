@@ -46,7 +46,11 @@ trap failed ERR
 
 
 def create_seed_disk(
-    topology: Topology, node: str, login_key: KeyPair, host_key: KeyPair, extra_agent_settings: Mapping[str, Any] = MappingProxyType({})
+    topology: Topology,
+    node: str,
+    login_key: KeyPair,
+    host_key: KeyPair,
+    extra_agent_settings: Mapping[str, Any] = MappingProxyType({}),
 ) -> SeedDisk:
     """Return the seed disk of ``node``, before storage and cluster software add their files.
 
@@ -130,7 +134,9 @@ def _agent_settings(topology: Topology, node: str) -> dict:
         "addresses": [str(resource.address) for service in services for resource in service.vips],
         "ports": [application.port for service in services for application in service.daemons],
         "machines": {
-            name: _virtual_machine_settings(service) for name, service in all_services.items() if is_virtual_machine(service)
+            name: _virtual_machine_settings(service)
+            for name, service in all_services.items()
+            if is_virtual_machine(service)
         },
         "logs": [topology.stack.log_file] if is_member else [],
         "lines": _log_patterns(topology, node),

@@ -51,7 +51,10 @@ def unpack_unit() -> str:
 
 def smbios_credentials() -> list[str]:
     """Return the SMBIOS type 11 strings that pass the unit to systemd and enable it."""
-    files = {f"systemd.extra-unit.{UNIT_NAME}": _UNIT_TEXT, "systemd.unit-dropin.sysinit.target": f"[Unit]\nWants={UNIT_NAME}\n"}
+    files = {
+        f"systemd.extra-unit.{UNIT_NAME}": _UNIT_TEXT,
+        "systemd.unit-dropin.sysinit.target": f"[Unit]\nWants={UNIT_NAME}\n",
+    }
     return [
         f"io.systemd.credential.binary:{name}={base64.b64encode(text.encode()).decode()}"
         for name, text in files.items()

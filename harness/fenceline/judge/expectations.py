@@ -34,7 +34,9 @@ def apply_expectations(result: CheckResult, history: History) -> CheckResult:
     """
     if result.check == "evidence":
         return _validate_expectations(result, history)
-    expectations = [event for event in history.events_of("expect") if current_invariant(event.data.get("break")) == result.check]
+    expectations = [
+        event for event in history.events_of("expect") if current_invariant(event.data.get("break")) == result.check
+    ]
     if not expectations:
         return result
     if result.verdict is Verdict.FAIL:

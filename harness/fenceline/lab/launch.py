@@ -82,7 +82,9 @@ class StartupPipe:
             self._fd = -1
 
 
-def launch(spec: ClusterSpec, log_progress: Callable[[str], None], command: Sequence[str] = SUPERVISOR_COMMAND) -> ClusterInfo:
+def launch(
+    spec: ClusterSpec, log_progress: Callable[[str], None], command: Sequence[str] = SUPERVISOR_COMMAND
+) -> ClusterInfo:
     """Start a cluster in the background, and return when it is ready.
 
     Raises:
@@ -116,7 +118,9 @@ def launch(spec: ClusterSpec, log_progress: Callable[[str], None], command: Sequ
     return find(spec.name)
 
 
-def _wait_until_ready(lines: Iterable[str], child: subprocess.Popen, log_progress: Callable[[str], None], log: Path) -> None:
+def _wait_until_ready(
+    lines: Iterable[str], child: subprocess.Popen, log_progress: Callable[[str], None], log: Path
+) -> None:
     for line in lines:
         message = json.loads(line)
         if "say" in message:

@@ -68,7 +68,9 @@ class PausedCluster:
 
     @contextmanager
     def _running_only(self, name: str) -> Iterator[None]:
-        others = [machine for machine in self._calendar.machines.values() if machine.name != name and not machine.is_paused]
+        others = [
+            machine for machine in self._calendar.machines.values() if machine.name != name and not machine.is_paused
+        ]
         for slot in others:
             self._calendar.pause(slot)
         try:

@@ -159,7 +159,9 @@ def _trusted_feature(file: str, project: Project, folder: Path) -> Path:
         )
     path = Path(os.path.abspath(path))
     feature_folders = [project.root / name for name in ("features", *ini_paths(project.root, FEATURES_INI))]
-    is_project_feature = any(path.is_relative_to(os.path.abspath(known)) for known in (*feature_folders, shipped("features")))
+    is_project_feature = any(
+        path.is_relative_to(os.path.abspath(known)) for known in (*feature_folders, shipped("features"))
+    )
     is_trusted = is_project_feature and not is_inside(path.parent, [folder])
     if not is_trusted and not ALLOW_EXECUTABLE.is_given:
         raise NotReplayableError(

@@ -119,7 +119,9 @@ def _changed_versions(old: dict[str, object], new: dict[str, object]) -> tuple[s
     )
 
 
-def _compare_scenario(series: Series, old: list[Figures], new: list[Figures], alpha: float, effect: float) -> Comparison:
+def _compare_scenario(
+    series: Series, old: list[Figures], new: list[Figures], alpha: float, effect: float
+) -> Comparison:
     old_runs, new_runs = _with_failover_time(old), _with_failover_time(new)
     old_times_s, new_times_s = [run.outage for run in old_runs], [run.outage for run in new_runs]
     comparison = Comparison(

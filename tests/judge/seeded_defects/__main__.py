@@ -19,7 +19,7 @@ from fenceline.judge.check_results import Tally
 from fenceline.model.event import Event
 from fenceline.model.topology import Topology
 from fenceline.model.verdict import Verdict
-from tests.judge.seeded_defects import HARMLESS, DEFECTS, Defect, LogSpan, stretched, thinned
+from tests.judge.seeded_defects import DEFECTS, HARMLESS, Defect, LogSpan, stretched, thinned
 
 #: The seconds that are added before the first fault and at the end, to make room for slow violations.
 BEFORE_S, AFTER_S = 60.0, 120.0
@@ -143,8 +143,7 @@ def main() -> int:
                 counts[defect.name][kind] += 1
                 if trial.is_missed:
                     begin, end = (
-                        (ns - span.history.start_ns) / SECOND
-                        for ns in (trial.span.begin_ns, trial.span.until_ns)
+                        (ns - span.history.start_ns) / SECOND for ns in (trial.span.begin_ns, trial.span.until_ns)
                     )
                     print(
                         f"{kind}: {defect.invariants[0]}: {defect.name}: {folder.name} {begin:.3f} to {end:.3f} s",

@@ -45,7 +45,9 @@ def records_are_lost(span: LogSpan) -> AlteredLog:
     if any(disk.protocol != "C" for disk in span.topology.storage.drbd):
         return None
     lost_ids = set(_acknowledged(span))
-    return lost_ids and _with_edited_reads(span, lambda records: [record for record in records if record[0] not in lost_ids])
+    return lost_ids and _with_edited_reads(
+        span, lambda records: [record for record in records if record[0] not in lost_ids]
+    )
 
 
 @seeded_defect("durability", min_s=0.3, max_s=5.0)
@@ -129,7 +131,10 @@ def _with_member_unseen(span: LogSpan, node: str, lost: str) -> list[Event]:
     ]
     if span.end_ns is not None:
         new.append(span.event(span.end_ns, "guest", node, "quorum", quorate=True, members=members, ring=103))
-    return [*span.events_without(lambda event: event.kind == "quorum" and event.node == node and span.contains(event)), *new]
+    return [
+        *span.events_without(lambda event: event.kind == "quorum" and event.node == node and span.contains(event)),
+        *new,
+    ]
 
 
 # -- groups ------------------------------------------------------------------------------------------------------------
@@ -188,7 +193,10 @@ def _released(span: LogSpan, node: str, keys: list[Key]) -> list[Event]:
     """Make ``node`` release ``keys`` during the span."""
     new = [span.ownership_event(span.begin_ns - index * 10_000_000, node, key, False) for index, key in enumerate(keys)]
     if span.end_ns is not None:
-        new += [span.ownership_event(span.end_ns + (index + 5) * 10_000_000, node, key, True) for index, key in enumerate(keys)]
+        new += [
+            span.ownership_event(span.end_ns + (index + 5) * 10_000_000, node, key, True)
+            for index, key in enumerate(keys)
+        ]
     return new
 
 
@@ -304,7 +312,10 @@ def service_waits_for_the_lost_node(span: LogSpan) -> AlteredLog:
                     and power_off.t_ns < event.t_ns < rejoin.t_ns + SECOND
                 )
             ]
-            return [*remaining, *(span.ownership_event(rejoin.t_ns + SECOND, power_off.node, key, True) for key in keys)]
+            return [
+                *remaining,
+                *(span.ownership_event(rejoin.t_ns + SECOND, power_off.node, key, True) for key in keys),
+            ]
     return None
 
 
@@ -403,7 +414,9 @@ def _has_settled(span: LogSpan) -> bool:
     return (
         quiet_ns > 0
         and span.is_quiet()
-        and not any(event.kind in membership_causes for event in span.history.between(span.begin_ns - quiet_ns, span.until_ns))
+        and not any(
+            event.kind in membership_causes for event in span.history.between(span.begin_ns - quiet_ns, span.until_ns)
+        )
     )
 
 
@@ -430,14 +443,18 @@ def a_member_is_missed_for_nothing(span: LogSpan) -> AlteredLog:
     running = [node for node in span.topology.cluster_nodes if span.is_up(node)]
     is_long = span.until_ns - span.begin_ns > 6 * (span.topology.stack.forming_s or 0) * SECOND
     return (
-        _with_member_unseen(span, *span.random.sample(running, 2)) if len(running) > 1 and is_long and _has_settled(span) else None
+        _with_member_unseen(span, *span.random.sample(running, 2))
+        if len(running) > 1 and is_long and _has_settled(span)
+        else None
     )
 
 
 @seeded_defect("evidence", min_s=12.0, max_s=40.0)
 def a_node_is_not_heard(span: LogSpan) -> AlteredLog:
     node = pick(span, span.nodes_without()) if span.is_quiet() else None
-    return node and span.events_without(lambda event: event.node == node and event.source == "guest" and span.contains(event))
+    return node and span.events_without(
+        lambda event: event.node == node and event.source == "guest" and span.contains(event)
+    )
 
 
 @seeded_defect("cluster answers", min_s=35.0, max_s=70.0)

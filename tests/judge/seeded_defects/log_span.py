@@ -145,7 +145,11 @@ class LogSpan:
                 continue
             impact = record.impact
             others = (
-                impact.lost | impact.left | impact.unfit | impact.victims | {ineligible for _, ineligible in impact.unfit_for}
+                impact.lost
+                | impact.left
+                | impact.unfit
+                | impact.victims
+                | {ineligible for _, ineligible in impact.unfit_for}
             )
             other_effects = replace(
                 impact,
@@ -190,7 +194,9 @@ class LogSpan:
 
     def ownership_events(self, node: str, *keys: Key) -> list[Event]:
         """Report that ``node`` holds ``keys`` during the span, acquiring them in order."""
-        events = [self.ownership_event(self.begin_ns + index * 10_000_000, node, key, True) for index, key in enumerate(keys)]
+        events = [
+            self.ownership_event(self.begin_ns + index * 10_000_000, node, key, True) for index, key in enumerate(keys)
+        ]
         if self.end_ns is not None:
             events += [
                 self.ownership_event(self.end_ns + index * 10_000_000, node, key, False)
@@ -292,7 +298,9 @@ class Defect:
 DEFECTS: list[Defect] = []
 
 
-def seeded_defect(*invariants: str, min_s: float = 0.5, max_s: float = 20.0) -> Callable[[Callable[[LogSpan], AlteredLog]], None]:
+def seeded_defect(
+    *invariants: str, min_s: float = 0.5, max_s: float = 20.0
+) -> Callable[[Callable[[LogSpan], AlteredLog]], None]:
     """Register a defect that violates one of ``invariants``.
 
     It must do so under any active fault, or else check itself that no fault justifies it.

@@ -103,7 +103,11 @@ def second_writer(span: LogSpan) -> AlteredLog:
 @seeded_defect("single writer", min_s=0.3)
 def writes_after_its_fencing(span: LogSpan) -> AlteredLog:
     for power_off in span.history.events_of("power.off"):
-        writes = [event for event in span.history.events_of("write") if event.node == power_off.node and event.t_ns < power_off.t_ns]
+        writes = [
+            event
+            for event in span.history.events_of("write")
+            if event.node == power_off.node and event.t_ns < power_off.t_ns
+        ]
         on_ns = next(
             (
                 event.t_ns
@@ -114,7 +118,9 @@ def writes_after_its_fencing(span: LogSpan) -> AlteredLog:
         )
         if writes and on_ns - power_off.t_ns > SECOND:
             at_ns = power_off.t_ns + span.random.randrange(SECOND // 5, SECOND)
-            return add(span, [span.event(at_ns, "storage", power_off.node, "write", lun=writes[-1].data["lun"], count=1)])
+            return add(
+                span, [span.event(at_ns, "storage", power_off.node, "write", lun=writes[-1].data["lun"], count=1)]
+            )
     return None
 
 
@@ -337,7 +343,9 @@ def fenced_again_while_booting(span: LogSpan) -> AlteredLog:
             None,
         )
         if is_fencing(power_off) and power_on and _has_power_fencing(span):
-            return _with_node_off(span.with_span(power_on.t_ns + SECOND // 4, power_on.t_ns + 4 * SECOND, span.random), power_off.node)
+            return _with_node_off(
+                span.with_span(power_on.t_ns + SECOND // 4, power_on.t_ns + 4 * SECOND, span.random), power_off.node
+            )
     return None
 
 
@@ -366,7 +374,9 @@ def started_without_quorum(span: LogSpan) -> AlteredLog:
             if view.value or end_ns - begin_ns < SECOND * 3 // 10 or ignores_quorum:
                 continue
             window = span.with_span(begin_ns, begin_ns + SECOND // 5, span.random)
-            key = pick(span, (key for key in span.exclusive_keys() if window.is_up(node) and node not in window.holders(key)))
+            key = pick(
+                span, (key for key in span.exclusive_keys() if window.is_up(node) and node not in window.holders(key))
+            )
             if key:
                 return add(span, window.ownership_events(node, key))
     return None
@@ -376,7 +386,9 @@ def started_without_quorum(span: LogSpan) -> AlteredLog:
 def kept_without_quorum(span: LogSpan) -> AlteredLog:
     """The owner of the services loses quorum, and keeps them for longer than allowed."""
     settings = span.topology.stack.quorum
-    choice = pick(span, (pair for kind in ("mount", "address") for pair in span.holder_pairs(kind, active_passive_only=False)))
+    choice = pick(
+        span, (pair for kind in ("mount", "address") for pair in span.holder_pairs(kind, active_passive_only=False))
+    )
     if (
         choice is None
         or not span.is_up(choice[1])
@@ -400,4 +412,7 @@ def kept_without_quorum(span: LogSpan) -> AlteredLog:
     ]
     if span.end_ns is not None:
         new.append(span.event(span.end_ns, "guest", owner, "quorum", quorate=True, members=members, ring=103))
-    return [*span.events_without(lambda event: event.kind == "quorum" and event.node == owner and span.contains(event)), *new]
+    return [
+        *span.events_without(lambda event: event.kind == "quorum" and event.node == owner and span.contains(event)),
+        *new,
+    ]

@@ -259,7 +259,9 @@ def test_a_different_console_byte_changes_the_traffic_checksum(calendar, tmp_pat
 
 def test_a_console_carries_both_ways_at_its_time(calendar, tmp_path):
     received = []
-    console = Console(calendar, "node-1.agent", tmp_path / "console", lambda data: received.append((calendar.now, data)))
+    console = Console(
+        calendar, "node-1.agent", tmp_path / "console", lambda data: received.append((calendar.now, data))
+    )
     console.write(b"lost: nobody is there")
     guest = Frontend(console, 2)
     guest.put(guest.at(0), b"hello")

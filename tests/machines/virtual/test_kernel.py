@@ -15,7 +15,7 @@ import pytest
 from fenceline.guest.seed import SeedDisk
 from fenceline.machines.image.guest_image import find_image
 from fenceline.machines.virtual.calendar import Calendar
-from fenceline.machines.virtual.clock import EPOCH, BUSY_SLICE_NS
+from fenceline.machines.virtual.clock import BUSY_SLICE_NS, EPOCH
 from fenceline.machines.virtual.devices.console import Console
 from fenceline.machines.virtual.devices.disk import Disk, Medium
 from fenceline.machines.virtual.kernel_build import find_kernel
@@ -67,7 +67,9 @@ class Simulation:
         self.kernels = []
         switch, image = Switch(self.calendar, "lan"), find_image()
         for number, name in enumerate(("one", "two"), 1):
-            guest = SeedDisk(setup=["ip link set lo up", "ip link set eth0 up", f"ip addr add 10.0.0.{number}/24 dev eth0"])
+            guest = SeedDisk(
+                setup=["ip link set lo up", "ip link set eth0 up", f"ip addr add 10.0.0.{number}/24 dev eth0"]
+            )
             guest.add("/etc/fenceline/talk.sh", "#!/bin/bash\n" + (script if number == 1 else "sleep 1000\n"), 0o755)
             guest.add("/etc/systemd/system/talk.service", _UNIT)
             guest.units.append("talk.service")
@@ -253,7 +255,9 @@ END
 """
     simulation = Simulation(folder / "a", script)
     try:
-        memory = max(Path(f"/proc/{simulation.kernels[0].kernel_pid}/fd").iterdir(), key=lambda path: path.stat().st_size)
+        memory = max(
+            Path(f"/proc/{simulation.kernels[0].kernel_pid}/fd").iterdir(), key=lambda path: path.stat().st_size
+        )
         simulation.until("before", 30)
         before = memory.stat().st_blocks * 512
         simulation.until("locked", 30)

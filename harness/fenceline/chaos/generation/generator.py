@@ -130,7 +130,9 @@ class ScheduleGenerator:
             raise FaultError(f"no fault of the profile {title or 'given'} applies to the topology {topology.name}")
         self.names, self._weights = list(weights), list(weights.values())
 
-    def generate(self, seed: int, length_s: float, driver: str = "auto", prefer: SituationWeight | None = None) -> Schedule:
+    def generate(
+        self, seed: int, length_s: float, driver: str = "auto", prefer: SituationWeight | None = None
+    ) -> Schedule:
         """Return a schedule of ``length_s`` seconds. The weights of ``prefer``, if given, guide the choices."""
         stream = RandomStream(seed, self._key, self.profile.key, "schedule")
         return self._schedule(seed, length_s, driver, self._fill(stream, [], 0.0, length_s, prefer))
@@ -173,7 +175,12 @@ class ScheduleGenerator:
     # Choosing actions.
 
     def _fill(
-        self, stream: RandomStream, chosen: list[_PlannedAction], start_s: float, length_s: float, prefer: SituationWeight | None
+        self,
+        stream: RandomStream,
+        chosen: list[_PlannedAction],
+        start_s: float,
+        length_s: float,
+        prefer: SituationWeight | None,
     ) -> list[_PlannedAction]:
         """Return ``chosen`` with further actions from ``start_s`` until ``length_s``."""
         extended = list(chosen)
@@ -188,7 +195,12 @@ class ScheduleGenerator:
         return extended
 
     def _next_action(
-        self, stream: RandomStream, chosen: Sequence[_PlannedAction], now_s: float, length_s: float, prefer: SituationWeight | None
+        self,
+        stream: RandomStream,
+        chosen: Sequence[_PlannedAction],
+        now_s: float,
+        length_s: float,
+        prefer: SituationWeight | None,
     ) -> _PlannedAction | None:
         candidates: list[_PlannedAction] = []
         for _ in range(_MAX_ATTEMPTS if prefer is None else 2 * _GUIDED_CANDIDATES):
@@ -205,7 +217,8 @@ class ScheduleGenerator:
         return stream.weighted_choice(
             candidates,
             [
-                max(1e-9, prefer(planned.situation)) * (_FIRST_LOSS_WEIGHT if no_node_lost_yet and planned.lost_nodes else 1.0)
+                max(1e-9, prefer(planned.situation))
+                * (_FIRST_LOSS_WEIGHT if no_node_lost_yet and planned.lost_nodes else 1.0)
                 for planned in candidates
             ],
         )
@@ -218,7 +231,9 @@ class ScheduleGenerator:
         Guided generation may also place the action inside a failover that one of the ``chosen`` actions starts.
         """
         loss_times_s = (
-            [planned.action.at for planned in chosen if planned.lost_nodes and planned.action.at is not None] if guided else []
+            [planned.action.at for planned in chosen if planned.lost_nodes and planned.action.at is not None]
+            if guided
+            else []
         )
         if loss_times_s and stream.happens(_IN_FAILOVER_SHARE):
             # Each phase of the failover is equally likely, however short it is.
@@ -234,7 +249,9 @@ class ScheduleGenerator:
             )
             if at_s < length_s:
                 return {"at": at_s}
-        anchored_share = self.profile.share_during_failover and (_ANCHORED_SHARE if guided else self.profile.share_during_failover)
+        anchored_share = self.profile.share_during_failover and (
+            _ANCHORED_SHARE if guided else self.profile.share_during_failover
+        )
         # An action whose moment never comes would be wasted.
         lost = frozenset().union(*(planned.lost_nodes for planned in chosen))
         possible_moments = [
@@ -260,7 +277,11 @@ class ScheduleGenerator:
         seconds = min(stream.between(*self.profile.duration), round(max(1.0, length_s - timing.get("at", now_s)), 1))
         if ends_by_itself:
             fault = _with_parameter(fault, "seconds", seconds) or fault
-        stays_active = intrinsic_duration_s(fault) is None and self.profile.share_unhealed and stream.happens(self.profile.share_unhealed)
+        stays_active = (
+            intrinsic_duration_s(fault) is None
+            and self.profile.share_unhealed
+            and stream.happens(self.profile.share_unhealed)
+        )
         parameters = self._parameters(fault)
         on_active_node = self._retargeted_to_active_node(parameters, type(fault))
         # Some steps can only name the active node.
@@ -276,7 +297,12 @@ class ScheduleGenerator:
                 return None
         try:
             action = Action.model_validate(
-                {"fault": name, "with": parameters, **timing, **({} if ends_by_itself or stays_active else {"for": seconds})}
+                {
+                    "fault": name,
+                    "with": parameters,
+                    **timing,
+                    **({} if ends_by_itself or stays_active else {"for": seconds}),
+                }
             )
             is_retargeted = guided or ACTIVE_NODE_NOW in parameters.values()
             if is_retargeted and any(incompatibility(variant, self.topology) for variant in self._faults(action)):
@@ -290,7 +316,9 @@ class ScheduleGenerator:
         initial_node = self.topology.preferred_nodes(self.service)[0]
         return getattr(fault, "on_serving_node", None) is False and initial_node in fault.targets
 
-    def _surviving_target(self, node: str | None, timing: dict[str, Any], chosen: Sequence[_PlannedAction]) -> str | None:
+    def _surviving_target(
+        self, node: str | None, timing: dict[str, Any], chosen: Sequence[_PlannedAction]
+    ) -> str | None:
         """Return the node that takes over, if ``node`` will probably be down at that time and the action be skipped."""
         lost = next((planned.lost_nodes for planned in reversed(chosen) if planned.lost_nodes), frozenset())
         state = self._predict_state(timing.get("at"), timing.get("after"), chosen)
@@ -420,7 +448,9 @@ class ScheduleGenerator:
             return self._survivability.is_survivable([footprint, *overlapping])
         if self.profile.mode == "maintenance":
             if footprint.is_admin:
-                return self._survivability.is_survivable([footprint, *(other for other in overlapping if other.is_admin)])
+                return self._survivability.is_survivable(
+                    [footprint, *(other for other in overlapping if other.is_admin)]
+                )
             return all(other.is_admin for other in overlapping)
         return True
 

@@ -10,7 +10,7 @@ from collections import Counter
 from collections.abc import Iterable, Sequence
 from statistics import fmean
 
-from fenceline.chaos.generation.generator import Situation, ScheduleGenerator
+from fenceline.chaos.generation.generator import ScheduleGenerator, Situation
 from fenceline.chaos.random_stream import RandomStream
 from fenceline.chaos.schedule import Schedule
 from fenceline.chaos.states import State, sequence_key
@@ -27,7 +27,9 @@ class Guide:
         corpus: The schedules that found a new state sequence, each with how often that sequence was seen.
     """
 
-    def __init__(self, situation_counts: Counter[Situation] | None = None, corpus: Iterable[tuple[Schedule, int]] = ()) -> None:
+    def __init__(
+        self, situation_counts: Counter[Situation] | None = None, corpus: Iterable[tuple[Schedule, int]] = ()
+    ) -> None:
         self.situation_counts: Counter[Situation] = Counter(situation_counts or ())
         self._faults: Counter[str] = Counter()
         self._pairs: Counter[tuple[str, str]] = Counter()  # by (fault, another active fault)
@@ -46,10 +48,11 @@ class Guide:
             self._sequence_counts[schedule.key] = seen
 
     def prefer(self, situation: Situation) -> float:
-        """Return the weight of ``situation``. It falls as the situation, the fault and its combinations become common.
-        """
+        """Return the weight of ``situation``. It falls as the situation, the fault and its combinations become common."""
         # Count attempts too. A situation that cannot be reached would otherwise stay the rarest for ever.
-        times_tried = max(counts[situation.state, situation.fault, situation.role] for counts in (self._triples, self._attempts))
+        times_tried = max(
+            counts[situation.state, situation.fault, situation.role] for counts in (self._triples, self._attempts)
+        )
         weight = 1.0 / (1 + times_tried) ** 2 + 0.1 / (1 + self._faults[situation.fault])
         if situation.concurrent_faults:
             weight += max(1.0 / (1 + self._pairs[situation.fault, other]) ** 2 for other in situation.concurrent_faults)

@@ -115,7 +115,9 @@ def _security(folder: Path, role: Role) -> Any:
             f"`{_CREATE_COMMAND}` creates them: {error}"
         ) from error
     if expiry < datetime.now(UTC):
-        raise FleetSecurityError(f"{certificate} expired on {expiry:%Y-%m-%d}: create new ones with `{_CREATE_COMMAND}`")
+        raise FleetSecurityError(
+            f"{certificate} expired on {expiry:%Y-%m-%d}: create new ones with `{_CREATE_COMMAND}`"
+        )
     return security
 
 

@@ -5,8 +5,8 @@ from __future__ import annotations
 import argparse
 from pathlib import Path
 
-from fenceline.core.aliases import current_invariant
 from fenceline.cli.arguments.base import Commands, add_topology, lazy, natural, positive, seconds
+from fenceline.core.aliases import current_invariant
 
 _CHAOS_EPILOG = """\
 exit status: 0 all invariants held; 1 one was violated; 2 it could not run (wrong usage, a bad schedule, profile
@@ -158,7 +158,10 @@ def _add_shrink(chaos: Commands) -> None:
     )
     _add_schedule(shrink)
     shrink.add_argument(
-        "--invariant", type=current_invariant, metavar="NAME", help="the invariant that must stay violated (default: the first that is)"
+        "--invariant",
+        type=current_invariant,
+        metavar="NAME",
+        help="the invariant that must stay violated (default: the first that is)",
     )
     shrink.add_argument(
         "--times",

@@ -51,9 +51,7 @@ def add_replay(commands: Commands) -> None:
         metavar=("NODE", "COMMAND"),
         help="run COMMAND on NODE at that moment, and exit; may be repeated",
     )
-    replay.add_argument(
-        "--force", action="store_true", help="replay even if the code, the kernel or the image differs"
-    )
+    replay.add_argument("--force", action="store_true", help="replay even if the code, the kernel or the image differs")
     add_runs_dir(replay)
 
 

@@ -123,12 +123,16 @@ def run(args: argparse.Namespace) -> int:
     guide = None
     if args.guided:
         with reporting_full_disk(history.parent), open_chaos_history(history) as chaos_history:
-            guide = Guide(chaos_history.situation_counts(generator.topology_name), chaos_history.corpus(generator.topology_name))
+            guide = Guide(
+                chaos_history.situation_counts(generator.topology_name), chaos_history.corpus(generator.topology_name)
+            )
     log_progress(f"chaos of the profile {args.profile} on {topology.name}, seed {seed}; {folder}")
     outcomes: list[Outcome] = []
     start_s, status = HOST_CLOCK.now(), 0
     try:
-        with console_runner(folder, project, args.driver, args.libvirt_uri, history, reuse_simulations=args.keep) as runner:
+        with console_runner(
+            folder, project, args.driver, args.libvirt_uri, history, reuse_simulations=args.keep
+        ) as runner:
             # A soak's duration is measured on the cluster's clock, which may be virtual.
             while not outcomes or (soak.elapsed_s if soak else HOST_CLOCK.now() - start_s) < args.time:
                 episode_seed = seed if not outcomes else seeds.below(2**32)

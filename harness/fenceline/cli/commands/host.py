@@ -14,7 +14,7 @@ from fenceline.lab import control
 def doctor(args: argparse.Namespace) -> int:
     """Print what this host supports and what is missing."""
     from fenceline.machines.doctor.host_info import HostInfo
-    from fenceline.machines.doctor.report import run_checks, format_report
+    from fenceline.machines.doctor.report import format_report, run_checks
 
     diagnosis = run_checks(HostInfo())
     print(format_report(diagnosis))

@@ -135,7 +135,14 @@ def _plan(args: argparse.Namespace, project: Project) -> tuple[SweepPlan, Topolo
         for key in [pair.partition("=")[0]]
     ]
     plan = SweepPlan(
-        base, name, parameters_of(cls, concrete_pairs) | each, args.first, args.last, args.max_runs, args.duration, args.time
+        base,
+        name,
+        parameters_of(cls, concrete_pairs) | each,
+        args.first,
+        args.last,
+        args.max_runs,
+        args.duration,
+        args.time,
     )
     if not base.actions:
         raise ScheduleError(f"{args.schedule}: it has no action, so there is no failover to sweep")

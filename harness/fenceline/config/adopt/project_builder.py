@@ -303,8 +303,7 @@ def _adopt_cib(
     known = {resource.id for resource in cib.resources}
     if forced_stubs - known:
         raise FencelineError(
-            f"--stub {', '.join(sorted(forced_stubs - known))}: no such resource; there are "
-            f"{', '.join(sorted(known))}"
+            f"--stub {', '.join(sorted(forced_stubs - known))}: no such resource; there are {', '.join(sorted(known))}"
         )
     cib_topology = CibTopology(config, name, budget, dispositions, forced_stubs, suspects)
     topology = validate_topology(cib_topology.raw, cib.source.name)

@@ -24,7 +24,9 @@ def run_group_rules(config: SourceConfig, translated: SourceConfig, budget: floa
     Lines with a misspelt directory are skipped, because another rule reports them.
     """
     misspelled = {
-        location for diagnostic in RULES["misspelt-application-path"](config, budget) for location in diagnostic.locations
+        location
+        for diagnostic in RULES["misspelt-application-path"](config, budget)
+        for location in diagnostic.locations
     }
     for name in _GROUP_RULES:
         yield from (

@@ -195,7 +195,9 @@ class _Reader:
                             _Member(
                                 entry.filename,
                                 PurePosixPath(entry.filename),
-                                _REASON_LINK if stat.S_ISLNK(entry.external_attr >> 16) else partial(archive.open, entry),
+                                _REASON_LINK
+                                if stat.S_ISLNK(entry.external_attr >> 16)
+                                else partial(archive.open, entry),
                             )
                             for entry in archive.infolist()
                             if not entry.filename.endswith("/")

@@ -156,7 +156,11 @@ def _pacemaker_terms(config: CibConfig) -> list[BudgetTerm]:
         terms.append(BudgetTerm(f"fencing ({explanation})", fencing_s))
         terms.append(BudgetTerm("the longest fencing delay", longest_delay_s))
         if priority_delay is not None:
-            terms.append(BudgetTerm("priority-fencing-delay", parse_seconds(priority_delay.value) or 0.0, priority_delay.location))
+            terms.append(
+                BudgetTerm(
+                    "priority-fencing-delay", parse_seconds(priority_delay.value) or 0.0, priority_delay.location
+                )
+            )
     name, start_s = _slowest_start(config)
     if start_s:
         terms.append(BudgetTerm(f"starting {name} (assumed)", start_s))

@@ -102,7 +102,10 @@ def _reclassify_helper_scripts(inputs: Sequence[InputFile]) -> list[InputFile]:
         # A second script for the same tool may continue the first, unless it begins with a comment that gives its path.
         return file in candidates and (
             bool(_PATH_COMMENT.match(file.source.text))
-            or any(other.kind != file.kind or (file.kind == "crm" and not is_script(other.source)) for other in configuring_files)
+            or any(
+                other.kind != file.kind or (file.kind == "crm" and not is_script(other.source))
+                for other in configuring_files
+            )
         )
 
     return [replace(file, kind=SERVICE_FILE) if configuring_files and is_helper(file) else file for file in inputs]

@@ -49,7 +49,9 @@ def correct_misspelled_node(
         return None
     location = cib.at(listed[misspelled]) if misspelled in listed else ""
     for root in (cib.as_written, cib.root):
-        for child in (child for block in root.all("nodes") for child in block.children if child.get("uname") == misspelled):
+        for child in (
+            child for block in root.all("nodes") for child in block.children if child.get("uname") == misspelled
+        ):
             child.attributes["uname"] = intended
     cib.__dict__.pop("nodes", None)  # Clear the cached property.
     for node in (node for block in (corosync.all("nodelist") if corosync else ()) for node in block.all("node")):

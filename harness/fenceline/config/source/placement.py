@@ -32,7 +32,11 @@ def colocated_services(cib: Cib) -> dict[str, list[Primitive]]:
     ]
     for dependent, target in colocations:
         kept, merged = service_of[dependent], service_of[target]
-        groups = [name for name in primitives_by_id if service_of[name] in (kept, merged) and primitives_by_id[name][0].parents]
+        groups = [
+            name
+            for name in primitives_by_id
+            if service_of[name] in (kept, merged) and primitives_by_id[name][0].parents
+        ]
         if kept != merged and len(groups) < 2:
             service_of |= {name: kept for name in primitives_by_id if service_of[name] == merged}
     orders = [

@@ -393,7 +393,9 @@ def _read_with_tool(
         if location not in unread:  # The built-in parser understood it, so the tool's CIB would be incomplete.
             raise ToolsError(f"{location}: {message}")
     config.tool_warnings += reading.warnings
-    unreadable = [(location, message) for location, message in reading.refused if file.kind == "crm" or location in unread]
+    unreadable = [
+        (location, message) for location, message in reading.refused if file.kind == "crm" or location in unread
+    ]
     if len(unreadable) < len(reading.refused):
         # An older release accepted these commands, and so does the built-in parser.
         config.outdated += [refusal for refusal in reading.refused if refusal not in unreadable]

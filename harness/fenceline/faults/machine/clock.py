@@ -69,9 +69,7 @@ def clock_offset(cluster: ClusterHandle, node: str) -> tuple[float, float]:
             best_offset_s, best_error_s = node_time - (before + after) / 2, error_s
         if best_error_s <= _MAX_OFFSET_ERROR_S:
             return best_offset_s, best_error_s
-    raise FaultError(
-        f"the clock of {node} can't be read precisely: the node takes {2 * best_error_s:.1f} s to answer"
-    )
+    raise FaultError(f"the clock of {node} can't be read precisely: the node takes {2 * best_error_s:.1f} s to answer")
 
 
 @dataclass(frozen=True)

@@ -63,7 +63,9 @@ class CpuSlow(MachineFault):
         other_nodes = [name for name in cluster.topology.nodes if name != self.node]
         reference = min(other_nodes, key=lambda name: name in faulty_nodes)
         # The topology may make machines permanently slower. That factor is taken out of the measurement.
-        node_slowness, reference_slowness = (cluster.topology.nodes[node].cpu_slowdown for node in (self.node, reference))
+        node_slowness, reference_slowness = (
+            cluster.topology.nodes[node].cpu_slowdown for node in (self.node, reference)
+        )
         reference_call_s, reference_total_s = self._time_syscalls(cluster, reference, _MEASURE_TIMEOUT_S)
         timeout_s = max(_MEASURE_TIMEOUT_S, self.times * reference_total_s * node_slowness / reference_slowness)
         try:

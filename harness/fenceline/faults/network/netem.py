@@ -103,7 +103,9 @@ class _Netem(NodeTraffic):
         return {
             **evidence,
             "pings": ping.sent,
-            "netem": f"of the {location}, on what the node receives" if is_on_switch else "of the guest, on what it sends",
+            "netem": f"of the {location}, on what the node receives"
+            if is_on_switch
+            else "of the guest, on what it sends",
         }
 
     def heal(self, cluster: ClusterHandle) -> None:

@@ -103,7 +103,9 @@ class _LostLinks(BridgeRule, OnCluster):
         off = sorted({node for _, *nodes in all_links for node in nodes if not cluster.is_running(node)})
         if off and not self._has_rules(cluster):
             raise FaultError("not confirmed: the rule that drops the frames is not there")
-        links = [(network, sender, receiver) for network, sender, receiver in all_links if not {sender, receiver} & set(off)]
+        links = [
+            (network, sender, receiver) for network, sender, receiver in all_links if not {sender, receiver} & set(off)
+        ]
         if not links:
             return {"rule": "there", "silent": off}
         # Wait for frames that passed the switch before the rule was added. No event reports their arrival.
@@ -174,7 +176,9 @@ class _LostLinks(BridgeRule, OnCluster):
         # A node may be booting after it was fenced, so keep trying.
         deadline = Deadline(cluster.clock, cluster.boot_deadline)
         while True:
-            links = [link for link in self._links_by_network(cluster) if all(cluster.is_running(node) for node in link[1:])]
+            links = [
+                link for link in self._links_by_network(cluster) if all(cluster.is_running(node) for node in link[1:])
+            ]
             for sender, receiver in sorted({link[1:] for link in links}):
                 with contextlib.suppress(FencelineError):  # it is still booting
                     self._generate_traffic(cluster, sender, receiver)
@@ -310,7 +314,10 @@ class LinkLoss(OneWay):
                     f"{_LOSS_RATE_TIMEOUT_S:g} s"
                 )
             sent_counts, received_counts = self._count_frames(
-                cluster, links, _GENERATED_TRAFFIC_WINDOW_S, lambda: self._generate_traffic(cluster, self.sender, self.receiver)
+                cluster,
+                links,
+                _GENERATED_TRAFFIC_WINDOW_S,
+                lambda: self._generate_traffic(cluster, self.sender, self.receiver),
             )
             sent, received = sent + sum(sent_counts), received + sum(received_counts)
         lost_percent = max(0.0, 100 * (1 - received / sent))  # frames sent just before counting may arrive during it

@@ -187,7 +187,8 @@ class GratuitousArpDrop(BridgeRule, _VipFault):
         ]
         # Count the owner's announcements at the switch port (tap device) of every other machine.
         watches = [
-            Watch(fabric.tap(node, network), fabric.mac(owner, network), packets=_gratuitous_arp_filter(vip)) for node in others
+            Watch(fabric.tap(node, network), fabric.mac(owner, network), packets=_gratuitous_arp_filter(vip))
+            for node in others
         ]
         received = sum(fabric.count_frames(watches, _GARP_WINDOW_S, announce))
         _, dropped = fabric.drop_counts(self._table)

@@ -79,7 +79,8 @@ class CpuOverload(TimeLimited, MachineFault):
             wait_for_tick(cluster, self.node, self.seconds + 30)
             cluster.session(self.node).run(
                 # Restore the kernel's default: real-time tasks get 950 ms of every second.
-                f'[ "$(cat {_RT_LIMIT} 2>/dev/null)" != -1 ] || echo 950000 > {_RT_LIMIT}', within=30
+                f'[ "$(cat {_RT_LIMIT} 2>/dev/null)" != -1 ] || echo 950000 > {_RT_LIMIT}',
+                within=30,
             )
 
 

@@ -306,7 +306,9 @@ class WriteCacheLies(_DiskFault):
 
         cluster.poll(has_received_writes, _WRITE_TIMEOUT_S, f"something to be written to {self.lun}", FaultError)
         if latest["disk"] != before["disk"]:
-            raise FaultError(f"not confirmed: {latest['disk'] - before['disk']} writes reached the disk behind {self.lun}")
+            raise FaultError(
+                f"not confirmed: {latest['disk'] - before['disk']} writes reached the disk behind {self.lun}"
+            )
         return {"writes_taken": latest["device"] - before["device"], "writes_on_disk": 0}
 
     def _write_counts(self, cluster: ClusterHandle) -> dict[str, int]:

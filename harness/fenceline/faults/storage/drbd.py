@@ -178,6 +178,7 @@ def _without_replica(topology: Topology, node: str, resource: str) -> Impact:
 @dataclass(frozen=True)
 class _ReplicaFault(OnNode):
     """Base class of faults that damage the replica of ``resource`` on ``node``. They are healed once it is in sync."""
+
     resource: DrbdResource
 
     def _run(self, cluster: ClusterHandle, command: str) -> None:

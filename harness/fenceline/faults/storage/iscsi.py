@@ -112,6 +112,7 @@ class TargetStop(OnCluster):
 @dataclass(frozen=True)
 class _SessionFault(GuestFault):
     """Base class of faults that end the iSCSI session of ``node``. They are healed once it is logged in again."""
+
     needs: ClassVar[tuple[str, ...]] = ("iscsi",)
 
     def _confirm_undone(self, cluster: ClusterHandle) -> dict[str, Any]:

@@ -63,6 +63,7 @@ def _server_lost(topology: Topology) -> Impact:
 @dataclass(frozen=True)
 class _ServerFault(OnCluster):
     """Base class of faults of the NFS server. They are healed once it answers a NULL call."""
+
     needs: ClassVar[tuple[str, ...]] = ("nfs",)
 
     def _server(self, cluster: ClusterHandle) -> str:
@@ -213,8 +214,7 @@ class NfsStale(_ServerFault):
         self._export(cluster, _FSID_OFFSET)
 
     def _mount_states(self, cluster: ClusterHandle) -> dict[str, str]:
-        """Access each mounted export, and return the result by node: "there" (it works), "stale" or an error message.
-        """
+        """Access each mounted export, and return the result by node: "there" (it works), "stale" or an error message."""
         mountpoints = [
             service.filesystem.mountpoint
             for service in cluster.topology.services.values()

@@ -35,7 +35,11 @@ def later_owner_yielded(history: History, earlier: Interval, later: Interval) ->
 
 def is_handover_pending(history: History, earlier: Interval, later: Interval) -> bool:
     """Return whether the log ends before the release of either owner could have been observed."""
-    return earlier.end is None and later.end is None and _log_ends_too_soon(history, later.start, _handover_ns(history, later))
+    return (
+        earlier.end is None
+        and later.end is None
+        and _log_ends_too_soon(history, later.start, _handover_ns(history, later))
+    )
 
 
 def is_takeover_from_paused(history: History, earlier: Interval, later: Interval) -> bool | None:

@@ -156,7 +156,9 @@ def allowed_loss(history: History, service: str, lost: list[Event], acknowledged
     return Allowance(True, "; ".join(reasons))
 
 
-def _allowance_after_power_cut(history: History, drbd: Any, node: str, lost: list[Event], acknowledged: list[Event]) -> Allowance:
+def _allowance_after_power_cut(
+    history: History, drbd: Any, node: str, lost: list[Event], acknowledged: list[Event]
+) -> Allowance:
     last_ns = max(event.t_ns for event in lost)
     cuts = [
         interval.start

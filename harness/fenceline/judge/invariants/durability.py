@@ -70,7 +70,9 @@ def durability(history: History) -> CheckResult:
                 f"{len(acknowledged)} records of {service} were acknowledged and never read back{error}",
             )
         elif (failed_read := _last_failed_read(history, service, reads)) is not None:
-            later = [event for event in acknowledged if last_ns is not None and last_ns < event.t_ns <= failed_read.t_ns]
+            later = [
+                event for event in acknowledged if last_ns is not None and last_ns < event.t_ns <= failed_read.t_ns
+            ]
             if later:
                 tally.add(
                     Verdict.UNKNOWN,

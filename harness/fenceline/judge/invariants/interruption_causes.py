@@ -114,7 +114,8 @@ def was_frozen(history: History, node: str, ns: int, service: str | None = None)
         if service in (None, name) and loss.survivor == node
     )
     return any(
-        begin_ns + monitor_timeout_ns <= min(ns, end_ns) and ns <= end_ns + monitor_timeout_ns for begin_ns, end_ns in freezes
+        begin_ns + monitor_timeout_ns <= min(ns, end_ns) and ns <= end_ns + monitor_timeout_ns
+        for begin_ns, end_ns in freezes
     )
 
 

@@ -17,8 +17,13 @@ from fenceline.judge.check_results import TRUSTED_LATE_NS, Tally
 from fenceline.judge.exemptions.causes import Causes
 from fenceline.judge.exemptions.expected_outages import expected_outages, unexpected_outages
 from fenceline.judge.exemptions.host_load import NEGLIGIBLE_S, host_delay_s
-from fenceline.judge.exemptions.survivability import affects_service, exemption_reason, legitimate_victims, spans_nodes
-from fenceline.judge.exemptions.survivability import surviving_partitions
+from fenceline.judge.exemptions.survivability import (
+    affects_service,
+    exemption_reason,
+    legitimate_victims,
+    spans_nodes,
+    surviving_partitions,
+)
 from fenceline.judge.invariants.partial_outages import judge_partial_outages
 from fenceline.judge.invariants.unexplained_outages import judge_each_node, judge_unexplained_outages
 from fenceline.judge.registry import invariant
@@ -213,7 +218,9 @@ def _unfenced_remark(history: History, outage: Outage, until_ns: int) -> str:
         return ""
     quorate_views = (event for event in history.by_kind.get("quorum", ()) if event.data.get("quorate"))
     was_lost = any(
-        event.node != node and node not in (event.data.get("members") or ()) and outage.start_ns <= event.t_ns <= until_ns
+        event.node != node
+        and node not in (event.data.get("members") or ())
+        and outage.start_ns <= event.t_ns <= until_ns
         for event in quorate_views
     )
     is_fenced, refused = fencing_outcome(history, node, outage.start_ns, until_ns)

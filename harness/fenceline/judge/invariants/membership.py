@@ -137,7 +137,13 @@ def _judge_exclusions(
 
 
 def _unexplained_since_ns(
-    history: History, faults: Causes, pair: tuple[str, str], exclusion: Event, end_ns: int, allowed_ns: int, began_unexplained: bool
+    history: History,
+    faults: Causes,
+    pair: tuple[str, str],
+    exclusion: Event,
+    end_ns: int,
+    allowed_ns: int,
+    began_unexplained: bool,
 ) -> int | None:
     """Return since when the first node of ``pair`` excluded the second without a cause, for longer than allowed.
 

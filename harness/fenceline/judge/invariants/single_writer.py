@@ -242,7 +242,9 @@ def _judge_mounted(
             (
                 node
                 for node in mounts
-                if node != event.node and _holds(mounts, node, event.t_ns) and _was_heard(report_times_ns[node], event.t_ns)
+                if node != event.node
+                and _holds(mounts, node, event.t_ns)
+                and _was_heard(report_times_ns[node], event.t_ns)
             ),
             None,
         )

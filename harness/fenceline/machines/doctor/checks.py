@@ -156,6 +156,7 @@ def _space_check(
     name: str, folder: Callable[[], Path], needed: Callable[[HostInfo], int], variable: str, *needed_by: str
 ) -> Callable[[HostInfo], Check]:
     """Return a check that ``folder`` has the ``needed`` bytes free. The environment ``variable`` moves the folder."""
+
     def check(host: HostInfo) -> Check:
         path, needed_bytes = folder(), needed(host)
         free = host.free_bytes(path)

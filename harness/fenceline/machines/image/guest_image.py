@@ -337,7 +337,10 @@ def _build(key: str, guest: Guest, store: Path, progress: Callable[[str], None])
         progress(f"building the guest image {key}, {guest.release} (once, some minutes); log: {log}")
         result_folder = work_folder / "result"
         result_folder.mkdir()
-        kernels = [kind.install_kernel(result_folder, final_folder, log, progress) for kind in kinds_with(BootsOwnKernel).values()]
+        kernels = [
+            kind.install_kernel(result_folder, final_folder, log, progress)
+            for kind in kinds_with(BootsOwnKernel).values()
+        ]
         make_rootfs(work_folder, result_folder, kernels, log, progress, guest)
         facts = {
             "key": key,

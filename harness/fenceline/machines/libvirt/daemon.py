@@ -149,7 +149,9 @@ class Libvirtd:
                 env={"PATH": search_path(), "LANG": "C.UTF-8", "DBUS_SYSTEM_BUS_ADDRESS": "unix:path=/nonexistent"},
             )
         pid = self._process.pid
-        self._journal_entries.append(self._journal.begin("process", pid=pid, start_time=process.start_time(pid), group=False))
+        self._journal_entries.append(
+            self._journal.begin("process", pid=pid, start_time=process.start_time(pid), group=False)
+        )
         self._wait_for_socket()
         self._mount_namespace = os.readlink(f"/proc/{pid}/ns/mnt")
 

@@ -52,7 +52,9 @@ def kvm_usable(image: GuestImage) -> tuple[bool, str]:
     with contextlib.suppress(OSError, ValueError, KeyError):
         cached = json.loads(cache_file.read_text())
         return bool(cached["usable"]), str(cached["reason"])
-    usable, reason = probe([emulator, *_qemu_arguments(kernel)], PROBE_TIMEOUT_S, Sandbox(cached=[kernel], devices=[DEVICE]))
+    usable, reason = probe(
+        [emulator, *_qemu_arguments(kernel)], PROBE_TIMEOUT_S, Sandbox(cached=[kernel], devices=[DEVICE])
+    )
     with contextlib.suppress(OSError):  # if the result cannot be cached, the next call probes again
         cache_file.parent.mkdir(parents=True, exist_ok=True)
         for old in cache_file.parent.glob("*.json"):  # from earlier boots of the host

@@ -12,6 +12,7 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 
 from fenceline.machines.network import frame_layout as layout
+
 #: Protocol numbers of IPv4 (IANA).
 _PROTOCOLS = {"icmp": 1, "tcp": 6, "udp": 17, "vrrp": 112}
 _ECHO_REQUEST = 8

@@ -7,7 +7,6 @@ import struct
 from dataclasses import dataclass
 from typing import Any
 
-
 from fenceline.machines.network import frame_layout as layout
 
 _TCP_HEADER_BYTES = 20  # without options

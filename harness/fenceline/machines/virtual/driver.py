@@ -79,7 +79,9 @@ class VirtualMachine(MachineBase):
             fabric.cards[self.name, nic.network] = card
             devices.append(card)
         devices.append(Console(calendar, f"{self.name}.agent", folder / "hvc0", self._stream.feed))
-        self.command_channel.console = Console(calendar, f"{self.name}.shell", folder / "hvc1", self.command_channel.feed)
+        self.command_channel.console = Console(
+            calendar, f"{self.name}.shell", folder / "hvc1", self.command_channel.feed
+        )
         devices.append(self.command_channel.console)
         return KernelProcess(
             calendar,
@@ -180,7 +182,8 @@ class VirtualMachine(MachineBase):
         """Discard unflushed writes, except for the sectors that happen to reach the disk."""
         survival_probability, self._survival_probability = self._survival_probability, 0.0
         sector_counts = [
-            disk.lose_cache(survival_probability, f"{self._random_seed} {self._boot_count}") for disk in self._kernel.disks()
+            disk.lose_cache(survival_probability, f"{self._random_seed} {self._boot_count}")
+            for disk in self._kernel.disks()
         ]
         if survival_probability:
             lost, kept = (sum(counts) for counts in zip(*sector_counts, strict=True))
@@ -225,7 +228,9 @@ class VirtualMachine(MachineBase):
         self._require_running()
         boot, self._is_panicking = self._boot_count, True
         with contextlib.suppress(FencelineError):  # a panicked kernel does not reply
-            ConsoleSession(self.command_channel).run("echo c >/proc/sysrq-trigger", within=_PANIC_TIMEOUT_S, check=False)
+            ConsoleSession(self.command_channel).run(
+                "echo c >/proc/sysrq-trigger", within=_PANIC_TIMEOUT_S, check=False
+            )
         with self.lock:
             self._is_panicking = False
             if self._boot_count == boot and self._kernel.pid is not None:
@@ -287,7 +292,9 @@ class VirtualDriver:
 
     def create(self, spec: MachineSpec) -> VirtualMachine:
         command_channel = self._channels.setdefault(spec.name, CommandChannel(self._clock, spec.name))
-        machine = VirtualMachine(spec, self._context, self._kernel, len(self._machines) + 1, self._random_seed, command_channel)
+        machine = VirtualMachine(
+            spec, self._context, self._kernel, len(self._machines) + 1, self._random_seed, command_channel
+        )
         self._machines.append(machine)
         return machine
 

@@ -101,7 +101,10 @@ def find_kernel() -> VirtualKernel | None:
             if is_incomplete or not has_sizes(metadata_file.parent, metadata.get("sizes", {})):
                 continue
             candidates.append(
-                (metadata_file.stat().st_mtime, VirtualKernel(metadata_file.with_name("linux"), metadata["source"], metadata["recipe"]))
+                (
+                    metadata_file.stat().st_mtime,
+                    VirtualKernel(metadata_file.with_name("linux"), metadata["source"], metadata["recipe"]),
+                )
             )
         except (OSError, ValueError, KeyError, AttributeError):
             continue

@@ -138,7 +138,9 @@ class KernelProcess:
             self.client = None
             on_exit()
 
-        self.client = self.calendar.start(self.number, self.name, on_disconnect, lambda: child.poll() is None, self.slowness)
+        self.client = self.calendar.start(
+            self.number, self.name, on_disconnect, lambda: child.poll() is None, self.slowness
+        )
         # Under seccomp, each address space of the guest is a child of the kernel's process.
         kernel = program_pid(child.pid)
         self.client.processes = lambda: [kernel, *process.children(kernel)]

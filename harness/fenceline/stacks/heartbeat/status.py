@@ -105,7 +105,9 @@ def cluster_state(
                 )
             )
         preferred = preferred_node(topology, name)
-        claiming_nodes = tuple(node for node, status in statuses.items() if status.running and holds_service(status, preferred))
+        claiming_nodes = tuple(
+            node for node, status in statuses.items() if status.running and holds_service(status, preferred)
+        )
         # Add a pseudo-resource for what Heartbeat itself claims. A node claims a service while it is still starting
         # it, so a healthy service must be both claimed and actually present.
         resource_states.append(

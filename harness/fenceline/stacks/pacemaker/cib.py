@@ -221,7 +221,9 @@ def _add_group_member(group: ET.Element, topology: Topology, name: str, service:
     if isinstance(resource, AgentResource) and resource.prepare is not None:
         parameters = declared.prepare_parameters(name, service, resource)
         prepare_operations = _add_primitive(group, f"{identity}-prepare", declared.PREPARE_AGENT, parameters, 10)
-        override_operations(prepare_operations, f"{identity}-prepare", {"start": {"timeout": f"{PREPARE_TIMEOUT_S:g}s"}})
+        override_operations(
+            prepare_operations, f"{identity}-prepare", {"start": {"timeout": f"{PREPARE_TIMEOUT_S:g}s"}}
+        )
     assert resource.kind != "virtual-server"  # validation refuses it for this stack
     agent = resource.agent if isinstance(resource, (Daemon, AgentResource)) else _AGENT_BY_TYPE[type(resource)]
     depth = resource.monitor_depth if isinstance(resource, Filesystem) else 0

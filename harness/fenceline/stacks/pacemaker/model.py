@@ -25,7 +25,9 @@ class Pacemaker(PacemakerSettings):
             return None
         # A virtual machine configures its own address.
         return resource_name(
-            service, settings.daemon if is_virtual_machine(settings) and resource.kind == "vip" else resource, settings.group
+            service,
+            settings.daemon if is_virtual_machine(settings) and resource.kind == "vip" else resource,
+            settings.group,
         )
 
     def problems(self, topology: TopologyView) -> list[str]:

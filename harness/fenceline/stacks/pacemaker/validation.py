@@ -127,4 +127,8 @@ def _custom_config_problems(topology: Topology) -> list[str]:
     stack = settings_of(topology)
     if stack.config is None:
         return ["stack.resource_ids: have no meaning without stack.config"] if stack.resource_ids else []
-    return [f"stack.resource_ids.{name}: there is no service {name!r}" for name in stack.resource_ids if name not in topology.services]
+    return [
+        f"stack.resource_ids.{name}: there is no service {name!r}"
+        for name in stack.resource_ids
+        if name not in topology.services
+    ]

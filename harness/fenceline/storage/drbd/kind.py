@@ -120,7 +120,9 @@ class DrbdKind(StorageKind):
         members, impact = set(topology.cluster_nodes), Impact()
         for drbd in self.settings(topology):
             replication_network = self.network(topology, drbd)
-            if any(network == replication_network and {sender, receiver} <= members for network, sender, receiver in links):
+            if any(
+                network == replication_network and {sender, receiver} <= members for network, sender, receiver in links
+            ):
                 impact |= self.replication_lost(topology, drbd.name)
         return impact
 

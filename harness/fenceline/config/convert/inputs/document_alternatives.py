@@ -105,5 +105,7 @@ def _router_ids(excerpt: DocumentExcerpt) -> set[str]:
 
 def _nodes(excerpt: DocumentExcerpt) -> set[str]:
     """Return the node names in ``pcs cluster setup`` commands, possibly including the cluster name."""
-    arguments = [word for words in _CLUSTER_SETUP.findall(excerpt.text) for word in re.sub(r"--name[ =]\S+", "", words).split()]
+    arguments = [
+        word for words in _CLUSTER_SETUP.findall(excerpt.text) for word in re.sub(r"--name[ =]\S+", "", words).split()
+    ]
     return {word for word in arguments if re.fullmatch(r"[A-Za-z][\w.-]*", word)}

@@ -207,7 +207,8 @@ def _import_instance(draft: Draft, directors: list[_Director], name: str, number
         instances += [_Instance(director.root, first, director) for first in definitions[:1]]
         for directive in definitions[1:]:
             draft.note(
-                director.source.at(directive.line), f"vrrp_instance {name} is defined twice: the first definition is used"
+                director.source.at(directive.line),
+                f"vrrp_instance {name} is defined twice: the first definition is used",
             )
     director, instance = instances[0].director, instances[0].block
     location = director.source.at(instance.line)
@@ -217,8 +218,9 @@ def _import_instance(draft: Draft, directors: list[_Director], name: str, number
     for directive in virtual_servers(director.root):
         servers.setdefault(directive.words[1], []).append(directive)
     ranks = sorted(
-    # (priority, never preempts) of each director, highest first
-        ((configured.priority, configured.effective_nopreempt is not None) for configured in instances), reverse=True
+        # (priority, never preempts) of each director, highest first
+        ((configured.priority, configured.effective_nopreempt is not None) for configured in instances),
+        reverse=True,
     )
     proxy = import_proxy(
         draft,
@@ -290,7 +292,8 @@ def _preference_order(draft: Draft, instances: list[_Instance], names: list[str]
         priorities[instance.director.name] = priority
         if line and draft.parse_number(line.value, instance.at(line)) != priority:
             draft.note(
-                instance.at(line), f"priority {line.value}: the range is 1 to {OWNER_PRIORITY}: keepalived uses {priority}"
+                instance.at(line),
+                f"priority {line.value}: the range is 1 to {OWNER_PRIORITY}: keepalived uses {priority}",
             )
     masters = [
         instance.at(instance.block)

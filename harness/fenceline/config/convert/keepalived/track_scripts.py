@@ -14,7 +14,9 @@ from fenceline.model.units import format_duration
 #: Blocks that track a process without a script.
 PROCESS_TRACKERS = ("vrrp_track_process", "vrrp_process")
 _BACKENDS = ("www1", "www2")
-_WEB_SERVER_NAME = re.compile(r"haproxy|nginx|tengine|openresty|apache|httpd?\b|http_|caddy|traefik|envoy|varnish|squid")
+_WEB_SERVER_NAME = re.compile(
+    r"haproxy|nginx|tengine|openresty|apache|httpd?\b|http_|caddy|traefik|envoy|varnish|squid"
+)
 
 
 def import_proxy(

@@ -83,6 +83,8 @@ def _attribute_name(element: Element, old_name: str) -> str:
     if old_name == "prereq":
         return "requires"
     return old_name if element.tag == "cib" else old_name.replace("_", "-")
+
+
 def _upgrade_constraint(constraint: Element) -> None:
     """Rename ``from`` and ``to``. In an order constraint, ``from`` starts last unless the type is ``before``."""
     attributes = constraint.attributes

@@ -400,7 +400,9 @@ class _Parser:
         if rest and rest[0].endswith(":"):
             # This word is a kind in an order constraint, and otherwise a score.
             score = (
-                rest[0][:-1] if self._keyword == "order" and rest[0][:-1].lower() in _ORDER_KINDS else cib_score(rest[0])
+                rest[0][:-1]
+                if self._keyword == "order" and rest[0][:-1].lower() in _ORDER_KINDS
+                else cib_score(rest[0])
             )
             rest = rest[1:]
         if len(rest) < 2:

@@ -86,6 +86,7 @@ class ControlFlow:
         for node in nodes:
             status = self._execute(node)
         return status
+
     def _if(self, node: Node) -> Status:
         condition: list[Node] = []
         branch: list[Node] = []

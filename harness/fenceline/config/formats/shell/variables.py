@@ -298,7 +298,9 @@ def evaluate_test(text: str, variables: Variables) -> Status:
         ("-a", Status.FAILURE),
     ):
         if f" {sign} " in inner:
-            results = [_evaluate_simple_test(part, variables, text.startswith("[[")) for part in inner.split(f" {sign} ")]
+            results = [
+                _evaluate_simple_test(part, variables, text.startswith("[[")) for part in inner.split(f" {sign} ")
+            ]
             if short_circuit in results:
                 return short_circuit
             return Status.UNKNOWN if Status.UNKNOWN in results else ~short_circuit

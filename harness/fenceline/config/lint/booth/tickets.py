@@ -175,7 +175,11 @@ def check_renewal_times(config: SourceConfig, _budget: float) -> Iterator[Diagno
             elif retry_s >= renewal_s:
                 # Report the setting whose default would solve the problem.
                 key = next(
-                    (key for key in _DEFAULTS if key in settings and _retries_end_in_time(values | {key: _DEFAULTS[key]})),
+                    (
+                        key
+                        for key in _DEFAULTS
+                        if key in settings and _retries_end_in_time(values | {key: _DEFAULTS[key]})
+                    ),
                     "ticket",
                 )
                 yield diagnostic_at(
@@ -220,7 +224,9 @@ def check_identical_copies(config: SourceConfig, _budget: float) -> Iterator[Dia
 
 
 @cib_rule(
-    "booth-resource-misconfigured", "boothd(8): the booth resource needs no ticket and uses the site's address", _SHOWN_BY_TICKET_MOVE
+    "booth-resource-misconfigured",
+    "boothd(8): the booth resource needs no ticket and uses the site's address",
+    _SHOWN_BY_TICKET_MOVE,
 )
 def check_booth_resource(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     """The booth resource depends on its own ticket, or does not match booth.conf."""
@@ -233,7 +239,9 @@ def check_booth_resource(config: CibConfig, _budget: float) -> Iterator[Diagnost
                 message=f"{constraint.get('id')}: booth needs the ticket that it must acquire: it never starts",
             )
     ticketed = {
-        cib.top_level_id_of(name) for constraint in cib.constraints("rsc_ticket") for name in cib.location_targets(constraint)
+        cib.top_level_id_of(name)
+        for constraint in cib.constraints("rsc_ticket")
+        for name in cib.location_targets(constraint)
     }
     for constraint in cib.constraints("rsc_order"):
         if constraint.get("kind", "Mandatory").lower() == "mandatory" and any(

@@ -38,7 +38,11 @@ def cman_unknown_domain(config: SourceConfig, _budget: float) -> Iterator[Diagno
                 )
 
 
-@rule("cman-single-node-domain", "Red Hat, Cluster Administration (RHEL 6), failover domains: restricted", SHOWN_BY_POWER_LOSS)
+@rule(
+    "cman-single-node-domain",
+    "Red Hat, Cluster Administration (RHEL 6), failover domains: restricted",
+    SHOWN_BY_POWER_LOSS,
+)
 def check_restricted_domains(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A restricted failover domain allows a service on only one node.
 

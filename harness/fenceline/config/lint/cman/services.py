@@ -65,7 +65,11 @@ def cman_unknown_resource(config: SourceConfig, _budget: float) -> Iterator[Diag
                     )
 
 
-@rule("cman-no-recovery-or-autostart", "Red Hat, Cluster Administration (RHEL 6), HA services: recovery, autostart", SHOWN_BY_KILL)
+@rule(
+    "cman-no-recovery-or-autostart",
+    "Red Hat, Cluster Administration (RHEL 6), HA services: recovery, autostart",
+    SHOWN_BY_KILL,
+)
 def check_cman_service_recovery(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """An rgmanager service is not recovered after a failure, or is not started with the cluster."""
     if config.cluster_conf is None:

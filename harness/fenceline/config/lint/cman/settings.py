@@ -296,7 +296,11 @@ def check_domain_ordered(config: SourceConfig, _budget: float) -> Iterator[Diagn
             )
 
 
-@rule("cman-invalid-service-attribute", "Red Hat, Cluster Administration (RHEL 6), HA services: recovery, depend", SHOWN_BY_KILL)
+@rule(
+    "cman-invalid-service-attribute",
+    "Red Hat, Cluster Administration (RHEL 6), HA services: recovery, depend",
+    SHOWN_BY_KILL,
+)
 def check_service_attributes(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A service has an invalid recovery policy or dependency, or is exclusive without a spare node."""
     source, elements = _elements(config)
@@ -332,7 +336,9 @@ def check_service_attributes(config: SourceConfig, _budget: float) -> Iterator[D
             )
 
 
-@rule("cman-service-storage-mismatch", "a service's files must be on the storage that moves with it", SHOWN_BY_POWER_LOSS)
+@rule(
+    "cman-service-storage-mismatch", "a service's files must be on the storage that moves with it", SHOWN_BY_POWER_LOSS
+)
 def check_service_storage(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A service uses files on another service's disk, or mounts a volume that it does not activate."""
     source, elements = _elements(config)

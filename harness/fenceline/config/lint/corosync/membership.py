@@ -80,7 +80,9 @@ def check_required_settings(config: SourceConfig, _budget: float) -> Iterator[Di
 
 
 @rule(
-    "knet-ping-timeout-too-long", "corosync.conf(5): knet_ping_timeout, token / knet_pong_count by default", SHOWN_BY_LINK_LOSS
+    "knet-ping-timeout-too-long",
+    "corosync.conf(5): knet_ping_timeout, token / knet_pong_count by default",
+    SHOWN_BY_LINK_LOSS,
 )
 def check_knet_ping_timeout(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """knet_ping_timeout is not below the token timeout, so the token is lost before knet switches links."""

@@ -82,7 +82,11 @@ def check_multicast_in_cloud(config: CibConfig, _budget: float) -> Iterator[Diag
         )
 
 
-@rule("corosync-rings-not-redundant", "corosync.conf(5), interface: bindnetaddr, mcastaddr, mcastport; rrp_mode", SHOWN_BY_LINK_LOSS)
+@rule(
+    "corosync-rings-not-redundant",
+    "corosync.conf(5), interface: bindnetaddr, mcastaddr, mcastport; rrp_mode",
+    SHOWN_BY_LINK_LOSS,
+)
 def check_independent_rings(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """Two rings share a network or a multicast group, or rrp_mode is missing."""
     corosync, links = config.corosync, _links(config)

@@ -79,7 +79,11 @@ def check_ffsplit_node_count(config: SourceConfig, _budget: float) -> Iterator[D
             )
 
 
-@rule("quorum-device-heuristics-ineffective", f"{_MANUAL}, quorum.device.heuristics: mode, exec_NAME, timeout", SHOWN_BY_PARTITION)
+@rule(
+    "quorum-device-heuristics-ineffective",
+    f"{_MANUAL}, quorum.device.heuristics: mode, exec_NAME, timeout",
+    SHOWN_BY_PARTITION,
+)
 def check_ineffective_heuristics(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """The heuristics of the quorum device never run, always give the same result, or have an invalid timeout."""
     corosync = config.corosync

@@ -197,7 +197,9 @@ def _quorum_option_conflicts(
             )
 
 
-@rule("corosync-links-not-independent", "corosync.conf(5), ringX_addr: links are independent networks", SHOWN_BY_LINK_LOSS)
+@rule(
+    "corosync-links-not-independent", "corosync.conf(5), ringX_addr: links are independent networks", SHOWN_BY_LINK_LOSS
+)
 def check_links_independent(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """Two Corosync links share a network, or one node has its links swapped."""
     corosync = config.corosync
@@ -231,7 +233,11 @@ def check_links_independent(config: SourceConfig, _budget: float) -> Iterator[Di
             )
 
 
-@rule("corosync-link-network-mismatch", "corosync.conf(5), ringX_addr: all addresses of a link are in one network", SHOWN_BY_LINK_LOSS)
+@rule(
+    "corosync-link-network-mismatch",
+    "corosync.conf(5), ringX_addr: all addresses of a link are in one network",
+    SHOWN_BY_LINK_LOSS,
+)
 def check_link_network(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """One node's address on a link is in a different network than the other nodes' addresses.
 
@@ -260,7 +266,9 @@ def check_link_network(config: SourceConfig, _budget: float) -> Iterator[Diagnos
 
 
 @rule(
-    "quorum-device-inside-cluster", "corosync-qdevice(8): the quorum device must run outside the cluster", SHOWN_BY_POWER_LOSS
+    "quorum-device-inside-cluster",
+    "corosync-qdevice(8): the quorum device must run outside the cluster",
+    SHOWN_BY_POWER_LOSS,
 )
 def check_quorum_device_host(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """The quorum device runs on a cluster node or at a floating address."""

@@ -68,7 +68,11 @@ def check_promotable_database_settings(config: CibConfig, _budget: float) -> Ite
             )
 
 
-@cib_rule("database-multiple-primaries", "the agent's metadata: one instance is promoted, the others follow it", SHOWN_BY_POWER_LOSS)
+@cib_rule(
+    "database-multiple-primaries",
+    "the agent's metadata: one instance is promoted, the others follow it",
+    SHOWN_BY_POWER_LOSS,
+)
 def check_single_primary(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     """A database that supports only one primary is promoted on several nodes."""
     cib = config.cib
@@ -138,7 +142,11 @@ def check_galera_membership(config: CibConfig, _budget: float) -> Iterator[Diagn
                 )
 
 
-@cib_rule("galera-two-node-no-arbitrator", "ocf_heartbeat_galera(7): two_node_mode; Galera: pc.weight, garbd", SHOWN_BY_POWER_LOSS)
+@cib_rule(
+    "galera-two-node-no-arbitrator",
+    "ocf_heartbeat_galera(7): two_node_mode; Galera: pc.weight, garbd",
+    SHOWN_BY_POWER_LOSS,
+)
 def check_two_node_galera(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     """A two-node Galera cluster has no arbitrator, so the surviving node has no majority."""
     has_tie_breaker = any(re.search(r"\bpc\.(weight|ignore_)|\bgarbd?\b", file.source.text) for file in config.files)
@@ -223,7 +231,11 @@ def check_replication_source(config: CibConfig, _budget: float) -> Iterator[Diag
                 )
 
 
-@cib_rule("postgresql-application-name", "PAF (PostgreSQL Automatic Failover), Quick start: application_name is the node's name", SHOWN_BY_POWER_LOSS)
+@cib_rule(
+    "postgresql-application-name",
+    "PAF (PostgreSQL Automatic Failover), Quick start: application_name is the node's name",
+    SHOWN_BY_POWER_LOSS,
+)
 def check_replica_application_name(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     """A replica's application_name is not its node name, so the pgsqlms agent gives it no promotion score."""
     if not any(resource.type == "pgsqlms" for resource in promotable_postgresql(config)):
@@ -413,7 +425,9 @@ def _mysql_settings(config: SourceConfig) -> dict[str, dict[str, tuple[str, str]
 
 
 @rule(
-    "mysql-auto-increment-collision", "MySQL, Replication: auto_increment_increment, auto_increment_offset", SHOWN_BY_POWER_LOSS
+    "mysql-auto-increment-collision",
+    "MySQL, Replication: auto_increment_increment, auto_increment_offset",
+    SHOWN_BY_POWER_LOSS,
 )
 def check_auto_increment_collision(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """Several MySQL servers accept writes and generate the same auto-increment values."""

@@ -195,8 +195,7 @@ def check_redis_settings(config: CibConfig, _budget: float) -> Iterator[Diagnost
             yield diagnostic_at(
                 source.at(number),
                 message=(
-                    f"{setting}: {resource.id} must choose the primary; after a failover this line may name "
-                    "a lost node"
+                    f"{setting}: {resource.id} must choose the primary; after a failover this line may name a lost node"
                 ),
             )
         elif keyword == "bind" and not re.sub(r"-?(127\.[\d.]+|::1|localhost)", "", value).strip():

@@ -49,7 +49,11 @@ _LIMITS = {
 }
 
 
-@rule("drbd-bad-option-value", "drbd.conf(5): on-io-error, disk-flushes, fencing, ko-count, quorum", _SHOWN_BY_LOSS_DURING_WRITES)
+@rule(
+    "drbd-bad-option-value",
+    "drbd.conf(5): on-io-error, disk-flushes, fencing, ko-count, quorum",
+    _SHOWN_BY_LOSS_DURING_WRITES,
+)
 def check_option_values(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A DRBD option has a value that is invalid, loses writes or blocks I/O."""
     seen = set()  # Locations already reported: several resources may inherit one line.

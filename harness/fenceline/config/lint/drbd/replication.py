@@ -31,7 +31,9 @@ def _uses_drbd(config: SourceConfig) -> bool:
         for resource in (config.cib.resources if config.cib else ())
     )
     by_heartbeat = any(token.startswith("drbddisk::") for _, token in haresources_tokens(config))
-    by_cman = config.cluster_conf is not None and any(element.tag == "drbd" for element in config.cluster_conf[1].walk())
+    by_cman = config.cluster_conf is not None and any(
+        element.tag == "drbd" for element in config.cluster_conf[1].walk()
+    )
     return by_pacemaker or by_heartbeat or by_cman
 
 

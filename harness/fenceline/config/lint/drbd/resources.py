@@ -72,7 +72,11 @@ def _defines(block: Directive, host: Directive, keyword: str) -> bool:
     return any(directive.body is None for scope in scopes for directive in scope.all(keyword))
 
 
-@rule("drbd-invalid-device-or-address", "drbdadm(8): conflicting use of an address, a device or a disk", SHOWN_BY_POWER_LOSS)
+@rule(
+    "drbd-invalid-device-or-address",
+    "drbdadm(8): conflicting use of an address, a device or a disk",
+    SHOWN_BY_POWER_LOSS,
+)
 def check_devices_and_addresses(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A DRBD device, disk or address is missing, invalid, or used twice on one host."""
     seen: dict[tuple[str, str, str], tuple[str, str]] = {}
@@ -162,7 +166,9 @@ def check_become_primary_on(config: SourceConfig, _budget: float) -> Iterator[Di
 
 
 @rule(
-    "drbd-address-mismatch", "drbd.conf(5), address: it belongs to the host whose section contains it", SHOWN_BY_POWER_LOSS
+    "drbd-address-mismatch",
+    "drbd.conf(5), address: it belongs to the host whose section contains it",
+    SHOWN_BY_POWER_LOSS,
 )
 def check_host_addresses(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """DRBD hosts have swapped addresses, or addresses in different networks."""
@@ -231,7 +237,9 @@ def _inconsistent_addresses(
             )
             belongs_to_other_host = host != short_name(on.value)
             if belongs_to_other_host or first_network == _network_prefix(other) != _network_prefix(address):
-                wrong.append((resource.file.at(address), location if belongs_to_other_host else first_location, address))
+                wrong.append(
+                    (resource.file.at(address), location if belongs_to_other_host else first_location, address)
+                )
         if wrong:
             yield diagnostic_at(
                 *(location for location, _, _ in wrong),

@@ -36,7 +36,9 @@ def _check_paths(section: Section) -> list[tuple[str, str]]:
 
 
 @rule(
-    "haproxy-httpchk-on-database-port", "HAProxy, Configuration Manual: option httpchk; server, port", SHOWN_BY_REAL_SERVER_LOSS
+    "haproxy-httpchk-on-database-port",
+    "HAProxy, Configuration Manual: option httpchk; server, port",
+    SHOWN_BY_REAL_SERVER_LOSS,
 )
 def check_http_check_on_database_port(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """HAProxy sends an HTTP check to a database port, so it marks all servers as down."""

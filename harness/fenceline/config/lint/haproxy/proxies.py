@@ -61,7 +61,9 @@ _SECTIONS = frozenset(
 
 
 @rule(
-    "haproxy-nonlocal-bind", "HAProxy, Configuration Manual: bind, transparent; ip(7): ip_nonlocal_bind", SHOWN_BY_POWER_LOSS
+    "haproxy-nonlocal-bind",
+    "HAProxy, Configuration Manual: bind, transparent; ip(7): ip_nonlocal_bind",
+    SHOWN_BY_POWER_LOSS,
 )
 def check_nonlocal_bind(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A proxy runs on all nodes, but cannot bind to a floating address that its node does not hold.
@@ -550,7 +552,11 @@ def check_single_writer(config: SourceConfig, _budget: float) -> Iterator[Diagno
             )
 
 
-@rule("haproxy-clustercheck-tcp-only", "HAProxy, Configuration Manual: option httpchk; clustercheck", SHOWN_BY_REAL_SERVER_LOSS)
+@rule(
+    "haproxy-clustercheck-tcp-only",
+    "HAProxy, Configuration Manual: option httpchk; clustercheck",
+    SHOWN_BY_REAL_SERVER_LOSS,
+)
 def check_clustercheck_port(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """HAProxy checks Galera's clustercheck port by TCP only, and so ignores its HTTP 503 reply."""
     for section in _all_sections(config):

@@ -349,7 +349,9 @@ def check_multicast_groups(config: SourceConfig, _budget: float) -> Iterator[Dia
 
 
 @rule(
-    "heartbeat-test-only-stonith", "the plugin's own description: for tests only", "no scenario: the test cluster uses external/ipmi"
+    "heartbeat-test-only-stonith",
+    "the plugin's own description: for tests only",
+    "no scenario: the test cluster uses external/ipmi",
 )
 def check_test_only_stonith(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """The STONITH plugin is meant for tests, or needs a person to confirm."""

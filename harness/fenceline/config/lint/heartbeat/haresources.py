@@ -86,7 +86,9 @@ def check_node_names(config: SourceConfig, _budget: float) -> Iterator[Diagnosti
 
 
 @rule(
-    "haresources-unknown-node", "heartbeat's documentation: haresources names a node as uname -n and ha.cf do", SHOWN_BY_NOTHING
+    "haresources-unknown-node",
+    "heartbeat's documentation: haresources names a node as uname -n and ha.cf do",
+    SHOWN_BY_NOTHING,
 )
 def check_haresources_node(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """haresources names a node that is not in ha.cf."""
@@ -307,7 +309,9 @@ def check_ipfail(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
             )
 
 
-@rule("heartbeat-ping-targets-cluster", "ha.cf(5), ping: a host outside the cluster, such as a router", SHOWN_BY_NOTHING)
+@rule(
+    "heartbeat-ping-targets-cluster", "ha.cf(5), ping: a host outside the cluster, such as a router", SHOWN_BY_NOTHING
+)
 def check_ping_node(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A ping node is a cluster node or a floating address."""
     floating = {

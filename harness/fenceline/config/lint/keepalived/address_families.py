@@ -32,7 +32,9 @@ _LISTEN_PATTERNS = (
 
 
 @rule(
-    "keepalived-mixed-address-families", "keepalived.conf(5): virtual_ipaddress, virtual_ipaddress_excluded", SHOWN_BY_POWER_LOSS
+    "keepalived-mixed-address-families",
+    "keepalived.conf(5): virtual_ipaddress, virtual_ipaddress_excluded",
+    SHOWN_BY_POWER_LOSS,
 )
 def check_address_family(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A VRRP instance mixes IPv4 and IPv6 addresses.

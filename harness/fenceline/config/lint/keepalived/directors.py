@@ -85,7 +85,9 @@ def check_same_network(config: SourceConfig, _budget: float) -> Iterator[Diagnos
 
 
 @rule(
-    "keepalived-wrong-tracked-interface", "keepalived.conf(5), track_interface: an interface that is down is a fault", SHOWN_BY_POWER_LOSS
+    "keepalived-wrong-tracked-interface",
+    "keepalived.conf(5), track_interface: an interface that is down is a fault",
+    SHOWN_BY_POWER_LOSS,
 )
 def check_tracked_interface(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """An instance tracks an interface whose naming scheme differs from that of its own, such as eth0 and ens3."""
@@ -124,7 +126,11 @@ def check_duplicate_address(config: SourceConfig, _budget: float) -> Iterator[Di
                     )
 
 
-@rule("keepalived-preempt-delay-ignored", "keepalived.conf(5), preempt_delay: the initial state must be BACKUP", SHOWN_BY_REJOIN)
+@rule(
+    "keepalived-preempt-delay-ignored",
+    "keepalived.conf(5), preempt_delay: the initial state must be BACKUP",
+    SHOWN_BY_REJOIN,
+)
 def check_preempt_delay(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """preempt_delay has no effect, because the initial state is MASTER."""
     for name, peers in instances(config).items():
@@ -272,7 +278,11 @@ def check_script_commands(config: SourceConfig, _budget: float) -> Iterator[Diag
         if file is None:
             similar = get_close_matches(
                 name,
-                [input_file.basename for input_file in config.service_files if input_file.basename not in mentioned_files],
+                [
+                    input_file.basename
+                    for input_file in config.service_files
+                    if input_file.basename not in mentioned_files
+                ],
                 n=1,
                 cutoff=0.75,
             )

@@ -120,7 +120,11 @@ def check_probe_target(config: SourceConfig, _budget: float) -> Iterator[Diagnos
             )
 
 
-@rule("keepalived-check-misspelt-process", "killall(1), pidof(8); keepalived.conf(5), vrrp_track_process: process", SHOWN_BY_KILL)
+@rule(
+    "keepalived-check-misspelt-process",
+    "killall(1), pidof(8); keepalived.conf(5), vrrp_track_process: process",
+    SHOWN_BY_KILL,
+)
 def check_process_name(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A health check looks for a misspelt process name, so it always fails."""
     for _, block, location, text in _check_commands(config):
@@ -250,7 +254,9 @@ def check_tracked_everywhere(config: SourceConfig, _budget: float) -> Iterator[D
 
 
 @rule(
-    "keepalived-unknown-config-id", "keepalived.conf(5), conditional configuration: @config-id; keepalived -i", SHOWN_BY_POWER_LOSS
+    "keepalived-unknown-config-id",
+    "keepalived.conf(5), conditional configuration: @config-id; keepalived -i",
+    SHOWN_BY_POWER_LOSS,
 )
 def check_config_id(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A conditional line names a misspelt config id, so no director reads it."""
@@ -262,7 +268,11 @@ def check_config_id(config: SourceConfig, _budget: float) -> Iterator[Diagnostic
             )
 
 
-@rule("keepalived-slow-check", "keepalived.conf(5), vrrp_script: interval, fall; virtual_server: delay_loop", SHOWN_BY_KILL)
+@rule(
+    "keepalived-slow-check",
+    "keepalived.conf(5), vrrp_script: interval, fall; virtual_server: delay_loop",
+    SHOWN_BY_KILL,
+)
 def check_detection_time(config: SourceConfig, budget: float) -> Iterator[Diagnostic]:
     """A health check takes longer to detect a failure than the failover budget allows."""
     tracked = {

@@ -142,7 +142,11 @@ def _destination(route: Directive) -> str:
     return "default" if target.endswith("/0") else re.sub(r"/(32|128)$", "", target)
 
 
-@rule("lvs-nat-wrong-gateway", "LVS-HOWTO, LVS-NAT: the real servers' default gateway is the director", SHOWN_BY_POWER_LOSS)
+@rule(
+    "lvs-nat-wrong-gateway",
+    "LVS-HOWTO, LVS-NAT: the real servers' default gateway is the director",
+    SHOWN_BY_POWER_LOSS,
+)
 def check_nat_default_gateway(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A real server behind LVS-NAT does not use the VIP as its default gateway."""
     real_addresses = {

@@ -74,7 +74,11 @@ def _minimum_duration_s(script: str) -> float:
     return sum(durations_s)
 
 
-@rule("keepalived-check-timeout-too-short", "keepalived.conf(5), vrrp_script: timeout; MISC_CHECK: misc_timeout", SHOWN_BY_POWER_LOSS)
+@rule(
+    "keepalived-check-timeout-too-short",
+    "keepalived.conf(5), vrrp_script: timeout; MISC_CHECK: misc_timeout",
+    SHOWN_BY_POWER_LOSS,
+)
 def check_script_timeout(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """The timeout of a check is shorter than a successful run of its script."""
     for file in config.keepalived:

@@ -34,7 +34,9 @@ def _weight(real: Directive) -> int:
 
 
 @rule(
-    "lvs-quorum-or-sorry-server", "keepalived.conf(5), virtual_server: quorum is a sum of the servers' weights", SHOWN_BY_REAL_SERVER_LOSS
+    "lvs-quorum-or-sorry-server",
+    "keepalived.conf(5), virtual_server: quorum is a sum of the servers' weights",
+    SHOWN_BY_REAL_SERVER_LOSS,
 )
 def check_quorum_and_sorry_server(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A virtual server's quorum exceeds its total weight, or its sorry_server is one of its real servers."""
@@ -254,7 +256,11 @@ def real_server_answers_arp(config: SourceConfig, _budget: float) -> Iterator[Di
                 )
 
 
-@rule("lvs-sync-daemon-unknown-instance", "keepalived.conf(5), lvs_sync_daemon: interface, vrrp_instance", SHOWN_BY_POWER_LOSS)
+@rule(
+    "lvs-sync-daemon-unknown-instance",
+    "keepalived.conf(5), lvs_sync_daemon: interface, vrrp_instance",
+    SHOWN_BY_POWER_LOSS,
+)
 def check_sync_daemon_instance(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """lvs_sync_daemon names a VRRP instance that does not exist."""
     for file in config.keepalived:

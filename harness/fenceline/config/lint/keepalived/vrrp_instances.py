@@ -500,7 +500,11 @@ def check_router_id(config: SourceConfig, _budget: float) -> Iterator[Diagnostic
             )
 
 
-@rule("keepalived-duplicate-router-id", "keepalived.conf(5), virtual_router_id: unique on an interface", SHOWN_BY_POWER_LOSS)
+@rule(
+    "keepalived-duplicate-router-id",
+    "keepalived.conf(5), virtual_router_id: unique on an interface",
+    SHOWN_BY_POWER_LOSS,
+)
 def check_duplicate_router_id(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """Two VRRP instances of one director have the same virtual_router_id on one interface."""
     seen: dict[tuple[int, str, str, bool], Instance] = {}

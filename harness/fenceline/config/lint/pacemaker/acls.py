@@ -38,7 +38,11 @@ def _roles_and_assignments(cib: Cib) -> tuple[dict[str, str], list[tuple[str, st
     return defined, assignments
 
 
-@cib_rule("acl-role-undefined-or-ignored", "Pacemaker Explained, Access Control Lists: acl_role, acl_target, enable-acl", _NO_SCENARIO)
+@cib_rule(
+    "acl-role-undefined-or-ignored",
+    "Pacemaker Explained, Access Control Lists: acl_role, acl_target, enable-acl",
+    _NO_SCENARIO,
+)
 def check_acl_roles(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     """A user has an undefined ACL role, or roles are defined while enable-acl is off."""
     defined, assignments = _roles_and_assignments(config.cib)

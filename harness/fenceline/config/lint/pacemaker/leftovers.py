@@ -32,7 +32,11 @@ def _has_expired(constraint: Element) -> bool:
     return bool(ends) and all(datetime.fromisoformat(end) < datetime.now() for end in ends)  # Ignores time zones.
 
 
-@cib_rule("leftover-location-constraint", "crm_resource(8): --ban and --move make a constraint, --clear removes it", SHOWN_BY_POWER_LOSS)
+@cib_rule(
+    "leftover-location-constraint",
+    "crm_resource(8): --ban and --move make a constraint, --clear removes it",
+    SHOWN_BY_POWER_LOSS,
+)
 def check_leftover_constraints(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     """A constraint from a manual move, a ban or DRBD's fence-peer handler was never cleared."""
     for constraint in config.cib.constraints("rsc_location"):
@@ -180,7 +184,11 @@ def check_maintenance_mode(config: SourceConfig, _budget: float) -> Iterator[Dia
             yield diagnostic_at(config.option_location(option), message=f"{option} is on: the cluster {effect}")
 
 
-@rule("resource-stopped-or-unmanaged", "Pacemaker Explained, meta attributes: target-role, is-managed", SHOWN_BY_POWER_LOSS)
+@rule(
+    "resource-stopped-or-unmanaged",
+    "Pacemaker Explained, meta attributes: target-role, is-managed",
+    SHOWN_BY_POWER_LOSS,
+)
 def check_stopped_resources(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A resource was manually stopped, demoted, unmanaged or put in maintenance."""
     locations: dict[str, list[str]] = {}

@@ -10,7 +10,9 @@ from fenceline.config.source.cib_view import natural_number
 from fenceline.config.source.source_config import CibConfig
 
 
-@cib_rule("utilization-exceeded-or-ignored", "Pacemaker Explained, Utilization and Placement Strategy", SHOWN_BY_POWER_LOSS)
+@cib_rule(
+    "utilization-exceeded-or-ignored", "Pacemaker Explained, Utilization and Placement Strategy", SHOWN_BY_POWER_LOSS
+)
 def check_utilization(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     """A resource needs more capacity than the nodes offer, or utilization is ignored."""
     cib = config.cib

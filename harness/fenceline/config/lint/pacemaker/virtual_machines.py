@@ -99,9 +99,7 @@ def check_duplicate_guest(config: SourceConfig, _budget: float) -> Iterator[Diag
             )
 
 
-@rule(
-    "vm-name-or-cache-mode", "cluster.conf(5), vm: name, path; libvirt, Domain XML format: name", SHOWN_BY_POWER_LOSS
-)
+@rule("vm-name-or-cache-mode", "cluster.conf(5), vm: name, path; libvirt, Domain XML format: name", SHOWN_BY_POWER_LOSS)
 def check_guest_definition(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A virtual machine's name differs from its name in rgmanager, or its disk cache prevents live migration."""
     if config.cluster_conf is None:

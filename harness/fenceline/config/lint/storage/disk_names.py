@@ -45,7 +45,9 @@ _DISK_FILESYSTEMS = ("ext2", "ext3", "ext4", "xfs", "btrfs", "gfs2", "ocfs2", "r
 
 
 @rule(
-    "invalid-fstype-or-iscsi-target", "ocf_heartbeat_Filesystem(7): fstype; ocf_heartbeat_iscsi(7): target, portal", SHOWN_BY_POWER_LOSS
+    "invalid-fstype-or-iscsi-target",
+    "ocf_heartbeat_Filesystem(7): fstype; ocf_heartbeat_iscsi(7): target, portal",
+    SHOWN_BY_POWER_LOSS,
 )
 def check_fstype_and_iscsi_target(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A file system type, iSCSI name or iSCSI port is misspelled, or the type does not fit the device."""

@@ -72,7 +72,11 @@ def check_async_export(config: SourceConfig, _budget: float) -> Iterator[Diagnos
             )
 
 
-@rule("nfs-export-not-on-shared-storage", "exports(5); exported data must be on the storage that fails over", SHOWN_BY_POWER_LOSS)
+@rule(
+    "nfs-export-not-on-shared-storage",
+    "exports(5); exported data must be on the storage that fails over",
+    SHOWN_BY_POWER_LOSS,
+)
 def check_export_on_shared_storage(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """One of several writable exports is on a node's local disk."""
     folders = _failover_mount_points(config)
@@ -121,7 +125,11 @@ def _networks(spec: str) -> Iterator[ipaddress.IPv4Network]:
         yield ipaddress.IPv4Network(spec, strict=False)
 
 
-@rule("nfs-export-wrong-client-network", "ocf_heartbeat_exportfs(7): clientspec; cluster.conf(5): nfsclient", SHOWN_BY_POWER_LOSS)
+@rule(
+    "nfs-export-wrong-client-network",
+    "ocf_heartbeat_exportfs(7): clientspec; cluster.conf(5): nfsclient",
+    SHOWN_BY_POWER_LOSS,
+)
 def check_export_clients(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """An export allows a client network that looks like a typo for the floating address's network."""
     floating = [address for address in floating_addresses(config) if network_24(address)]
@@ -158,7 +166,9 @@ def check_export_clients(config: SourceConfig, _budget: float) -> Iterator[Diagn
             )
 
 
-@cib_rule("nfs-state-not-shared", "ocf_heartbeat_nfsserver(7): nfs_shared_infodir", SHOWN_BY_POWER_LOSS, severity="note")
+@cib_rule(
+    "nfs-state-not-shared", "ocf_heartbeat_nfsserver(7): nfs_shared_infodir", SHOWN_BY_POWER_LOSS, severity="note"
+)
 def check_nfs_state_directory(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     """An NFS server fails over with its disk, but keeps its client state on the local node."""
     for resource in config.cib.resources:

@@ -109,7 +109,9 @@ def check_activation_at_boot(config: CibConfig, _budget: float) -> Iterator[Diag
             )
 
 
-@rule("lvm-local-locking-on-shared-vg", "Red Hat, LVM Administration (RHEL 6), clvmd: locking_type", SHOWN_BY_POWER_LOSS)
+@rule(
+    "lvm-local-locking-on-shared-vg", "Red Hat, LVM Administration (RHEL 6), clvmd: locking_type", SHOWN_BY_POWER_LOSS
+)
 def check_lvm_locking_type(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """All nodes use a shared volume group, but LVM uses local locking instead of clvmd."""
     if config.cluster_conf is None:

@@ -71,7 +71,9 @@ def check_enabled_at_boot(config: CibConfig, _budget: float) -> Iterator[Diagnos
         )
 
 
-@cib_rule("started-outside-cluster", "logrotate(8), cron(8), monit(1): a restart also starts a stopped service", SHOWN_BY_MOVE)
+@cib_rule(
+    "started-outside-cluster", "logrotate(8), cron(8), monit(1): a restart also starts a stopped service", SHOWN_BY_MOVE
+)
 def check_started_outside_cluster(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     """cron, logrotate, monit or rc.local starts a cluster service on a node that must not run it."""
     units = _resources_by_unit(resource for resource in config.cib.resources if resource.clone is None)

@@ -45,8 +45,7 @@ def _first_difference(
     other_lines: list[tuple[int, str]],
     other_counts: Counter[str],
 ) -> str:
-    """Return the location of the first line that the other copy lacks, or else of the first line that this one lacks.
-    """
+    """Return the location of the first line that the other copy lacks, or else of the first line that this one lacks."""
     line_number = next((number for number, text in own_lines if other_counts[text] < own_counts[text]), None)
     if line_number is None:
         index = next(index for index, (_, text) in enumerate(other_lines) if own_counts[text] < other_counts[text])
@@ -55,7 +54,9 @@ def _first_difference(
     return file.source.at(min(line_number, len(file.source.text.splitlines())))
 
 
-@rule("file-copies-differ", "drbd.conf(5), sbd(8), cluster.conf(5), exports(5): the same on all nodes", SHOWN_BY_NOTHING)
+@rule(
+    "file-copies-differ", "drbd.conf(5), sbd(8), cluster.conf(5), exports(5): the same on all nodes", SHOWN_BY_NOTHING
+)
 def check_copies_match(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """Two nodes have different versions of a file that must be the same everywhere."""
     first: dict[tuple[str, str], InputFile] = {}

@@ -60,7 +60,11 @@ def _cluster_traffic(config: SourceConfig) -> Iterator[tuple[str, str, int]]:
             yield "DRBD", "tcp", int(match[1])
 
 
-@rule("firewall-blocks-cluster-traffic", "corosync.conf(5), mcastport; drbd.conf(5), address; iptables(8), nft(8)", "the nodes start")
+@rule(
+    "firewall-blocks-cluster-traffic",
+    "corosync.conf(5), mcastport; drbd.conf(5), address; iptables(8), nft(8)",
+    "the nodes start",
+)
 def check_cluster_ports(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A firewall blocks Corosync, Heartbeat, VRRP or DRBD traffic between the nodes."""
     for file in config.service_files:

@@ -53,7 +53,9 @@ _WEB_LISTEN_DIRECTIVE = re.compile(r"\s*listen\s+(\S+:)?\d+\b", re.IGNORECASE)
 _WEB_LOOPBACK_ONLY = re.compile(r"\s*listen\s+(127\.\d+\.\d+\.\d+|localhost|\[::1\]):\d+\b", re.IGNORECASE)
 
 
-@rule("listens-on-wrong-address", "the application's manual: bind-address, listen_addresses, listen", SHOWN_BY_POWER_LOSS)
+@rule(
+    "listens-on-wrong-address", "the application's manual: bind-address, listen_addresses, listen", SHOWN_BY_POWER_LOSS
+)
 def check_listen_address(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """An application that fails over listens on, or advertises, an address that does not move with it."""
     floating, fixed = floating_addresses(config), node_addresses(config)

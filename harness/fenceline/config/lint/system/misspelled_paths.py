@@ -21,7 +21,9 @@ def check_parameter_paths(config: CibConfig, budget: float) -> Iterator[Diagnost
     """A path in a resource parameter looks like a typo for a mount point in the same group."""
     cib = config.cib
     reported = {
-        location for diagnostic in RULES["data-not-on-shared-storage"](config, budget) for location in diagnostic.locations
+        location
+        for diagnostic in RULES["data-not-on-shared-storage"](config, budget)
+        for location in diagnostic.locations
     }
     mounts = {folder: resource for resource in cib.resources if len(folder := mount_point(resource)) > 3}
     for mount, provider in mounts.items():

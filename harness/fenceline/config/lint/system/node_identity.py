@@ -48,7 +48,9 @@ def check_duplicate_node_identity(config: SourceConfig, _budget: float) -> Itera
 
 
 @rule(
-    "hosts-file-wrong-address", "hosts(5); corosync.conf(5), ring0_addr: a name that all nodes resolve alike", _SHOWN_BY_START
+    "hosts-file-wrong-address",
+    "hosts(5); corosync.conf(5), ring0_addr: a name that all nodes resolve alike",
+    _SHOWN_BY_START,
 )
 def check_hosts_file(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """/etc/hosts maps a node name to the loopback address or to the address of another node."""

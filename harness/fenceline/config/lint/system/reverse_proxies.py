@@ -67,7 +67,9 @@ def _backends(config: CibConfig) -> list[Primitive]:
     ]
 
 
-@cib_rule("proxy-backend-fixed-address", "nginx: proxy_pass, upstream; Apache HTTP Server: ProxyPass", SHOWN_BY_POWER_LOSS)
+@cib_rule(
+    "proxy-backend-fixed-address", "nginx: proxy_pass, upstream; Apache HTTP Server: ProxyPass", SHOWN_BY_POWER_LOSS
+)
 def check_proxy_backend_address(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     """A proxy points to one node's fixed address, although its backend moves with the proxy."""
     fixed_addresses, backends = node_addresses(config), _backends(config)

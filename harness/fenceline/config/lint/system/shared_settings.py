@@ -70,8 +70,6 @@ def check_settings_match(config: SourceConfig, _budget: float) -> Iterator[Diagn
                 yield diagnostic_at(
                     *(location for node in all_nodes for _, location in nodes.get(node, [])),
                     message=f"{option} is "
-                    + ", ".join(
-                        f"{' '.join(values) or 'not set'} on {node}" for node, values in values_by_node.items()
-                    )
+                    + ", ".join(f"{' '.join(values) or 'not set'} on {node}" for node, values in values_by_node.items())
                     + f": {consequence}",
                 )

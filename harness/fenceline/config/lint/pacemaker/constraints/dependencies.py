@@ -126,7 +126,9 @@ def check_order_without_colocation(config: CibConfig, _budget: float) -> Iterato
 
 
 @cib_rule(
-    "vip-not-colocated-with-service", "Pacemaker Explained, constraints: an order does not affect placement", SHOWN_BY_KILL
+    "vip-not-colocated-with-service",
+    "Pacemaker Explained, constraints: an order does not affect placement",
+    SHOWN_BY_KILL,
 )
 def check_address_without_colocation(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     """An address is ordered after a service, but is not colocated with it."""
@@ -373,9 +375,9 @@ def check_order_after_promotion(config: SourceConfig, _budget: float) -> Iterato
                 ),
                 None,
             )
-            waits_only_for_start = (
-                constraint.get("kind", "Mandatory").lower() == "mandatory" and actions.get(clone, "").lower() in ("", "start")
-            )
+            waits_only_for_start = constraint.get("kind", "Mandatory").lower() == "mandatory" and actions.get(
+                clone, ""
+            ).lower() in ("", "start")
             if cib.is_promotable(clone) and consequence and waits_only_for_start:
                 yield diagnostic_at(
                     cib.at(constraint),

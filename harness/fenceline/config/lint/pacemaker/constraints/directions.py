@@ -28,7 +28,9 @@ def _unit_dependencies(config: CibConfig) -> set[tuple[str, str]]:
     return {(unit, prerequisite) for unit, prerequisite in pairs if unit != prerequisite}
 
 
-@cib_rule("anti-colocated-with-storage", "Pacemaker Explained, colocation: a negative score keeps apart", SHOWN_BY_TAKEOVER)
+@cib_rule(
+    "anti-colocated-with-storage", "Pacemaker Explained, colocation: a negative score keeps apart", SHOWN_BY_TAKEOVER
+)
 def check_negative_storage_colocation(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     """A negative colocation keeps a resource away from the storage that it needs."""
     cib = config.cib
@@ -74,7 +76,11 @@ def check_reversed_colocation(config: CibConfig, _budget: float) -> Iterator[Dia
             )
 
 
-@cib_rule("clone-colocated-with-primitive", "Pacemaker Explained, colocation: rsc is placed by where with-rsc is", SHOWN_BY_TAKEOVER)
+@cib_rule(
+    "clone-colocated-with-primitive",
+    "Pacemaker Explained, colocation: rsc is placed by where with-rsc is",
+    SHOWN_BY_TAKEOVER,
+)
 def check_clone_colocated_with_primitive(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     """A clone is colocated with a single resource, so only one instance of the clone runs."""
     cib = config.cib
@@ -124,7 +130,9 @@ def check_asymmetrical_order(config: CibConfig, _budget: float) -> Iterator[Diag
                 break
 
 
-@cib_rule("order-without-then-action", "Pacemaker Explained, order: then-action is first-action by default", SHOWN_BY_TAKEOVER)
+@cib_rule(
+    "order-without-then-action", "Pacemaker Explained, order: then-action is first-action by default", SHOWN_BY_TAKEOVER
+)
 def check_missing_then_action(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     """An order after a promotion has no then-action, so it does not delay the start of the dependent resource.
 

@@ -31,7 +31,9 @@ def check_group_options(config: CibConfig, _budget: float) -> Iterator[Diagnosti
 
 
 @cib_rule(
-    "constraint-contradicts-group", "Pacemaker Explained, groups: members run together and start in order", SHOWN_BY_TAKEOVER
+    "constraint-contradicts-group",
+    "Pacemaker Explained, groups: members run together and start in order",
+    SHOWN_BY_TAKEOVER,
 )
 def check_constraints_within_group(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     """A constraint contradicts the order or the colocation that a group implies."""

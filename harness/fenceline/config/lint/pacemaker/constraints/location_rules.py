@@ -252,7 +252,11 @@ _DATE_SPEC_RANGES = {
 }
 
 
-@cib_rule("date-spec-never-matches", "Pacemaker Explained, rules: date_spec", "no scenario: all machines run with the current date")
+@cib_rule(
+    "date-spec-never-matches",
+    "Pacemaker Explained, rules: date_spec",
+    "no scenario: all machines run with the current date",
+)
 def check_date_range(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     """A date_spec range is reversed (such as 22-5) or out of bounds, so it never matches."""
     for element in config.cib.root.walk():

@@ -171,9 +171,7 @@ def _needs_by_agent(resource: Primitive, prerequisite: Primitive) -> bool:
     return prerequisite.type == "CTDB" and re.fullmatch(r"[sn]mbd?|samba|winbindd?", resource.type) is not None
 
 
-@cib_rule(
-    "group-out-of-order", "Pacemaker Explained, groups: members start in the listed order", SHOWN_BY_TAKEOVER
-)
+@cib_rule("group-out-of-order", "Pacemaker Explained, groups: members start in the listed order", SHOWN_BY_TAKEOVER)
 def check_group_order(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     """A group starts a resource before the storage or other resource that it needs."""
     cib = config.cib

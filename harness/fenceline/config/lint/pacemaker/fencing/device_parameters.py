@@ -34,7 +34,9 @@ def _has_setting(device: Primitive, setting: str) -> bool:
     return any(device.value(name) for name in _PARAMETER_ALIASES[setting])
 
 
-@cib_rule("fence-device-missing-parameter", "the fencing agent's metadata: ip, username, password, lanplus", SHOWN_BY_HANG)
+@cib_rule(
+    "fence-device-missing-parameter", "the fencing agent's metadata: ip, username, password, lanplus", SHOWN_BY_HANG
+)
 def check_missing_parameters(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     """A fence device lacks an address or credentials that its agent needs or that similar devices have."""
     devices = [other for other in config.cib.devices if other.kind == "stonith"] if has_fencing(config.cib) else []
@@ -66,7 +68,11 @@ def check_missing_parameters(config: CibConfig, _budget: float) -> Iterator[Diag
             )
 
 
-@cib_rule("fence-device-bad-parameter", "fence_ipmilan(8): privlvl; Pacemaker Explained, Fencing: pcmk_host_check", SHOWN_BY_HANG)
+@cib_rule(
+    "fence-device-bad-parameter",
+    "fence_ipmilan(8): privlvl; Pacemaker Explained, Fencing: pcmk_host_check",
+    SHOWN_BY_HANG,
+)
 def check_parameter_values(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     """A fence device has too few privileges, a floating address, conflicting delays or no host check."""
     cib = config.cib

@@ -93,9 +93,7 @@ def check_bmc_targets(config: CibConfig, _budget: float) -> Iterator[Diagnostic]
         targets = [host for host in fence_targets(device) if host.split(".")[0] in members]
         if _endpoint(device)[0] in link_addresses:
             yield diagnostic_at(
-                next(
-                    device.location_of(parameter) for parameter in ("ip", "ipaddr") if parameter in device.parameters
-                ),
+                next(device.location_of(parameter) for parameter in ("ip", "ipaddr") if parameter in device.parameters),
                 message=(
                     f"{device.id} ({device.type}) connects to {_endpoint(device)[0]}, a node's own address: a BMC "
                     "has a separate address, and a lost node does not answer at this one"
@@ -133,7 +131,9 @@ def check_bmc_targets(config: CibConfig, _budget: float) -> Iterator[Diagnostic]
 
 
 @cib_rule(
-    "redundant-power-not-fenced", "Pacemaker Explained, Fencing topology: all devices of a level must succeed", SHOWN_BY_HANG
+    "redundant-power-not-fenced",
+    "Pacemaker Explained, Fencing topology: all devices of a level must succeed",
+    SHOWN_BY_HANG,
 )
 def check_redundant_power(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     """A node has redundant power supplies, but no fencing level switches all of them off."""
@@ -300,7 +300,9 @@ def check_device_stopped(config: CibConfig, _budget: float) -> Iterator[Diagnost
             )
 
 
-@cib_rule("fence-device-not-monitored", "Pacemaker Explained, Fencing: monitor of a device", SHOWN_BY_HANG, severity="note")
+@cib_rule(
+    "fence-device-not-monitored", "Pacemaker Explained, Fencing: monitor of a device", SHOWN_BY_HANG, severity="note"
+)
 def check_device_monitored(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     """A fence device has no recurring monitor."""
     missing = [

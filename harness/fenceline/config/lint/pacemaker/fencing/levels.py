@@ -23,7 +23,8 @@ def level_targets(cib: Cib, members: list[str], level: Element) -> tuple[str, li
     if name := level.get("target-attribute"):
         value = level.get("target-value")
         attributes = {
-            node: cib.settings(element, "instance_attributes").get(name, ("", "")) for node, element in cib.nodes.items()
+            node: cib.settings(element, "instance_attributes").get(name, ("", ""))
+            for node, element in cib.nodes.items()
         }
         nodes = [node for node, (node_value, _) in attributes.items() if node_value == value]
         return f"nodes with {name}={value}", nodes, [attributes[node][1] for node in nodes]
@@ -67,7 +68,9 @@ def check_isolating_device(config: CibConfig, _budget: float) -> Iterator[Diagno
             )
 
 
-@cib_rule("kdump-level-after-power-fencing", "fence_kdump(8): use it in a level before the power devices", SHOWN_BY_HANG)
+@cib_rule(
+    "kdump-level-after-power-fencing", "fence_kdump(8): use it in a level before the power devices", SHOWN_BY_HANG
+)
 def check_kdump_level(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     """fence_kdump is in a later level than a power device, which interrupts the crash dump."""
     cib = config.cib
@@ -97,7 +100,9 @@ def check_kdump_level(config: CibConfig, _budget: float) -> Iterator[Diagnostic]
 
 
 @cib_rule(
-    "fencing-level-invalid", "Pacemaker Explained, Fencing topology: target, target-pattern, target-attribute", SHOWN_BY_HANG
+    "fencing-level-invalid",
+    "Pacemaker Explained, Fencing topology: target, target-pattern, target-attribute",
+    SHOWN_BY_HANG,
 )
 def check_level_references(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     """A fencing level matches no node, names an undefined device, or uses a device that fences other nodes."""

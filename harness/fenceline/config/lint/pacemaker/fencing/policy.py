@@ -155,7 +155,9 @@ def check_fence_race(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
 
 def _swapped_device_locations(config: SourceConfig, budget: float) -> set[str]:
     """Return the locations of devices whose targets are swapped."""
-    return {location for diagnostic in RULES["fence-targets-swapped"](config, budget) for location in diagnostic.locations}
+    return {
+        location for diagnostic in RULES["fence-targets-swapped"](config, budget) for location in diagnostic.locations
+    }
 
 
 @cib_rule(

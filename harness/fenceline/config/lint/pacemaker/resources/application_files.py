@@ -298,7 +298,11 @@ def check_monitor_url(config: CibConfig, _budget: float) -> Iterator[Diagnostic]
         knows_all_ports = server.has_main_file and server.ports
         port_list = " ".join(map(str, sorted(server.ports)))
         parameter = "squid_port" if resource.type == "Squid" else "port"
-        if knows_all_ports and resource.value(parameter).isdigit() and int(resource.value(parameter)) not in server.ports:
+        if (
+            knows_all_ports
+            and resource.value(parameter).isdigit()
+            and int(resource.value(parameter)) not in server.ports
+        ):
             yield diagnostic_at(
                 resource.location_of(parameter),
                 *server.ports.values(),

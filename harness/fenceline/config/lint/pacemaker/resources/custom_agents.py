@@ -84,7 +84,9 @@ def check_custom_agent_exit_codes(config: CibConfig, _budget: float) -> Iterator
                     )
 
 
-@cib_rule("systemd-unit-misspelt", "systemd.timer(5): Unit; Pacemaker Explained, systemd resources", SHOWN_BY_POWER_LOSS)
+@cib_rule(
+    "systemd-unit-misspelt", "systemd.timer(5): Unit; Pacemaker Explained, systemd resources", SHOWN_BY_POWER_LOSS
+)
 def check_misspelled_unit(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     """A resource or timer misspells the name of a systemd unit whose file is in the input."""
     files = {
@@ -121,7 +123,9 @@ def check_misspelled_unit(config: CibConfig, _budget: float) -> Iterator[Diagnos
             )
 
 
-@cib_rule("custom-agent-misspelt", "Pacemaker Explained, resource classes: ocf:PROVIDER:TYPE is a file", SHOWN_BY_POWER_LOSS)
+@cib_rule(
+    "custom-agent-misspelt", "Pacemaker Explained, resource classes: ocf:PROVIDER:TYPE is a file", SHOWN_BY_POWER_LOSS
+)
 def check_misspelled_agent(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     """A resource misspells the name of a custom agent that is in the input."""
     cib = config.cib

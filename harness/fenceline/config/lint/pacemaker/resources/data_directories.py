@@ -321,7 +321,9 @@ def check_ctdb_recovery_lock(config: CibConfig, _budget: float) -> Iterator[Diag
 
 
 @cib_rule(
-    "duplicate-mount-point-or-fsid", "ocf_heartbeat_Filesystem(7): directory; ocf_heartbeat_exportfs(7): fsid", SHOWN_BY_POWER_LOSS
+    "duplicate-mount-point-or-fsid",
+    "ocf_heartbeat_Filesystem(7): directory; ocf_heartbeat_exportfs(7): fsid",
+    SHOWN_BY_POWER_LOSS,
 )
 def check_duplicate_mount_point(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     """Two file systems have the same mount point, or two exports have the same fsid."""
@@ -428,7 +430,9 @@ def check_wrong_volume_group(config: CibConfig, _budget: float) -> Iterator[Diag
             continue
         for resource in others:
             group = _volume(resource)[0]
-            is_colocated_user = resource.type in ("Filesystem", "iSCSILogicalUnit") and resource.top_level_id in colocated_ids
+            is_colocated_user = (
+                resource.type in ("Filesystem", "iSCSILogicalUnit") and resource.top_level_id in colocated_ids
+            )
             if is_colocated_user and group and group not in groups:
                 group_parameter = "vgname" if "vgname" in activator.parameters else "volgrpname"
                 device_parameter = "device" if "device" in resource.parameters else "path"

@@ -36,6 +36,7 @@ def _runs_everywhere(cib: Cib, clone: Element) -> bool:
     """Return whether ``clone`` has several instances, all in the same role."""
     return cib.meta_of(clone).get("clone-max", ("", ""))[0] != "1" and not cib.is_promotable(clone.get("id"))
 
+
 def _may_run_apart(cib: Cib, first: Primitive, second: Primitive) -> bool:
     """Return whether two resources may run on different nodes at the same time."""
     if first.top_level_id == second.top_level_id:
@@ -166,7 +167,9 @@ def check_duplicate_address(config: CibConfig, _budget: float) -> Iterator[Diagn
             seen.setdefault(address, resource)
 
 
-@cib_rule("systemd-unit-managed-twice", "Pacemaker Explained, systemd resources: a unit runs once per node", SHOWN_BY_MOVE)
+@cib_rule(
+    "systemd-unit-managed-twice", "Pacemaker Explained, systemd resources: a unit runs once per node", SHOWN_BY_MOVE
+)
 def check_duplicate_systemd_unit(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     """Two resources manage the same systemd unit or init script, so stopping one stops the other."""
     seen: dict[str, Primitive] = {}

@@ -75,7 +75,9 @@ def check_missing_monitor(config: CibConfig, _budget: float) -> Iterator[Diagnos
             role = next((op.role for op in monitors if op.interval > 0), "")
             if monitors:
                 location = monitors[0].location
-                problem = f"its monitor is for the role {role}, which it never has" if role else "its monitor has no interval"
+                problem = (
+                    f"its monitor is for the role {role}, which it never has" if role else "its monitor has no interval"
+                )
             elif misspelled:
                 location, problem = misspelled.location, f"there is no operation {misspelled.name}"
             else:
@@ -401,7 +403,9 @@ def _cloned_resource_id(clone: Element) -> str:
     )
 
 
-@rule("dlm-on-fail-not-fence", "dlm_controld(8); Red Hat, Configuring GFS2: on-fail=fence", SHOWN_BY_KILL, severity="note")
+@rule(
+    "dlm-on-fail-not-fence", "dlm_controld(8); Red Hat, Configuring GFS2: on-fail=fence", SHOWN_BY_KILL, severity="note"
+)
 def check_lock_manager_on_fail(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A lock manager's monitor does not use on-fail=fence, although only fencing recovers from its failure."""
     for resource in _resources(config):

@@ -12,7 +12,11 @@ from fenceline.config.source.cib_view import Primitive
 from fenceline.config.source.source_config import CibConfig
 
 
-@cib_rule("sap-or-iscsi-parameter-mismatch", "the agents' metadata: InstanceNumber, START_PROFILE, target_iqn", SHOWN_BY_POWER_LOSS)
+@cib_rule(
+    "sap-or-iscsi-parameter-mismatch",
+    "the agents' metadata: InstanceNumber, START_PROFILE, target_iqn",
+    SHOWN_BY_POWER_LOSS,
+)
 def check_related_parameters(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     """Related SAP or iSCSI resources disagree about the instance, profile, directory or target."""
     hana = [
@@ -164,7 +168,9 @@ def _starts_after(config: CibConfig, earlier: Primitive, later: Primitive) -> bo
 
 
 @cib_rule(
-    "load-balancer-probe-not-colocated", "ocf_heartbeat_azure-lb(7): the probe listener must run with the address", SHOWN_BY_POWER_LOSS
+    "load-balancer-probe-not-colocated",
+    "ocf_heartbeat_azure-lb(7): the probe listener must run with the address",
+    SHOWN_BY_POWER_LOSS,
 )
 def check_probe_colocation(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     """The health probe resource of a cloud load balancer is not colocated with any service."""
@@ -183,7 +189,9 @@ def check_probe_colocation(config: CibConfig, _budget: float) -> Iterator[Diagno
             )
 
 
-@cib_rule("cloud-vip-not-routed", "ocf_heartbeat_azure-lb(7); ocf_heartbeat_aws-vpc-move-ip(7): ip", SHOWN_BY_POWER_LOSS)
+@cib_rule(
+    "cloud-vip-not-routed", "ocf_heartbeat_azure-lb(7); ocf_heartbeat_aws-vpc-move-ip(7): ip", SHOWN_BY_POWER_LOSS
+)
 def check_cloud_vip_routing(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     """The cloud network cannot route to a VIP: it has no azure-lb probe, or it is inside the VPC's address range."""
     cib = config.cib
@@ -235,7 +243,9 @@ def check_duplicate_lun_or_probe_port(config: CibConfig, _budget: float) -> Iter
 
 
 @cib_rule(
-    "sap-ers-misconfigured", "SAP, enqueue replication: the replication server must run on another node", SHOWN_BY_POWER_LOSS
+    "sap-ers-misconfigured",
+    "SAP, enqueue replication: the replication server must run on another node",
+    SHOWN_BY_POWER_LOSS,
 )
 def check_ers_placement(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     """SAP's enqueue replication server is colocated with the central services, or lacks IS_ERS."""
