@@ -6,32 +6,36 @@ Pacemaker runs the CIB itself. The topology only tells the observers and the jud
 from __future__ import annotations
 
 import re
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
+from itertools import product
 from typing import Any
 
 from fenceline.config.adopt.applications import assign_ports, real_applications, runs_unchanged
 from fenceline.config.adopt.dispositions import Dispositions
 from fenceline.config.adopt.fencing import Fencing, uses_sbd
 from fenceline.config.adopt.network_layout import Layout
-from fenceline.config.adopt.pdus import Pdus
 from fenceline.config.adopt.project_paths import is_guest_path
-from fenceline.config.adopt.service_placement import configured_down, failover_domain, service_relations
 from fenceline.config.adopt.stubs import Stub
 from fenceline.config.adopt.volumes import NFS_DEVICE, NFS_HOST, STORAGE_HOST, Volumes, monitor_setting
+from fenceline.config.convert.draft import Draft
+from fenceline.config.convert.pacemaker.constraints import Constraints, Units
+from fenceline.config.convert.pacemaker.converter import CibConverter
+from fenceline.config.convert.pacemaker.fence_levels import FenceLevels
 from fenceline.config.convert.pacemaker.votequorum import QUORUM_HOST
-from fenceline.config.formats.cib.values import score_or_zero
+from fenceline.config.formats.cib.tags import expand_tags
+from fenceline.config.formats.cib.values import is_true, score_or_zero
 from fenceline.config.formats.names import identifier
+from fenceline.config.formats.xml_tree import Element
 from fenceline.config.source.agent_catalog import BOOT_TIME_S, CLUSTER_FILESYSTEMS, GUEST_AGENTS, STUB_START_TIMES_S
-from fenceline.config.source.cib_view import Cib, Primitive
+from fenceline.config.source.cib_view import Cib, Primitive, deep_copy
 from fenceline.config.source.failover_budget import Budget
-from fenceline.config.source.placement import colocated_services
+from fenceline.config.source.placement import allowed_nodes, is_leftover
 from fenceline.config.source.source_config import SourceConfig
 from fenceline.core.errors import FencelineError
-from fenceline.model.placement_rules import find_cycle
 from fenceline.model.units import format_duration
 
 
-class CibTopology:
+class CibTopology(CibConverter):
     """Builds the topology for a configuration that has a CIB.
 
     Args:
@@ -58,7 +62,9 @@ class CibTopology:
         forced_stubs: frozenset[str],
         suspects: frozenset[str] = frozenset(),
     ) -> None:
-        self.config, self.cib, self.dispositions = config, config.require_cib, dispositions
+        super().__init__(Draft(name, config.require_cib.source.name), config.require_cib)
+        self.config, self.dispositions = config, dispositions
+        self._budget = format_duration(budget.total)
         self._suspects = suspects
         #: The group entry of each stub that clients can probe, by resource id.
         self._probed_stubs: dict[str, dict[str, Any]] = {}
@@ -66,7 +72,9 @@ class CibTopology:
         self.questions: list[tuple[str, str, str]] = []
         self.ids: dict[str, str] = {}
         self.layout = Layout(config, dispositions)
-        self.pdus = Pdus(self.cib, self.layout)
+        for member, machine in self.layout.names.items():
+            self.draft.add_node(member, machine)
+        self.levels = FenceLevels(self.draft, self.cib, keeps_sbd=True)
         self._real = real_applications(config, forced_stubs)
         self._ports = assign_ports(config, self._real)
         #: Promotable clones that clients already probe at a service's address.
@@ -81,14 +89,14 @@ class CibTopology:
             "How long does a server take from power-on until its kernel runs?",
             f"{BOOT_TIME_S:g} s (boot_time)",
         )
-        self.volumes = Volumes(config, dispositions)
-        services = self._services(budget)
+        self.volumes = Volumes(config, self.draft, dispositions)
+        services = self._services()
         if not services:
             raise FencelineError(
                 f"{self.cib.source.name} has no service that can be observed: it needs a group, a resource that runs "
                 "on one node at a time, or a clone with an address"
             )
-        self.fencing = Fencing(config, self.layout, self.pdus, dispositions, self.volumes.disks())
+        self.fencing = Fencing(config, self.convert_fencing(self.levels), dispositions, self.volumes.disks())
         self.volumes.links |= self.fencing.links
         if self.fencing.luns:
             self.volumes.luns().extend(self.fencing.luns)
@@ -158,64 +166,72 @@ class CibTopology:
             stack["properties"] = {"placement-strategy": placement.value}
         if self.ids:
             stack["resource_ids"] = self.ids
-        if down := configured_down(self.config, self.layout):
+        if down := _configured_down(self.config, self.layout):
             stack["expected_down"] = down
         return stack
 
     # Services
 
-    def _services(self, budget: Budget) -> dict[str, Any]:
-        cib = self.cib
-        services: dict[str, Any] = {}
-        service_of: dict[str, str] = {}
-        units = colocated_services(cib)
-        stopped = {
-            top_level_id
-            for top_level_id, resources in units.items()
-            if top_level_id not in cib.clones
-            and all(resource.meta.get("target-role", ("", ""))[0].lower() == "stopped" for resource in resources)
-        }
-        if stopped == units.keys() - cib.clones.keys():
-            stopped = set()  # All services are stopped, so observe them anyway.
-        for top_level_id, resources in units.items():
-            if top_level_id in cib.clones:
-                if clone_service := self._clone_service(top_level_id, resources, budget):
-                    services |= clone_service
-                    service_of[top_level_id] = next(iter(clone_service))
-                continue
-            name = identifier(top_level_id, "service")
-            while name in services:
-                name = f"{name[:27]}-{len(services)}"
-            if top_level_id in stopped:
-                self.dispositions.record(
-                    resources[0].location, "kept", f"{top_level_id} has target-role=Stopped: clients do not probe it"
-                )
-                continue
-            group = [part | {"of": resource.id} for resource in resources for part in self._group_entries(resource)]
-            promoted = list(self._promoted_parts({resource.top_level_id for resource in resources}, group))
-            waits_for_promotion = any(
-                order.get("first-action") == "promote" and top_level_id in {then for then, _ in cib.dependencies(order)}
-                for order in cib.constraints("rsc_order")
+    def _services(self) -> dict[str, Any]:
+        cib, units = self.cib, Units()
+        for unit in cib.top_level:
+            if resources := self._resources_in([unit]):
+                units.primitives[unit] = [resource.element for resource in resources]
+        units.clones = units.primitives.keys() & cib.clones.keys()
+        units.promotable = set(filter(cib.is_promotable, units.clones))
+        constraints = self.read_constraints(_intended_constraints(cib), units)
+        constraints.inherit_bans()
+        for clone, followers in constraints.with_promoted.items():
+            for unit, (node, score) in product(dict.fromkeys(followers), constraints.promotion_scores.get(clone, ())):
+                constraints.add_score(unit, node, score)
+        self.convert_services(units, constraints)
+        return self.draft.raw["services"]
+
+    def _resources_in(self, units: Iterable[str]) -> list[Primitive]:
+        """Return the resources of ``units``, without the connections to remote nodes."""
+        resources = (resource for unit in units for resource in self.cib.primitives_in.get(unit, ()))
+        return [resource for resource in resources if not resource.is_remote]
+
+    def exclusive_kinds(self, unit: str) -> list[str]:
+        """Keep two groups apart: each is a service that an administrator moves by its own id."""
+        return ["group"] if self.cib.top_level[unit].tag == "group" else []
+
+    def add_service(self, members: list[str], domain: dict[str, Any] | None, constraints: Constraints) -> str | None:
+        services, resources = self.draft.raw["services"], self._resources_in(members)
+        # Moving the unit that depends on the others takes them along.
+        needed = {target for dependent, target in constraints.together if dependent in members and dependent != target}
+        in_file_order = [unit for unit in self.cib.top_level if unit in members]
+        leader = next((unit for unit in in_file_order if unit not in needed), in_file_order[0])
+        # If all services are stopped, they are observed anyway.
+        if _are_stopped(resources) and not _are_stopped(
+            self._resources_in(self.cib.top_level.keys() - self.cib.clones)
+        ):
+            self.dispositions.record(
+                resources[0].location, "kept", f"{leader} has target-role=Stopped: clients do not probe it"
             )
-            group = [*promoted, *group] if waits_for_promotion else [*group, *promoted]
-            if not any(part["kind"] in ("vip", "filesystem", "resource") for part in group):
-                continue
-            self._choose_probe(group)
-            if self._suspects & {resource.id for resource in resources}:
-                services = {name: {}, **services}
-            services[name] = {
-                "group": group,
-                "domain": failover_domain(self.config, self.layout, resources),
-                "failover_budget": format_duration(budget.total),
-            }
-            service_of |= {resource.top_level_id: name for resource in resources}
-            if name != top_level_id:
-                self.ids[name] = top_level_id
-        for name in dict.fromkeys(service_of.values()):
-            if "active" not in services[name]:
-                services[name] |= service_relations(self.cib, name, service_of)
-        _break_cycles(services)
-        return services
+            return None
+        group = [entry | {"of": resource.id} for resource in resources for entry in self._group_entries(resource)]
+        promoted = list(self._promoted_parts(set(members), group))
+        waits_for_promotion = any(leader in units for units in constraints.after_promotion.values())
+        group = [*promoted, *group] if waits_for_promotion else [*group, *promoted]
+        if not group:
+            return None
+        self._choose_probe(group)
+        name = identifier(leader, "service")
+        while name in services:
+            name = f"{name[:27]}-{len(services)}"
+        if name != leader:
+            self.ids[name] = leader
+        service = {
+            "group": group,
+            # A service that no node may run is still expected to run, so that the scenarios show the mistake.
+            "domain": domain or {"nodes": self.draft.cluster_nodes, "ordered": False, "failback": False},
+            "failover_budget": self._budget,
+        }
+        # Scenarios target the first service.
+        is_suspect = self._suspects & {resource.id for resource in resources}
+        self.draft.raw["services"] = {name: service} | services if is_suspect else services | {name: service}
+        return name
 
     def _promoted_parts(self, units: set[str], group: list[dict[str, Any]]) -> Iterator[dict[str, Any]]:
         """Yield the group entries of a promoted clone that clients reach at an address in ``group``.
@@ -248,11 +264,9 @@ class CibTopology:
                 )
                 return
 
-    def _clone_service(self, clone_id: str, resources: list[Primitive], budget: Budget) -> dict[str, Any]:
-        """Return {name: service} for a clone that has a cluster file system or a listening application.
-
-        Any other clone is run but not observed, and the result is empty.
-        """
+    def add_clone_service(self, clone: str, constraints: Constraints) -> str | None:
+        """Add a clone that has a cluster file system or a listening application. Others run, but are not observed."""
+        resources = self._resources_in([clone])
         group = []
         for resource in resources:
             if resource.type == "Filesystem" and resource.value("fstype").lower() not in CLUSTER_FILESYSTEMS:
@@ -264,14 +278,15 @@ class CibTopology:
             ]
         inner_id = next((parent.get("id") for parent in resources[0].parents if parent.tag == "group"), resources[0].id)
         name = identifier(inner_id, "service")
-        if not group or self.cib.is_promotable(clone_id):
+        if not group or self.cib.is_promotable(clone):
             self.dispositions.record(
-                resources[0].location, "kept", f"{clone_id} runs on every node; clients do not probe it"
+                resources[0].location, "kept", f"{clone} runs on every node; clients do not probe it"
             )
-            return {}
+            return None
         if name != inner_id:
             self.ids[name] = inner_id
-        return {name: {"group": group, "active": "all", "failover_budget": format_duration(budget.total)}}
+        self.draft.raw["services"][name] = {"group": group, "active": "all", "failover_budget": self._budget}
+        return name
 
     def _group_entries(self, resource: Primitive) -> Iterator[dict[str, Any]]:
         if resource.id in self._probed_stubs:
@@ -295,9 +310,7 @@ class CibTopology:
                 **monitor_setting(resource),
             }
         else:
-            yield from self._stub_entries(
-                resource, [other for other in self.cib.primitives_in.get(resource.top_level_id, ())]
-            )
+            yield from self._stub_entries(resource, self.cib.primitives_in[resource.top_level_id])
 
     def _runs_unchanged(self, resource: Primitive) -> bool:
         """Return whether ``resource`` runs unchanged and needs no observing. This includes lock managers and shared
@@ -400,14 +413,47 @@ class CibTopology:
                 part.pop("probe", None)
 
 
-def _break_cycles(services: dict[str, Any]) -> None:
-    """Break cycles of ``after`` and ``colocated_with``, which a topology does not allow."""
-    for relation in ("after", "colocated_with"):
-        while names := find_cycle({name: service.get(relation, ()) for name, service in services.items()}):
-            first = services[names[0]]
-            first[relation].remove(names[1])
-            if not first[relation]:
-                del first[relation]
+def _are_stopped(resources: list[Primitive]) -> bool:
+    return all(resource.meta.get("target-role", ("", ""))[0].lower() == "stopped" for resource in resources)
+
+
+def _intended_constraints(cib: Cib) -> Element:
+    """Return a copy of the configuration with the constraints that define the expected placement.
+
+    Constraints that a move or a fence handler left behind are dropped, so that their effect counts as a failure.
+    """
+    configuration = deep_copy(cib.root)
+    expand_tags(configuration)
+    for block in configuration.all("constraints"):
+        block.children = [
+            constraint
+            for constraint in block.children
+            if constraint.tag != "rsc_location" or not is_leftover(constraint)
+        ]
+        for element in block.walk():
+            if element.get("score"):  # Pacemaker reads an invalid score as 0
+                element.attributes["score"] = str(score_or_zero(element.get("score")))
+    return configuration
+
+
+def _configured_down(config: SourceConfig, layout: Layout) -> list[str]:
+    """Return the members and resources that the configuration itself keeps down.
+
+    These are members in standby or maintenance; resources that are stopped, unmanaged or banned from every node; and,
+    if a member is down, all cloned resources.
+    """
+    cib, down = config.require_cib, []
+    for name, node in cib.nodes.items():
+        attributes = cib.settings(node, "instance_attributes")
+        if any(is_true(attributes, state, False) for state in ("standby", "maintenance")):
+            down.append(layout.names[name])
+    has_down_member = bool(down)
+    for resource in cib.primitives:
+        is_banned = not allowed_nodes(config, {resource.id, *(parent.get("id") for parent in resource.parents)})
+        is_off = _are_stopped([resource]) or not is_true(resource.meta, "is-managed", True)
+        if is_banned or is_off or (has_down_member and resource.clone):
+            down.append(resource.id)
+    return down
 
 
 def _topology_agent(resource: Primitive) -> str:

@@ -10,7 +10,6 @@ from fenceline.config.adopt.bmc_login import USER_PARAMETERS, use_virtual_bmc_lo
 from fenceline.config.adopt.cib_serializer import serialize_cib
 from fenceline.config.adopt.cib_topology import CibTopology
 from fenceline.config.adopt.dispositions import Dispositions
-from fenceline.config.adopt.pdus import PDU_AGENT
 from fenceline.config.adopt.project_paths import is_executed_on_host, is_guest_path
 from fenceline.config.adopt.stubs import AGENT as STUB_AGENT
 from fenceline.config.adopt.stubs import (
@@ -22,6 +21,7 @@ from fenceline.config.adopt.stubs import (
     fence_plugin,
     systemd_unit,
 )
+from fenceline.config.convert.pacemaker.fence_levels import PDU_AGENT
 from fenceline.config.formats.cib.builder import add_pairs
 from fenceline.config.formats.cib.fencing import TEST_ONLY_AGENTS
 from fenceline.config.formats.xml_tree import Element
@@ -183,7 +183,7 @@ class CibWriter:
                 continue
             targets = fence_targets(device)
             machines = [self._cib_topology.layout.machine(host) for host in targets]
-            if device.id in self._cib_topology.pdus.pdu_of:
+            if device.id in self._cib_topology.levels.pdu_of:
                 self._use_virtual_pdu(element, device)
             elif device.type in IPMI_AGENTS and len(targets) == 1 and machines[0]:
                 self._use_virtual_bmc(element, device, machines[0])
@@ -251,7 +251,7 @@ class CibWriter:
 
     def _use_virtual_pdu(self, element: Element, device: Primitive) -> None:
         """Point a PDU device at the same outlets of a virtual PDU, which supports only one agent."""
-        pdu = self._cib_topology.pdus.pdu_of[device.id]
+        pdu = self._cib_topology.levels.pdu_of[device.id]
         element.attributes["type"] = PDU_AGENT
         parameters = {"ip": f"@pdu {pdu}@", "community": "@bmc-password@"}
         for block in element.all("instance_attributes"):

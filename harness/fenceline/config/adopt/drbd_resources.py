@@ -22,11 +22,8 @@ class DrbdResources:
         unsupported: Ids of the primitives whose resource is stacked, or does not have exactly two replicas.
     """
 
-    def __init__(self, config: SourceConfig, dispositions: Dispositions) -> None:
-        self._config = config
-        self._draft = Draft("drbd", "drbd.conf")  # only its DRBD storage and notes are used
-        for name in config.members:
-            self._draft.node(name, "x")
+    def __init__(self, config: SourceConfig, draft: Draft, dispositions: Dispositions) -> None:
+        self._config, self._draft = config, draft
         if config.drbd:
             import_drbd(self._draft, [file.source for file in config.drbd])
             self._record_conversion(dispositions)

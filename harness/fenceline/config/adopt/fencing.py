@@ -6,15 +6,12 @@ import re
 from typing import Any
 
 from fenceline.config.adopt.dispositions import Dispositions
-from fenceline.config.adopt.network_layout import Layout
-from fenceline.config.adopt.pdus import Pdus
 from fenceline.config.formats.cib.values import parse_seconds
 from fenceline.config.source.agent_catalog import POWER_OFF_DELAY_S
 from fenceline.config.source.cib_view import Cib
 from fenceline.config.source.fence_devices import (
     NON_ISOLATING_AGENTS,
     RESERVATION_AGENTS,
-    fencing_delays_s,
     is_sbd,
     msgwait_s,
 )
@@ -33,7 +30,7 @@ def _is_diskless(cib: Cib) -> bool:
 
 
 class Fencing:
-    """Builds the ``fencing`` section.
+    """Completes the ``converted`` section for the fence agents that really run: SBD, SCSI reservations or power.
 
     Attributes:
         raw: The section, as YAML will have it.
@@ -43,35 +40,19 @@ class Fencing:
     """
 
     def __init__(
-        self, config: SourceConfig, layout: Layout, pdus: Pdus, dispositions: Dispositions, disks: list[str]
+        self, config: SourceConfig, converted: dict[str, Any], dispositions: Dispositions, disks: list[str]
     ) -> None:
-        self._config, self._cib, self._layout, self._pdus = config, config.require_cib, layout, pdus
+        self._config, self._cib = config, config.require_cib
         self._dispositions = dispositions
         self.luns: list[dict[str, Any]] = []
         self.links: dict[str, str] = {}
         isolating_agents = {device.type for device in self._cib.devices} - set(NON_ISOLATING_AGENTS)
         self.reserved_disks = disks if isolating_agents and isolating_agents <= set(RESERVATION_AGENTS) else []
-        self.raw = self._build()
+        self.raw = self._complete(converted)
 
-    def _build(self) -> dict[str, Any]:
-        cib = self._cib
-        if not cib.is_on("stonith-enabled", True) or not (cib.devices or cib.has_watchdog):
+    def _complete(self, fencing: dict[str, Any]) -> dict[str, Any]:
+        if fencing["method"] == "none" or not (self._cib.devices or self._cib.has_watchdog):
             return {"method": "none"}
-        timeout = self._config.option("stonith-timeout")
-        fencing: dict[str, Any] = {
-            "method": "ipmi",
-            "timeout": format_duration((parse_seconds(timeout.value) if timeout else None) or 60.0),
-        }
-        action = self._config.option("stonith-action")
-        if action and action.value.lower() in ("off", "poweroff"):
-            fencing["action"] = "off"
-        names = self._layout.names
-        node_delays = {
-            names[name]: format_duration(delay) for name, delay in fencing_delays_s(self._config).items() if delay
-        }
-        if node_delays and len(set(node_delays.values())) + (len(node_delays) < len(self._config.members)) > 1:
-            fencing["delay"] = node_delays
-        fencing |= self._pdus.fencing()
         if self.reserved_disks:
             fencing["method"] = "scsi"
         elif uses_sbd(self._cib):

@@ -10,6 +10,7 @@ from typing import Any
 from fenceline.config.adopt.dispositions import Dispositions
 from fenceline.config.adopt.drbd_resources import DrbdResources
 from fenceline.config.adopt.project_paths import is_guest_path
+from fenceline.config.convert.draft import Draft
 from fenceline.config.convert.mount_options import nfs_options
 from fenceline.config.formats.names import identifier
 from fenceline.config.source.agent_catalog import CLUSTER_FILESYSTEMS
@@ -31,13 +32,13 @@ class Volumes:
         has_locks: Whether the cluster has a lock manager, or a file system that needs one.
     """
 
-    def __init__(self, config: SourceConfig, dispositions: Dispositions) -> None:
+    def __init__(self, config: SourceConfig, draft: Draft, dispositions: Dispositions) -> None:
         self._config, self._cib, self.dispositions = config, config.require_cib, dispositions
         self.has_locks = any(
             resource.type == "controld" or resource.value("fstype").lower() in CLUSTER_FILESYSTEMS
             for resource in self._cib.resources
         )
-        self.drbd = DrbdResources(config, dispositions)
+        self.drbd = DrbdResources(config, draft, dispositions)
         self.raw: dict[str, Any] = {"drbd": self.drbd.raw} if self.drbd.raw else {}
         self.links: dict[str, str] = {}
         #: {resource id: {parameter: new value}}. "@device PATH@", "@group PATH@" and "@volume PATH@" stand for the

@@ -61,9 +61,13 @@ class Draft(DraftResources):
         name = self._unique_name(identifier(short, "node"), {*self.raw["nodes"], CLIENT_NAME})
         if name != source_name:
             self.note(location, f"the node {source_name} is called {name}")
+        self.add_node(source_name, name)
+        return name
+
+    def add_node(self, source_name: str, name: str) -> None:
+        """Add the cluster node ``name``, which the source configuration calls ``source_name``."""
         self._nodes[source_name.lower()] = name
         self.raw["nodes"][name] = {}
-        return name
 
     def known_node(self, source_name: str) -> str | None:
         """Return the topology's name for a node that was already added, or None. A unique short name also matches."""

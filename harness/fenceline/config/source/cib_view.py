@@ -148,19 +148,23 @@ class Cib:
     Attributes:
         source: The file that it came from.
         as_written: The element as in the file, upgraded to Pacemaker 2.
-        root: A copy with references and templates resolved, and misspelled resource ids corrected.
+        root: A copy with references and templates resolved. With ``corrects_typos``, its constraints have the intended
+            id in place of a misspelled one.
         obsolete_properties: The result of ``upgrade_to_pacemaker_2``.
         by_pcs: Whether pcs generated it.
     """
 
-    def __init__(self, source: Source, configuration: Element, by_pcs: bool = False) -> None:
+    def __init__(
+        self, source: Source, configuration: Element, by_pcs: bool = False, corrects_typos: bool = True
+    ) -> None:
         self.source, self.by_pcs = source, by_pcs
         self.as_written = deep_copy(configuration)
         self.obsolete_properties = upgrade_to_pacemaker_2(self.as_written)
         self._notes = NoteCollector()  # discarded: the converter makes the same notes
         self.root = deep_copy(self.as_written)
         resolve_references(self._notes, source, self.root)
-        _correct_misspelled_references(self.root)
+        if corrects_typos:
+            _correct_misspelled_references(self.root)
 
     def at(self, element: Element) -> str:
         """Return the location of ``element``."""
@@ -257,9 +261,14 @@ class Cib:
         return by_id
 
     @functools.cached_property
+    def top_level(self) -> dict[str, Element]:
+        """The resources that are not inside a group or clone, by id."""
+        return {element.get("id"): element for element in self._section("resources")}
+
+    @functools.cached_property
     def clones(self) -> dict[str, Element]:
         """The clones, by id."""
-        return {element.get("id"): element for element in self._section("resources") if element.tag in _CLONES}
+        return {element.get("id"): element for element in self.top_level.values() if element.tag in _CLONES}
 
     def is_promotable(self, clone: str) -> bool:
         """Return whether the clone has a promoted role."""

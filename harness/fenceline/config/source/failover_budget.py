@@ -9,7 +9,7 @@ from dataclasses import dataclass
 from fenceline.config.formats.cib.values import parse_seconds
 from fenceline.config.formats.xml_tree import Element
 from fenceline.config.source.agent_catalog import STORAGE_AGENTS, typical_start_s
-from fenceline.config.source.fence_devices import fencing_delays_s, typical_fencing_s
+from fenceline.config.source.fence_devices import member_delays_s, typical_fencing_s
 from fenceline.config.source.source_config import CibConfig, SourceConfig, has_cib, nodes_of
 from fenceline.core.errors import FencelineError
 from fenceline.model.units import parse_duration
@@ -149,7 +149,7 @@ def _terms(config: SourceConfig) -> list[BudgetTerm]:
 
 def _pacemaker_terms(config: CibConfig) -> list[BudgetTerm]:
     terms = _totem_terms(config)
-    longest_delay_s = max(fencing_delays_s(config).values(), default=0.0)
+    longest_delay_s = max(member_delays_s(config).values(), default=0.0)
     priority_delay = config.option("priority-fencing-delay")
     if config.cib.is_on("stonith-enabled", True) and config.cib.primitives:
         fencing_s, explanation = typical_fencing_s(config)

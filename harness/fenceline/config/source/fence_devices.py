@@ -2,10 +2,8 @@
 
 from __future__ import annotations
 
-import re
-
 from fenceline.config.formats.cib.fencing import IPMI_AGENTS as IPMI
-from fenceline.config.formats.cib.fencing import parse_targets
+from fenceline.config.formats.cib.fencing import PDU_AGENTS, fence_targets, fencing_delays_s, is_sbd
 from fenceline.config.formats.cib.values import parse_seconds
 from fenceline.config.formats.names import identifier
 from fenceline.config.source.cib_view import Primitive, short_name
@@ -40,28 +38,10 @@ _POWER_CYCLE_TIME_S = 8.0
 #: Agents that work with the test cluster's virtual BMCs, and the names of their parameter for the BMC's address.
 IPMI_AGENTS = (*IPMI, "fence_ilo_ssh")
 ADDRESS_PARAMETERS = ("ip", "ipaddr", "hostname")
-#: Agents of power distribution units.
-PDU_AGENTS = (
-    "fence_apc_snmp",
-    "fence_apc",
-    "fence_eaton_snmp",
-    "fence_ipdu",
-    "fence_wti",
-    "fence_raritan",
-    "fence_emerson",
-    "fence_tripplite_snmp",
-)
-_SBD_AGENTS = ("external/sbd", "fence_sbd")
 #: Agents that revoke a node's disk access with SCSI persistent reservations, and leave it powered on.
 RESERVATION_AGENTS = ("fence_scsi", "fence_mpath")
 #: Agents that only test or wait for something, and do not isolate the node.
 NON_ISOLATING_AGENTS = ("fence_kdump", "fence_heuristics_ping")
-
-
-def fence_targets(device: Primitive) -> list[str]:
-    """Return the nodes that the device is configured to fence."""
-    listed = next(filter(None, map(device.value, ("pcmk_host_list", "hostlist", "hostname", "nodename"))), "")
-    return parse_targets(listed, device.value("pcmk_host_map"))
 
 
 def single_member(config: SourceConfig, names: list[str]) -> str:
@@ -70,34 +50,16 @@ def single_member(config: SourceConfig, names: list[str]) -> str:
     return identifier(short.pop(), "node") if len(short) == 1 else ""
 
 
-def fencing_delays_s(config: SourceConfig) -> dict[str, float]:
-    """Return the fencing delay of each member: the longest among its devices."""
-    delays = dict.fromkeys(config.members, 0.0)
-    for device in config.cib.devices if config.cib else ():
-        text = device.value("pcmk_delay_base") or device.value("delay")
-        device_delays: dict[str, float] = {}
-        if ":" in text:
-            for entry in re.split(r"[;,\s]+", text.strip()):
-                host, _, delay = entry.partition(":")
-                device_delays[host] = parse_seconds(delay) or 0.0
-        else:
-            # A single value delays all of the device's targets equally.
-            device_delays = dict.fromkeys(fence_targets(device) or delays, parse_seconds(text) or 0.0)
-        for host, delay in device_delays.items():
-            for name in delays:
-                if short_name(host) == short_name(name):
-                    delays[name] = max(delays[name], delay)
-    return delays
+def member_delays_s(config: SourceConfig) -> dict[str, float]:
+    """Return the fencing delay of each member."""
+    by_short_name = {short_name(member): member for member in config.members}
+    devices = config.cib.devices if config.cib else []
+    return fencing_delays_s(devices, config.members, lambda host: by_short_name.get(short_name(host)))
 
 
 def power_timeout_s(device: Primitive) -> float:
     """Return how long the agent waits for the node to be off."""
     return parse_seconds(device.value("power_timeout")) or _POWER_TIMEOUTS_S.get(device.type, 20.0)
-
-
-def is_sbd(device: Primitive) -> bool:
-    """Return whether the device fences with SBD poison pills."""
-    return device.type in _SBD_AGENTS
 
 
 def msgwait_s(config: SourceConfig) -> float | None:

@@ -1,4 +1,4 @@
-"""Placement of resources according to the constraints of a CIB: where each may run, and with which others."""
+"""Placement of resources according to the constraints of a CIB: on which nodes each may run."""
 
 from __future__ import annotations
 
@@ -6,61 +6,8 @@ from collections.abc import Iterator
 
 from fenceline.config.formats.cib.values import INFINITY, score_or_zero
 from fenceline.config.formats.xml_tree import Element
-from fenceline.config.source.cib_view import Cib, Primitive
+from fenceline.config.source.cib_view import Cib
 from fenceline.config.source.source_config import CibConfig, SourceConfig
-
-
-def colocated_services(cib: Cib) -> dict[str, list[Primitive]]:
-    """Group the resources into services.
-
-    Resources with a mandatory colocation form one service, as a group would. Two groups stay two services.
-
-    Returns:
-        The primitives of each service in start order, by the top-level id that is used to move the service.
-    """
-    primitives_by_id: dict[str, list[Primitive]] = {}
-    for resource in cib.resources:
-        if not resource.is_remote:
-            primitives_by_id.setdefault(resource.top_level_id, []).append(resource)
-    service_of = {name: name for name in primitives_by_id}
-    colocations = [
-        (dependent, target)
-        for constraint in cib.constraints("rsc_colocation")
-        if score_or_zero(constraint.get("score", "INFINITY")) >= INFINITY
-        for dependent, target in cib.dependencies(constraint)
-        if dependent != target and {dependent, target} <= primitives_by_id.keys() - cib.clones.keys()
-    ]
-    for dependent, target in colocations:
-        kept, merged = service_of[dependent], service_of[target]
-        groups = [
-            name
-            for name in primitives_by_id
-            if service_of[name] in (kept, merged) and primitives_by_id[name][0].parents
-        ]
-        if kept != merged and len(groups) < 2:
-            service_of |= {name: kept for name in primitives_by_id if service_of[name] == merged}
-    orders = [
-        (first, then) for constraint in cib.constraints("rsc_order") for then, first in cib.dependencies(constraint)
-    ]
-    services: dict[str, list[Primitive]] = {}
-    for name in dict.fromkeys(service_of.values()):
-        pending = [unit for unit in primitives_by_id if service_of[unit] == name]
-        # Moving the resource that depends on the others takes them along.
-        needed = {target for dependent, target in colocations if dependent in pending}
-        leader = next((unit for unit in pending if unit not in needed), pending[0])
-        primitives = services[leader] = []
-        while pending:
-            ready = next(
-                (
-                    unit
-                    for unit in pending
-                    if not any(then == unit and first in pending for first, then in orders if first != then)
-                ),
-                pending[0],
-            )
-            primitives += primitives_by_id[ready]
-            pending.remove(ready)
-    return services
 
 
 def _node_scores(cib: Cib, constraint: Element) -> Iterator[tuple[str, int]]:

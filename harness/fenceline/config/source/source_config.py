@@ -471,7 +471,7 @@ def _check_cib_complete(config: SourceConfig, cib: Cib) -> None:
             for on in block.all("on")
             for host in on.words[1:]
         ]
-        config.members_inferred_from, names = infer_members(cib.root, dict.fromkeys(hosts), unnamed_count)
+        config.members_inferred_from, names = infer_members(cib, dict.fromkeys(hosts), unnamed_count)
         if names:
             cib.set_nodes(names)
     if not config.members:

@@ -8,10 +8,10 @@ from fenceline.config.convert.cman import convert_cman_under_pacemaker
 from fenceline.config.convert.draft import Draft
 from fenceline.config.convert.file_kinds import FileKind, Files, register_file_kind
 from fenceline.config.convert.pacemaker.corosync import import_corosync
-from fenceline.config.convert.pacemaker.fence_devices import device_targets
 from fenceline.config.convert.pacemaker.operations import DEFAULT_SETTINGS
-from fenceline.config.convert.pacemaker.resources import ResourceConverter
+from fenceline.config.convert.pacemaker.standalone import StandaloneConverter
 from fenceline.config.formats.blocks import Directive
+from fenceline.config.formats.cib.fencing import fence_targets
 from fenceline.config.formats.cib.tags import expand_tags
 from fenceline.config.formats.cib.upgrade import upgrade_cib
 from fenceline.config.formats.cib.values import (
@@ -23,6 +23,8 @@ from fenceline.config.formats.cib.values import (
     is_true,
     merged_section,
     node_attribute_note,
+    parse_score,
+    parse_seconds,
     read_settings,
     resolve_references,
 )
@@ -30,6 +32,7 @@ from fenceline.config.formats.corosync import are_listed_by_address, nodelist_no
 from fenceline.config.formats.ha_cf import as_corosync_conf
 from fenceline.config.formats.source import Source
 from fenceline.config.formats.xml_tree import Element, parse_xml
+from fenceline.config.source.cib_view import Cib
 from fenceline.core.errors import FencelineError
 
 _HANDLED_PROPERTIES = frozenset(
@@ -41,6 +44,7 @@ _HANDLED_PROPERTIES = frozenset(
         "last-lrm-refresh",
         "symmetric-cluster",
         "stonith-enabled",
+        "stonith-action",
         "default-resource-stickiness",
         "expected-quorum-votes",
         "priority-fencing-delay",
@@ -59,7 +63,7 @@ _DEFAULTS = {
     ("node-health-strategy", "none"),
     ("stonith-watchdog-timeout", "0"),
 }
-_SECTIONS = ("crm_config", "nodes", "resources", "constraints", "rsc_defaults", "op_defaults")
+_SECTIONS = ("crm_config", "nodes", "resources", "constraints", "fencing-topology", "rsc_defaults", "op_defaults")
 
 
 def import_cib(draft: Draft, source: Source, root: Element, corosync: tuple[Source, Directive] | None = None) -> Draft:
@@ -74,10 +78,12 @@ def import_cib(draft: Draft, source: Source, root: Element, corosync: tuple[Sour
     draft.raw["stack"] = {"kind": "pacemaker"}
     used_tags = expand_tags(configuration)
     resolve_references(draft, source, configuration)
+    _drop_redefinitions(draft, source, configuration)
+    cib = Cib(source, configuration, corrects_typos=False)
     ids = _import_nodes(draft, source, configuration)
     listed = nodelist_nodes(corosync[1]) if corosync else []
     if not draft.cluster_nodes and (not listed or are_listed_by_address(listed)):
-        evidence, names = infer_members(configuration, draft.drbd_hosts, len(listed))
+        evidence, names = infer_members(cib, draft.drbd_hosts, len(listed))
         for name, line in names.items():
             draft.note(source.name, f"the CIB lists no node: using the nodes that {evidence} name: {', '.join(names)}")
             draft.node(name, source.at(line) if line else source.name)
@@ -111,16 +117,17 @@ def import_cib(draft: Draft, source: Source, root: Element, corosync: tuple[Sour
             f"a CIB does not define votes, timing and links: quorum {quorum['policy']}, token 1s, one heartbeat "
             "network (also give corosync.conf)",
         )
-    ResourceConverter(draft, source, configuration, defaults, properties).convert()
+    StandaloneConverter(draft, cib).convert()
     if not draft.raw["services"]:
         raise draft.error_with_notes(f"{source.name}: none of its resources can be converted")
     for section in configuration.children:
-        is_converted = section.tag == "fencing-topology" and draft.raw["fencing"]["method"] == "levels"
-        if section.tag not in _SECTIONS and not is_converted:
+        if section.tag not in _SECTIONS:
             for element in (
                 element for element in section.children if element.tag != "tag" or element.get("id") not in used_tags
             ):
-                draft.note(source.at(element.line), f"<{section.tag}>: {_describe(element)}: not expressed")
+                draft.note(
+                    source.at(element.line), f"<{section.tag}>: {element.get('id') or element.tag}: not expressed"
+                )
     for name, (value, location) in read_settings(
         draft, source, merged_section(configuration, "op_defaults"), "meta_attributes"
     ).items():
@@ -129,16 +136,21 @@ def import_cib(draft: Draft, source: Source, root: Element, corosync: tuple[Sour
     return draft.finish(links)
 
 
-def _describe(element: Element) -> str:
-    """Return a short description of an element, for a note."""
-    if element.tag != "fencing-level":
-        return element.get("id") or element.tag
-    nodes = (
-        element.get("target")
-        or element.get("target-pattern")
-        or f"{element.get('target-attribute')}={element.get('target-value')}"
-    )
-    return f"level {element.get('index')} of {nodes}: {element.get('devices')}"
+def _drop_redefinitions(draft: Draft, source: Source, configuration: Element) -> None:
+    """Remove each top-level resource whose id an earlier one has."""
+    seen: set[str] = set()
+    for block in configuration.all("resources"):
+        unique = []
+        for element in block.children:
+            if element.get("id") in seen:
+                draft.note(
+                    source.at(element.line),
+                    f"{element.get('id')} is defined twice, which Pacemaker rejects: the first definition is used",
+                )
+            else:
+                unique.append(element)
+            seen.add(element.get("id"))
+        block.children = unique
 
 
 def _import_nodes(draft: Draft, source: Source, configuration: Element) -> dict[str, str]:
@@ -166,7 +178,7 @@ def _import_nodes(draft: Draft, source: Source, configuration: Element) -> dict[
     return ids
 
 
-def infer_members(configuration: Element, hosts: Iterable[str], expected_count: int = 0) -> tuple[str, dict[str, int]]:
+def infer_members(cib: Cib, hosts: Iterable[str], expected_count: int = 0) -> tuple[str, dict[str, int]]:
     """Infer the members of a cluster whose configuration does not list them.
 
     The candidates are, in order: the ``hosts`` in the DRBD files, and the nodes in constraints, fence devices and
@@ -177,21 +189,15 @@ def infer_members(configuration: Element, hosts: Iterable[str], expected_count: 
     """
     constrained = {
         name: element.line
-        for block in configuration.all("constraints")
+        for block in cib.root.all("constraints")
         for element in block.walk()
         for name in (element.get("node"), element.get("value") if element.get("attribute") == "#uname" else "")
         if name
     }
-    fenced = {
-        name: element.line
-        for block in configuration.all("resources")
-        for element in block.walk()
-        if element.tag == "primitive" and element.get("class") == "stonith"
-        for name in device_targets(element)
-    }
+    fenced = {name: device.element.line for device in cib.devices for name in fence_targets(device)}
     replicas = {
         name: element.line
-        for block in configuration.all("resources")
+        for block in cib.root.all("resources")
         for element in block.walk()
         if element.tag == "nvpair" and element.get("name") == "node_list"
         for name in element.get("value").split()
@@ -220,8 +226,7 @@ def transient_node_states(root: Element) -> Iterator[tuple[str, str, str, int]]:
 
 
 def _import_properties(draft: Draft, properties: Settings, defaults: Settings, spelling: dict[str, str]) -> None:
-    stack, fencing = draft.raw["stack"], draft.raw["fencing"]
-    fencing["method"] = "ipmi" if is_true(properties, "stonith-enabled", True) else "none"
+    stack = draft.raw["stack"]
     for name, (value, location) in properties.items():
         if name == "no-quorum-policy":
             key = "suicide" if value.lower() == "fence" else value.lower()
@@ -229,10 +234,9 @@ def _import_properties(draft: Draft, properties: Settings, defaults: Settings, s
                 draft.note(location, f"no-quorum-policy {value}: replaced by stop")
             else:
                 stack.setdefault("quorum", {})["without_quorum"] = key
-        elif name == "stonith-action":
-            fencing["action"] = "off" if value.lower() in ("off", "poweroff") else "reboot"
         elif name == "stonith-timeout":
-            fencing["timeout"] = convert_duration(draft, value, location)
+            if not parse_seconds(value):
+                draft.note(location, f"{value!r} is not a valid timeout: replaced by Pacemaker's default")
         elif name == "dc-deadtime":
             stack["dc_deadtime"] = convert_duration(draft, value, location)
         elif name == "start-failure-is-fatal":
@@ -262,11 +266,9 @@ def _import_resource_defaults(draft: Draft, properties: Settings, defaults: Sett
             draft.note(
                 location, "rsc_defaults: resources are stopped by default (target-role): the topology starts them"
             )
-        elif (
-            name != "resource-stickiness"
-            and not is_default(DEFAULT_SETTINGS, name, value)
-            and not (name == "priority" and "priority-fencing-delay" in properties)
-        ):
+        elif name == "resource-stickiness" or (name == "priority" and "priority-fencing-delay" in properties):
+            parse_score(draft, value, location)  # refuses a value that is not a score
+        elif not is_default(DEFAULT_SETTINGS, name, value):
             draft.note(location, f"rsc_defaults {name}={value}: not expressed")
 
 

@@ -4,16 +4,16 @@ from __future__ import annotations
 
 import contextlib
 import re
-from collections.abc import Collection, Sequence
+from collections.abc import Sequence
 from itertools import combinations, pairwise, product
 
 from fenceline.config.convert.draft import Draft
-from fenceline.config.convert.pacemaker.constraints import Constraints
+from fenceline.config.convert.pacemaker.constraints import Constraints, Units
 from fenceline.config.convert.pacemaker.rules import connectivity_rule, format_rule, rule_scores
 from fenceline.config.formats import booleans
 from fenceline.config.formats.cib.values import INFINITY, parse_score
-from fenceline.config.formats.source import Source
 from fenceline.config.formats.xml_tree import Element
+from fenceline.config.source.cib_view import Cib
 
 _ENDS = {"rsc_colocation": ("rsc", "with-rsc"), "rsc_order": ("first", "then")}
 _PROMOTED = ("master", "promoted")
@@ -26,33 +26,25 @@ _UNSUPPORTED_ATTRIBUTES = frozenset(
 
 
 class ConstraintReader:
-    """Reads the constraints between ``units``. A constraint on a group member applies to its group.
+    """Reads the constraints between ``units``. A constraint on a member of a group or clone applies to the whole unit.
 
-    ``devices`` are the ids of the fence devices, and ``mirrors`` those of the DRBD clones.
+    Args:
+        draft: Receives the notes.
+        cib: The source configuration.
+        configuration: The element whose constraints are read.
+        units: The top-level resources.
+        ping_attribute: The node attribute that the ping resource sets, if there is one.
     """
 
-    def __init__(
-        self,
-        draft: Draft,
-        source: Source,
-        configuration: Element,
-        units: Sequence[str],
-        devices: Collection[str],
-        mirrors: Collection[str],
-        attribute: str = "",
-        ignored: Collection[str] = (),
-    ) -> None:
-        self._draft, self._source, self._configuration = draft, source, configuration
-        #: The node attribute that the ping resource sets.
-        self._ping_attribute = attribute
-        #: Clones that the topology starts as part of a service. Their constraints are ignored.
-        self._ignored = ignored
-        self._units, self._devices, self._mirrors = units, devices, mirrors
+    def __init__(self, draft: Draft, cib: Cib, configuration: Element, units: Units, ping_attribute: str) -> None:
+        self._draft, self._source, self._configuration = draft, cib.source, configuration
+        self._ping_attribute = ping_attribute
+        self._units, self._promotable, self._ignored = units.primitives, units.promotable, units.implicit
+        self._devices = {device.top_level_id for device in cib.devices} - set(self._units)
         self._containers = {
-            primitive.get("id"): outer.get("id")
-            for block in configuration.all("resources")
-            for outer in block.all("group", "master", "clone")
-            for primitive in outer.all("primitive")
+            name: primitive.top_level_id
+            for primitive in cib.primitives
+            for name in (primitive.id, *(parent.get("id") for parent in primitive.parents))
         }
         #: {permanent node attribute: {node: value}}
         self._attributes: dict[str, dict[str, str]] = {}
@@ -61,7 +53,7 @@ class ConstraintReader:
             for pair in (pair for block in node.all("instance_attributes") for pair in block.all("nvpair")):
                 if machine is not None:
                     self._attributes.setdefault(pair.get("name"), {})[machine] = pair.get("value")
-        self._constraints = Constraints()
+        self._constraints = Constraints(units.clones)
         #: {resource: the only nodes that may run it}, from resource-discovery=exclusive.
         self._exclusive_nodes: dict[str, set[str]] = {}
 
@@ -81,7 +73,7 @@ class ConstraintReader:
             for key in sorted(set(constraint.attributes) & _UNSUPPORTED_ATTRIBUTES):
                 if constraint.get(key) and not booleans.PACEMAKER.is_true(constraint.get(key)):
                     self._draft.note(location, f"{label}: {key}={constraint.get(key)}: not expressed")
-            unknown = [name for name in names if name not in (*self._units, *self._mirrors)]
+            unknown = [name for name in names if name not in (*self._units, *self._promotable)]
             if set(names) & set(self._ignored):
                 continue
             if names and set(names) <= set(self._devices):
@@ -117,7 +109,7 @@ class ConstraintReader:
             with contextlib.suppress(re.error):
                 return [
                     name
-                    for name in (*self._units, *self._mirrors, *self._devices)
+                    for name in dict.fromkeys((*self._units, *sorted(self._promotable), *sorted(self._devices)))
                     if bool(re.search(pattern.removeprefix("!"), name)) is wanted
                 ]
         return [constraint.get("rsc")] if constraint.get("rsc") else []
@@ -175,7 +167,7 @@ class ConstraintReader:
     def _record_scores(self, constraint: Element, names: Sequence[str], location: str, label: str) -> None:
         """Record the scores of a location constraint for ``names``, or note why it cannot be converted."""
         draft, all_rules = self._draft, list(constraint.all("rule"))
-        mirror = next((name for name in names if name in self._mirrors), None)
+        clone = next((name for name in names if name in self._promotable), None)
         role = next(filter(None, (element.get("role").lower() for element in (constraint, *all_rules))), "")
         scores, rules = self._scores_of(constraint, location)
         if all_rules and not rules and not any(nodes for nodes, _ in scores):
@@ -194,17 +186,17 @@ class ConstraintReader:
             return
         # A ban on running is also a ban on promotion.
         is_ban = role in _ANY_ROLE and bool(scores) and all(score <= -INFINITY for _, score in scores)
-        is_of_promoted = mirror is not None and (role in _PROMOTED or is_ban) and len(names) == 1
+        is_of_promoted = clone is not None and (role in _PROMOTED or is_ban) and len(names) == 1
         if (
-            (mirror and not is_of_promoted)
+            (clone and not is_of_promoted)
             or rules
             or not any(nodes for nodes, _ in scores)
             or (role not in _ANY_ROLE and not is_of_promoted)
         ):
             rule_text = "; ".join(map(format_rule, rules))
             reason = (
-                f"it is about {mirror}"
-                if mirror and not is_of_promoted
+                f"it is about {clone}"
+                if clone and not is_of_promoted
                 else f"it has rules: {rule_text}"
                 if rules
                 else f"it is for the role {role}"
@@ -218,7 +210,7 @@ class ConstraintReader:
             draft.note(
                 location, f"{constraint.get('id')} is left over from a move that was never cleared; treated as {effect}"
             )
-        if constraint.get("resource-discovery") == "exclusive" and not mirror:
+        if constraint.get("resource-discovery") == "exclusive" and not clone:
             for name in names:
                 self._exclusive_nodes.setdefault(name, set()).update(*(nodes for nodes, _ in scores))
         elif constraint.get("resource-discovery", "always") != "always":
@@ -239,15 +231,15 @@ class ConstraintReader:
                 f"{label}: it keeps {constraint.get('rsc')} off {' and '.join(banned)}, where Pacemaker still starts "
                 f"the earlier members of {group.get('id')}: the topology starts none of them there",
             )
-        if mirror and is_ban:
+        if clone and is_ban:
             draft.note(
                 location,
-                f"{label}: {mirror} is never on {' and '.join(node for node, _ in pairs)}: the topology has a "
+                f"{label}: {clone} is never on {' and '.join(node for node, _ in pairs)}: the topology has a "
                 "replica there, which is never promoted",
             )
         for name, (node, score) in product(names, pairs):
-            if mirror:
-                self._constraints.promotion_scores.setdefault(mirror, []).append((node, score))
+            if clone:
+                self._constraints.promotion_scores.setdefault(clone, []).append((node, score))
             else:
                 self._constraints.add_score(name, node, score)
 
@@ -314,21 +306,25 @@ class ConstraintReader:
         self, location: str, label: str, score: int, dependent: tuple[str, str], target: tuple[str, str]
     ) -> None:
         (name, role), (other, with_role) = dependent, target
-        mirrored = [(resource, its_role) for resource, its_role in (dependent, target) if resource in self._mirrors]
-        if mirrored:
-            mirror, its_role = mirrored[0]
-            unit, unit_role = target if dependent == mirrored[0] else dependent
-            if len(mirrored) == 2 and {role, with_role} <= set(_PROMOTED) and abs(score) >= INFINITY:
+        promotable_ends = [
+            (resource, its_role) for resource, its_role in (dependent, target) if resource in self._promotable
+        ]
+        if promotable_ends:
+            clone, its_role = promotable_ends[0]
+            unit, unit_role = target if dependent == promotable_ends[0] else dependent
+            if len(promotable_ends) == 2 and {role, with_role} <= set(_PROMOTED) and abs(score) >= INFINITY:
                 self._constraints.promotion_pairs.append((name, other, score > 0))
-            elif len(mirrored) == 2 or abs(score) < INFINITY or unit_role not in ("", "started"):
+            elif len(promotable_ends) == 2 or abs(score) < INFINITY or unit_role not in ("", "started"):
                 self._draft.note(location, f"{label}: not expressed")
             elif its_role not in _PROMOTED:
+                if score > 0:
+                    self._constraints.with_any_instance.setdefault(clone, []).append(unit)
                 instance = "an unpromoted replica" if its_role else "any replica, promoted or not"
-                self._draft.note(location, f"{label}: not expressed: it is about {instance}, of {mirror}")
+                self._draft.note(location, f"{label}: not expressed: it is about {instance}, of {clone}")
             elif score < 0:
-                self._constraints.apart_from_promoted.setdefault(mirror, []).append(unit)
+                self._constraints.apart_from_promoted.setdefault(clone, []).append(unit)
             else:
-                self._constraints.with_promoted.setdefault(mirror, []).append(unit)
+                self._constraints.with_promoted.setdefault(clone, []).append(unit)
         elif unsupported_roles := [its_role for its_role in (role, with_role) if its_role not in ("", "started")]:
             self._draft.note(location, f"{label}: not expressed: it is for the role {unsupported_roles[0]}")
         elif abs(score) < INFINITY:
@@ -378,15 +374,15 @@ class ConstraintReader:
         for (first, action), (then, then_action) in pairs:
             description = f"{label} ({first} {action}, {then} {then_action})".replace(" ,", ",").replace(" )", ")")
             if (action.lower(), then_action.lower()) == ("stop", "stop") and not (
-                {first, then} & set(self._mirrors) or booleans.PACEMAKER.is_false(constraint.get("symmetrical"))
+                {first, then} & set(self._promotable) or booleans.PACEMAKER.is_false(constraint.get("symmetrical"))
             ):
                 # The resource that stops first starts last.
                 first, then, action, then_action = then, first, "", ""
-            starts = then_action.lower() in ("", "start") or (then_action == action and then not in self._mirrors)
-            if first in self._mirrors and action.lower() == "promote" and then in self._units and starts:
+            starts = then_action.lower() in ("", "start") or (then_action == action and then not in self._promotable)
+            if first in self._promotable and action.lower() == "promote" and then in self._units and starts:
                 self._constraints.after_promotion.setdefault(first, []).append(then)
             elif (
-                then in self._mirrors
+                then in self._promotable
                 and then_action.lower() == "promote"
                 and first in self._units
                 and (action.lower() in ("", "start"))
@@ -398,7 +394,7 @@ class ConstraintReader:
             else:
                 draft.note(location, f"{description}: not expressed")
                 continue
-            if then_action.lower() in ("promote", "demote") and then not in self._mirrors:
+            if then_action.lower() in ("promote", "demote") and then not in self._promotable:
                 draft.note(
                     location,
                     f"{description}: {then} has no action of its own, and never performs that of the first resource: "

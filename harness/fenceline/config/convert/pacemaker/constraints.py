@@ -8,12 +8,29 @@ from typing import Any
 
 from fenceline.config.convert.draft import Draft
 from fenceline.config.formats.cib.values import INFINITY
+from fenceline.config.formats.xml_tree import Element
+
+
+@dataclass
+class Units:
+    """The top-level resources of a CIB, sorted by what they become."""
+
+    #: The primitives of each unit that can be part of a service, by the unit's id.
+    primitives: dict[str, list[Element]] = field(default_factory=dict)
+    #: The units that are clones. Each becomes a service of its own, which is active on all nodes.
+    clones: set[str] = field(default_factory=set)
+    #: Promotable clones. They are not services, but the services that follow their promotion inherit their placement.
+    promotable: set[str] = field(default_factory=set)
+    #: Clones that are started as part of another service. Their constraints are ignored.
+    implicit: set[str] = field(default_factory=set)
 
 
 @dataclass
 class Constraints:
-    """Constraints between resource ids. A "mirror" is a promotable DRBD clone."""
+    """Constraints between units, which are the top-level resources, by id."""
 
+    #: The units that are clones. A clone runs on every node, so a colocation with it does not join two services.
+    clones: Collection[str] = ()
     #: Colocations are (dependent, target); orders are (first, then).
     together: list[tuple[str, str]] = field(default_factory=list)
     apart: list[tuple[str, str]] = field(default_factory=list)
@@ -23,26 +40,26 @@ class Constraints:
     order_locations: dict[tuple[str, str], str] = field(default_factory=dict)
     #: {resource: {node: score}}
     scores: dict[str, dict[str, int]] = field(default_factory=dict)
-    #: {mirror: resources that must run where it is promoted}, and those that must not.
+    #: {promotable clone: resources that must run where it is promoted}, and those that must not.
     with_promoted: dict[str, list[str]] = field(default_factory=dict)
     apart_from_promoted: dict[str, list[str]] = field(default_factory=dict)
-    #: {mirror: resources that start after its promotion}, and those that start before it.
+    #: {promotable clone: resources that must run beside one of its instances, whether promoted or not}
+    with_any_instance: dict[str, list[str]] = field(default_factory=dict)
+    #: {promotable clone: resources that start after its promotion}, and those that start before it.
     after_promotion: dict[str, list[str]] = field(default_factory=dict)
     before_promotion: dict[str, list[str]] = field(default_factory=dict)
-    #: {mirror: [(node, score for promotion there)]}
+    #: {promotable clone: [(node, score for promotion there)]}
     promotion_scores: dict[str, list[tuple[str, int]]] = field(default_factory=dict)
-    #: (mirror, mirror, True if they are promoted on the same node and False if on different nodes)
+    #: (clone, clone, True if they are promoted on the same node and False if on different nodes)
     promotion_pairs: list[tuple[str, str, bool]] = field(default_factory=list)
     #: {"must" or "prefer": the resources with such a connectivity rule}
     pinged: dict[str, list[str]] = field(default_factory=dict)
 
-    def merge_units(
-        self, units: Sequence[str], kinds: Mapping[str, Collection[str]], alone: Collection[str] = ()
-    ) -> list[list[str]]:
+    def merge_units(self, units: Sequence[str], kinds: Mapping[str, Collection[str]]) -> list[list[str]]:
         """Group the colocated ``units`` into services, each in start order.
 
         Two units are not merged if they share one of their ``kinds``, of which a service has only one, or if either is
-        in ``alone``.
+        a clone.
         """
         root = {name: name for name in units}
 
@@ -56,7 +73,7 @@ class Constraints:
             # The unit that comes first in the file names the service.
             first, second = sorted((find(dependent), find(target)), key=units.index)
             both = kinds_of[first] + kinds_of[second]
-            if first != second and len(set(both)) == len(both) and not {dependent, target} & set(alone):
+            if first != second and len(set(both)) == len(both) and not self._has_clone((dependent, target)):
                 root[second], kinds_of[first] = first, both
         sets: dict[str, list[str]] = {}
         for name in units:
@@ -116,16 +133,26 @@ class Constraints:
         banned = scores.get(node, 0) <= -INFINITY or score <= -INFINITY
         scores[node] = -INFINITY if banned else scores.get(node, 0) + score
 
-    def colocated_with_promoted(self, mirror: str) -> list[str]:
-        """Return the resources that run where ``mirror`` is promoted: direct colocations first, then indirect ones."""
-        colocated = list(dict.fromkeys(self.with_promoted.get(mirror, ())))
-        for name in colocated:  # the list grows during the loop
-            colocated += [unit for pair in self.together if name in pair for unit in pair if unit not in colocated]
-        return colocated
+    def colocated_with_promoted(self, clone: str) -> list[str]:
+        """Return the resources that run where ``clone`` is promoted: direct colocations first, then indirect ones."""
+        direct = list(dict.fromkeys(self.with_promoted.get(clone, ())))
+        return [*direct, *self.colocated_units(direct)]
 
-    def waits_for(self, mirror: str, unit: str) -> bool:
-        """Return whether ``unit`` starts after the promotion of ``mirror``, directly or indirectly."""
-        waiting = set(self.after_promotion.get(mirror, ()))
+    def inherit_bans(self) -> None:
+        """Ban each unit from the nodes on which a clone that it needs may not run."""
+        needs = [(unit, clone) for unit, clone in self.together if clone in self.clones]
+        needs += [(unit, clone) for clone, units in self.with_any_instance.items() for unit in units]
+        for unit, clone in needs:
+            for node, score in [*self.scores.get(clone, {}).items(), *self.promotion_scores.get(clone, ())]:
+                if score <= -INFINITY:
+                    self.add_score(unit, node, score)
+
+    def _has_clone(self, pair: tuple[str, str]) -> bool:
+        return any(unit in self.clones for unit in pair)
+
+    def waits_for(self, clone: str, unit: str) -> bool:
+        """Return whether ``unit`` starts after the promotion of ``clone``, directly or indirectly."""
+        waiting = set(self.after_promotion.get(clone, ()))
         before: set[str] = set()
         while waiting != before:
             before = set(waiting)
@@ -147,9 +174,10 @@ class Constraints:
 
     def colocated_units(self, members: Sequence[str]) -> list[str]:
         """Return the other units that are colocated with ``members``, directly or indirectly."""
+        pairs = [pair for pair in self.together if not self._has_clone(pair)]
         colocated = list(members)
         for name in colocated:  # the list grows during the loop
-            colocated += [unit for pair in self.together if name in pair for unit in pair if unit not in colocated]
+            colocated += dict.fromkeys(unit for pair in pairs if name in pair for unit in pair if unit not in colocated)
         return colocated[len(members) :]
 
     def domain(

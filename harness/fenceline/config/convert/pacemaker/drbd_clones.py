@@ -2,58 +2,124 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection
 from itertools import zip_longest
+from typing import Any
 
 from fenceline.config.convert.draft import Draft
-from fenceline.config.convert.pacemaker.constraints import Constraints
-from fenceline.config.formats.cib.values import Settings
+from fenceline.config.convert.pacemaker.cluster_filesystems import mounts_cluster_filesystem
+from fenceline.config.convert.pacemaker.constraints import Constraints, Units
+from fenceline.config.convert.pacemaker.operations import DEFAULT_SETTINGS, is_clone_default, note_operation_settings
+from fenceline.config.formats.cib.values import Settings, is_default, read_settings
 from fenceline.config.formats.lvm_paths import parse_lvm_path
 from fenceline.config.formats.names import drbd_resource_name
-from fenceline.config.formats.source import Source
 from fenceline.config.formats.xml_tree import Element
+from fenceline.config.source.cib_view import Cib
 
 
 class DrbdClones:
-    """The DRBD methods of ``resources.ResourceConverter``."""
+    """The clones of ocf:linbit:drbd. In a topology, the service that mounts a DRBD resource also promotes it."""
 
-    _draft: Draft
-    _source: Source
-    _configuration: Element
-    _units: dict[str, list[Element]]
-    _mirrors: dict[str, str]
-    _doubled: set[str]
+    def __init__(self, draft: Draft, cib: Cib, units: Units) -> None:
+        self._draft, self._cib, self._source, self._units = draft, cib, cib.source, units.primitives
+        #: The devices and resources that drbd.conf defines.
+        self._configured = set(draft.drbd_devices)
+        #: {id of a clone: the name of its DRBD resource in the source}
+        self._resources: dict[str, str] = {}
+        #: The clones that are promoted on both nodes.
+        self._dual_primary: set[str] = set()
 
-    def _settings(self, element: Element) -> Settings:
-        """Return the parameters of a primitive."""
-        raise NotImplementedError
+    def add(self, clone: Element) -> bool:
+        """Convert ``clone`` if it is a clone of DRBD, and return whether it is."""
+        drbd = [
+            primitive
+            for primitive in clone.all("primitive")
+            if (primitive.get("provider"), primitive.get("type")) == ("linbit", "drbd")
+        ]
+        resource = self._settings(drbd[0]).get("drbd_resource", ("", ""))[0] if drbd else ""
+        if clone.tag not in ("clone", "master") or not resource:
+            return False
+        self._resources[clone.get("id")] = resource
+        for element in (clone, *clone.all("primitive")):
+            self._import_meta_attributes(clone, element)
+        for primitive in clone.all("primitive"):
+            for op in (op for block in primitive.all("operations") for op in block.all("op")):
+                note_operation_settings(self._draft, self._source, op)
+                self._draft.note(
+                    self._cib.at(primitive), f"{primitive.get('id')}: its operations use Fenceline's defaults"
+                )
+        return True
 
-    def _location_of(self, name: str) -> str:
-        """Return the location of the resource ``name``."""
-        line = next(
-            (
-                primitive.line
-                for block in self._configuration.all("resources")
-                for primitive in block.walk()
-                if primitive.get("id") == name
-            ),
-            0,
-        )
-        return self._source.at(line) if line else self._source.name
+    def _import_meta_attributes(self, clone: Element, element: Element) -> None:
+        """Convert the meta attributes of ``element``, which is ``clone`` or its primitive."""
+        for name, (value, location) in read_settings(self._draft, self._source, element, "meta_attributes").items():
+            key = name.replace("_", "-")
+            promotes_several = key in ("master-max", "promoted-max") and value not in ("0", "1")
+            if promotes_several and element is not clone:
+                self._draft.note(
+                    location, f"{element.get('id')}: {name}={value}: without effect: it must be set on the clone"
+                )
+            elif promotes_several:
+                entry = self._storage_entry(clone.get("id"))
+                if not entry.get("dual_primary") and not any(map(mounts_cluster_filesystem, self._cib.clones.values())):
+                    self._draft.note(
+                        location,
+                        f"{clone.get('id')}: {name}={value}: both nodes are primary, and one of them mounts what is "
+                        "on it: a cluster file system is not expressed",
+                    )
+                entry["dual_primary"] = True
+                self._dual_primary.add(clone.get("id"))
+            elif key == "target-role" and value.lower() in ("slave", "unpromoted"):
+                self._draft.note(
+                    location, f"{element.get('id')} is never promoted (target-role={value}): the topology promotes it"
+                )
+            elif not is_clone_default(key, value) and not is_default(DEFAULT_SETTINGS, key, value):
+                self._draft.note(location, f"{clone.get('id')}: {name}={value}: not expressed")
 
-    def _import_drbd(self, constraints: Constraints, configured: Collection[str]) -> dict[str, str]:
-        """Map devices to DRBD resources, and turn constraints on promotion into constraints between units.
+    def mount_all(self) -> None:
+        """Convert a cluster that only promotes DRBD, by mounting each resource under /srv."""
+        for clone, source_name in self._resources.items():
+            location, name = self._location_of(clone), self._storage_entry(clone)["name"]
+            self._draft.note(
+                location,
+                f"{clone}: nothing is on the DRBD resource {source_name}: the topology mounts it on /srv/{name}",
+            )
+            filesystem = {"kind": "filesystem", "drbd": name, "mountpoint": f"/srv/{name}"}
+            self._draft.service(name, location, [filesystem], {"ordered": False})
 
-        Returns:
-            {clone: DRBD resource} for the resources that are not in ``configured``, the devices from drbd.conf.
-        """
-        draft = self._draft
-        unknown = {
-            clone: draft.drbd_resource(drbd_name, self._location_of(clone))
-            for clone, drbd_name in self._mirrors.items()
-            if f"drbddisk::{drbd_name}" not in configured
+    def note_unused(self) -> None:
+        """Add a note for each DRBD resource that neither drbd.conf defines nor a converted service mounts."""
+        services = self._draft.raw["services"].values()
+        used = {resource.get("drbd") for service in services for resource in service["group"]}
+        for clone, name in self._unconfigured().items():
+            if name not in used:
+                self._draft.note(
+                    self._location_of(clone),
+                    f"{clone}: none of the resources on the DRBD resource {name} can be converted",
+                )
+
+    def _unconfigured(self) -> dict[str, str]:
+        """Return {clone: its DRBD resource in the topology} for the resources that drbd.conf does not define."""
+        return {
+            clone: self._storage_entry(clone)["name"]
+            for clone, source_name in self._resources.items()
+            if f"drbddisk::{source_name}" not in self._configured
         }
-        unconfigured = dict(unknown)
+
+    def _storage_entry(self, clone: str) -> dict[str, Any]:
+        """Return the clone's entry in ``storage.drbd``, and add it if it is new."""
+        name = self._draft.drbd_resource(self._resources[clone], self._location_of(clone))
+        return next(entry for entry in self._draft.raw["storage"]["drbd"] if entry["name"] == name)
+
+    def _settings(self, primitive: Element) -> Settings:
+        return read_settings(self._draft, self._source, primitive, "instance_attributes")
+
+    def _location_of(self, unit: str) -> str:
+        return self._cib.at(self._cib.top_level[unit])
+
+    def bind_to_filesystems(self, constraints: Constraints) -> None:
+        """Map devices to DRBD resources, and turn ``constraints`` on promotion into constraints between units."""
+        draft = self._draft
+        unknown = self._unconfigured()
         for clone, name in list(unknown.items()):
             # Colocations identify the device, or failing that, orders.
             dependents = constraints.with_promoted.get(clone) or constraints.after_promotion.get(clone, [])
@@ -71,18 +137,17 @@ class DrbdClones:
         for device, name in zip_longest(sorted(devices), unknown.values()):
             if device is not None:  # an extra device is another volume, or an auto-promoted resource
                 draft.drbd_devices[device] = name or draft.drbd_resource(drbd_resource_name(device), self._source.name)
-        for clone, drbd_name in self._mirrors.items():
-            name = draft.drbd_resource(drbd_name, self._location_of(clone))
-            configured = next(candidate for candidate in draft.raw["storage"]["drbd"] if candidate["name"] == name)
-            if configured.get("dual_primary") and clone not in self._doubled:
-                configured["dual_primary"] = False
+        for clone in self._resources:
+            entry = self._storage_entry(clone)
+            if entry.get("dual_primary") and clone not in self._dual_primary:
+                entry["dual_primary"] = False
                 draft.note(
                     self._location_of(clone),
                     f"{clone}: one node is primary, though DRBD would allow two (allow-two-primaries): the topology "
                     "allows one",
                 )
-            self._map_logical_volume(clone, name, constraints)
-            self._bind_to_filesystem(clone, name, constraints)
+            self._map_logical_volume(clone, entry["name"], constraints)
+            self._bind_to_filesystem(clone, entry["name"], constraints)
         for first_clone, second_clone, together in constraints.promotion_pairs:
             first_unit, second_unit = (
                 next(iter(constraints.colocated_with_promoted(clone)), None) for clone in (first_clone, second_clone)
@@ -95,10 +160,9 @@ class DrbdClones:
                     f"{first_clone} and {second_clone} are promoted {'together' if together else 'apart'}: not "
                     "expressed: no service uses one of them",
                 )
-        return unconfigured
 
-    def _map_logical_volume(self, clone: str, mirror: str, constraints: Constraints) -> None:
-        """Put a file system on ``mirror`` if its volume group is activated where ``clone`` is promoted."""
+    def _map_logical_volume(self, clone: str, drbd_name: str, constraints: Constraints) -> None:
+        """Put a file system on ``drbd_name`` if its volume group is activated where ``clone`` is promoted."""
         colocated = [
             primitive for unit in constraints.colocated_with_promoted(clone) for primitive in self._units.get(unit, ())
         ]
@@ -110,22 +174,22 @@ class DrbdClones:
         ]
         devices = {self._device(primitive): primitive for primitive in colocated}
         for device, primitive in (
-            devices.items() if not any(self._draft.drbd_devices.get(device) == mirror for device in devices) else ()
+            devices.items() if not any(self._draft.drbd_devices.get(device) == drbd_name for device in devices) else ()
         ):
             if (group := parse_lvm_path(device)[0]) and group in groups:
-                self._draft.drbd_devices[device] = mirror
+                self._draft.drbd_devices[device] = drbd_name
                 self._draft.note(
                     self._source.at(primitive.line),
-                    f"{device}: on the DRBD resource {mirror} itself, without the volume group in between",
+                    f"{device}: on the DRBD resource {drbd_name} itself, without the volume group in between",
                 )
                 return
 
-    def _bind_to_filesystem(self, clone: str, mirror: str, constraints: Constraints) -> None:
-        """Colocate the units that follow the promotion of ``mirror`` with the file system on it."""
+    def _bind_to_filesystem(self, clone: str, drbd_name: str, constraints: Constraints) -> None:
+        """Colocate the units that follow the promotion of ``drbd_name`` with the file system on it."""
         mounted = [
             name
             for name, primitives in self._units.items()
-            if any(self._draft.drbd_devices.get(self._device(primitive)) == mirror for primitive in primitives)
+            if any(self._draft.drbd_devices.get(self._device(primitive)) == drbd_name for primitive in primitives)
         ]
         colocated = constraints.colocated_with_promoted(clone)
         anchor = next(iter([*mounted, *colocated]), None)
@@ -141,7 +205,7 @@ class DrbdClones:
             if unit not in colocated:
                 self._draft.note(
                     self._location_of(unit),
-                    f"{unit} is on the DRBD resource {mirror}, and no colocation keeps it where {clone} is promoted: "
+                    f"{unit} is on the DRBD resource {drbd_name}, and no colocation keeps it where {clone} is promoted: "
                     "the topology does",
                 )
         for unit in constraints.apart_from_promoted.get(clone, ()):
@@ -157,7 +221,7 @@ class DrbdClones:
                 self._draft.note(
                     self._location_of(unit),
                     f"{unit} is where {clone} is promoted: not expressed: in the topology nothing mounts or promotes "
-                    f"{mirror}",
+                    f"{drbd_name}",
                 )
         early = constraints.before_promotion.get(clone, [])
         constraints.ordered += [

@@ -1,22 +1,25 @@
-"""Convert fence devices. Whatever the source uses, every node of the topology gets a virtual BMC."""
+"""Convert the settings of a CIB's fence devices for ``import``. A virtual BMC or PDU replaces each device."""
 
 from __future__ import annotations
 
 import re
-from collections.abc import Mapping, Sequence
+from collections.abc import Sequence
 
 from fenceline.config.convert.draft import Draft
+from fenceline.config.convert.pacemaker.fence_levels import PDU_AGENT, FenceLevels
 from fenceline.config.convert.pacemaker.operations import DEFAULT_SETTINGS, note_operation_settings
 from fenceline.config.formats.cib.fencing import (
     CONNECTION_PARAMETERS,
     DUMMY_AGENTS,
     IPMI_AGENTS,
     TEST_ONLY_AGENTS,
-    parse_targets,
+    configured_delays,
+    fence_targets,
 )
-from fenceline.config.formats.cib.values import Settings, convert_duration, format_pair, is_default, read_settings
+from fenceline.config.formats.cib.values import convert_duration, format_pair, is_default, parse_seconds, read_settings
 from fenceline.config.formats.source import Source
 from fenceline.config.formats.xml_tree import Element
+from fenceline.config.source.cib_view import Cib, Primitive
 from fenceline.model.units import parse_duration
 
 _KNOWN_PARAMETERS = CONNECTION_PARAMETERS | {
@@ -28,67 +31,73 @@ _KNOWN_PARAMETERS = CONNECTION_PARAMETERS | {
 }
 
 
-def import_stonith(
-    draft: Draft, source: Source, devices: Sequence[Element], enabled: bool, watchdog: str, has_levels: bool = False
-) -> None:
-    """Convert the fence ``devices`` of a CIB: their action, delays and monitoring.
+def import_fence_devices(draft: Draft, cib: Cib, levels: FenceLevels) -> None:
+    """Add the devices' action, random delay and monitoring to the draft's ``fencing``, and note everything else."""
+    fencing, source, devices = draft.raw["fencing"], cib.source, cib.devices
+    why_disabled = "stonith-enabled is false: no node is fenced" if fencing["method"] == "none" else ""
+    if not why_disabled and not devices:
+        _note_no_device(draft, source, cib.properties.get("stonith-watchdog-timeout", ("", ""))[0])
+    elif not why_disabled and all(device.type in DUMMY_AGENTS for device in devices):
+        why_disabled = "it reports a node as off without switching it off: the topology has no fencing either"
+        fencing["method"] = "none"
+        fencing.pop("delay", None)
+    converted = set(_KNOWN_PARAMETERS)
+    if devices and all(device.value("pcmk_reboot_action").lower() in ("off", "poweroff") for device in devices):
+        converted.add("pcmk_reboot_action")
+        fencing["action"] = "off"  # the devices switch off, whatever action Pacemaker requests
+    if not why_disabled:
+        max_delays = {device.value("pcmk_delay_max", "0") for device in devices}
+        if len(max_delays) == 1 and max_delays != {"0"}:
+            converted.add("pcmk_delay_max")
+            fencing["delay_max"] = convert_duration(draft, *devices[0].parameters["pcmk_delay_max"])
+        _import_monitoring(draft, source, [device.element for device in devices])
+        _note_unfenced_nodes(draft, devices)
+    if why_disabled or not levels.matches_source():
+        _note_levels(draft, cib)
+    for device in devices:
+        _note_settings(draft, source, device, converted)
+        if why_disabled:
+            draft.note(device.location, f"{device.id}: {why_disabled}")
+        else:
+            _note_replacement(draft, device, levels)
+            _note_delays(draft, device)
 
-    Args:
-        draft: The topology under construction.
-        source: The file of the CIB.
-        devices: The stonith primitives.
-        enabled: The value of stonith-enabled.
-        watchdog: The value of stonith-watchdog-timeout.
-        has_levels: Whether fencing levels were converted, which already noted each replaced agent.
-    """
-    if enabled and not devices:
-        _note_no_device(draft, source, watchdog)
-    reason = "stonith-enabled is false: no node is fenced"
-    if enabled and devices and all(device.get("type") in DUMMY_AGENTS for device in devices):
-        enabled, reason = False, "it reports a node as off without switching it off: the topology has no fencing either"
-        draft.raw["fencing"]["method"] = "none"
-    parameters = [read_settings(draft, source, device, "instance_attributes") for device in devices]
-    converted = (
-        {"pcmk_reboot_action"}
-        if parameters
-        and all(values.get("pcmk_reboot_action", ("",))[0].lower() in ("off", "poweroff") for values in parameters)
-        else set()
-    )
-    if converted:  # the devices switch off, whatever action Pacemaker requests
-        draft.raw["fencing"]["action"] = "off"
-    max_delays = {values.get("pcmk_delay_max", ("0", ""))[0] for values in parameters}
-    if enabled and len(max_delays) == 1 and max_delays != {"0"}:  # all devices have the same maximum delay
-        converted.add("pcmk_delay_max")
-        draft.raw["fencing"]["delay_max"] = convert_duration(
-            draft, max_delays.pop(), parameters[0]["pcmk_delay_max"][1]
+
+def _note_replacement(draft: Draft, device: Primitive, levels: FenceLevels) -> None:
+    if device.id in levels.pdu_of:
+        if device.type != PDU_AGENT:
+            draft.note(device.location, f"{device.id}: {device.type}: replaced by a virtual PDU and {PDU_AGENT}")
+    elif device.type not in IPMI_AGENTS:
+        draft.note(
+            device.location,
+            f"{device.id}: {device.type}: replaced by a virtual BMC per node and fence_ipmilan"
+            + stronger_fencing_remark(device.type),
         )
-    if enabled:
-        _import_monitoring(draft, source, devices)
-        _note_unfenced_nodes(draft, source, devices)
-    for device, values in zip(devices, parameters, strict=True):
-        location, name = source.at(device.line), device.get("id")
-        if enabled and device.get("type") not in IPMI_AGENTS and not has_levels:
+
+
+def _note_settings(draft: Draft, source: Source, device: Primitive, converted: set[str]) -> None:
+    """Add a note for each meta attribute of ``device``, and for each parameter that is not in ``converted``."""
+    for key, (value, location) in read_settings(draft, source, device.element, "instance_attributes").items():
+        if key not in converted:
+            draft.note(location, f"{device.id}: {format_pair(key, value)}: not expressed")
+    for key, (value, location) in read_settings(draft, source, device.element, "meta_attributes").items():
+        if (key, value.lower()) == ("target-role", "stopped"):
             draft.note(
                 location,
-                f"{name}: {device.get('type')}: replaced by a virtual BMC per node and fence_ipmilan"
-                + stronger_fencing_remark(device.get("type")),
+                f"{device.id} is stopped (target-role), so Pacemaker does not fence with it: the topology does",
             )
-        _import_delays(draft, name, values)
-        for key, (value, value_location) in values.items():
-            if key not in _KNOWN_PARAMETERS | converted:
-                draft.note(value_location, f"{name}: {format_pair(key, value)}: not expressed")
-        for key, (value, value_location) in read_settings(draft, source, device, "meta_attributes").items():
-            if (key, value.lower()) == ("target-role", "stopped"):
-                draft.note(
-                    value_location,
-                    f"{name} is stopped (target-role), so Pacemaker does not fence with it: the topology does",
-                )
-            elif not is_default(DEFAULT_SETTINGS, key, value):
-                draft.note(value_location, f"{name}: {key}={value}: not expressed")
-        if not enabled:
-            draft.note(location, f"{name}: {reason}")
-    if not enabled:
-        draft.raw["fencing"].pop("delay", None)
+        elif not is_default(DEFAULT_SETTINGS, key, value):
+            draft.note(location, f"{device.id}: {key}={value}: not expressed")
+
+
+def _note_levels(draft: Draft, cib: Cib) -> None:
+    for level in (level for block in cib.root.all("fencing-topology") for level in block.all("fencing-level")):
+        by_attribute = f"{level.get('target-attribute')}={level.get('target-value')}"
+        nodes = level.get("target") or level.get("target-pattern") or by_attribute
+        draft.note(
+            cib.at(level),
+            f"<fencing-topology>: level {level.get('index')} of {nodes}: {level.get('devices')}: not expressed",
+        )
 
 
 def _note_no_device(draft: Draft, source: Source, watchdog: str) -> None:
@@ -112,15 +121,15 @@ def stronger_fencing_remark(agent: str) -> str:
     return ": this switches a lost node off, which the original agent does not" if agent in TEST_ONLY_AGENTS else ""
 
 
-def _note_unfenced_nodes(draft: Draft, source: Source, devices: Sequence[Element]) -> None:
+def _note_unfenced_nodes(draft: Draft, devices: Sequence[Primitive]) -> None:
     """Note the nodes that no device can fence, if every device lists its targets."""
-    hosts = [device_targets(device) for device in devices]
+    hosts = [fence_targets(device) for device in devices]
     if not hosts or not all(hosts):
         return
     fenced = {draft.known_node(host) for device_hosts in hosts for host in device_hosts}
     if unfenced := [node for node in draft.cluster_nodes if node not in fenced]:
         draft.note(
-            source.at(devices[0].line),
+            devices[0].location,
             f"no fencing device is for {' and '.join(unfenced)}: in the topology each node has one",
         )
 
@@ -152,63 +161,25 @@ def _import_monitoring(draft: Draft, source: Source, devices: Sequence[Element])
             draft.note(location, f"{name}: {op.get('name')} timeout={op.get('timeout')}: not expressed")
 
 
-def _import_delays(draft: Draft, name: str, values: Settings) -> None:
-    """Convert the fencing delay of the device ``name``, for its only target or for each node that it lists."""
-    text, location = values.get("pcmk_delay_base") or values.get("delay") or ("", "")
-    if not text:
-        return
-    if "pcmk_delay_base" in values and "delay" in values:
+def _note_delays(draft: Draft, device: Primitive) -> None:
+    """Add a note for each delay of ``device`` that differs from its node's delay in the topology."""
+    _, location = device.parameters.get("pcmk_delay_base") or device.parameters.get("delay") or ("", "")
+    if "pcmk_delay_base" in device.parameters and (agent_delay := device.parameters.get("delay")):
         draft.note(
-            values["delay"][1], f"{name}: delay={values['delay'][0]}: in addition to pcmk_delay_base: not expressed"
+            agent_delay[1], f"{device.id}: delay={agent_delay[0]}: in addition to pcmk_delay_base: not expressed"
         )
-    if ":" in text:  # a delay for each node (Pacemaker 2.1.2 and later)
-        for entry in re.split(r"[;,\s]+", text.strip()):
-            host, _, delay = entry.partition(":")
-            if host:
-                _set_delay(draft, name, host, convert_duration(draft, delay, location), location)
-        return
-    hosts = _targets_in_settings(values)
-    if len(hosts) == 1:
-        _set_delay(draft, name, hosts[0], convert_duration(draft, text, location), location)
-    elif parse_duration(convert_duration(draft, text, location)):
-        draft.note(
-            location,
-            f"{name}: its delay is for {len(hosts)} nodes: not expressed"
-            if hosts
-            else f"{name}: its delay {text} is for nodes that it does not name: not expressed",
-        )
-
-
-def _targets_in_settings(values: Settings) -> list[str]:
-    return _targets_in_parameters({key: value for key, (value, _) in values.items()})
-
-
-def device_targets(device: Element) -> list[str]:
-    """Return the hosts that ``device`` is configured to fence."""
-    return _targets_in_parameters(
-        {
-            pair.get("name"): pair.get("value")
-            for block in device.all("instance_attributes")
-            for pair in block.all("nvpair")
-        }
-    )
-
-
-def _targets_in_parameters(values: Mapping[str, str]) -> list[str]:
-    text = next((values[key] for key in ("pcmk_host_list", "hostlist", "hostname") if values.get(key)), "")
-    return parse_targets(text, values.get("pcmk_host_map", ""))
-
-
-def _set_delay(draft: Draft, device: str, host: str, delay: str, location: str) -> None:
-    node = draft.known_node(host)
-    if node is None:
-        draft.note(location, f"{device}: {host} is not a node: its delay {delay} is left out")
-    elif parse_duration(delay):
-        delays = draft.raw["fencing"].setdefault("delay", {})
-        if delays.setdefault(node, delay) != delay:
-            longer = max(delays[node], delay, key=parse_duration)
+    for host, delay in configured_delays(device):
+        node, delay_s = draft.known_node(host), parse_seconds(delay)
+        converted = draft.raw["fencing"].get("delay", {}).get(node)
+        if delay_s is None:
+            draft.note(location, f"{device.id}: {delay!r} is not a valid duration: left out")
+        elif host and node is None:
+            draft.note(location, f"{device.id}: {host} is not a node: its delay {delay} is left out")
+        elif delay_s and "delay" not in draft.raw["fencing"]:
+            draft.note(location, f"{device.id}: its delay {delay} is the same for all nodes: not expressed")
+        elif delay_s and converted and parse_duration(converted) != delay_s:
             draft.note(
                 location,
-                f"{device}: delay {delay} for {node}: another device has a different delay; the topology uses {longer}",
+                f"{device.id}: delay {delay} for {node}: another device has a different delay; the topology uses "
+                f"{converted}",
             )
-            delays[node] = longer

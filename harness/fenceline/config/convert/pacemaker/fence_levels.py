@@ -1,119 +1,107 @@
-"""Convert fencing levels: the devices to try when a node's first device fails.
-
-A topology supports levels of BMCs and power distribution units (PDUs), if all nodes have the same number of levels.
-"""
+"""Convert the power distribution units (PDUs) among a CIB's fence devices, and the fencing levels that use them."""
 
 from __future__ import annotations
 
 import re
-from collections.abc import Mapping, Sequence
-from dataclasses import dataclass
 from typing import Any
 
 from fenceline.config.convert.draft import Draft
-from fenceline.config.formats.cib.fencing import IPMI_AGENTS, level_devices, parse_targets
-from fenceline.config.formats.cib.values import read_settings
+from fenceline.config.formats.cib.fencing import PDU_AGENTS, fence_targets, is_sbd, level_devices
 from fenceline.config.formats.names import identifier
-from fenceline.config.formats.source import Source
-from fenceline.config.formats.xml_tree import Element
+from fenceline.config.source.cib_view import Cib, Primitive
+from fenceline.model.fencing import IPMI, SBD
 
-_BMC = re.compile(
-    r"fence_(ipmilan\w*|idrac|ilo\w*|drac\w*|imm|redfish|rsa\w*|xvm|virt|vmware\w*)|"
-    r"external/(ipmi|riloe|drac\w*|ibmrsa\w*|libvirt)"
-)
-_PDU = re.compile(
-    r"fence_(apc|apc_snmp|eaton\w*|raritan\w*|wti|cyberpower\w*|tripplite\w*|emerson|netio|rackpdu)|"
-    r"external/rackpdu|apcmaster\w*|apcsmart"
-)
-_MAX_OUTLETS = 48
+#: The only agent that the virtual PDUs support.
+PDU_AGENT = "fence_apc_snmp"
+_MAX_OUTLETS, _MAX_LEVELS = 48, 9
 
 
-@dataclass(frozen=True, slots=True)
-class FenceDevice:
-    """A fence device as one node uses it. For a PDU, ``outlets`` are that node's outlets."""
+class FenceLevels:
+    """The virtual PDUs and fencing levels of a cluster.
 
-    name: str
-    agent: str
-    outlets: tuple[str, ...]
-    location: str
+    A topology has the same levels for all nodes, and each level must be able to fence every node. If the CIB does not
+    fit that, or has no PDU, the result is empty and the PDUs are treated as any other fence device.
 
+    Args:
+        draft: A topology that has the cluster's nodes.
+        cib: The source configuration.
+        keeps_sbd: Whether an SBD device stays one. Otherwise a BMC replaces it, like every device that is not a PDU.
 
-Levels = Mapping[str, Sequence[Sequence[FenceDevice]]]
+    Attributes:
+        pdu_of: The PDU that each fence device switches, by device id.
+    """
 
+    def __init__(self, draft: Draft, cib: Cib, keeps_sbd: bool) -> None:
+        self._cib, self._keeps_sbd = cib, keeps_sbd
+        self.pdu_of: dict[str, str] = {}
+        #: {PDU: {outlet: node}}
+        self._outlets: dict[str, dict[int, str]] = {}
+        by_address: dict[str, str] = {}
+        for device in cib.devices:
+            outlets = {outlet: node for host, outlet in _plugs(device) if (node := draft.known_node(host))}
+            if device.type in PDU_AGENTS and outlets:
+                address = device.value("ip") or device.value("ipaddr") or device.id
+                pdu = self.pdu_of[device.id] = by_address.setdefault(address, identifier(device.id, "pdu"))
+                self._outlets.setdefault(pdu, {}).update(outlets)
+        self._levels = self._read_levels()
+        unused = self._outlets.keys() - {name for level in self._levels for name in level}
+        if unused or not all(self._fences_all(level, set(draft.cluster_nodes)) for level in self._levels):
+            self.pdu_of, self._outlets = {}, {}
 
-def convert_levels(draft: Draft, levels: Levels) -> dict[str, Any] | None:
-    """Return the ``fencing`` settings for each node's ``levels``, or None if a topology cannot express them as
-    levels."""
-    depths = {len(node_levels) for node_levels in levels.values()}
-    if set(levels) != set(draft.cluster_nodes) or len(depths) != 1 or min(depths) < 2:
-        return None
-    level_names: list[list[str]] = []
-    pdus: dict[str, dict[int, str]] = {}
-    for index in range(min(depths)):
-        kinds = {machine: {_kind(device) for device in node_levels[index]} for machine, node_levels in levels.items()}
-        if len({tuple(sorted(kind)) for kind in kinds.values()}) != 1 or "" in set().union(*kinds.values()):
-            return None
-        names: dict[str, None] = {}
-        for machine, node_levels in levels.items():
-            for device in node_levels[index]:
-                name = "ipmi" if _kind(device) == "bmc" else identifier(device.name, "pdu")
-                names[name] = None
-                for outlet in device.outlets if name != "ipmi" else ():
-                    if pdus.setdefault(name, {}).setdefault(int(outlet), machine) != machine:
-                        return None
-        level_names.append(list(names))
-    if not pdus:
-        return None
-    for device in dict.fromkeys(device for node_levels in levels.values() for level in node_levels for device in level):
-        if _kind(device) == "unit" and device.agent != "fence_apc_snmp":
-            draft.note(device.location, f"{device.name}: {device.agent}: replaced by a virtual PDU and fence_apc_snmp")
-        elif _kind(device) == "bmc" and device.agent not in IPMI_AGENTS:
-            draft.note(
-                device.location, f"{device.name}: {device.agent}: replaced by a virtual BMC per node and fence_ipmilan"
-            )
-    return {
-        "method": "levels",
-        "levels": level_names,
-        "pdus": {name: {"outlets": outlets} for name, outlets in pdus.items()},
-    }
-
-
-def read_levels(draft: Draft, source: Source, configuration: Element, devices: Sequence[Element]) -> Levels:
-    """Return each node's levels from ``<fencing-topology>``, or {} if a level does not target a known node by name."""
-    by_id = {device.get("id"): device for device in devices}
-    levels: dict[str, dict[int, list[FenceDevice]]] = {}
-    for level in (device for block in configuration.all("fencing-topology") for device in block.all("fencing-level")):
-        machine, index = draft.known_node(level.get("target")) if level.get("target") else None, level.get("index")
-        names = level_devices(level)
-        if machine is None or not index.isdigit() or not names or not set(names) <= set(by_id):
+    def settings(self) -> dict[str, Any]:
+        """Return the keys ``method``, ``levels`` and ``pdus`` of the topology's ``fencing``, or {} without a PDU."""
+        if not self._outlets:
             return {}
-        node_entry = levels.setdefault(machine, {}).setdefault(int(index), [])
-        node_entry += [_device(draft, source, by_id[name], level.get("target")) for name in names]
-    return {machine: [node_entry[index] for index in sorted(node_entry)] for machine, node_entry in levels.items()}
+        pdus = {pdu: {"outlets": outlets} for pdu, outlets in self._outlets.items()}
+        return {"method": "levels", "levels": self._levels, "pdus": pdus}
+
+    def matches_source(self) -> bool:
+        """Return whether the converted levels are exactly those that the CIB gives to each of its targets."""
+        by_target: dict[str, dict[int, set[str]]] = {}
+        for target, index, devices in self._configured_levels():
+            by_target.setdefault(target, {}).setdefault(index, set()).update(devices)
+        converted = [set(level) for level in self._levels]
+        return bool(self._outlets) and all(
+            [levels[index] for index in sorted(levels)] == converted for levels in by_target.values()
+        )
+
+    def _configured_levels(self) -> list[tuple[str, int, list[str]]]:
+        """Return (target, index, the topology's devices) for each ``<fencing-level>``."""
+        known = {device.id: self._topology_device(device) for device in self._cib.devices}
+        return [
+            (level.get("target"), int(level.get("index")), devices)
+            for block in self._cib.root.all("fencing-topology")
+            for level in block.all("fencing-level")
+            if re.fullmatch(r"[0-9]{1,9}", level.get("index"))
+            and (devices := [known[name] for name in level_devices(level) if name in known])
+        ]
+
+    def _read_levels(self) -> list[list[str]]:
+        """Return the devices of each level: as in the fencing topology, or else the PDUs after all other devices."""
+        by_index: dict[int, list[str]] = {}
+        for _, index, devices in self._configured_levels():
+            by_index.setdefault(index, []).extend(devices)
+        if not by_index:
+            others = [self._topology_device(device) for device in self._cib.devices if device.id not in self.pdu_of]
+            by_index = {1: others, 2: sorted(self._outlets)}
+        return [list(dict.fromkeys(by_index[index])) for index in sorted(by_index) if by_index[index]][:_MAX_LEVELS]
+
+    def _fences_all(self, level: list[str], nodes: set[str]) -> bool:
+        if {IPMI, SBD} & set(level):
+            return True
+        return nodes <= {node for pdu in level for node in self._outlets[pdu].values()}
+
+    def _topology_device(self, device: Primitive) -> str:
+        return self.pdu_of.get(device.id) or (SBD if self._keeps_sbd and is_sbd(device) else IPMI)
 
 
-def _device(draft: Draft, source: Source, primitive: Element, target: str) -> FenceDevice:
-    parameters = {
-        name: value for name, (value, _) in read_settings(draft, source, primitive, "instance_attributes").items()
-    }
-    mapped = dict(
-        re.split(r"[:=]", pair, maxsplit=1)
-        for pair in re.split(r"[;\s]+", parameters.get("pcmk_host_map", ""))
-        if re.search(r"[:=]", pair)
-    )
-    outlets = mapped.get(target, "")
-    if not outlets and len(parse_targets(parameters.get("pcmk_host_list", ""), "")) == 1:
-        outlets = parameters.get("port") or parameters.get("plug", "")
-    return FenceDevice(
-        primitive.get("id"), primitive.get("type"), tuple(filter(None, outlets.split(","))), source.at(primitive.line)
-    )
-
-
-def _kind(device: FenceDevice) -> str:
-    """Return "bmc", "unit" (a PDU), or "" for a device that a topology does not support."""
-    if _BMC.fullmatch(device.agent):
-        return "bmc"
-    has_outlets = device.outlets and all(
-        outlet.isdigit() and 1 <= int(outlet) <= _MAX_OUTLETS for outlet in device.outlets
-    )
-    return "unit" if has_outlets and _PDU.fullmatch(device.agent) else ""
+def _plugs(device: Primitive) -> list[tuple[str, int]]:
+    """Return the (host, outlet) pairs of a device, from its ``pcmk_host_map`` or its single port."""
+    plugs = []
+    for pair in re.split(r"[;\s]+", device.value("pcmk_host_map")):
+        host, _, outlets = pair.replace("=", ":").partition(":")
+        plugs += [(host, int(outlet)) for outlet in outlets.split(",") if re.fullmatch(r"[1-9][0-9]?", outlet)]
+    port = device.value("port") or device.value("plug")
+    if not plugs and re.fullmatch(r"[1-9][0-9]?", port):
+        plugs = [(host, int(port)) for host in fence_targets(device)]
+    return [(host, outlet) for host, outlet in plugs if outlet <= _MAX_OUTLETS]

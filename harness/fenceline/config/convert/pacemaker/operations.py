@@ -7,7 +7,7 @@ from typing import Any
 
 from fenceline.config.convert.draft import Draft
 from fenceline.config.formats import booleans
-from fenceline.config.formats.cib.values import convert_duration, format_pair, is_default, read_settings
+from fenceline.config.formats.cib.values import convert_duration, format_pair, is_default, is_true, read_settings
 from fenceline.config.formats.source import Source
 from fenceline.config.formats.xml_tree import Element
 from fenceline.model.units import parse_duration
@@ -27,6 +27,28 @@ DEFAULT_SETTINGS = {
     ("start-delay", "0"),
     ("start-delay", "0s"),
 }
+#: Meta attributes of a clone, with the values that a topology uses anyway.
+_CLONE_DEFAULTS = {
+    "master-max": "1",
+    "promoted-max": "1",
+    "master-node-max": "1",
+    "promoted-node-max": "1",
+    "clone-max": "2",
+    "clone-node-max": "1",
+    "notify": "true",
+    "interleave": "true",
+    "promotable": "true",
+    "globally-unique": "false",
+    "ordered": "false",
+}
+
+
+def is_clone_default(key: str, value: str) -> bool:
+    """Return whether a topology uses this value of a clone's meta attribute anyway."""
+    default = _CLONE_DEFAULTS.get(key, "")
+    if default in ("true", "false"):
+        return is_true({key: (value, "")}, key, default == "false") is (default == "true")
+    return value == default
 
 
 def import_operations(draft: Draft, source: Source, primitive: Element, resource: dict[str, Any]) -> None:

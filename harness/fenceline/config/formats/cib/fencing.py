@@ -1,10 +1,13 @@
-"""Classify fence agents, and read the targets and levels of the fence devices in a CIB."""
+"""Classify fence agents, and read the targets, delays and levels of the fence devices in a CIB."""
 
 from __future__ import annotations
 
 import re
+from collections.abc import Callable, Iterable
 
+from fenceline.config.formats.cib.values import parse_seconds
 from fenceline.config.formats.xml_tree import Element
+from fenceline.config.source.cib_view import Primitive
 
 #: Agents that use IPMI, as Fenceline's own fence devices do.
 IPMI_AGENTS = ("fence_ipmilan", "external/ipmi", "fence_idrac", "fence_ilo3", "fence_ilo4", "fence_ilo5", "fence_imm")
@@ -12,6 +15,18 @@ IPMI_AGENTS = ("fence_ipmilan", "external/ipmi", "fence_idrac", "fence_ilo3", "f
 DUMMY_AGENTS = ("null", "fence_dummy", "external/nothing")
 #: Agents that are suitable only for testing: the dummies, and those that need a person or a responsive node.
 TEST_ONLY_AGENTS = (*DUMMY_AGENTS, "external/ssh", "ssh", "fence_ssh", "meatware", "fence_manual", "suicide")
+#: Agents of power distribution units.
+PDU_AGENTS = (
+    "fence_apc_snmp",
+    "fence_apc",
+    "fence_eaton_snmp",
+    "fence_ipdu",
+    "fence_wti",
+    "fence_raritan",
+    "fence_emerson",
+    "fence_tripplite_snmp",
+)
+_SBD_AGENTS = ("external/sbd", "fence_sbd")
 #: Connection parameters of a BMC. The virtual BMCs have their own.
 CONNECTION_PARAMETERS = frozenset(
     {
@@ -51,3 +66,38 @@ def parse_targets(host_list: str, host_map: str) -> list[str]:
     # "alpha:1;beta:2,3": the ports of a host are separated by commas
     pairs = re.split(r"[;\s]+", host_map)
     return list(dict.fromkeys(re.split(r"[:=]", pair)[0] for pair in pairs if pair))
+
+
+def fence_targets(device: Primitive) -> list[str]:
+    """Return the nodes that the device is configured to fence."""
+    listed = next(filter(None, map(device.value, ("pcmk_host_list", "hostlist", "hostname", "nodename"))), "")
+    return parse_targets(listed, device.value("pcmk_host_map"))
+
+
+def is_sbd(device: Primitive) -> bool:
+    """Return whether the device fences with SBD poison pills."""
+    return device.type in _SBD_AGENTS
+
+
+def configured_delays(device: Primitive) -> list[tuple[str, str]]:
+    """Return (host, delay as written) for a device. The host is "" if the device has a delay but names no target."""
+    text = device.value("pcmk_delay_base") or device.value("delay")
+    if ":" in text:  # a delay for each node (Pacemaker 2.1.2 and later)
+        entries = (entry.partition(":") for entry in re.split(r"[;,\s]+", text.strip()))
+        return [(host, delay) for host, _, delay in entries if host]
+    return [(host, text) for host in fence_targets(device) or [""]] if text else []
+
+
+def fencing_delays_s(
+    devices: Iterable[Primitive], nodes: Iterable[str], node_of: Callable[[str], str | None]
+) -> dict[str, float]:
+    """Return the delay before each of ``nodes`` is fenced: the longest among its devices.
+
+    ``node_of`` returns the node for a host name in a device's parameters, or None if there is no such node.
+    """
+    delays_s = dict.fromkeys(nodes, 0.0)
+    for device in devices:
+        for host, delay in configured_delays(device):
+            for node in delays_s.keys() & {node_of(host)} if host else delays_s:
+                delays_s[node] = max(delays_s[node], parse_seconds(delay) or 0.0)
+    return delays_s

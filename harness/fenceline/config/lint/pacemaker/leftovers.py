@@ -17,7 +17,6 @@ from fenceline.config.lint.diagnostic import (
     diagnostic_at,
     rule,
 )
-from fenceline.config.source.placement import colocated_services
 from fenceline.config.source.source_config import CibConfig, SourceConfig
 
 
@@ -161,8 +160,9 @@ def check_missing_stickiness(config: CibConfig, _budget: float) -> Iterator[Diag
     }
     movable_services = [
         members
-        for unit, members in colocated_services(cib).items()
-        if unit not in cib.clones.keys() | cib.constrained_ids | sticky
+        for unit in cib.top_level
+        if (members := [resource for resource in cib.primitives_in.get(unit, ()) if not resource.is_remote])
+        and unit not in cib.clones.keys() | cib.constrained_ids | sticky
         and not placed & {unit, *(resource.id for resource in members)}
     ]
     if len(movable_services) > 1 and len(config.members) > 1:

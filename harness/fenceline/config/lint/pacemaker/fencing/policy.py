@@ -24,7 +24,7 @@ from fenceline.config.source.fence_devices import (
     NON_ISOLATING_AGENTS,
     RESERVATION_AGENTS,
     fence_targets,
-    fencing_delays_s,
+    member_delays_s,
     is_sbd,
     minimum_fencing_s,
     power_timeout_s,
@@ -120,7 +120,7 @@ def check_fence_race(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
                 message="priority-fencing-delay is set, but no resource has a priority: it delays nothing",
             )
         return
-    delay_by_node = fencing_delays_s(config)
+    delay_by_node = member_delays_s(config)
     if any(
         host.lower() not in config.known_nodes and (device.value("pcmk_delay_base") or device.value("delay"))
         for device in cib.devices
@@ -170,7 +170,7 @@ def check_delay_direction(config: CibConfig, budget: float) -> Iterator[Diagnost
     cib = config.cib
     if not config.is_two_node or not has_fencing(cib):
         return
-    delay_by_node = fencing_delays_s(config)
+    delay_by_node = member_delays_s(config)
     preferred = set()
     for unit in sorted({resource.top_level_id for resource in cib.resources}):
         node_scores = location_scores(
