@@ -274,7 +274,8 @@ def test_the_chaos_step_generates_runs_and_saves_a_schedule(context, tickle, tmp
     monkeypatch.setattr("fenceline.chaos.executor.unmet_requirements", lambda names, where: [])
     profile = tmp_path / "mine.yaml"
     profile.write_text(
-        "faults: {tickle: 1}\ninterval: [100ms, 300ms]\nduration: [100ms, 200ms]\nshare_during_failover: 0\nshare_on_active_node: 0\n"
+        "faults: {tickle: 1}\ninterval: [100ms, 300ms]\nduration: [100ms, 200ms]\n"
+        "share_during_failover: 0\nshare_on_active_node: 0\n"
     )
     run_chaos(context, str(profile), 1.0, 7)
     generated = load_schedule(context.run.folder / SCHEDULE_FILE)

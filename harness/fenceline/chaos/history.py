@@ -130,7 +130,7 @@ class ChaosHistory:
         rows = self._db.execute(
             "SELECT night, topology, kind, count, folder FROM chaos_finding ORDER BY night, topology, kind"
         )
-        findings = {}
+        findings: dict[tuple[str, str, str], tuple[str, str, str, int, str]] = {}
         for campaign, topology, saved_kind, count, folder in rows:
             invariant, separator, circumstances = saved_kind.partition(" | ")
             kind = current_invariant(invariant) + separator + circumstances

@@ -92,10 +92,9 @@ def _service_status(cluster: Any, service: str, state: ClusterState | None) -> d
     settings = cluster.topology.services[service]
     vip = str(settings.vip.address) if settings.vip else None
     owner = state.owner(service) if state else None
+    owners = [owner] if owner else []
     if state and settings.active == "all":
         owners = list(state.owners(service))
-    else:
-        owners = [owner] if owner else []
     # The last report of a node that is off is stale.
     holders = [
         node

@@ -23,7 +23,7 @@ CHECKS = tuple(invariant.name for invariant in all_invariants())
 
 @dataclass
 class Row:
-    """The runs of one scenario. ``caught`` counts those in which any check failed, and ``failures`` does so by check."""
+    """The runs of one scenario. ``caught`` counts those with a failed check, and ``failures`` does so by check."""
 
     scenario: str
     topology: str

@@ -48,7 +48,7 @@ class Guide:
             self._sequence_counts[schedule.key] = seen
 
     def prefer(self, situation: Situation) -> float:
-        """Return the weight of ``situation``. It falls as the situation, the fault and its combinations become common."""
+        """Return the weight of ``situation``. It falls as it, its fault and its combinations become common."""
         # Count attempts too. A situation that cannot be reached would otherwise stay the rarest for ever.
         times_tried = max(
             counts[situation.state, situation.fault, situation.role] for counts in (self._triples, self._attempts)

@@ -79,13 +79,15 @@ def endpoint(address: str, certificates: Path | None, role: Role) -> Endpoint:
     if parts.scheme == "tls":
         if certificates is None:
             raise FleetSecurityError(
-                f"{address} needs TLS certificates: create them with `{_CREATE_COMMAND}`, and pass {_CERTIFICATES_OPTION}"
+                f"{address} needs TLS certificates: create them with `{_CREATE_COMMAND}`, "
+                f"and pass {_CERTIFICATES_OPTION}"
             )
         return Endpoint("tls", host, port, _security(certificates, role))
     if certificates is not None or not _is_loopback(host):
         raise FleetSecurityError(
             f"{address} has no TLS, so anyone who can reach it could run commands on the fleet; tcp:// is only for a "
-            f"loopback address without certificates. Use tls:// with {_CERTIFICATES_OPTION}; `{_CREATE_COMMAND}` creates them"
+            f"loopback address without certificates. Use tls:// with {_CERTIFICATES_OPTION}; "
+            f"`{_CREATE_COMMAND}` creates them"
         )
     return Endpoint("tcp", host, port, Security(require_encryption=False))
 

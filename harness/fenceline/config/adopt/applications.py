@@ -8,8 +8,8 @@ from __future__ import annotations
 import re
 from dataclasses import dataclass, field, replace
 
+from fenceline.config.formats.cib.view import Primitive
 from fenceline.config.source.agent_catalog import KNOWN_PORTS
-from fenceline.config.source.cib_view import Primitive
 from fenceline.config.source.source_config import SourceConfig
 
 

@@ -6,8 +6,8 @@ import re
 from xml.etree import ElementTree as ET
 
 from fenceline.config.adopt.dispositions import Dispositions
+from fenceline.config.formats.cib.view import Cib
 from fenceline.config.formats.xml_tree import Element
-from fenceline.config.source.cib_view import Cib
 from fenceline.core.errors import FencelineError
 from fenceline.model.pacemaker_options import cib_header
 

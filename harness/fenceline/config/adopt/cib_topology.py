@@ -24,10 +24,10 @@ from fenceline.config.convert.pacemaker.fence_levels import FenceLevels
 from fenceline.config.convert.pacemaker.votequorum import QUORUM_HOST
 from fenceline.config.formats.cib.tags import expand_tags
 from fenceline.config.formats.cib.values import is_true, score_or_zero
+from fenceline.config.formats.cib.view import Cib, Primitive, deep_copy
 from fenceline.config.formats.names import identifier
 from fenceline.config.formats.xml_tree import Element
 from fenceline.config.source.agent_catalog import BOOT_TIME_S, CLUSTER_FILESYSTEMS, GUEST_AGENTS, STUB_START_TIMES_S
-from fenceline.config.source.cib_view import Cib, Primitive, deep_copy
 from fenceline.config.source.failover_budget import Budget
 from fenceline.config.source.placement import allowed_nodes, is_leftover
 from fenceline.config.source.source_config import SourceConfig

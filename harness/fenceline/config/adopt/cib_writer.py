@@ -23,16 +23,14 @@ from fenceline.config.adopt.stubs import (
 )
 from fenceline.config.convert.pacemaker.fence_levels import PDU_AGENT
 from fenceline.config.formats.cib.builder import add_pairs
-from fenceline.config.formats.cib.fencing import TEST_ONLY_AGENTS
+from fenceline.config.formats.cib.fencing import TEST_ONLY_AGENTS, fence_targets, is_sbd
+from fenceline.config.formats.cib.view import Primitive, deep_copy
 from fenceline.config.formats.xml_tree import Element
-from fenceline.config.source.cib_view import Primitive, deep_copy
 from fenceline.config.source.fence_devices import (
     ADDRESS_PARAMETERS,
     IPMI_AGENTS,
     NON_ISOLATING_AGENTS,
     RESERVATION_AGENTS,
-    fence_targets,
-    is_sbd,
     minimum_fencing_s,
 )
 from fenceline.core.errors import FencelineError

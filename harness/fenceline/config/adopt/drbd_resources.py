@@ -8,8 +8,8 @@ from typing import Any
 from fenceline.config.adopt.dispositions import Dispositions
 from fenceline.config.convert.draft import Draft
 from fenceline.config.convert.drbd import import_drbd
+from fenceline.config.formats.cib.view import Primitive
 from fenceline.config.formats.names import identifier
-from fenceline.config.source.cib_view import Primitive
 from fenceline.config.source.source_config import SourceConfig
 
 

@@ -6,15 +6,11 @@ import re
 from typing import Any
 
 from fenceline.config.adopt.dispositions import Dispositions
+from fenceline.config.formats.cib.fencing import is_sbd
 from fenceline.config.formats.cib.values import parse_seconds
+from fenceline.config.formats.cib.view import Cib
 from fenceline.config.source.agent_catalog import POWER_OFF_DELAY_S
-from fenceline.config.source.cib_view import Cib
-from fenceline.config.source.fence_devices import (
-    NON_ISOLATING_AGENTS,
-    RESERVATION_AGENTS,
-    is_sbd,
-    msgwait_s,
-)
+from fenceline.config.source.fence_devices import NON_ISOLATING_AGENTS, RESERVATION_AGENTS, msgwait_s
 from fenceline.config.source.source_config import SourceConfig
 from fenceline.core.errors import FencelineError
 from fenceline.model.units import format_duration

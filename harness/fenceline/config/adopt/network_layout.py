@@ -14,9 +14,10 @@ from fenceline.config.adopt.dispositions import Dispositions
 from fenceline.config.convert.draft_resources import FALLBACK_NETWORK
 from fenceline.config.convert.pacemaker.votequorum import QUORUM_HOST
 from fenceline.config.formats.blocks import Directive
+from fenceline.config.formats.cib.fencing import fence_targets
+from fenceline.config.formats.cib.view import Primitive
 from fenceline.config.formats.names import identifier
-from fenceline.config.source.cib_view import Primitive
-from fenceline.config.source.fence_devices import ADDRESS_PARAMETERS, IPMI_AGENTS, fence_targets
+from fenceline.config.source.fence_devices import ADDRESS_PARAMETERS, IPMI_AGENTS
 from fenceline.config.source.source_config import SourceConfig, interfaces_of, nodes_of
 from fenceline.model.units import format_duration
 

@@ -12,9 +12,9 @@ from fenceline.config.adopt.drbd_resources import DrbdResources
 from fenceline.config.adopt.project_paths import is_guest_path
 from fenceline.config.convert.draft import Draft
 from fenceline.config.convert.mount_options import nfs_options
+from fenceline.config.formats.cib.view import Primitive
 from fenceline.config.formats.names import identifier
 from fenceline.config.source.agent_catalog import CLUSTER_FILESYSTEMS
-from fenceline.config.source.cib_view import Primitive
 from fenceline.config.source.source_config import SourceConfig
 from fenceline.model.units import format_duration
 

@@ -6,8 +6,8 @@ import ipaddress
 import re
 
 from fenceline.config.formats.cib.values import INFINITY, score_or_zero
+from fenceline.config.formats.cib.view import Cib, Primitive
 from fenceline.config.formats.keepalived.vrrp import ADDRESS_BLOCKS
-from fenceline.config.source.cib_view import Cib, Primitive
 from fenceline.config.source.source_config import SourceConfig, nodes_of
 
 IPV4_ADDRESS = re.compile(r"(?<![\w.])\d{1,3}(?:\.\d{1,3}){3}(?![\w.]*\d)")

@@ -9,7 +9,7 @@ import re
 from collections.abc import Iterator, Mapping
 from itertools import combinations
 
-from fenceline.config.source.cib_view import short_name
+from fenceline.config.formats.cib.view import short_name
 from fenceline.config.source.source_config import SourceConfig, nodes_of
 
 #: The diagnostic for the result of ``swapped_nodes``, with a placeholder for the two names.

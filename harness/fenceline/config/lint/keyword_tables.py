@@ -8,8 +8,8 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from fenceline.config.formats.blocks import Directive
+from fenceline.config.formats.typos import intended_name
 from fenceline.config.source.source_config import BlockFile
-from fenceline.config.source.typos import intended_name
 
 #: The keywords of each product, in any version.
 KEYWORDS = {

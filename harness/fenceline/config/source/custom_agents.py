@@ -10,7 +10,7 @@ from pathlib import PurePosixPath
 from fenceline.config.formats import booleans
 from fenceline.config.formats.cib.agent_defaults import advised_timeout_s
 from fenceline.config.formats.cib.values import parse_seconds
-from fenceline.config.source.cib_view import Primitive
+from fenceline.config.formats.cib.view import Primitive
 from fenceline.config.source.input_files import InputFile
 from fenceline.config.source.source_config import SourceConfig
 

@@ -7,8 +7,8 @@ from dataclasses import replace
 
 from fenceline.config.convert.cluster_conf_cib import CibTranslation
 from fenceline.config.formats.cib.builder import CibBuilder, add_element, add_operation, add_pairs
+from fenceline.config.formats.cib.view import Cib
 from fenceline.config.formats.cluster_conf import cman_as_corosync_conf
-from fenceline.config.source.cib_view import Cib
 from fenceline.config.source.line_files import LineFile
 from fenceline.config.source.source_config import BlockFile, SourceConfig
 

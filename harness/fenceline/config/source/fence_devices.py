@@ -3,10 +3,10 @@
 from __future__ import annotations
 
 from fenceline.config.formats.cib.fencing import IPMI_AGENTS as IPMI
-from fenceline.config.formats.cib.fencing import PDU_AGENTS, fence_targets, fencing_delays_s, is_sbd
+from fenceline.config.formats.cib.fencing import fencing_delays_s, is_sbd
 from fenceline.config.formats.cib.values import parse_seconds
+from fenceline.config.formats.cib.view import Primitive, short_name
 from fenceline.config.formats.names import identifier
-from fenceline.config.source.cib_view import Primitive, short_name
 from fenceline.config.source.source_config import SourceConfig
 
 #: Agents that log in to a remote manager before each command, and how long the login takes.

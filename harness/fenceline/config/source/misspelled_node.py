@@ -10,8 +10,8 @@ from collections.abc import Callable, Sequence
 
 from fenceline.config.formats.blocks import Directive
 from fenceline.config.formats.cib.fencing import parse_targets
-from fenceline.config.source.cib_view import Cib
-from fenceline.config.source.typos import intended_name
+from fenceline.config.formats.cib.view import Cib
+from fenceline.config.formats.typos import intended_name
 
 
 def correct_misspelled_node(

@@ -5,8 +5,8 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from fenceline.config.formats.cib.values import INFINITY, score_or_zero
+from fenceline.config.formats.cib.view import Cib
 from fenceline.config.formats.xml_tree import Element
-from fenceline.config.source.cib_view import Cib
 from fenceline.config.source.source_config import CibConfig, SourceConfig
 
 

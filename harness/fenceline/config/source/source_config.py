@@ -12,6 +12,7 @@ from fenceline.config.convert.inputs.written_files import CIB_KINDS
 from fenceline.config.convert.pacemaker.cib import infer_members
 from fenceline.config.formats.blocks import Directive, parse_blocks
 from fenceline.config.formats.cib.upgrade import upgrade_cib
+from fenceline.config.formats.cib.view import Cib
 from fenceline.config.formats.cluster_conf import cman_as_corosync_conf, has_services
 from fenceline.config.formats.corosync import are_listed_by_address, nodelist_nodes, parse_corosync
 from fenceline.config.formats.crm.parser import parse_crm
@@ -26,7 +27,6 @@ from fenceline.config.formats.source import Source
 from fenceline.config.formats.xml_tree import Element, parse_xml
 from fenceline.config.source.allow_lists import check_names
 from fenceline.config.source.archives import NoText
-from fenceline.config.source.cib_view import Cib
 from fenceline.config.source.file_selection import select_files
 from fenceline.config.source.input_files import (
     HOW_TO_GET_CIB,

@@ -214,7 +214,7 @@ class NfsStale(_ServerFault):
         self._export(cluster, _FSID_OFFSET)
 
     def _mount_states(self, cluster: ClusterHandle) -> dict[str, str]:
-        """Access each mounted export, and return the result by node: "there" (it works), "stale" or an error message."""
+        """Access each mounted export, and return the result by node: "there" (it works), "stale" or an error."""
         mountpoints = [
             service.filesystem.mountpoint
             for service in cluster.topology.services.values()

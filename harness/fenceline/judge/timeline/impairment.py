@@ -97,7 +97,7 @@ class _ImpairmentTracker:
         return True
 
     def _apply_quorum(self, event: Event) -> bool:
-        """Track a member whose stack a fault has stopped until it is quorate. Return whether the impairment may change."""
+        """Track a member with a stopped stack until it is quorate. Return whether the impairment may change."""
         node, seen = node_of(event), frozenset(event.data.get("members") or ())
         if event.data["quorate"]:
             return self.restarting.pop(node, None) is not None

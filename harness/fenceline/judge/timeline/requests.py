@@ -98,7 +98,7 @@ class _GoodReplies:
         self._long = [index for index, width in enumerate(self.widths) if width > long_ns]
 
     def gaps_around(self, request: Request) -> tuple[int, list[int]]:
-        """Return the gap in which ``request`` was sent (-1: before all replies), and the long gaps that it waited in."""
+        """Return the gap in which ``request`` was sent (-1: before all replies), and the long gaps it waited in."""
         first = bisect_right(self.timestamps, request.sent_ns) - 1
         last = max(bisect_left(self.timestamps, request.t_ns) - 1, first, 0)
         return first, self._long[bisect_left(self._long, first) : bisect_right(self._long, last)]

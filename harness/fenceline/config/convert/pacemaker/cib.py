@@ -28,11 +28,11 @@ from fenceline.config.formats.cib.values import (
     read_settings,
     resolve_references,
 )
+from fenceline.config.formats.cib.view import Cib
 from fenceline.config.formats.corosync import are_listed_by_address, nodelist_nodes, parse_corosync
 from fenceline.config.formats.ha_cf import as_corosync_conf
 from fenceline.config.formats.source import Source
 from fenceline.config.formats.xml_tree import Element, parse_xml
-from fenceline.config.source.cib_view import Cib
 from fenceline.core.errors import FencelineError
 
 _HANDLED_PROPERTIES = frozenset(

@@ -12,8 +12,8 @@ from fenceline.config.convert.pacemaker.constraints import Constraints, Units
 from fenceline.config.convert.pacemaker.rules import connectivity_rule, format_rule, rule_scores
 from fenceline.config.formats import booleans
 from fenceline.config.formats.cib.values import INFINITY, parse_score
+from fenceline.config.formats.cib.view import Cib
 from fenceline.config.formats.xml_tree import Element
-from fenceline.config.source.cib_view import Cib
 
 _ENDS = {"rsc_colocation": ("rsc", "with-rsc"), "rsc_order": ("first", "then")}
 _PROMOTED = ("master", "promoted")

@@ -21,8 +21,8 @@ from fenceline.config.convert.pacemaker.constraints import Constraints, Units
 from fenceline.config.convert.pacemaker.fence_levels import FenceLevels
 from fenceline.config.formats.cib.fencing import fencing_delays_s
 from fenceline.config.formats.cib.values import INFINITY, parse_seconds, score_or_zero
+from fenceline.config.formats.cib.view import Cib
 from fenceline.config.formats.xml_tree import Element
-from fenceline.config.source.cib_view import Cib
 from fenceline.model.units import format_duration
 
 

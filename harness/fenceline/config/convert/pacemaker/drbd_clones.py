@@ -10,10 +10,10 @@ from fenceline.config.convert.pacemaker.cluster_filesystems import mounts_cluste
 from fenceline.config.convert.pacemaker.constraints import Constraints, Units
 from fenceline.config.convert.pacemaker.operations import DEFAULT_SETTINGS, is_clone_default, note_operation_settings
 from fenceline.config.formats.cib.values import Settings, is_default, read_settings
+from fenceline.config.formats.cib.view import Cib
 from fenceline.config.formats.lvm_paths import parse_lvm_path
 from fenceline.config.formats.names import drbd_resource_name
 from fenceline.config.formats.xml_tree import Element
-from fenceline.config.source.cib_view import Cib
 
 
 class DrbdClones:

@@ -17,9 +17,9 @@ from fenceline.config.formats.cib.fencing import (
     fence_targets,
 )
 from fenceline.config.formats.cib.values import convert_duration, format_pair, is_default, parse_seconds, read_settings
+from fenceline.config.formats.cib.view import Cib, Primitive
 from fenceline.config.formats.source import Source
 from fenceline.config.formats.xml_tree import Element
-from fenceline.config.source.cib_view import Cib, Primitive
 from fenceline.model.units import parse_duration
 
 _KNOWN_PARAMETERS = CONNECTION_PARAMETERS | {

@@ -7,8 +7,8 @@ from typing import Any
 
 from fenceline.config.convert.draft import Draft
 from fenceline.config.formats.cib.fencing import PDU_AGENTS, fence_targets, is_sbd, level_devices
+from fenceline.config.formats.cib.view import Cib, Primitive
 from fenceline.config.formats.names import identifier
-from fenceline.config.source.cib_view import Cib, Primitive
 from fenceline.model.fencing import IPMI, SBD
 
 #: The only agent that the virtual PDUs support.

@@ -27,8 +27,8 @@ from fenceline.config.formats.cib.values import (
     parse_score,
     read_settings,
 )
+from fenceline.config.formats.cib.view import Cib
 from fenceline.config.formats.xml_tree import Element
-from fenceline.config.source.cib_view import Cib
 
 #: The default meta attributes of a group.
 _GROUP_DEFAULTS = {("ordered", "true"), ("collocated", "true")}

@@ -6,8 +6,8 @@ import re
 from collections.abc import Callable, Iterable
 
 from fenceline.config.formats.cib.values import parse_seconds
+from fenceline.config.formats.cib.view import Primitive
 from fenceline.config.formats.xml_tree import Element
-from fenceline.config.source.cib_view import Primitive
 
 #: Agents that use IPMI, as Fenceline's own fence devices do.
 IPMI_AGENTS = ("fence_ipmilan", "external/ipmi", "fence_idrac", "fence_ilo3", "fence_ilo4", "fence_ilo5", "fence_imm")

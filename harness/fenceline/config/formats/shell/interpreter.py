@@ -245,7 +245,7 @@ class _Interpreter(Streams):
         return Status.UNKNOWN
 
     def _is_relevant(self, name: str) -> bool:
-        """Return whether the handler wants the command ``name``, or ``name`` is a function that calls such a command."""
+        """Return whether the handler wants the command ``name``, or it is a function that calls such a command."""
         body = self._functions.get(name)
         return name in self._handler.commands or (
             body is not None

@@ -184,7 +184,7 @@ class Streams(ControlFlow):
         return status
 
     def _block_output(self, node: Node) -> list[tuple[int, str]] | None:
-        """Return the output of a block or function (``{ echo ...; cat <<EOF; } |``), or None if it does not just print."""
+        """Return the output of a block or function (``{ echo ...; cat <<EOF; } |``), or None if it does more."""
         words = self._words.text_of(node).split()
         if any(map(self._is_relevant, words)) or not (
             node.type in ("compound_statement", "subshell", *COMPOUND_STATEMENTS) or words[0] in self._functions

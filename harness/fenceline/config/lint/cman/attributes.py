@@ -5,9 +5,9 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from fenceline.config.formats.cluster_conf import is_flag_set
+from fenceline.config.formats.typos import intended_name
 from fenceline.config.lint.diagnostic import SHOWN_BY_POWER_LOSS, Diagnostic, diagnostic_at, rule
 from fenceline.config.source.source_config import SourceConfig
-from fenceline.config.source.typos import intended_name
 
 _ATTRIBUTE_ALIASES = {"ipaddr": "hostname"}
 #: The required attributes of each cluster.conf resource.

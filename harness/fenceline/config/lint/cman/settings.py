@@ -6,6 +6,7 @@ import re
 from collections.abc import Iterator
 
 from fenceline.config.formats import booleans
+from fenceline.config.formats.cib.view import short_name
 from fenceline.config.formats.cluster_conf import service_resources, shared_resources
 from fenceline.config.formats.lvm_paths import parse_lvm_path
 from fenceline.config.formats.source import Source
@@ -19,7 +20,6 @@ from fenceline.config.lint.diagnostic import (
     diagnostic_at,
     rule,
 )
-from fenceline.config.source.cib_view import short_name
 from fenceline.config.source.fence_devices import RESERVATION_AGENTS
 from fenceline.config.source.source_config import SourceConfig
 

@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
+from fenceline.config.formats.cib.view import natural_number, short_name
 from fenceline.config.lint.corosync.quorum import DEFAULT_TOKEN_MS, total_votes
 from fenceline.config.lint.diagnostic import SHOWN_BY_LINK_LOSS, SHOWN_BY_POWER_LOSS, Diagnostic, diagnostic_at, rule
-from fenceline.config.source.cib_view import natural_number, short_name
 from fenceline.config.source.source_config import SourceConfig, interfaces_of, nodes_of
 
 

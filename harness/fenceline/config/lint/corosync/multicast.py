@@ -8,6 +8,7 @@ from collections.abc import Iterator
 from itertools import combinations
 
 from fenceline.config.formats.blocks import Directive
+from fenceline.config.formats.cib.view import natural_number
 from fenceline.config.lint.diagnostic import (
     SHOWN_BY_LINK_LOSS,
     SHOWN_BY_PARTITION,
@@ -17,7 +18,6 @@ from fenceline.config.lint.diagnostic import (
     diagnostic_at,
     rule,
 )
-from fenceline.config.source.cib_view import natural_number
 from fenceline.config.source.source_config import CibConfig, SourceConfig, interfaces_of, nodes_of
 
 #: Name prefixes of cloud agents, such as awsvip and fence_gce.

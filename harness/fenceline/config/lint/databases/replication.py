@@ -7,6 +7,7 @@ from collections.abc import Iterator
 
 from fenceline.config.formats import booleans
 from fenceline.config.formats.cib.values import is_true
+from fenceline.config.formats.cib.view import Primitive
 from fenceline.config.lint.addresses import address_resources, network_24, node_addresses
 from fenceline.config.lint.diagnostic import (
     SHOWN_BY_POWER_LOSS,
@@ -18,7 +19,6 @@ from fenceline.config.lint.diagnostic import (
 )
 from fenceline.config.lint.mounts import mount_points
 from fenceline.config.lint.paths import is_under
-from fenceline.config.source.cib_view import Primitive
 from fenceline.config.source.input_files import numbered_lines
 from fenceline.config.source.source_config import CibConfig, SourceConfig
 

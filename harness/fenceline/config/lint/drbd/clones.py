@@ -7,10 +7,10 @@ from collections.abc import Iterator
 
 from fenceline.config.formats import booleans
 from fenceline.config.formats.cib.values import is_true
+from fenceline.config.formats.cib.view import Cib, Primitive, short_name
 from fenceline.config.lint.diagnostic import SHOWN_BY_REJOIN, Diagnostic, cib_rule, diagnostic_at
 from fenceline.config.lint.drbd.resource_view import drbd_resources
 from fenceline.config.source.agent_catalog import CLUSTER_FILESYSTEMS
-from fenceline.config.source.cib_view import Cib, Primitive, short_name
 from fenceline.config.source.source_config import CibConfig
 
 

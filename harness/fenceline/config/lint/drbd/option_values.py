@@ -5,10 +5,10 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from fenceline.config.formats import booleans
+from fenceline.config.formats.typos import intended_name
 from fenceline.config.lint.diagnostic import Diagnostic, diagnostic_at, rule
 from fenceline.config.lint.drbd.resource_view import drbd_resources
 from fenceline.config.source.source_config import SourceConfig
-from fenceline.config.source.typos import intended_name
 
 _SHOWN_BY_LOSS_DURING_WRITES = "the active node loses its power while records are written"
 _NO_FLUSH_CONSEQUENCE = "a power loss discards acknowledged writes, unless the disk's cache is battery-backed"

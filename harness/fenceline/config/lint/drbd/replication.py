@@ -7,6 +7,7 @@ from collections.abc import Iterator
 
 from fenceline.config.formats import booleans
 from fenceline.config.formats.blocks import Directive
+from fenceline.config.formats.cib.view import short_name
 from fenceline.config.formats.drbd import device_paths
 from fenceline.config.lint.diagnostic import (
     SHOWN_BY_POWER_LOSS,
@@ -20,7 +21,6 @@ from fenceline.config.lint.drbd.resource_view import drbd_resources
 from fenceline.config.lint.heartbeat.haresources import misspelled_nodes
 from fenceline.config.lint.mounts import haresources_tokens, mounted_devices
 from fenceline.config.source.agent_catalog import CLUSTER_FILESYSTEMS
-from fenceline.config.source.cib_view import short_name
 from fenceline.config.source.source_config import SourceConfig
 
 

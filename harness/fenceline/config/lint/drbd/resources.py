@@ -7,6 +7,7 @@ from collections.abc import Iterator
 from itertools import combinations
 
 from fenceline.config.formats.blocks import Directive
+from fenceline.config.formats.cib.view import short_name
 from fenceline.config.formats.corosync import ring_addresses
 from fenceline.config.formats.drbd import device_paths
 from fenceline.config.lint.addresses import floating_addresses
@@ -20,7 +21,6 @@ from fenceline.config.lint.diagnostic import (
 )
 from fenceline.config.lint.drbd.resource_view import DrbdResource, drbd_resources
 from fenceline.config.lint.mounts import mounted_devices
-from fenceline.config.source.cib_view import short_name
 from fenceline.config.source.source_config import SourceConfig, nodes_of
 
 #: Values of after-sb-* and rr-conflict that automatically discard one side's writes.

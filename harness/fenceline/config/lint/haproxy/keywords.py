@@ -4,11 +4,11 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
+from fenceline.config.formats.typos import intended_name
 from fenceline.config.lint.diagnostic import SHOWN_BY_POWER_LOSS, Diagnostic, diagnostic_at, rule
 from fenceline.config.lint.haproxy.proxies import sections
 from fenceline.config.lint.keyword_tables import KEYWORDS
 from fenceline.config.source.source_config import SourceConfig
-from fenceline.config.source.typos import intended_name
 
 
 @rule("haproxy-unknown-keyword", "HAProxy, Configuration Manual: keywords", SHOWN_BY_POWER_LOSS)

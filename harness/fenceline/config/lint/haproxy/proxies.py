@@ -7,6 +7,7 @@ from collections.abc import Iterator
 from dataclasses import dataclass
 
 from fenceline.config.formats.cib.values import parse_seconds
+from fenceline.config.formats.cib.view import short_name
 from fenceline.config.formats.source import Source
 from fenceline.config.lint.addresses import floating_addresses, node_addresses
 from fenceline.config.lint.diagnostic import (
@@ -17,7 +18,6 @@ from fenceline.config.lint.diagnostic import (
     diagnostic_at,
     rule,
 )
-from fenceline.config.source.cib_view import short_name
 from fenceline.config.source.input_files import numbered_lines
 from fenceline.config.source.source_config import SourceConfig
 

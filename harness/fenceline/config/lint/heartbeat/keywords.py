@@ -6,10 +6,10 @@ import re
 from collections.abc import Iterator
 
 from fenceline.config.formats import booleans
+from fenceline.config.formats.typos import intended_name
 from fenceline.config.lint.diagnostic import SHOWN_BY_POWER_LOSS, Diagnostic, diagnostic_at, rule
 from fenceline.config.lint.keyword_tables import KEYWORDS
 from fenceline.config.source.source_config import SourceConfig
-from fenceline.config.source.typos import intended_name
 
 #: {ha.cf keyword: (pattern of its valid values, explanation)}
 _VALUE_PATTERNS = {

@@ -5,9 +5,9 @@ from __future__ import annotations
 from collections.abc import Iterator
 from itertools import combinations
 
+from fenceline.config.formats.cib.view import short_name
 from fenceline.config.lint.bmc_numbering import SWAPPED_BMCS_MESSAGE, swapped_nodes
 from fenceline.config.lint.diagnostic import SHOWN_BY_HANG, Diagnostic, diagnostic_at, rule
-from fenceline.config.source.cib_view import short_name
 from fenceline.config.source.source_config import SourceConfig
 
 

@@ -12,12 +12,12 @@ from pathlib import PurePosixPath
 from fenceline.config.formats.blocks import Directive
 from fenceline.config.formats.cib.values import parse_seconds
 from fenceline.config.formats.keepalived.preprocessor import misspelt_ids
+from fenceline.config.formats.typos import intended_name
 from fenceline.config.lint.addresses import floating_addresses, node_addresses
 from fenceline.config.lint.diagnostic import SHOWN_BY_KILL, SHOWN_BY_POWER_LOSS, Diagnostic, diagnostic_at, rule
 from fenceline.config.lint.keepalived.vrrp_instances import Instance, find_definition, find_script, instances
 from fenceline.config.source.input_files import InputFile
 from fenceline.config.source.source_config import BlockFile, SourceConfig
-from fenceline.config.source.typos import intended_name
 
 ADDRESS = re.compile(r"(?<![\d.])\d+\.\d+\.\d+\.\d+(?![\d.])")
 #: Process names of the applications that commonly run behind a floating address.

@@ -143,7 +143,8 @@ def check_health_check_target(config: SourceConfig, _budget: float) -> Iterator[
                     yield diagnostic_at(
                         file.at(directive),
                         message=(
-                            f"{' '.join(real.words)}: its check tests {' '.join(checked & real_servers)}: it gets clients "
+                            f"{' '.join(real.words)}: its check tests {' '.join(checked & real_servers)}: "
+                            "it gets clients "
                             "when it is down, and none when the other server is down"
                         ),
                     )

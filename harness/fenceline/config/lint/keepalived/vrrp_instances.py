@@ -16,6 +16,7 @@ from fenceline.config.convert.keepalived.track_scripts import is_web_check
 from fenceline.config.formats.blocks import Directive
 from fenceline.config.formats.keepalived.preprocessor import INCLUDES
 from fenceline.config.formats.keepalived.vrrp import ADDRESS_BLOCKS, OWNER_PRIORITY, VrrpInstance, advert_mismatches
+from fenceline.config.formats.typos import intended_name
 from fenceline.config.lint.diagnostic import (
     RULES,
     SHOWN_BY_KILL,
@@ -28,7 +29,6 @@ from fenceline.config.lint.diagnostic import (
 )
 from fenceline.config.source.input_files import InputFile
 from fenceline.config.source.source_config import BlockFile, SourceConfig
-from fenceline.config.source.typos import intended_name
 
 #: Matches a command that stops keepalived itself.
 _STOPS_KEEPALIVED = re.compile(

@@ -6,8 +6,8 @@ import re
 from collections.abc import Iterator
 
 from fenceline.config.formats.cib.builder import logical_lines
+from fenceline.config.formats.cib.view import Cib
 from fenceline.config.lint.diagnostic import Diagnostic, cib_rule, diagnostic_at
-from fenceline.config.source.cib_view import Cib
 from fenceline.config.source.source_config import CibConfig
 
 _NO_SCENARIO = "no scenario: all scenarios manage the cluster as root"

@@ -5,11 +5,11 @@ from __future__ import annotations
 import ipaddress
 from collections.abc import Iterator
 
+from fenceline.config.formats.cib.view import Primitive
 from fenceline.config.formats.limits import InputLimitError
 from fenceline.config.formats.xml_tree import Element
 from fenceline.config.lint.addresses import address_resources, node_addresses
 from fenceline.config.lint.diagnostic import SHOWN_BY_POWER_LOSS, Diagnostic, cib_rule, diagnostic_at
-from fenceline.config.source.cib_view import Primitive
 from fenceline.config.source.source_config import CibConfig
 
 _MAX_REPLICAS = 4096  # A limit on the input, because the check lists the address of every replica.

@@ -7,12 +7,12 @@ from collections.abc import Iterator
 
 from fenceline.config.formats.cib.agent_defaults import ADVISED_TIMEOUTS_S
 from fenceline.config.formats.cib.values import parse_seconds
+from fenceline.config.formats.typos import intended_name
 from fenceline.config.lint.diagnostic import SHOWN_BY_POWER_LOSS, Diagnostic, cib_rule, diagnostic_at, rule
 from fenceline.config.lint.keepalived.health_checks import DAEMONS
 from fenceline.config.lint.pacemaker.fencing.devices import BMC_AGENTS
 from fenceline.config.source.agent_catalog import KNOWN_PORTS
 from fenceline.config.source.source_config import CibConfig, SourceConfig
-from fenceline.config.source.typos import intended_name
 
 _SYSTEMD_UNITS = {
     *DAEMONS,

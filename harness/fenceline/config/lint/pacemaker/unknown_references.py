@@ -5,12 +5,12 @@ from __future__ import annotations
 import re
 from collections.abc import Iterator
 
+from fenceline.config.formats.cib.view import Primitive
+from fenceline.config.formats.typos import intended_name
 from fenceline.config.formats.xml_tree import Element
 from fenceline.config.lint.diagnostic import SHOWN_BY_POWER_LOSS, SHOWN_BY_STANDBY, Diagnostic, cib_rule, diagnostic_at
 from fenceline.config.lint.pacemaker.misspelled_options import misspelled_options
-from fenceline.config.source.cib_view import Primitive
 from fenceline.config.source.source_config import CibConfig, SourceConfig
-from fenceline.config.source.typos import intended_name
 
 
 def unknown_nodes(config: SourceConfig, constraint: Element) -> list[str]:

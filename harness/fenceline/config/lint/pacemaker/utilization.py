@@ -5,8 +5,8 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from fenceline.config.formats.cib.values import Settings
+from fenceline.config.formats.cib.view import natural_number
 from fenceline.config.lint.diagnostic import SHOWN_BY_POWER_LOSS, Diagnostic, cib_rule, diagnostic_at
-from fenceline.config.source.cib_view import natural_number
 from fenceline.config.source.source_config import CibConfig
 
 

@@ -151,7 +151,8 @@ def samba_started_twice(config: CibConfig, _budget: float) -> Iterator[Diagnosti
         yield diagnostic_at(
             *locations,
             *(resource.location for resource in samba_resources),
-            message=f"both CTDB and {samba_resources[0].id} start Samba: when one of them stops it, the other sees a failure",
+            message=f"both CTDB and {samba_resources[0].id} start Samba: "
+            "when one of them stops it, the other sees a failure",
         )
 
 

@@ -6,9 +6,9 @@ import re
 from collections.abc import Iterator
 
 from fenceline.config.formats import booleans
+from fenceline.config.formats.cib.fencing import is_sbd
 from fenceline.config.formats.cib.values import parse_seconds
 from fenceline.config.lint.diagnostic import SHOWN_BY_HANG, Diagnostic, cib_rule, diagnostic_at, rule
-from fenceline.config.source.fence_devices import is_sbd
 from fenceline.config.source.source_config import CibConfig, SourceConfig
 
 _SHOWN_BY_ISOLATION = "all networks of the active node are cut, those to its disks too"

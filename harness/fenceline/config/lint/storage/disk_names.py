@@ -5,10 +5,10 @@ from __future__ import annotations
 import re
 from collections.abc import Iterator
 
+from fenceline.config.formats.typos import intended_name
 from fenceline.config.lint.diagnostic import SHOWN_BY_POWER_LOSS, Diagnostic, diagnostic_at, rule
 from fenceline.config.lint.mounts import mounted_devices
 from fenceline.config.source.source_config import SourceConfig
-from fenceline.config.source.typos import intended_name
 
 #: File system types that mount(8) and the Filesystem agent accept.
 _FILESYSTEM_TYPES = (

@@ -7,6 +7,7 @@ import ipaddress
 import re
 from collections.abc import Iterator
 
+from fenceline.config.formats.typos import intended_name
 from fenceline.config.lint.addresses import floating_addresses, network_24
 from fenceline.config.lint.diagnostic import (
     SHOWN_BY_MOVE,
@@ -20,7 +21,6 @@ from fenceline.config.lint.mounts import mounted_devices
 from fenceline.config.lint.paths import is_under
 from fenceline.config.source.input_files import numbered_lines
 from fenceline.config.source.source_config import CibConfig, SourceConfig
-from fenceline.config.source.typos import intended_name
 
 
 def _failover_mount_points(config: SourceConfig) -> set[str]:

@@ -5,9 +5,9 @@ from __future__ import annotations
 import re
 from collections.abc import Iterable, Iterator
 
+from fenceline.config.formats.cib.view import Primitive
 from fenceline.config.lint.addresses import floating_addresses
 from fenceline.config.lint.diagnostic import SHOWN_BY_MOVE, SHOWN_BY_REJOIN, Diagnostic, cib_rule, diagnostic_at, rule
-from fenceline.config.source.cib_view import Primitive
 from fenceline.config.source.input_files import numbered_lines
 from fenceline.config.source.source_config import CibConfig, SourceConfig
 

@@ -45,7 +45,7 @@ def _first_difference(
     other_lines: list[tuple[int, str]],
     other_counts: Counter[str],
 ) -> str:
-    """Return the location of the first line that the other copy lacks, or else of the first line that this one lacks."""
+    """Return the location of the first line that the other copy lacks, or else of the first that this one lacks."""
     line_number = next((number for number, text in own_lines if other_counts[text] < own_counts[text]), None)
     if line_number is None:
         index = next(index for index, (_, text) in enumerate(other_lines) if own_counts[text] < other_counts[text])

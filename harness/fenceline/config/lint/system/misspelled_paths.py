@@ -5,13 +5,13 @@ from __future__ import annotations
 import re
 from collections.abc import Collection, Iterator
 
+from fenceline.config.formats.typos import intended_name
 from fenceline.config.lint.diagnostic import RULES, SHOWN_BY_POWER_LOSS, Diagnostic, cib_rule, diagnostic_at, rule
 from fenceline.config.lint.mounts import mount_points
 from fenceline.config.lint.pacemaker.constraints.prerequisites import mount_point
 from fenceline.config.lint.paths import is_under
 from fenceline.config.source.input_files import numbered_lines
 from fenceline.config.source.source_config import CibConfig, SourceConfig
-from fenceline.config.source.typos import intended_name
 
 
 @cib_rule(

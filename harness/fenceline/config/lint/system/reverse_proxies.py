@@ -5,6 +5,8 @@ from __future__ import annotations
 import re
 from collections.abc import Iterator
 
+from fenceline.config.formats.cib.view import Primitive
+from fenceline.config.formats.typos import intended_name
 from fenceline.config.lint.addresses import colocated_units, node_addresses
 from fenceline.config.lint.diagnostic import (
     SHOWN_BY_KILL,
@@ -16,10 +18,8 @@ from fenceline.config.lint.diagnostic import (
 )
 from fenceline.config.lint.pacemaker.constraints.prerequisites import HELPER_AGENTS
 from fenceline.config.source.agent_catalog import STORAGE_AGENTS
-from fenceline.config.source.cib_view import Primitive
 from fenceline.config.source.input_files import numbered_lines
 from fenceline.config.source.source_config import CibConfig, SourceConfig
-from fenceline.config.source.typos import intended_name
 
 #: A proxy directive that points to a port on the local node.
 _LOCAL_BACKEND = re.compile(

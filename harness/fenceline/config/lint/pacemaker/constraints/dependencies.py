@@ -8,11 +8,11 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator
 
 from fenceline.config.formats.cib.values import score_or_zero
+from fenceline.config.formats.cib.view import Cib
 from fenceline.config.formats.xml_tree import Element
 from fenceline.config.lint.diagnostic import SHOWN_BY_KILL, SHOWN_BY_TAKEOVER, Diagnostic, cib_rule, diagnostic_at, rule
 from fenceline.config.lint.pacemaker.constraints.prerequisites import HELPER_AGENTS, is_mandatory_order
 from fenceline.config.source.agent_catalog import ADDRESS_AGENTS, STORAGE_AGENTS, WEB_SERVER
-from fenceline.config.source.cib_view import Cib
 from fenceline.config.source.source_config import CibConfig, SourceConfig
 
 #: Roles that match any instance. A read-only address may follow the unpromoted instances on purpose.

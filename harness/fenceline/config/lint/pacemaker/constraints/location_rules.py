@@ -6,9 +6,9 @@ import re
 from collections.abc import Iterator
 
 from fenceline.config.formats.cib.values import INFINITY, score_or_zero
+from fenceline.config.formats.cib.view import Cib, Primitive, natural_number
 from fenceline.config.lint.addresses import floating_addresses, node_addresses
 from fenceline.config.lint.diagnostic import SHOWN_BY_POWER_LOSS, Diagnostic, cib_rule, diagnostic_at
-from fenceline.config.source.cib_view import Cib, Primitive, natural_number
 from fenceline.config.source.placement import allowed_nodes
 from fenceline.config.source.source_config import CibConfig
 

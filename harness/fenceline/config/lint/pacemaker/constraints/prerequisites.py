@@ -10,13 +10,13 @@ import re
 from collections.abc import Iterator
 
 from fenceline.config.formats.cib.values import INFINITY, score_or_zero
+from fenceline.config.formats.cib.view import Cib, Primitive
 from fenceline.config.formats.lvm_paths import parse_lvm_path
+from fenceline.config.formats.typos import intended_name
 from fenceline.config.formats.xml_tree import Element
 from fenceline.config.lint.diagnostic import SHOWN_BY_TAKEOVER, Diagnostic, cib_rule, diagnostic_at
 from fenceline.config.source.agent_catalog import ADDRESS_AGENTS, CLUSTER_FILESYSTEMS, STORAGE_AGENTS
-from fenceline.config.source.cib_view import Cib, Primitive
 from fenceline.config.source.source_config import CibConfig
-from fenceline.config.source.typos import intended_name
 
 #: Agents that need no file system, or that only help to provide one.
 HELPER_AGENTS = (

@@ -5,10 +5,10 @@ from __future__ import annotations
 import re
 from collections.abc import Iterator
 
+from fenceline.config.formats.cib.view import Cib, Primitive
 from fenceline.config.lint.diagnostic import SHOWN_BY_TAKEOVER, Diagnostic, cib_rule, diagnostic_at
 from fenceline.config.lint.pacemaker.constraints.prerequisites import HELPER_AGENTS, misspelled_groups
 from fenceline.config.source.agent_catalog import ADDRESS_AGENTS, STORAGE_AGENTS, WEB_SERVER
-from fenceline.config.source.cib_view import Cib, Primitive
 from fenceline.config.source.source_config import CibConfig
 
 #: ``crm cluster init`` creates an admin-ip, which depends on nothing.

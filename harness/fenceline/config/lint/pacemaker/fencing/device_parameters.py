@@ -5,12 +5,13 @@ from __future__ import annotations
 import re
 from collections.abc import Iterator
 
+from fenceline.config.formats.cib.fencing import fence_targets
 from fenceline.config.formats.cib.values import parse_seconds
+from fenceline.config.formats.cib.view import Primitive
 from fenceline.config.lint.addresses import floating_addresses
 from fenceline.config.lint.diagnostic import SHOWN_BY_HANG, Diagnostic, cib_rule, diagnostic_at
 from fenceline.config.lint.pacemaker.fencing.devices import BMC_AGENTS, has_fencing
-from fenceline.config.source.cib_view import Primitive
-from fenceline.config.source.fence_devices import fence_targets, single_member
+from fenceline.config.source.fence_devices import single_member
 from fenceline.config.source.source_config import CibConfig
 
 #: The names that different agents use for each connection setting.

@@ -5,8 +5,9 @@ from __future__ import annotations
 import re
 from collections.abc import Iterator
 
-from fenceline.config.formats.cib.fencing import IPMI_AGENTS, level_devices
+from fenceline.config.formats.cib.fencing import IPMI_AGENTS, PDU_AGENTS, fence_targets, is_sbd, level_devices
 from fenceline.config.formats.cib.values import is_true
+from fenceline.config.formats.cib.view import Cib, Primitive
 from fenceline.config.lint.addresses import address_resources
 from fenceline.config.lint.diagnostic import (
     SHOWN_BY_HANG,
@@ -17,8 +18,7 @@ from fenceline.config.lint.diagnostic import (
     diagnostic_at,
 )
 from fenceline.config.lint.pacemaker.fencing.levels import level_targets
-from fenceline.config.source.cib_view import Cib, Primitive
-from fenceline.config.source.fence_devices import PDU_AGENTS, RESERVATION_AGENTS, fence_targets, is_sbd, single_member
+from fenceline.config.source.fence_devices import RESERVATION_AGENTS, single_member
 from fenceline.config.source.source_config import CibConfig, nodes_of
 
 #: Agents for a BMC, which controls only the machine that it is built into.

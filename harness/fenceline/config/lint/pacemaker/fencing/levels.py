@@ -5,11 +5,11 @@ from __future__ import annotations
 import re
 from collections.abc import Iterator
 
-from fenceline.config.formats.cib.fencing import level_devices
+from fenceline.config.formats.cib.fencing import fence_targets, level_devices
+from fenceline.config.formats.cib.view import Cib, natural_number, short_name
 from fenceline.config.formats.xml_tree import Element
 from fenceline.config.lint.diagnostic import SHOWN_BY_HANG, Diagnostic, cib_rule, diagnostic_at
-from fenceline.config.source.cib_view import Cib, natural_number, short_name
-from fenceline.config.source.fence_devices import NON_ISOLATING_AGENTS, fence_targets, single_member
+from fenceline.config.source.fence_devices import NON_ISOLATING_AGENTS, single_member
 from fenceline.config.source.source_config import CibConfig
 
 

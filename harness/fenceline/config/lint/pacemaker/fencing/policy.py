@@ -5,8 +5,9 @@ from __future__ import annotations
 import re
 from collections.abc import Iterator
 
-from fenceline.config.formats.cib.fencing import TEST_ONLY_AGENTS
+from fenceline.config.formats.cib.fencing import TEST_ONLY_AGENTS, fence_targets, is_sbd
 from fenceline.config.formats.cib.values import parse_seconds, score_or_zero
+from fenceline.config.formats.cib.view import short_name
 from fenceline.config.lint.diagnostic import (
     RULES,
     SHOWN_BY_HANG,
@@ -19,13 +20,10 @@ from fenceline.config.lint.diagnostic import (
 from fenceline.config.lint.pacemaker.fencing.devices import BMC_AGENTS, has_fencing
 from fenceline.config.lint.pacemaker.misspelled_options import misspelled_options
 from fenceline.config.lint.pacemaker.unknown_references import unknown_nodes
-from fenceline.config.source.cib_view import short_name
 from fenceline.config.source.fence_devices import (
     NON_ISOLATING_AGENTS,
     RESERVATION_AGENTS,
-    fence_targets,
     member_delays_s,
-    is_sbd,
     minimum_fencing_s,
     power_timeout_s,
     single_member,

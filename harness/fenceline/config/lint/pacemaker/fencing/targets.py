@@ -5,11 +5,11 @@ from __future__ import annotations
 import re
 from collections.abc import Iterator
 
+from fenceline.config.formats.cib.fencing import fence_targets, is_sbd
+from fenceline.config.formats.cib.view import Primitive, short_name
 from fenceline.config.lint.bmc_numbering import SWAPPED_BMCS_MESSAGE, swapped_nodes
 from fenceline.config.lint.diagnostic import SHOWN_BY_HANG, Diagnostic, cib_rule, diagnostic_at
 from fenceline.config.lint.pacemaker.fencing.devices import BMC_AGENTS, has_fencing, is_pdu
-from fenceline.config.source.cib_view import Primitive, short_name
-from fenceline.config.source.fence_devices import fence_targets, is_sbd
 from fenceline.config.source.source_config import CibConfig
 
 

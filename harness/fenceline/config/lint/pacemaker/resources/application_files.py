@@ -10,7 +10,9 @@ from collections.abc import Iterator
 from dataclasses import dataclass
 from pathlib import PurePosixPath
 
+from fenceline.config.formats.cib.view import Primitive
 from fenceline.config.formats.source import Source
+from fenceline.config.formats.typos import intended_name
 from fenceline.config.lint.addresses import node_addresses
 from fenceline.config.lint.diagnostic import (
     SHOWN_BY_KILL,
@@ -21,11 +23,9 @@ from fenceline.config.lint.diagnostic import (
     diagnostic_at,
     rule,
 )
-from fenceline.config.source.cib_view import Primitive
 from fenceline.config.source.input_files import numbered_lines
 from fenceline.config.source.line_files import read_ini
 from fenceline.config.source.source_config import CibConfig, SourceConfig
-from fenceline.config.source.typos import intended_name
 
 _MYSQL_SECTION = re.compile(r"mysqld?|mariadbd?|server|(mysqld|mariadb)-[\d.]+")
 _MONITOR_FAILS = "the monitor connects where nothing listens"

@@ -7,6 +7,7 @@ from collections.abc import Iterator
 from difflib import get_close_matches
 
 from fenceline.config.formats.cib.values import INFINITY, score_or_zero
+from fenceline.config.formats.cib.view import Cib, Primitive
 from fenceline.config.formats.lvm_paths import parse_lvm_path
 from fenceline.config.lint.addresses import DATABASES, address_resources, colocated_units, listen_addresses
 from fenceline.config.lint.diagnostic import SHOWN_BY_POWER_LOSS, Diagnostic, cib_rule, diagnostic_at
@@ -18,7 +19,6 @@ from fenceline.config.lint.pacemaker.constraints.prerequisites import (
 )
 from fenceline.config.lint.paths import is_under
 from fenceline.config.source.agent_catalog import STORAGE_AGENTS
-from fenceline.config.source.cib_view import Cib, Primitive
 from fenceline.config.source.input_files import numbered_lines
 from fenceline.config.source.source_config import CibConfig
 

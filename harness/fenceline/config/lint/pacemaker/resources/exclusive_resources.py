@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from fenceline.config.formats.cib.values import INFINITY, is_true, score_or_zero
+from fenceline.config.formats.cib.view import Cib, Primitive
 from fenceline.config.formats.xml_tree import Element
 from fenceline.config.lint.diagnostic import (
     SHOWN_BY_MOVE,
@@ -16,7 +17,6 @@ from fenceline.config.lint.diagnostic import (
 )
 from fenceline.config.lint.pacemaker.resources.data_directories import may_share_node
 from fenceline.config.source.agent_catalog import ADDRESS_AGENTS
-from fenceline.config.source.cib_view import Cib, Primitive
 from fenceline.config.source.source_config import CibConfig, nodes_of
 
 #: File systems that only one node may mount at a time.

@@ -6,6 +6,8 @@ from collections.abc import Iterator
 
 from fenceline.config.formats.cib.agent_defaults import advised_monitor_intervals, advised_timeout_s
 from fenceline.config.formats.cib.values import is_true, parse_seconds, score_or_zero
+from fenceline.config.formats.cib.view import Primitive
+from fenceline.config.formats.typos import intended_name
 from fenceline.config.formats.xml_tree import Element
 from fenceline.config.lint.diagnostic import (
     SHOWN_BY_KILL,
@@ -19,10 +21,8 @@ from fenceline.config.lint.diagnostic import (
 )
 from fenceline.config.lint.pacemaker.misspelled_options import misspelled_options
 from fenceline.config.source.agent_catalog import LOCK_MANAGER_AGENTS, LONG_MONITOR_INTERVALS_S
-from fenceline.config.source.cib_view import Primitive
 from fenceline.config.source.custom_agents import minimum_timeout_s
 from fenceline.config.source.source_config import CibConfig, SourceConfig
-from fenceline.config.source.typos import intended_name
 
 #: A migration-threshold this large is never reached in practice.
 _UNREACHABLE_THRESHOLD = 1000

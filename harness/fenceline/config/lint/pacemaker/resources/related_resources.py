@@ -6,9 +6,9 @@ import re
 from collections.abc import Iterator
 
 from fenceline.config.formats.cib.values import is_true, score_or_zero
+from fenceline.config.formats.cib.view import Primitive
 from fenceline.config.lint.addresses import colocated_units, network_24, node_addresses
 from fenceline.config.lint.diagnostic import SHOWN_BY_POWER_LOSS, Diagnostic, cib_rule, diagnostic_at
-from fenceline.config.source.cib_view import Primitive
 from fenceline.config.source.source_config import CibConfig
 
 

@@ -12,6 +12,7 @@ from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, field
 
 from fenceline.config.formats import booleans
+from fenceline.config.formats.cib.pacemaker_2 import upgrade_to_pacemaker_2
 from fenceline.config.formats.cib.values import (
     Settings,
     canonical_property,
@@ -23,9 +24,8 @@ from fenceline.config.formats.cib.values import (
 )
 from fenceline.config.formats.notes import NoteCollector
 from fenceline.config.formats.source import Source
+from fenceline.config.formats.typos import intended_name
 from fenceline.config.formats.xml_tree import Element
-from fenceline.config.source.cib_upgrade import upgrade_to_pacemaker_2
-from fenceline.config.source.typos import intended_name
 
 _CLONES = ("clone", "master")
 #: Groups and clones are followed only this deep. A valid CIB has at most a group inside a clone.
