@@ -2,6 +2,7 @@
 
 import re
 import tarfile
+from pathlib import Path
 from xml.etree import ElementTree as ET
 
 import pytest
@@ -680,3 +681,11 @@ def test_service_addresses_use_the_service_interface(cards, left):
     elements = parse_xml(Source("x", project.files["adopted/cib.xml"][0])).walk()
     assert {element.get("value") for element in elements if element.get("name") == "nic"} == left
     assert project.topology.networks["service"].device == (next(iter(left), None))
+
+
+@pytest.mark.parametrize("case", ["cib-colocation-without-score", "cib-node-attribute"])
+def test_a_colocation_that_pacemaker_may_ignore_is_still_expected_to_hold(case):
+    """Two services would hide the mistake: each could run on its own node, and no client would probe the second."""
+    folder = Path(__file__).parents[1] / "importers" / "cases" / case
+    [service] = make_project(read_input_files([str(folder / "cib.xml")])).topology.services.values()
+    assert len(service.group) == 2

@@ -212,7 +212,10 @@ class CibTopology(CibConverter):
             return None
         group = [entry | {"of": resource.id} for resource in resources for entry in self._group_entries(resource)]
         promoted = list(self._promoted_parts(set(members), group))
-        waits_for_promotion = any(leader in units for units in constraints.after_promotion.values())
+        waits_for_promotion = any(
+            order.get("first-action") == "promote" and leader in dict(self.cib.dependencies(order))
+            for order in self.cib.constraints("rsc_order")
+        )
         group = [*promoted, *group] if waits_for_promotion else [*group, *promoted]
         if not group:
             return None
@@ -420,7 +423,9 @@ def _are_stopped(resources: list[Primitive]) -> bool:
 def _intended_constraints(cib: Cib) -> Element:
     """Return a copy of the configuration with the constraints that define the expected placement.
 
-    Constraints that a move or a fence handler left behind are dropped, so that their effect counts as a failure.
+    The topology must expect what the administrator meant, or a mistake would pass. So constraints that a move or a
+    fence handler left behind are dropped, a colocation without a score is mandatory, and a colocation by node
+    attribute means the same node.
     """
     configuration = deep_copy(cib.root)
     expand_tags(configuration)
@@ -430,6 +435,9 @@ def _intended_constraints(cib: Cib) -> Element:
             for constraint in block.children
             if constraint.tag != "rsc_location" or not is_leftover(constraint)
         ]
+        for colocation in block.all("rsc_colocation"):
+            colocation.attributes.setdefault("score", "INFINITY")
+            colocation.attributes.pop("node-attribute", None)
         for element in block.walk():
             if element.get("score"):  # Pacemaker reads an invalid score as 0
                 element.attributes["score"] = str(score_or_zero(element.get("score")))

@@ -1,4 +1,4 @@
 topology:
   fencing.delay: {}
 notes:
-- its delay is for 2 nodes
+- its delay 15s is the same for all nodes

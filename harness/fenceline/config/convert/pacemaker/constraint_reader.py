@@ -37,7 +37,7 @@ class ConstraintReader:
     """
 
     def __init__(self, draft: Draft, cib: Cib, configuration: Element, units: Units, ping_attribute: str) -> None:
-        self._draft, self._source, self._configuration = draft, cib.source, configuration
+        self._draft, self._cib, self._source, self._configuration = draft, cib, cib.source, configuration
         self._ping_attribute = ping_attribute
         self._units, self._promotable, self._ignored = units.primitives, units.promotable, units.implicit
         self._devices = {device.top_level_id for device in cib.devices} - set(self._units)
@@ -344,6 +344,9 @@ class ConstraintReader:
             )
         if kind != "mandatory":
             draft.note(location, f"{label}: {kind}: not expressed")
+            self._constraints.optionally_ordered += [
+                (first, then) for then, first in self._cib.dependencies(constraint)
+            ]
             return
         pairs = (
             [

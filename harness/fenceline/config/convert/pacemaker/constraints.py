@@ -35,6 +35,8 @@ class Constraints:
     together: list[tuple[str, str]] = field(default_factory=list)
     apart: list[tuple[str, str]] = field(default_factory=list)
     ordered: list[tuple[str, str]] = field(default_factory=list)
+    #: Optional orders. They decide only the start order within one service.
+    optionally_ordered: list[tuple[str, str]] = field(default_factory=list)
     #: {(dependent, target): location}, for colocations and for orders.
     colocation_locations: dict[tuple[str, str], str] = field(default_factory=dict)
     order_locations: dict[tuple[str, str], str] = field(default_factory=dict)
@@ -163,12 +165,11 @@ class Constraints:
         """Sort ``members`` by their order constraints, and otherwise keep the order of the file."""
         remaining, ordered = list(members), []
         while remaining:
-            ready = [
-                name
-                for name in remaining
-                if not any(then == name and first in remaining and first != name for first, then in self.ordered)
-            ]
-            ordered.append((ready or remaining)[0])
+            ready = remaining
+            for orders in (self.ordered, self.optionally_ordered):
+                waiting = {then for first, then in orders if first in remaining and first != then}
+                ready = [name for name in ready if name not in waiting] or ready
+            ordered.append(ready[0])
             remaining.remove(ordered[-1])
         return ordered
 

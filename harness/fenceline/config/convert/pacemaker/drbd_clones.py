@@ -205,8 +205,8 @@ class DrbdClones:
             if unit not in colocated:
                 self._draft.note(
                     self._location_of(unit),
-                    f"{unit} is on the DRBD resource {drbd_name}, and no colocation keeps it where {clone} is promoted: "
-                    "the topology does",
+                    f"{unit} is on the DRBD resource {drbd_name}, and no colocation keeps it where {clone} is "
+                    "promoted: the topology does",
                 )
         for unit in constraints.apart_from_promoted.get(clone, ()):
             if anchor is None:
