@@ -25,7 +25,7 @@ from pathlib import Path
 
 SCENARIOS = (
     "features/failover/heartbeat.feature::test_heartbeat_cut_triggers_fence_then_relocate",
-    "features/faults/shapes.feature::test_an_isolated_active_node_is_fenced_by_the_majority",
+    "features/faults/partitions.feature::test_an_isolated_active_node_is_fenced_by_the_majority",
     "features/storage/mysql_haresources.feature::test_mysql_fails_over_when_the_master_loses_power",
     "features/storage/drbd.feature",
     "features/storage/cluster_fs.feature",

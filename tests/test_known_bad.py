@@ -40,7 +40,7 @@ def test_every_seeded_defect_is_caught_and_no_control_fails(tmp_path):
             "pytest",
             "features",
             "-m",
-            "(known_bad or twin) and not libvirt",
+            "(known_bad or control) and not libvirt",
             "-q",
             "--runs-dir",
             str(runs),

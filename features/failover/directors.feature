@@ -2,7 +2,7 @@ Feature: Front-end load balancers
   Two directors share an address by VRRP and forward requests to real servers. The loss of a director briefly affects
   all clients. The loss of a real server affects the clients that were sent to it. Both are measured.
 
-  @twin
+  @control
   Scenario Outline: A lost real server is removed from the pool and added again
     Given the topology "<topology>" is up and "web" is answering
     When the power of the first real server is cut

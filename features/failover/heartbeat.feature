@@ -2,7 +2,7 @@ Feature: Heartbeat loss
   The link between the nodes is cut. Neither node knows whether the other is alive, so a node must fence its peer before
   it takes over.
 
-  @smoke @fencing @twin @tour
+  @smoke @fencing @control @tour
   Scenario: Heartbeat cut triggers fence then relocate
     Given the topology "web-iscsi" is up and "web" is answering
     When the heartbeat network of the active node is cut
@@ -13,7 +13,7 @@ Feature: Heartbeat loss
     And nothing was taken over before the fencing
     And the surviving partition has quorum
 
-  @fencing @quorum @twin
+  @fencing @quorum @control
   Scenario: Heartbeat cut in a three-node cluster fences the isolated node
     Given the topology "web-iscsi-3" is up and "webservice" is answering
     When the heartbeat network of the active node is cut

@@ -1,7 +1,7 @@
 Feature: Loss of the active node
   The active node fails or stops responding. The service moves to another node, but only after the lost node is fenced.
 
-  @smoke @fencing @twin
+  @smoke @fencing @control
   Scenario: Power-off of the active node relocates the service
     Given the topology "web-iscsi" is up and "web" is answering
     When the power of the active node is cut
@@ -10,7 +10,7 @@ Feature: Loss of the active node
     And nothing was taken over before the fencing
     And the surviving partition has quorum
 
-  @fencing @twin
+  @fencing @control
   Scenario: A hung node is fenced and rejoins safely
     Given the topology "web-iscsi" is up and "web" is answering
     When the active node hangs

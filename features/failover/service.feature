@@ -1,7 +1,7 @@
 Feature: Service failures and planned moves
   A failed service is restarted in place. A planned move causes only a short outage.
 
-  @smoke @twin
+  @smoke @control
   Scenario: A killed service is restarted in place
     Given the topology "web-iscsi" is up and "web" is answering
     When the process of "web" is killed
@@ -17,7 +17,7 @@ Feature: Service failures and planned moves
     And the file system was never mounted on two nodes
     And the VIP never had two owners
 
-  @twin
+  @control
   Scenario: Putting the active node into standby moves the service
     Given the topology "web-iscsi" is up and "web" is answering
     When the active node is put into standby

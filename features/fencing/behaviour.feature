@@ -26,7 +26,7 @@ Feature: Fence device behaviour
     And the active node wakes up
     Then the cluster has recovered within 90 seconds
 
-  @fencing @twin
+  @fencing @control
   Scenario: A device on its node's power supply fences a hung node
     Given the topology "web-iscsi" is up and "web" is answering
     And the fencing device of the active node loses its power with its node

@@ -14,7 +14,7 @@ Feature: Unannounced VIP moves
     And the invariant "new owner announces itself" is violated within 30 seconds
     And the invariant "clients behind a router" is violated within 60 seconds
 
-  @twin
+  @control
   Scenario: Clients behind a router follow an announced VIP move
     Given the topology "web-iscsi" is up and "web" is answering
     When the power of the active node is cut
@@ -22,7 +22,7 @@ Feature: Unannounced VIP moves
     And "web" answers clients behind a router within 30 seconds
     And the new owner announced itself
 
-  @twin
+  @control
   Scenario Outline: keepalived and Heartbeat announce a VIP move
     Given the topology "<topology>" is up and "<service>" is answering
     When the power of the active node is cut

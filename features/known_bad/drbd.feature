@@ -54,7 +54,7 @@ Feature: Diverging DRBD replicas
     Then "mysql" answers within 90 seconds
     And acknowledged records of "mysql" are lost
 
-  @twin
+  @control
   Scenario: No record is lost when the replica resyncs before the other disk fails
     Given the topology "mysql-drbd" is up and "mysql" is answering
     When the standby is put into standby

@@ -13,7 +13,7 @@ Feature: Incidents reported from the field
     When the power of the active node is cut
     Then the invariant "liveness at the end" is violated within 60 seconds
 
-  @twin @fencing
+  @control @fencing
   Scenario: Fencing by power cycle works for a hung node
     Given the topology "web-iscsi" is up and "web" is answering, with
       """
@@ -35,7 +35,7 @@ Feature: Incidents reported from the field
     When the power of the standby is cut
     Then the invariant "lost member is fenced" is violated within 120 seconds
 
-  @twin @fencing
+  @control @fencing
   Scenario: Fencing by power-off works for a standby without power
     Given the topology "web-iscsi" is up and "web" is answering
     When the power of the standby is cut
@@ -49,7 +49,7 @@ Feature: Incidents reported from the field
     When the service network of the active node is cut
     Then the invariant "liveness at the end" is violated within 60 seconds
 
-  @twin
+  @control
   Scenario: A ping resource moves the service after a service network cut
     Given the topology "web-iscsi" is up and "web" is answering, with
       """
@@ -59,7 +59,7 @@ Feature: Incidents reported from the field
     Then "web" relocates to the standby within 45 seconds
     And nobody is fenced
 
-  @twin @storage @fencing
+  @control @storage @fencing
   Scenario: An inconsistent replica is not promoted when its resync source is lost
     Given the topology "ledger-drbd" is up and "ledger" is answering, with
       """
@@ -111,7 +111,7 @@ Feature: Incidents reported from the field
     When the fencing device of the active node stops answering
     Then nobody is fenced for 90 seconds
 
-  @twin @fencing
+  @control @fencing
   Scenario: A fence device resource restarts when its failures expire
     Given the topology "web-iscsi" is up and "web" is answering, with
       """
@@ -141,7 +141,7 @@ Feature: Incidents reported from the field
     When the disk behind the LUN "www" works again
     Then "web" answers within 90 seconds
 
-  @twin @storage
+  @control @storage
   Scenario: Long operation timeouts tolerate a slow array
     Given the topology "web-iscsi" is up and "web" is answering, with
       """
@@ -186,7 +186,7 @@ Feature: Incidents reported from the field
     When the heartbeat network of the active node is cut
     Then the invariant "single VIP owner" is violated within 30 seconds
 
-  @twin @fencing
+  @control @fencing
   Scenario: A node that is fenced from its disk and powered off releases the VIP
     Given the topology "web-iscsi" is up and "web" is answering, with
       """
@@ -209,7 +209,7 @@ Feature: Incidents reported from the field
     When all faults are healed
     Then the invariant "single VIP owner" is violated within 10 seconds
 
-  @twin
+  @control
   Scenario: With nic set and a ping resource the VIP leaves an interface that is down
     Given the topology "web-iscsi" is up and "web" is answering, with
       """

@@ -9,7 +9,7 @@ Feature: Service port blocked by a firewall
     When the firewall of the active node drops what is sent to the port of "web"
     Then the invariant "liveness at the end" is violated within 60 seconds
 
-  @twin
+  @control
   Scenario: A blocked service port on the standby has no effect
     Given the topology "web-iscsi" is up and "web" is answering
     When the firewall of the standby drops what is sent to the port of "web"

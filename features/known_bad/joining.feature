@@ -26,7 +26,7 @@ Feature: Partition while a node joins
     And pacemaker is started again on the standby
     Then the invariant "single VIP owner" is violated within 60 seconds
 
-  @twin @fencing
+  @control @fencing
   Scenario: Pacemaker fences the unseen peer when it starts after the token timeout
     When pacemaker alone is stopped on the standby
     And the heartbeat network of the standby is cut

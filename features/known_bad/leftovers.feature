@@ -14,7 +14,7 @@ Feature: Forgotten changes and values that are too small
     When the process of "web" is killed
     Then the invariant "liveness at the end" is violated within 60 seconds
 
-  @twin
+  @control
   Scenario: With failure-timeout a service that failed on each node recovers
     Given the topology "web-iscsi" is up and "web" is answering, with
       """
@@ -42,7 +42,7 @@ Feature: Forgotten changes and values that are too small
     And all faults are healed
     Then the invariant "liveness at the end" is violated within 120 seconds
 
-  @twin @storage
+  @control @storage
   Scenario: With failure-timeout the service recovers from a short disk outage
     Given the topology "web-iscsi" is up and "web" is answering, with
       """
@@ -71,7 +71,7 @@ Feature: Forgotten changes and values that are too small
     And the power of the active node is cut
     Then the invariant "liveness at the end" is violated within 60 seconds
 
-  @twin @fencing
+  @control @fencing
   Scenario: A service that is managed again fails over
     Given the topology "web-iscsi" is up and "web" is answering, with
       """
@@ -106,7 +106,7 @@ Feature: Forgotten changes and values that are too small
     And the power of the active node is cut
     Then the invariant "liveness at the end" is violated within 60 seconds
 
-  @twin @fencing
+  @control @fencing
   Scenario: The service fails over after maintenance mode is switched off
     Given the topology "web-iscsi" is up and "web" is answering, with
       """
@@ -142,7 +142,7 @@ Feature: Forgotten changes and values that are too small
     And the standby hangs for 3 seconds
     Then the invariant "fenced only for cause" is violated within 30 seconds
 
-  @twin
+  @control
   Scenario: A short pause is tolerated after a reload with the same token timeout
     Given the topology "web-iscsi" is up and "web" is answering, with
       """
@@ -177,7 +177,7 @@ Feature: Forgotten changes and values that are too small
     And the process of "web" is killed
     Then the invariant "liveness at the end" is violated within 60 seconds
 
-  @twin
+  @control
   Scenario: A failed service is recovered if the clock was set back before its start
     Given the topology "web-iscsi" is up and "web" is answering
     When the clock of the standby jumps forward by 300 seconds

@@ -13,7 +13,7 @@ Feature: Unstable membership
     When the network "heartbeat-b" of the standby is cut
     Then the invariant "membership settles" is violated within 60 seconds
 
-  @twin
+  @control
   Scenario: The membership is stable when two nodes lose the same link
     Given the topology "web-iscsi-3" is up and "webservice" is answering
     When the network "heartbeat-a" of the active node is cut

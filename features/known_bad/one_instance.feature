@@ -15,7 +15,7 @@ Feature: Applications that run outside the cluster's control
     And the invariant "fence before takeover" is expected to be violated
     Then the invariant "one instance" is violated within 40 seconds
 
-  @twin
+  @control
   Scenario: An unrelated application on the standby is not a second instance
     Given the topology "web-iscsi" is up and "web" is answering, with
       """
@@ -35,7 +35,7 @@ Feature: Applications that run outside the cluster's control
     And the active node is rebooted
     Then the invariant "one instance" is violated within 60 seconds
 
-  @twin
+  @control
   Scenario: The workers of a healthy nginx exit when it stops
     Given the topology "web-iscsi" is up and "web" is answering
     When the active node is rebooted

@@ -18,7 +18,7 @@ Feature: Failed probe on a joining node
     When the standby is rebooted
     Then the invariant "moved only for cause" is violated within 90 seconds
 
-  @twin
+  @control
   Scenario: With stop_unexpected a failed probe on the standby causes no outage
     Given the topology "web-iscsi" is up and "web" is answering, with
       """

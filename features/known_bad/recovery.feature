@@ -14,7 +14,7 @@ Feature: Clusters that do not fully recover
     When the power of the active node is cut
     Then "web" relocates to the standby within 30 seconds
 
-  @twin @fencing
+  @control @fencing
   Scenario: A rebooted node rejoins when its cluster software starts late
     Given the topology "web-iscsi" is up and "web" is answering, with
       """
@@ -39,7 +39,7 @@ Feature: Clusters that do not fully recover
     When the networks of the active node are restored
     Then "web" relocates to the standby within 40 seconds
 
-  @twin @fencing
+  @control @fencing
   Scenario: A node that delays its start beyond SBD's msgwait rejoins
     Given the topology "web-iscsi-sbd" is up and "web" is answering
     When the heartbeat network of the active node is cut

@@ -13,7 +13,7 @@ Feature: Remote connection that cannot migrate
     When the member with the connection to node remote1 goes into standby
     Then the invariant "fenced only for cause" is violated within 300 seconds
 
-  @twin @fencing
+  @control @fencing
   Scenario: The remote connection migrates when the firewall allows it
     Given the topology "web-remote" is up and "web" is answering, with
       """

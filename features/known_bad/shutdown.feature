@@ -10,7 +10,7 @@ Feature: Shutdown that does not wait for Pacemaker
     When the active node is rebooted
     Then the invariant "placement" is violated within 30 seconds
 
-  @twin @storage
+  @control @storage
   Scenario: Ordering Pacemaker after remote-fs.target gives a clean shutdown
     Given the topology "kvm-ocfs2" is up and "guest-1" is answering, with
       """

@@ -22,7 +22,7 @@ Feature: Clusters that cannot report their status
     When the property "cluster-recheck-interval" of the cluster is changed to "73s"
     Then the invariant "cluster answers" is violated within 60 seconds
 
-  @twin
+  @control
   Scenario: The cluster recovers after shared memory was briefly full
     Given the topology "web-iscsi" is up and "web" is answering, with
       """

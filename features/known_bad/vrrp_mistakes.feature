@@ -42,7 +42,7 @@ Feature: Mistakes in keepalived setups
     Then "web" relocates to the active node within 60 seconds
     And the invariant "moved only for cause" is violated within 60 seconds
 
-  @twin
+  @control
   Scenario: A failing track script releases the VIP
     Given the topology "lvs-keepalived" is up and "web" is answering, with
       """
@@ -52,7 +52,7 @@ Feature: Mistakes in keepalived setups
     Then "web" relocates to the standby within 10 seconds
     And the VIP never had two owners
 
-  @twin
+  @control
   Scenario: A returning director leaves the VIP in place
     Given the topology "lvs-keepalived" is up and "web" is answering
     When the power of the active node is cut
@@ -71,7 +71,7 @@ Feature: Mistakes in keepalived setups
     Then the invariant "single VIP owner" is violated within 10 seconds
     And the invariant "fence before takeover" is violated within 10 seconds
 
-  @twin
+  @control
   Scenario: CPU overload for less than three advertisements is tolerated
     Given the topology "lvs-keepalived" is up and "web" is answering, with
       """

@@ -26,7 +26,7 @@ Feature: Containers on a cluster file system
     And no acknowledged record of "guest-1" is lost
     And nothing was taken over before the fencing
 
-  @virtual @storage @fencing @twin
+  @virtual @storage @fencing @control
   Scenario: No record is lost when the storage host and a container host lose power
     Given the topology "kvm-ocfs2" is up and "guest-1" is answering
     When 20 records have been acknowledged by "guest-1" within 30 seconds

@@ -1,7 +1,7 @@
 Feature: Durability of acknowledged writes
   A client writes numbered records through the service. Each record is on the shared disk before it is acknowledged.
 
-  @storage @fencing @twin
+  @storage @fencing @control
   Scenario: No record is lost when the active node loses power
     Given the topology "ledger-iscsi" is up and "ledger" is answering
     When 50 records have been acknowledged by "ledger" within 30 seconds

@@ -17,6 +17,7 @@ import pytest
 from _pytest.runner import runtestprotocol
 
 from fenceline.core import trust
+from fenceline.core.aliases import TAGS
 from fenceline.core.disk_space import (
     DiskFullError,
     is_caused_by_full_disk,
@@ -49,7 +50,8 @@ if TYPE_CHECKING:
 _MARKERS = (
     f"{REPEAT}(N): run the scenario N times",
     "known_bad: the cluster has a seeded defect, and the named invariant must be violated",
-    "twin: the control of a known_bad scenario, without the defect; every invariant must hold",
+    "control: a known_bad scenario without its defect; every invariant must hold",
+    *(f"{former}: the former name of {current}" for former, current in TAGS.items()),
 )
 
 _CONTEXT: pytest.StashKey[ScenarioContext] = pytest.StashKey()

@@ -87,7 +87,7 @@ def test_unsupported_steps_are_reported_with_the_stack(problems, topology, when,
         ('the disk behind the LUN "data" fails', BACK, "no LUN 'data' in web-iscsi; there are www"),
         ('the node that serves "shop" now hangs', BACK, "no service 'shop'; there are web"),
         (CUT, '"shop" answers within 9 seconds', "web-iscsi has no service 'shop'; there are web"),
-        (CUT, 'the invariant "two mounts" is violated within 9 seconds', "no promise 'two mounts'"),
+        (CUT, 'the invariant "two mounts" is violated within 9 seconds', "no invariant 'two mounts'"),
         ('the fault "network-cutt" is injected with node=rs-01', BACK, "the nearest: network-cut"),
         (
             "9 ms after the VIP moves: the power of the standby is cut",

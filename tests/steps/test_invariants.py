@@ -124,7 +124,9 @@ def test_invariant_violated(judged):
         SOON,
         match=r"came too late, after 0\.3 s; 0\.2 s were allowed",
     )
-    red(assertions.invariant_violated, judged(logs.green()), "eternal peace", SOON, match="no promise 'eternal peace'")
+    red(
+        assertions.invariant_violated, judged(logs.green()), "eternal peace", SOON, match="no invariant 'eternal peace'"
+    )
 
 
 def test_invariants_of_the_steps_exist():

@@ -303,7 +303,7 @@ def test_expectation_is_recorded_or_refused(context):
         {"outage": "web", "why": "so be it"},
     ]
     for step in (preconditions.violation_expected, preconditions.violation_allowed):
-        with pytest.raises(FaultError, match="no promise 'peace'; there are .*single mount"):
+        with pytest.raises(FaultError, match="no invariant 'peace'; there are .*single mount"):
             step(context, "peace")
 
 

@@ -82,6 +82,10 @@ OPTIONS = {
     "--anyway": "--force",
 }
 
+ENTRY_POINT_GROUPS = {"fenceline.promises": "fenceline.invariants", "fenceline.findings": "fenceline.lint_rules"}
+
+TAGS = {"twin": "control"}
+
 FIXTURES = {"fenceline_scene": "fenceline_context"}
 
 LINT_RULES = {

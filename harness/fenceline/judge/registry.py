@@ -6,7 +6,7 @@ An invariant is a decorated function. No other code needs to name it::
                violated_when="A person had two cups of coffee within one hour.")
     def no_second_coffee(history: History) -> CheckResult: ...
 
-Its module is found through the entry point group ``fenceline.promises`` (see ``fenceline.core.registry``).
+Its module is found through the entry point group ``fenceline.invariants`` (see ``fenceline.core.registry``).
 """
 
 from __future__ import annotations
@@ -49,7 +49,7 @@ class Invariant:
 
 
 #: All invariants, by name.
-INVARIANTS: Registry[Invariant] = Registry("promise")
+INVARIANTS: Registry[Invariant] = Registry("invariant")
 
 
 def invariant(

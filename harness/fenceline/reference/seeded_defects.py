@@ -13,7 +13,7 @@ _INTRODUCTION = """\
 
 Each scenario with the tag `@known_bad` runs a cluster with a known defect. The table shows which
 [invariants](invariants.md) were violated when its runs were judged without the scenario's expectations. Scenarios with
-the tag `@twin` are the controls, and must pass. `fenceline matrix` shows the results of both.
+the tag `@control` are the controls, and must pass. `fenceline matrix` shows the results of both.
 
 To regenerate this page in a checkout:
 

@@ -93,7 +93,7 @@ def add_history(commands: Commands) -> None:
         "show which invariant caught which seeded defect, and any false alarms",
         "Judges the saved runs again, ignoring their scenarios' expectations. Runs tagged @known_bad must fail a\n"
         "check, and all others must not. Create the runs with:\n"
-        "  pytest features -m 'known_bad or twin' --runs-dir DIR\n"
+        "  pytest features -m 'known_bad or control' --runs-dir DIR\n"
         "exit status: 0 every defect was caught, with no false alarm; 1 otherwise; 2 there are no runs.",
         is_check=True,
     )

@@ -9,7 +9,7 @@ docstring summarises the problem, and becomes its entry in the rule reference::
         if not config.cib.is_on("stonith-enabled", True):
             yield diagnostic_at("cib.xml:7", message="stonith-enabled is false")
 
-A plug-in names its rule modules in the entry point group ``fenceline.findings``.
+A plug-in names its rule modules in the entry point group ``fenceline.lint_rules``.
 """
 
 from __future__ import annotations
@@ -138,7 +138,7 @@ class Rule:
 
 
 #: All rules, by id.
-RULES: Registry[Rule] = Registry("finding")
+RULES: Registry[Rule] = Registry("lint rule")
 
 
 def diagnostic_at(*locations: str, message: str, is_note: bool = False, node: str = "") -> Diagnostic:

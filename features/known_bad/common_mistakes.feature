@@ -1,5 +1,5 @@
 Feature: Common configuration mistakes
-  Each scenario seeds one mistake, which Fenceline must detect and name. The controls have the tag @twin. `fenceline
+  Each scenario seeds one mistake, which Fenceline must detect and name. The controls have the tag @control. `fenceline
   matrix` shows the results of both.
 
   @known_bad
@@ -70,7 +70,7 @@ Feature: Common configuration mistakes
     When the power of the active node is cut
     Then "web" relocates to the standby within 30 seconds
 
-  @twin
+  @control
   Scenario: The service fails back to the node that returned
     Given the topology "web-iscsi" is up and "web" is answering, with
       """

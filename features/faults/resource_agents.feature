@@ -35,7 +35,7 @@ Feature: Failing and slow resource operations
     Then "web" answers within 90 seconds
     And nobody is fenced
 
-  @twin
+  @control
   Scenario: The resource agent kills a process that keeps the mount busy
     Given the topology "web-iscsi" is up and "web" is answering
     When a process keeps the mount of "web" busy on the active node

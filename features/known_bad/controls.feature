@@ -1,7 +1,7 @@
 Feature: Controls
-  These scenarios resemble seeded defects but are harmless. They must pass, like all other scenarios with the tag @twin.
+  These scenarios resemble seeded defects but are harmless. They must pass, like all other scenarios with the tag @control.
 
-  @twin
+  @control
   Scenario: An unrelated address on the standby is not a second VIP owner
     Given the topology "web-iscsi" is up and "web" is answering, with
       """
@@ -11,7 +11,7 @@ Feature: Controls
     Then "web" relocates to the standby within 30 seconds
     And the VIP never had two owners
 
-  @twin @storage
+  @control @storage
   Scenario: An unrelated mount on the standby is not a double mount
     Given the topology "web-iscsi" is up and "web" is answering, with
       """
@@ -22,7 +22,7 @@ Feature: Controls
     And "web" relocates to the standby within 30 seconds
     And the file system was never mounted on two nodes
 
-  @twin
+  @control
   Scenario: A failed service moves together with its VIP and its disk
     Given the topology "web-iscsi" is up and "web" is answering, with
       """
@@ -32,7 +32,7 @@ Feature: Controls
     Then "web" relocates to the standby within 30 seconds
     And nobody is fenced
 
-  @twin @fencing
+  @control @fencing
   Scenario: A returning node leaves the service in place
     Given the topology "web-iscsi" is up and "web" is answering
     When the power of the active node is cut

@@ -1,6 +1,6 @@
 Feature: Failures that the failover budget does not reveal
   The service returns within its budget, but the cluster still misbehaves: it fences or moves without cause, fences
-  twice, or cannot use its standby. The controls have the tag @twin.
+  twice, or cannot use its standby. The controls have the tag @control.
 
   @known_bad @fencing
   Scenario: Without wait_for_all a heartbeat cut causes a fencing loop
@@ -14,7 +14,7 @@ Feature: Failures that the failover budget does not reveal
     Then the active node is fenced within 20 seconds
     And the invariant "one fault, one fencing" is violated within 180 seconds
 
-  @twin @fencing
+  @control @fencing
   Scenario: With wait_for_all the fenced node waits while the heartbeat is cut
     Given the topology "web-iscsi" is up and "web" is answering
     When the heartbeat network of the active node is cut
@@ -32,7 +32,7 @@ Feature: Failures that the failover budget does not reveal
     When the heartbeat network of the active node is cut
     Then the invariant "serving side survives" is violated within 60 seconds
 
-  @twin @fencing
+  @control @fencing
   Scenario: A fencing delay that favours the active node keeps the service in place
     Given the topology "web-iscsi" is up and "web" is answering, with
       """
@@ -60,7 +60,7 @@ Feature: Failures that the failover budget does not reveal
     When the power of the active node is cut
     Then the invariant "standby takes over" is violated within 180 seconds
 
-  @twin @fencing
+  @control @fencing
   Scenario: The standby takes over after a ban was cleared
     Given the topology "web-iscsi" is up and "web" is answering, with
       """
@@ -93,7 +93,7 @@ Feature: Failures that the failover budget does not reveal
     When the power of the active node is cut
     Then the invariant "standby takes over" is violated within 180 seconds
 
-  @twin @fencing
+  @control @fencing
   Scenario: The standby takes over after its full log disk was cleaned up
     Given the topology "web-iscsi" is up and "web" is answering, with
       """
@@ -118,7 +118,7 @@ Feature: Failures that the failover budget does not reveal
     And the active node wakes up
     Then the invariant "moved only for cause" is violated within 20 seconds
 
-  @twin
+  @control
   Scenario: A paused master takes the VIP back and announces it when failback is enabled
     Given the topology "lvs-keepalived" is up and "web" is answering, with
       """
@@ -130,7 +130,7 @@ Feature: Failures that the failover budget does not reveal
     And every client of "web" is answered again within 20 seconds
     And the VIP never had two owners
 
-  @twin
+  @control
   Scenario: A master that lost power leaves the VIP in place when it returns
     Given the topology "lvs-keepalived" is up and "web" is answering
     When the power of the active node is cut
@@ -151,7 +151,7 @@ Feature: Failures that the failover budget does not reveal
     And the invariant "healthy cluster fences nobody" is expected to be violated
     Then the invariant "moved only for cause" is violated within 40 seconds
 
-  @twin
+  @control
   Scenario: A flapping track script is tolerated with a high fall count
     Given the topology "haproxy-keepalived" is up and "web" is answering, with
       """
@@ -175,7 +175,7 @@ Feature: Failures that the failover budget does not reveal
     When the standby is switched on
     Then the invariant "moved only for cause" is violated within 90 seconds
 
-  @twin
+  @control
   Scenario: A move constraint that was cleared causes no failback
     Given the topology "web-iscsi" is up and "web" is answering, with
       """
@@ -204,7 +204,7 @@ Feature: Failures that the failover budget does not reveal
     When the property "cluster-recheck-interval" of the cluster is changed to "73s"
     Then the invariant "fenced only for cause" is violated within 60 seconds
 
-  @twin @fencing
+  @control @fencing
   Scenario: A script that only reads the fencing history has no effect
     Given the topology "web-iscsi" is up and "web" is answering, with
       """
@@ -232,7 +232,7 @@ Feature: Failures that the failover budget does not reveal
     Then the active node is fenced within 70 seconds
     And the invariant "one fault, one fencing" is violated within 240 seconds
 
-  @twin @fencing
+  @control @fencing
   Scenario: A node that reconnects before a fast device acts is fenced once
     Given the topology "web-iscsi" is up and "web" is answering, with
       """

@@ -44,7 +44,7 @@ Feature: Seeded invalid settings
     When the power of the active node is cut
     Then the invariant "fenced only for cause" is violated within 40 seconds
 
-  @twin @fencing @quorum
+  @control @fencing @quorum
   Scenario: A watchdog timeout above the quorum device's timeout spares the survivor
     Given the topology "web-iscsi-qdevice" is up and "web" is answering, with
       """
