@@ -1,11 +1,11 @@
 """Report which seeded defects of ``features/known_bad`` a campaign with the profile "everything" finds.
 
     .venv/bin/pytest --driver=virtual features/known_bad --fenceline-runs-dir RUNS
-    .venv/bin/python -m benchmarks.chaos_known_bad RUNS [-j 2] [--most 3] [--only WORD] [-o DIR]
+    .venv/bin/python -m benchmarks.chaos_known_bad RUNS [-j 2] [--max-runs 3] [--only WORD] [-o DIR]
 
 Each run in RUNS gives a cluster, the faults that expose its defect, and the invariants that are violated. The benchmark
 generates a campaign of 1000 schedules for that cluster, which would take eight hours on two cores. Episodes in virtual
-time are independent and deterministic, so it runs only those most similar to the scenario: up to ``--most`` more, until
+time are independent and deterministic, so it runs only those most similar to the scenario: up to ``--max-runs`` more, until
 one violates an expected invariant. A defect is out of reach if it needs a fault that chaos never generates, such as a
 false fencing confirmation. Run folders stay in DIR. Pass the same DIR to resume.
 """
@@ -237,7 +237,7 @@ def main() -> int:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("runs", type=Path, metavar="RUNS")
     parser.add_argument("-j", "--jobs", type=int, default=2)
-    parser.add_argument("--most", type=int, default=3)
+    parser.add_argument("--max-runs", type=int, default=3)
     parser.add_argument("--only", default="", metavar="WORD")
     parser.add_argument("-o", "--output", type=Path, default=Path("reports/chaos/known-bad"), metavar="DIR")
     options = parser.parse_args()
@@ -245,7 +245,7 @@ def main() -> int:
     if not defects:
         parser.error(f"{options.runs} contains no run of a known-bad scenario")
     try:
-        for _ in range(options.most):
+        for _ in range(options.max_runs):
             load_outcomes(defects, options.output)
             if remaining := [
                 defect for defect in defects if defect.detecting_episode is None and not defect.never_generated

@@ -1,5 +1,7 @@
 """Steps about cluster file systems: all nodes write, survivors freeze until a lost node is fenced, and all read the
 same data.
+
+A client writes by sending numbered records to a node, which appends them to a shared file and acknowledges them.
 """
 
 from __future__ import annotations

@@ -132,7 +132,7 @@ def parameters(
 
 
 def _for_each_network(cls: type[Fault], arguments: dict[str, Any]) -> Iterator[dict[str, Any]]:
-    """Yield one set of parameters per network, if the fault takes a single network and the step names a role."""
+    """Yield one set of parameters per network, if the fault takes a single network and the step names several."""
     network_parameters = [name for name, kind in types_of(cls).items() if kind is NETWORK and name in arguments]
     if not network_parameters:
         yield arguments
@@ -206,7 +206,7 @@ def _heal_step(candidates: list[tuple[type[Fault], StepText]]) -> Callable[..., 
         (),
         lambda texts: set.intersection(*(set(literal_needs(cls, step_text, texts)) for cls, step_text in candidates)),
     )
-    # A step that can also undo untracked effects does not require an earlier injection.
+    # A step that can also undo what no fault did, such as a power-off by fencing, needs no earlier injection.
     vars(function)["heals"] = (
         () if any(hasattr(cls, "heal_untracked") for cls, _ in candidates) else tuple(cls.name for cls, _ in candidates)
     )

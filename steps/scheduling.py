@@ -26,33 +26,33 @@ def step_for(context: ScenarioContext, text: str) -> Callable[[], Any]:
     raise FaultError(f"no step matches: When {text}")
 
 
-@given(phrase(r"(?P<delay>\d+) ms after (?P<moment>[^:]+): (?P<sentence>.+)"))
-@when(phrase(r"(?P<delay>\d+) ms after (?P<moment>[^:]+): (?P<sentence>.+)"))
-def after_moment(context: ScenarioContext, delay: str, moment: str, sentence: str) -> None:
+@given(phrase(r"(?P<delay>\d+) ms after (?P<moment>[^:]+): (?P<step_text>.+)"))
+@when(phrase(r"(?P<delay>\d+) ms after (?P<moment>[^:]+): (?P<step_text>.+)"))
+def after_moment(context: ScenarioContext, delay: str, moment: str, step_text: str) -> None:
     context.anchors.after(
-        moment, int(delay) / 1000, step_for(context, sentence), f"{delay} ms after {moment}: {sentence}"
+        moment, int(delay) / 1000, step_for(context, step_text), f"{delay} ms after {moment}: {step_text}"
     )
 
 
-@when(phrase(r"at every moment between (?P<moment>[^:]+) and (?P<later_moment>[^:]+): (?P<sentence>.+)"))
-def at_every_moment(context: ScenarioContext, moment: str, later_moment: str, sentence: str) -> None:
-    """Run the scenario once without the inner step, and then once for each event of its trace between the two moments.
+@when(phrase(r"at every moment between (?P<moment>[^:]+) and (?P<later_moment>[^:]+): (?P<step_text>.+)"))
+def at_every_moment(context: ScenarioContext, moment: str, later_moment: str, step_text: str) -> None:
+    """Run the scenario once without the inner step, and then once for each logged event between the two moments.
 
     Each further run is identical up to that event, and then runs the inner step. This needs virtual time.
     """
-    at_moments(context, "0", moment, later_moment, sentence)
+    at_moments(context, "0", moment, later_moment, step_text)
 
 
-@when(phrase(r"at (?P<count>\d+) moments between (?P<moment>[^:]+) and (?P<later_moment>[^:]+): (?P<sentence>.+)"))
-def at_moments(context: ScenarioContext, count: str, moment: str, later_moment: str, sentence: str) -> None:
-    """Like ``at_every_moment``, but for ``count`` evenly spaced events."""
+@when(phrase(r"at (?P<count>\d+) moments between (?P<moment>[^:]+) and (?P<later_moment>[^:]+): (?P<step_text>.+)"))
+def at_moments(context: ScenarioContext, count: str, moment: str, later_moment: str, step_text: str) -> None:
+    """Like ``at_every_moment``, but for ``count`` evenly spaced events. 0 means all events."""
     arm_sweep(
         context,
         moment,
         later_moment,
         int(count),
-        step_for(context, sentence),
-        f"between {moment} and {later_moment}: {sentence}",
+        step_for(context, step_text),
+        f"between {moment} and {later_moment}: {step_text}",
     )
 
 

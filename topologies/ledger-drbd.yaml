@@ -1,5 +1,5 @@
 # yaml-language-server: $schema=topology.schema.json
-# Two nodes without shared storage. The records are on DRBD 8.4, replicated synchronously (protocol C).
+# Two nodes without shared storage. A test application (ledger) stores numbered records on DRBD 8.4, with protocol C.
 name: ledger-drbd
 description: Two nodes; a ledger on ext4 on DRBD (protocol C), VIP; Pacemaker, fence_ipmilan
 

@@ -1,5 +1,5 @@
 # yaml-language-server: $schema=topology.schema.json
-# web-iscsi with an application that writes. Every record is on the shared disk before it is acknowledged.
+# web-iscsi with a test application (ledger) that stores numbered records on the disk before it acknowledges them.
 name: ledger-iscsi
 description: Two nodes and a storage host; a ledger on ext4 on iSCSI, VIP; Pacemaker, fence_ipmilan
 

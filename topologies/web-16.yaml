@@ -53,6 +53,6 @@ services:
     group:
       - {kind: filesystem, lun: www, mountpoint: /srv/www}
       - {kind: vip, address: 192.168.76.244}
-      - {kind: daemon, name: nginx, probe_interval: 50ms}  # precise enough for a budget of 75 s
+      - {kind: daemon, name: nginx, probe_interval: 50ms}  # precise enough for a failover budget of 75 s
     domain: {nodes: [rs-01, rs-02, rs-03, rs-16], ordered: true, failback: false}
     failover_budget: 75s

@@ -1,5 +1,5 @@
 Feature: Heartbeat loss on libvirt machines
-  The headline scenario on QEMU. Without KVM these machines are about ten times slower than UML machines, so the cluster
+  A heartbeat cut on QEMU. Without KVM these machines are about ten times slower than UML machines, so the cluster
   has a longer token timeout and a longer failover budget.
 
   @libvirt @smoke @fencing @slow

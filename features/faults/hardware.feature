@@ -1,5 +1,5 @@
 Feature: Simulated hardware
-  Virtual time can simulate a slow CPU, a partly flushed write cache and a long-distance link, exactly and reproducibly.
+  The virtual driver simulates a slow CPU, a partly flushed write cache and a long-distance link, reproducibly.
 
   @virtual @tour
   Scenario: A standby that is ten times slower still takes over

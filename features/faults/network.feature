@@ -1,5 +1,5 @@
 Feature: Degraded networks
-  The cluster must tolerate mild network faults and must answer severe ones with fencing.
+  The cluster must tolerate mild network faults and must respond to severe ones with fencing.
 
   Scenario: Delayed, duplicated, reordered and corrupted packets are tolerated
     Given the topology "web-iscsi" is up and "web" is answering

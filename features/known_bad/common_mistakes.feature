@@ -1,6 +1,6 @@
 Feature: Common configuration mistakes
-  Each scenario seeds one mistake, which Fenceline must detect and name. The controls have the tag @control. `fenceline
-  matrix` shows the results of both.
+  Each scenario has one deliberate mistake, which Fenceline must detect and name. Scenarios tagged @control lack the
+  mistake and must pass. `fenceline matrix` shows the results of both.
 
   @known_bad
   Scenario: Without a monitor operation a dead service goes unnoticed

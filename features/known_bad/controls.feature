@@ -1,5 +1,5 @@
 Feature: Controls
-  These scenarios resemble seeded defects but are harmless. They must pass, like all other scenarios with the tag @control.
+  These scenarios resemble configuration mistakes but are harmless. They must pass, like all scenarios tagged @control.
 
   @control
   Scenario: An unrelated address on the standby is not a second VIP owner

@@ -1,5 +1,5 @@
 Feature: Incidents reported from the field
-  Configuration mistakes from public reports about real clusters. Each has a control without the mistake.
+  Configuration mistakes from public reports about real clusters. Scenarios tagged @control lack the mistake.
 
   # A BMC refuses to power-cycle a machine that is off.
   @known_bad @fencing

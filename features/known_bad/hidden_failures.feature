@@ -1,6 +1,6 @@
 Feature: Failures that the failover budget does not reveal
-  The service returns within its budget, but the cluster still misbehaves: it fences or moves without cause, fences
-  twice, or cannot use its standby. The controls have the tag @control.
+  The service returns within its failover budget, but the cluster still misbehaves: it fences or moves without cause,
+  fences twice, or cannot use its standby. Scenarios tagged @control lack the defect and must pass.
 
   @known_bad @fencing
   Scenario: Without wait_for_all a heartbeat cut causes a fencing loop

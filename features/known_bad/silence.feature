@@ -1,7 +1,7 @@
 Feature: Clusters that cannot report their status
   The services keep running, but the administrator cannot query the cluster. Pacemaker and Corosync answer their tools
   through files in /dev/shm. The scenarios shrink /dev/shm after a harmless property change signals that the cluster is
-  ready. The defect keeps shrinking it whenever space is freed.
+  ready. They shrink it again whenever space is freed.
 
   @known_bad
   Scenario: The cluster tools get no answer while shared memory is full

@@ -6,7 +6,6 @@ import argparse
 import difflib
 import json
 import lzma
-import shutil
 import sys
 import tempfile
 from concurrent.futures import ProcessPoolExecutor
@@ -58,21 +57,17 @@ def update(_: argparse.Namespace) -> int:
 
 
 def record(args: argparse.Namespace) -> int:
-    """Replace the saved runs with new ones from real clusters in virtual time. All groups take some hours."""
-    for group in [args.group] if args.group else [*recording.SCENARIOS, "chaos"]:
-        with tempfile.TemporaryDirectory() as scratch:
-            folder = Path(scratch, "runs")
-            if group == "chaos":
-                for topology in recording.TOPOLOGIES:
-                    recording.run_episodes(topology, folder)
-            else:
-                recording.run_scenarios(group, folder)
-            finished = sorted(folder.glob("*/verdict.json"))
-            if not finished:
-                sys.exit(f"no run of {group} reached a verdict; the corpus is unchanged")
-            shutil.rmtree(runs.RUNS / group, ignore_errors=True)
-            for verdict in finished:
-                runs.pack(verdict.parent, group)
+    """Replace the saved runs with new ones from real clusters in virtual time. All of them take about two hours."""
+    names = args.names or [*recording.SCENARIOS, *recording.TOPOLOGIES]
+    if unknown := set(names) - {*recording.SCENARIOS, *recording.TOPOLOGIES}:
+        sys.exit(f"{', '.join(sorted(unknown))}: give {', '.join(recording.SCENARIOS)} or the name of a topology")
+    with ProcessPoolExecutor(max_tasks_per_child=1) as pool:
+        jobs = [
+            pool.submit(recording.record_scenarios if name in recording.SCENARIOS else recording.record_episodes, name)
+            for name in names
+        ]
+        for job in jobs:
+            job.result()
     return update(args)
 
 
@@ -99,7 +94,9 @@ def main() -> int:
         subparser = commands.add_parser(command.__name__, help=command.__doc__, description=command.__doc__)
         subparser.set_defaults(command=command)
         if command is record:
-            subparser.add_argument("--group", choices=[*recording.SCENARIOS, "chaos"], help="only this group of runs")
+            subparser.add_argument(
+                "names", nargs="*", metavar="NAME", help="only these: tour, known-bad, or a topology's chaos episodes"
+            )
     args = parser.parse_args()
     return args.command(args)
 

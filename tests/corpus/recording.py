@@ -4,6 +4,8 @@ from __future__ import annotations
 
 import subprocess
 import sys
+import tempfile
+from itertools import count, islice
 from pathlib import Path
 
 from fenceline.chaos.generation.generator import ScheduleGenerator
@@ -11,14 +13,14 @@ from fenceline.chaos.local_runner import episode_runner
 from fenceline.chaos.profile import load_profile
 from fenceline.core.project import current_project
 from fenceline.model.load import load_topology
-from tests.corpus import ROOT
+from tests.corpus import ROOT, runs
 
 #: pytest's arguments for each group of scenarios. features/known_bad has the controls too.
 SCENARIOS = {"tour": ("features", "-m", "tour"), "known-bad": ("features/known_bad",)}
 TOPOLOGIES = sorted(path.stem for path in (ROOT / "topologies").glob("*.yaml"))
-_EPISODES = 13
+_USUAL_EPISODES = 13
 #: An episode of the two largest clusters takes many minutes.
-_FEWER_EPISODES = {"web-16": 1, "web-remote-30": 1}
+_EPISODES = {"web-16": 1, "web-remote-30": 1}
 _EPISODE_LENGTH_S = 20
 
 
@@ -42,18 +44,27 @@ def run_scenarios(group: str, folder: Path) -> None:
     )
 
 
-def run_episodes(name: str, folder: Path) -> None:
-    """Run episodes on the topology ``name``, and leave their run folders in ``folder``.
+def record_episodes(topology: str) -> None:
+    """Replace the corpus's chaos episodes on ``topology`` with new ones.
 
     The cluster is reused from one episode to the next, which takes a fraction of the time.
     """
-    generator = ScheduleGenerator(load_topology(name), load_profile("everything"), None, "everything")
-    first_seed = 1000 * (TOPOLOGIES.index(name) + 1)
-    schedules = (generator.generate(seed, _EPISODE_LENGTH_S, "virtual") for seed in range(first_seed, first_seed + 100))
-    wanted = [schedule for schedule in schedules if schedule.actions][: _FEWER_EPISODES.get(name, _EPISODES)]
-    folder.mkdir(parents=True, exist_ok=True)
-    with episode_runner(
-        folder, current_project(), "virtual", None, None, lambda _: None, reuse_simulations=True
-    ) as runner:
-        for schedule in wanted:
-            print(f"{name}, seed {schedule.seed}: {runner.run(schedule, 'corpus').verdict}", flush=True)
+    generator = ScheduleGenerator(load_topology(topology), load_profile("everything"), None, "everything")
+    first_seed = 1000 * (TOPOLOGIES.index(topology) + 1)
+    schedules = (generator.generate(seed, _EPISODE_LENGTH_S, "virtual") for seed in count(first_seed))
+    wanted = islice((schedule for schedule in schedules if schedule.actions), _EPISODES.get(topology, _USUAL_EPISODES))
+    with tempfile.TemporaryDirectory() as scratch:
+        folder = Path(scratch)
+        with episode_runner(
+            folder, current_project(), "virtual", None, None, lambda _: None, reuse_simulations=True
+        ) as runner:
+            for schedule in wanted:
+                print(f"{topology}, seed {schedule.seed}: {runner.run(schedule, 'corpus').verdict}", flush=True)
+        runs.replace("chaos", folder, f"{topology}-seed-*")
+
+
+def record_scenarios(group: str) -> None:
+    """Replace the corpus's runs of ``group``, a key of ``SCENARIOS``, with new ones."""
+    with tempfile.TemporaryDirectory() as scratch:
+        run_scenarios(group, Path(scratch, "runs"))
+        runs.replace(group, Path(scratch, "runs"))

@@ -40,6 +40,21 @@ def pack(run_folder: Path, group: str) -> Path:
     return path
 
 
+def replace(group: str, folder: Path, pattern: str = "*") -> None:
+    """Replace the archives of ``group`` that match ``pattern`` with the finished runs in ``folder``.
+
+    Raises:
+        SystemExit: If no run has a verdict. The archives are kept.
+    """
+    verdicts = sorted(folder.glob("*/verdict.json"))
+    if not verdicts:
+        raise SystemExit(f"no run of {group}/{pattern} reached a verdict; its saved runs are unchanged")
+    for archive in (RUNS / group).glob(pattern):
+        archive.unlink()
+    for verdict in verdicts:
+        pack(verdict.parent, group)
+
+
 def unpack(archive: Path) -> dict[str, str]:
     """Return the text of each file of a run, by file name."""
     return json.loads(lzma.decompress(archive.read_bytes()))

@@ -26,7 +26,7 @@ class _Faults:
 #: Shorter measurement windows, in seconds. Guests that send 200 frames a second need no more.
 SHORT_WINDOWS = (
     (partition, "_COUNT_WINDOW_S", 0.15),
-    (partition, "_PROVOKED_WINDOW_S", 0.3),
+    (partition, "_GENERATED_TRAFFIC_WINDOW_S", 0.3),
     (traffic, "_MAX_FLOOD_S", 0.3),
     (traffic, "_ARP_TIMEOUT_S", 0.2),
 )

@@ -81,12 +81,14 @@ def test_impact(web):
     def impact(**more):
         return make_fault("firewall", node=NODE, **more).impact(web)
 
-    assert impact(networks="heartbeat") == Impact(unheard=frozenset({("heartbeat", "rs-02", NODE)}))
-    assert impact(networks="heartbeat", way="out") == Impact(unheard=frozenset({("heartbeat", NODE, "rs-02")}))
-    assert impact(networks="service") == Impact(unfit=frozenset({NODE}))
+    assert impact(networks="heartbeat") == Impact(dead_links=frozenset({("heartbeat", "rs-02", NODE)}))
+    assert impact(networks="heartbeat", way="out") == Impact(dead_links=frozenset({("heartbeat", NODE, "rs-02")}))
+    assert impact(networks="service") == Impact(ineligible=frozenset({NODE}))
     assert impact(networks="service", peers="rs-02") == Impact(), "clients get through"
-    assert impact(networks="management").disarmed == frozenset({NODE})
-    assert make_fault("port-shut", node=NODE, service="web").impact(web) == Impact(unfit_for=frozenset({("web", NODE)}))
+    assert impact(networks="management").unable_to_fence == frozenset({NODE})
+    assert make_fault("port-shut", node=NODE, service="web").impact(web) == Impact(
+        ineligible_for=frozenset({("web", NODE)})
+    )
 
 
 #: Runs in its own network namespace, and sends three UDP requests to 127.0.0.1:8080.

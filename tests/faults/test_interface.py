@@ -87,10 +87,10 @@ def test_size_drop_needs_a_second_machine(cluster):
 
 def test_impact_of_an_mtu_black_hole(web):
     assert make_fault("packet-size-drop", network="service").impact(web) == Impact()
-    assert make_fault("packet-size-drop", network="heartbeat").impact(web).unheard == frozenset(
+    assert make_fault("packet-size-drop", network="heartbeat").impact(web).dead_links == frozenset(
         {("heartbeat", "rs-01", "rs-02"), ("heartbeat", "rs-02", "rs-01")}
     )
-    assert make_fault("packet-size-drop", network="storage").impact(web).unfit == frozenset({"san-01"})
+    assert make_fault("packet-size-drop", network="storage").impact(web).ineligible == frozenset({"san-01"})
     # an NFS client is blocked from its first packet on
     files = load_topology("ha-nfs")
     assert make_fault("packet-size-drop", network="service").impact(files).stopped == frozenset(files.services)

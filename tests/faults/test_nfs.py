@@ -182,4 +182,4 @@ def test_impact_covers_the_services_on_the_server_and_no_node(name):
     log = logs.Log(TOPOLOGY).fault(5, name, impact=make_fault(name).impact(TOPOLOGY), healed=9).end(12)
     impacts = [entry.impact for _, entry in impairment_timeline(build_history(log.events, TOPOLOGY))]
     assert [impact.stopped | impact.disturbed for impact in impacts] == [frozenset(), {"web"}, frozenset()]
-    assert not impacts[1].lost and not impacts[1].unfit
+    assert not impacts[1].lost and not impacts[1].ineligible

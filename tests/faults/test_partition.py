@@ -290,8 +290,8 @@ def test_impact_of_link_loss(net):
         ).impact(net.cluster.topology)
 
     assert impact_of(1) == impact_of(40, "service") == Impact()
-    assert impact_of(40).unsteady == {("heartbeat-a", "node1", "node2")}
-    assert impact_of(40).apart_a_minute > impact_of(5).apart_a_minute > 0
+    assert impact_of(40).lossy_links == {("heartbeat-a", "node1", "node2")}
+    assert impact_of(40).losses_per_minute > impact_of(5).losses_per_minute > 0
     assert impact_of(60) == impact_of(None, name="one-way") != Impact()
 
 

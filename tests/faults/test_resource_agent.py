@@ -147,10 +147,10 @@ def test_impact_of_agent_faults(web):
     fenced = {"victims": frozenset({NODE}), "disturbed": frozenset({"web"})}
     assert impact_of("agent-fails") == Impact(**fenced)
     unable = frozenset({("web", NODE)})
-    assert impact_of("agent-fails", action="start") == Impact(unfit_for=unable)
+    assert impact_of("agent-fails", action="start") == Impact(ineligible_for=unable)
     assert impact_of("agent-slow", seconds=10) == Impact(slower_s=10)
     assert impact_of("agent-slow", seconds=60) == Impact(slower_s=40, **fenced)
-    assert impact_of("agent-slow", action="start", seconds=60) == Impact(unfit_for=unable, slower_s=40)
+    assert impact_of("agent-slow", action="start", seconds=60) == Impact(ineligible_for=unable, slower_s=40)
     assert impact_of("mount-busy") == Impact(slower_s=5)
     assert impact_of("mount-busy", by="kernel") == Impact(slower_s=40, **fenced)
 
@@ -300,7 +300,7 @@ def test_impact_of_a_stopped_component(web):
         return make_fault("component-stop", node=NODE, component=component, how=how).impact(web)
 
     # if the node is then lost, it is known to be down and is not fenced
-    assert impact_of("pacemaker", "stop") == Impact(unfit=frozenset({NODE}), said_off=frozenset({NODE}))
+    assert impact_of("pacemaker", "stop") == Impact(ineligible=frozenset({NODE}), assumed_fenced=frozenset({NODE}))
     assert impact_of("pacemaker", "kill") == impact_of("corosync", "stop") == Impact(lost=frozenset({NODE}))
 
 
@@ -336,6 +336,6 @@ def test_impact_of_node_maintenance(web):
     assert (
         impact_of()
         == impact_of(services="web")
-        == Impact(unfit=frozenset({NODE}), unmanaged_on=frozenset({("web", NODE)}))
+        == Impact(ineligible=frozenset({NODE}), unmanaged_on=frozenset({("web", NODE)}))
     )
-    assert impact_of(services=()) == Impact(unfit=frozenset({NODE}))
+    assert impact_of(services=()) == Impact(ineligible=frozenset({NODE}))

@@ -87,7 +87,12 @@ def test_manual_fencing_counts_only_if_the_node_was_off():
 
 def test_the_impact_names_the_node_that_was_declared_off():
     """The name of the fault does not matter."""
-    log = lost().fault(13, "told-by-a-script", impact=Impact(said_off=frozenset({B}))).append(17, 250, A, to=A).end(30)
+    log = (
+        lost()
+        .fault(13, "told-by-a-script", impact=Impact(assumed_fenced=frozenset({B})))
+        .append(17, 250, A, to=A)
+        .end(30)
+    )
     assert log.check(FREEZE).verdict is PASS
     silent = lost().fault(13, "told-by-a-script", B, impact=Impact()).append(17, 250, A, to=A).end(30)
     assert silent.check(FREEZE).verdict is FAIL

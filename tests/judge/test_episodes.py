@@ -49,7 +49,7 @@ def directors(name: str = "lvs-keepalived") -> Episode:
 
 def master_paused(woken: float, let_go: float) -> Episode:
     log = directors().inject(10, "stun", node=L1, seconds=5).hangs(10, L1).starts(10.7, L2).power(woken, L1, "resumed")
-    log.runs[L1].append((woken, True))
+    log.run_changes[L1].append((woken, True))
     log.set_resources(let_go, "web", L1, False)
     return log
 

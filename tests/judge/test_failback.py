@@ -120,7 +120,9 @@ def test_a_missing_failback_between_two_faults_fails():
         ("the cluster was in maintenance mode", lambda: between_two_faults(maintenance=True)),
         (
             "a fault was active",
-            lambda: between_two_faults().fault(20, "ban", A, id=3, impact=Impact(unfit_for=frozenset({("web", A)}))),
+            lambda: between_two_faults().fault(
+                20, "ban", A, id=3, impact=Impact(ineligible_for=frozenset({("web", A)}))
+            ),
         ),
         (
             "something failed when it was to go back",

@@ -18,13 +18,13 @@ from tests.judge.test_cluster_fs import lost
 CAUSE, ONCE = "fenced only for cause", "one fault, one fencing"
 PASS, FAIL = Verdict.PASS, Verdict.FAIL
 LOST, VICTIM, HARMLESS = Impact(lost=frozenset({A})), Impact(victims=frozenset({A})), Impact()
-BAD = Impact(unsteady=frozenset({("heartbeat", B, A)}))
+BAD = Impact(lossy_links=frozenset({("heartbeat", B, A)}))
 
 
 def lost_links(*nodes: str, to: tuple[str, ...] = (A, B, C), network: str = "heartbeat") -> Impact:
     """Return the impact of lost links between ``nodes`` and ``to`` on ``network``."""
     return Impact(
-        unheard=frozenset(
+        dead_links=frozenset(
             link
             for node in nodes
             for other in to
@@ -121,7 +121,9 @@ def fence_loop() -> Log:
         ),
         (
             "a node that is only ineligible for services",
-            lambda: fence_and_rejoin(base().fault(10, "network-cut", A, impact=Impact(unfit=frozenset({A}))), 13, A),
+            lambda: fence_and_rejoin(
+                base().fault(10, "network-cut", A, impact=Impact(ineligible=frozenset({A}))), 13, A
+            ),
             FAIL,
         ),
         (
@@ -170,7 +172,7 @@ def fence_loop() -> Log:
             "and could not be fenced before",
             lambda: fence_and_rejoin(
                 resumed(14, missed=True).fault(
-                    9, "network-cut", B, id=2, healed=14, impact=Impact(disarmed=frozenset({B}))
+                    9, "network-cut", B, id=2, healed=14, impact=Impact(unable_to_fence=frozenset({B}))
                 ),
                 25,
                 A,
@@ -437,12 +439,12 @@ def test_the_reason_names_the_node_fenced_without_a_cause():
         ),
         (
             "again and again, for heartbeats that are lost as often",
-            lambda: fenced_repeatedly(BAD | Impact(apart_a_minute=2)),
+            lambda: fenced_repeatedly(BAD | Impact(losses_per_minute=2)),
             PASS,
         ),
         (
             "again and again, for heartbeats that are lost once in an hour",
-            lambda: fenced_repeatedly(BAD | Impact(apart_a_minute=0.02)),
+            lambda: fenced_repeatedly(BAD | Impact(losses_per_minute=0.02)),
             FAIL,
         ),
         ("again and again, for heartbeats that are lost at an unknown rate", lambda: fenced_repeatedly(BAD), PASS),

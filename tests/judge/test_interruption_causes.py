@@ -59,7 +59,7 @@ def split() -> Log:
             "network-cut",
             A,
             healed=18,
-            impact=Impact(unheard=frozenset({("heartbeat", A, B), ("heartbeat", B, A)})),
+            impact=Impact(dead_links=frozenset({("heartbeat", A, B), ("heartbeat", B, A)})),
         )
         .quorum(11, B, True, B)
         .off(12, A)
@@ -79,7 +79,7 @@ def partition_merged() -> Log:
             "network-cut",
             A,
             healed=30,
-            impact=Impact(unheard=frozenset({("heartbeat", A, B), ("heartbeat", B, A)})),
+            impact=Impact(dead_links=frozenset({("heartbeat", A, B), ("heartbeat", B, A)})),
         )
         .mount(13, B)
         .vip(13, B)
@@ -124,12 +124,12 @@ def alone(impact: Impact, *seen: str, **quorum: Any) -> Log:
     return log.listen(23, A, False).quorum(40, A, True, A, B).listen(42, A)
 
 
-LOSSY = Impact(unsteady=frozenset({("heartbeat", A, B), ("heartbeat", B, A)}))
+LOSSY = Impact(lossy_links=frozenset({("heartbeat", A, B), ("heartbeat", B, A)}))
 
 
 def stopped_slowly(stop_at: float, node: str = A, resource: str = "web-daemon") -> Log:
     """rs-01 is ineligible from 10 to 20 s. ``node`` begins a stop at ``stop_at``, which affects ``web`` at 50 s."""
-    log = base().fault(10, "interface-down", A, healed=20, impact=Impact(unfit=frozenset({A})))
+    log = base().fault(10, "interface-down", A, healed=20, impact=Impact(ineligible=frozenset({A})))
     return restarted_in_place(log.add(stop_at, "guest", node, "stop.begin", 0.27, resource=resource), 50, A)
 
 
@@ -158,7 +158,7 @@ def end_and_check(log: Log, end: float = 120):
         ("in a fault of the other node", lambda: moved(base().fault(10, "hang", B, impact=LOST_B), 20, A, B), FAIL),
         (
             "its node is ineligible",
-            lambda: moved(base().fault(10, "network-cut", A, impact=Impact(unfit=frozenset({A}))), 20, A, B),
+            lambda: moved(base().fault(10, "network-cut", A, impact=Impact(ineligible=frozenset({A}))), 20, A, B),
             PASS,
         ),
         (
@@ -211,7 +211,9 @@ def end_and_check(log: Log, end: float = 120):
         ),
         (
             "its node was cut off from the clients long ago: no monitor hung",
-            lambda: moved(base().fault(10, "network-cut", A, healed=15, impact=Impact(unfit=frozenset({A}))), 42, A, B),
+            lambda: moved(
+                base().fault(10, "network-cut", A, healed=15, impact=Impact(ineligible=frozenset({A}))), 42, A, B
+            ),
             FAIL,
         ),
         (
@@ -258,7 +260,9 @@ def end_and_check(log: Log, end: float = 120):
         (
             "restarted in place while the fault is active, and then moved",
             lambda: moved(
-                restarted_in_place(base().fault(10, "memory-pressure", A, impact=Impact(unfit=frozenset({A}))), 11, A),
+                restarted_in_place(
+                    base().fault(10, "memory-pressure", A, impact=Impact(ineligible=frozenset({A}))), 11, A
+                ),
                 30,
                 A,
                 B,
@@ -268,7 +272,9 @@ def end_and_check(log: Log, end: float = 120):
         (
             "restarted repeatedly while the fault is active",
             lambda: restarted_in_place(
-                restarted_in_place(base().fault(10, "memory-pressure", A, impact=Impact(unfit=frozenset({A}))), 11, A),
+                restarted_in_place(
+                    base().fault(10, "memory-pressure", A, impact=Impact(ineligible=frozenset({A}))), 11, A
+                ),
                 30,
                 A,
             ),
@@ -326,7 +332,10 @@ def end_and_check(log: Log, end: float = 120):
             "on a node in maintenance",
             lambda: restarted_in_place(
                 base().fault(
-                    10, "node-maintenance", A, impact=Impact(unfit=frozenset({A}), unmanaged_on=frozenset({("web", A)}))
+                    10,
+                    "node-maintenance",
+                    A,
+                    impact=Impact(ineligible=frozenset({A}), unmanaged_on=frozenset({("web", A)})),
                 ),
                 20,
                 A,
@@ -406,7 +415,10 @@ def end_and_check(log: Log, end: float = 120):
             lambda: restarted_in_place(
                 base()
                 .fault(
-                    10, "network-cut", B, impact=Impact(unheard=frozenset({("heartbeat", A, B), ("heartbeat", B, A)}))
+                    10,
+                    "network-cut",
+                    B,
+                    impact=Impact(dead_links=frozenset({("heartbeat", A, B), ("heartbeat", B, A)})),
                 )
                 .partitioned(11, (A,), (B,)),
                 12,
@@ -421,7 +433,10 @@ def end_and_check(log: Log, end: float = 120):
             lambda: restarted_in_place(
                 base()
                 .fault(
-                    10, "network-cut", B, impact=Impact(unheard=frozenset({("heartbeat", A, B), ("heartbeat", B, A)}))
+                    10,
+                    "network-cut",
+                    B,
+                    impact=Impact(dead_links=frozenset({("heartbeat", A, B), ("heartbeat", B, A)})),
                 )
                 .partitioned(11, (A,), (B,))
                 .off(13, B),
@@ -439,7 +454,7 @@ def end_and_check(log: Log, end: float = 120):
                     "network-cut",
                     C,
                     impact=Impact(
-                        unheard=frozenset(
+                        dead_links=frozenset(
                             {("heartbeat", C, A), ("heartbeat", A, C), ("heartbeat", C, B), ("heartbeat", B, C)}
                         )
                     ),
@@ -484,7 +499,10 @@ def end_and_check(log: Log, end: float = 120):
         (
             "out of standby",
             lambda: moved(
-                moved(base().fault(5, "standby", A, healed=20, impact=Impact(unfit=frozenset({A}))), 6, A, B), 22, B, A
+                moved(base().fault(5, "standby", A, healed=20, impact=Impact(ineligible=frozenset({A}))), 6, A, B),
+                22,
+                B,
+                A,
             ),
             FAIL,
         ),
@@ -552,7 +570,7 @@ def test_a_service_fails_back_once_if_its_domain_says_so(domain, verdict):
     ("failback", "lost", "impact", "verdict"),
     [
         (True, 23, LOST_A, PASS),
-        (True, 23, Impact(unheard=frozenset({("heartbeat", A, B)})), PASS),
+        (True, 23, Impact(dead_links=frozenset({("heartbeat", A, B)})), PASS),
         (True, 23, HARMLESS, FAIL),
         (False, 23, LOST_A, FAIL),
         (True, 40, LOST_A, FAIL),
@@ -608,7 +626,7 @@ def test_a_lost_real_server_justifies_no_move_while_another_remains(lost, verdic
 def test_a_director_may_release_the_address_if_its_own_cable_is_cut_too(pulled, verdict, again):
     """Regression: the verdict was FAIL, because the split had already moved the service once."""
     log = Log(load_topology("lvs-keepalived")).baseline("lb1").ready(1)
-    apart = Impact(unheard=frozenset({("heartbeat", "lb1", "lb2"), ("heartbeat", "lb2", "lb1")}))
+    apart = Impact(dead_links=frozenset({("heartbeat", "lb1", "lb2"), ("heartbeat", "lb2", "lb1")}))
     log.add(
         10, "fault", None, "fault.begin", id=1, fault="cut-one-by-one", targets=pulled, params={}, cost=apart.as_dict()
     ).add(12.1, "fault", None, "fault.injected", id=1).quorum(10.2, "lb1", False)
@@ -802,11 +820,11 @@ def test_a_dependent_service_may_be_interrupted_by_a_failback(bond, follows, at,
     ("case", "targets", "impact", "web", "verdict"),
     [
         ("web was sent there", ["node2"], WEB, {}, PASS),
-        ("web was not, and another node is free", ["node1"], Impact(unfit=frozenset({"node1"})), {}, FAIL),
+        ("web was not, and another node is free", ["node1"], Impact(ineligible=frozenset({"node1"})), {}, FAIL),
         (
             "no other node is left for web",
             ["node1"],
-            Impact(unfit_for=frozenset({("web", "node1")})),
+            Impact(ineligible_for=frozenset({("web", "node1")})),
             {"domain": {"nodes": ["node1", "node2"], "restricted": True}},
             PASS,
         ),
@@ -909,7 +927,7 @@ def test_a_node_shut_down_by_its_fence_device_may_stop_its_service_after_fencing
     off.
     """
     log = base().fault(
-        10, "network-cut", B, impact=Impact(unheard=frozenset({("heartbeat", A, B), ("heartbeat", B, A)}))
+        10, "network-cut", B, impact=Impact(dead_links=frozenset({("heartbeat", A, B), ("heartbeat", B, A)}))
     )
     log.partitioned(11, (A,), (B,)).off(13, B).add(requested_at, "bmc", A, "bmc.request", action="off")
     log.add(done_at, "bmc", A, "bmc.done", action="off", ok=True, mode=mode)

@@ -470,7 +470,11 @@ def test_repeated_short_unexplained_outages_add_up(times, verdict):
     [
         (60, lambda log: log, FAIL),
         (25, lambda log: log, PASS),
-        (60, lambda log: log.fault(9, "session-logout", B, impact=Impact(unfit_for=frozenset({("web", B)}))), PASS),
+        (
+            60,
+            lambda log: log.fault(9, "session-logout", B, impact=Impact(ineligible_for=frozenset({("web", B)}))),
+            PASS,
+        ),
         (60, lambda log: log.listen(10, B, False), PASS),  # another invariant checks this
     ],
 )
@@ -619,7 +623,7 @@ def test_the_outages_of_one_fault_share_one_budget():
 def lost_links(*links: tuple[str, str], networks: tuple[str, ...] = ("heartbeat",), **more) -> Impact:
     """Return the impact of losing these links in both directions."""
     return Impact(
-        unheard=frozenset(
+        dead_links=frozenset(
             (network, *pair)
             for network in networks
             for first, second in links
@@ -641,7 +645,7 @@ def lost_links(*links: tuple[str, str], networks: tuple[str, ...] = ("heartbeat"
         ),
         ("one of three hears nobody", topology(3), lost_links((A, B), (A, C)), True, {A}),
         ("nobody hears anybody", topology(3), lost_links((A, B), (A, C), (B, C)), False, {A, B, C}),
-        ("one way is enough", topology(2), Impact(unheard=frozenset({("heartbeat", A, B)})), True, {A, B}),
+        ("one way is enough", topology(2), Impact(dead_links=frozenset({("heartbeat", A, B)})), True, {A, B}),
         (
             "a split of the storage network does not affect membership",
             topology(2),
@@ -659,7 +663,7 @@ def lost_links(*links: tuple[str, str], networks: tuple[str, ...] = ("heartbeat"
         (
             "the survivor reaches no fence device",
             topology(2),
-            Impact(lost=frozenset({A}), disarmed=frozenset({B})),
+            Impact(lost=frozenset({A}), unable_to_fence=frozenset({B})),
             False,
             {A},
         ),
@@ -680,21 +684,21 @@ def lost_links(*links: tuple[str, str], networks: tuple[str, ...] = ("heartbeat"
         (
             "only one hears the device",
             topology(2, policy="qdevice"),
-            Impact(lost=frozenset({A}), unheard=frozenset({("management", A, "qd-01")})),
+            Impact(lost=frozenset({A}), dead_links=frozenset({("management", A, "qd-01")})),
             True,
             {A},
         ),
         (
             "the other one does not",
             topology(2, policy="qdevice"),
-            Impact(lost=frozenset({B}), unheard=frozenset({("management", A, "qd-01")})),
+            Impact(lost=frozenset({B}), dead_links=frozenset({("management", A, "qd-01")})),
             False,
             {B},
         ),
         ("a node that left cleanly is no victim", topology(3), Impact(left=frozenset({A})), True, set()),
         ("but its vote is missing", topology(3), Impact(left=frozenset({A, B})), False, set()),
         ("too many votes are expected", topology(3), Impact(votes=5, left=frozenset({A})), False, set()),
-        ("an unsteady network", topology(2), Impact(unsteady=frozenset({("heartbeat", A, B)})), True, {A, B}),
+        ("an unsteady network", topology(2), Impact(lossy_links=frozenset({("heartbeat", A, B)})), True, {A, B}),
     ],
 )
 def test_required_services_and_legitimate_victims(case, topology, impact, is_required, victims):
@@ -703,7 +707,7 @@ def test_required_services_and_legitimate_victims(case, topology, impact, is_req
 
 
 @pytest.mark.parametrize("name", ["file-exhaustion", "process-exhaustion"])
-@pytest.mark.parametrize(("others", "is_required"), [(Impact(), True), (Impact(unfit=frozenset({B})), False)])
+@pytest.mark.parametrize(("others", "is_required"), [(Impact(), True), (Impact(ineligible=frozenset({B})), False)])
 def test_a_node_out_of_files_or_processes_needs_a_standby(name, others, is_required):
     """Found by chaos: the standby's Pacemaker was stopped, and the service was required of a node out of file
     handles."""
@@ -727,15 +731,19 @@ def left_alone(**impact_fields) -> Log:
             left_alone(unmanaged=frozenset({"web"})).fault(5, "service-kill", A, id=2, service="web", healed=6),
             PASS,
         ),
-        ("maintenance of its node only", left_alone(unmanaged_on=frozenset({("web", A)}), unfit=frozenset({A})), FAIL),
+        (
+            "maintenance of its node only",
+            left_alone(unmanaged_on=frozenset({("web", A)}), ineligible=frozenset({A})),
+            FAIL,
+        ),
         (
             "and that is lost",
-            left_alone(unmanaged_on=frozenset({("web", A)}), unfit=frozenset({A})).fault(5, "hang", A, id=2),
+            left_alone(unmanaged_on=frozenset({("web", A)}), ineligible=frozenset({A})).fault(5, "hang", A, id=2),
             PASS,
         ),
         (
             "maintenance of another node",
-            left_alone(unmanaged_on=frozenset({("web", B)}), unfit=frozenset({B})).fault(5, "hang", A, id=2),
+            left_alone(unmanaged_on=frozenset({("web", B)}), ineligible=frozenset({B})).fault(5, "hang", A, id=2),
             FAIL,
         ),
     ],
@@ -776,7 +784,7 @@ def test_the_reason_for_an_overrun_mentions_a_missing_fencing(case, build, expec
     ("answered", "what", "verdict"),
     [
         (True, {"unfenceable": frozenset({A})}, FAIL),
-        (True, {"disarmed": frozenset({B})}, FAIL),
+        (True, {"unable_to_fence": frozenset({B})}, FAIL),
         (False, {"unfenceable": frozenset({A})}, PASS),
     ],
 )
@@ -812,8 +820,8 @@ def test_an_unprobed_service_has_a_budget_too(back, end, verdict):
 @pytest.mark.parametrize(
     ("impact", "verdict"),
     [
-        (Impact(unfit=frozenset({A})), FAIL),
-        (Impact(unfit=frozenset({B})), PASS),
+        (Impact(ineligible=frozenset({A})), FAIL),
+        (Impact(ineligible=frozenset({B})), PASS),
         (Impact(disturbed=frozenset({"web"})), PASS),
     ],
 )

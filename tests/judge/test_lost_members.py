@@ -58,7 +58,7 @@ def test_a_lost_standby_that_is_not_fenced_fails():
         (
             "an administrator confirmed that it is off",
             lambda log: log.off(5.1, C, "power_off").fault(
-                20, "manual-fencing", id=2, impact=Impact(said_off=frozenset({C}))
+                20, "manual-fencing", id=2, impact=Impact(assumed_fenced=frozenset({C}))
             ),
             PASS,
         ),
@@ -82,8 +82,8 @@ def test_what_counts_as_fenced(case, build, verdict):
     ("impact", "verdict"),
     [
         (Impact(unfenceable=frozenset({C})), PASS),
-        (Impact(disarmed=frozenset({A, B})), PASS),
-        (Impact(disarmed=frozenset({A})), FAIL),
+        (Impact(unable_to_fence=frozenset({A, B})), PASS),
+        (Impact(unable_to_fence=frozenset({A})), FAIL),
         (Impact(unfenceable=frozenset({B})), FAIL),
         (Impact(unmanaged=frozenset({"web"})), PASS),
         (Impact(left=frozenset({C})), PASS),
@@ -184,7 +184,12 @@ def test_with_sbd_the_poison_pill_is_the_evidence():
 
 
 def test_hours_of_link_flapping_are_judged_quickly():
-    log = Log(topology(3)).baseline().ready(1).fault(5, "flap", C, impact=Impact(victims=frozenset({C}), restless=True))
+    log = (
+        Log(topology(3))
+        .baseline()
+        .ready(1)
+        .fault(5, "flap", C, impact=Impact(victims=frozenset({C}), unstable_membership=True))
+    )
     for second in range(6, 6006, 2):
         log.partitioned(second, (A, B)).partitioned(second + 1, (A, B, C))
     history = build_history(log.end(6100).events, log.topology)

@@ -132,14 +132,14 @@ def test_a_failover_that_is_over_has_settled():
         ("and nothing came of it", add_fault(base().good(0, 12, A), 5, "cut-off", B, lost=[B]), 9.3, []),
         (
             "an even split that nobody has decided yet",
-            add_fault(base().good(0, 12, A), 5, "network-cut", A, B, unheard=APART),
+            add_fault(base().good(0, 12, A), 5, "network-cut", A, B, dead_links=APART),
             8,
             [("network-cut on rs-01, rs-02, which may not have shown yet", 9.22)],
         ),
         # Regression on emulated machines: half a minute of waiting for the node that had fenced its peer.
         (
             "and the survivor need not be fenced",
-            add_fault(base().good(0, 5, A), 5, "network-cut", A, B, unheard=APART).off(7, A).good(7.5, 12, B),
+            add_fault(base().good(0, 5, A), 5, "network-cut", A, B, dead_links=APART).off(7, A).good(7.5, 12, B),
             8,
             [],
         ),
@@ -225,7 +225,9 @@ def test_pending_items(case, log, at, wanted):
 )
 def test_a_fenced_node_may_fence_when_it_is_back(case, waits, later, due):
     """From a real run without wait_for_all and with a 30 s boot: it passed half a minute before the second fencing."""
-    log = add_fault(base(topology(wait_for_all=waits)).good(0, 5, A), 5, "network-cut", A, B, unheard=APART).off(7, A)
+    log = add_fault(base(topology(wait_for_all=waits)).good(0, 5, A), 5, "network-cut", A, B, dead_links=APART).off(
+        7, A
+    )
     deadlines = dict(pending_at(later(log.good(7.5, 12, B)), 12))
     assert deadlines.get("what rs-01 does when it is back, alone") == due
 

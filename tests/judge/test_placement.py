@@ -155,7 +155,7 @@ def test_a_service_must_stay_in_its_restricted_domain(restricted, to, verdict):
         Log(parse_topology(raw, "a test"))
         .baseline()
         .ready(1)
-        .fault(5, "standby", B, impact=Impact(unfit=frozenset({B})))
+        .fault(5, "standby", B, impact=Impact(ineligible=frozenset({B})))
     )
     run_log.off(10, A).mount(12, to).vip(13, to).listen(14, to)
     result = run_log.end(60).check("placement")
@@ -192,14 +192,17 @@ def rebooted(run_log: Log, at: float) -> Log:
         (
             "the next one is in standby",
             lambda: taken_over(
-                C, before=lambda log: log.fault(20, "standby", B, id=2, impact=Impact(unfit=frozenset({B})))
+                C, before=lambda log: log.fault(20, "standby", B, id=2, impact=Impact(ineligible=frozenset({B})))
             ),
             PASS,
         ),
         (
             "the next one was, and is not any more",
             lambda: taken_over(
-                C, before=lambda log: log.fault(20, "standby", B, id=2, healed=25, impact=Impact(unfit=frozenset({B})))
+                C,
+                before=lambda log: log.fault(
+                    20, "standby", B, id=2, healed=25, impact=Impact(ineligible=frozenset({B}))
+                ),
             ),
             FAIL,
         ),
@@ -208,7 +211,7 @@ def rebooted(run_log: Log, at: float) -> Log:
             lambda: taken_over(
                 C,
                 before=lambda log: log.fault(
-                    20, "agent-fails", B, id=2, healed=25, impact=Impact(unfit_for=frozenset({("web", B)}))
+                    20, "agent-fails", B, id=2, healed=25, impact=Impact(ineligible_for=frozenset({("web", B)}))
                 ),
             ),
             PASS,
@@ -220,7 +223,7 @@ def rebooted(run_log: Log, at: float) -> Log:
             lambda: taken_over(
                 C,
                 before=lambda log: log.fault(
-                    20, "network-cut", B, id=2, healed=58, impact=Impact(unfit=frozenset({B}))
+                    20, "network-cut", B, id=2, healed=58, impact=Impact(ineligible=frozenset({B}))
                 ),
             ),
             PASS,

@@ -147,7 +147,7 @@ def serving(log: Log, t: float, present: bool = True) -> Log:
         ("the other one has quorum", lambda: partitioned(FIRST).quorum(11, SECOND, True, FIRST, SECOND), Verdict.PASS),
         (
             "nobody reaches it",
-            lambda: partitioned(FIRST).fault(9, "network-cut", REMOTE, impact=Impact(unfit=frozenset({REMOTE}))),
+            lambda: partitioned(FIRST).fault(9, "network-cut", REMOTE, impact=Impact(ineligible=frozenset({REMOTE}))),
             Verdict.PASS,
         ),
     ],

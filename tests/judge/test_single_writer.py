@@ -177,7 +177,7 @@ def fenced_from_the_disk() -> Log:
     log = Log(topology(fencing="scsi")).baseline().ready(1).ticks(0.1, 25, A, B).write(5, A)
     add_registered_keys(0.1, log, A, True)
     add_registered_keys(0.1, log, B, True)
-    log.fault(5.5, "network-cut", A, impact=Impact(unheard=frozenset({("heartbeat", A, B), ("heartbeat", B, A)})))
+    log.fault(5.5, "network-cut", A, impact=Impact(dead_links=frozenset({("heartbeat", A, B), ("heartbeat", B, A)})))
     return add_registered_keys(7, log.partitioned(6.5, (A,), (B,)), A, False, preempted=True).mount(9, B).write(9.1, B)
 
 

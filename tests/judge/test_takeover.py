@@ -74,14 +74,14 @@ def end_and_check(log: Log):
         (
             "the standby was ineligible for some of the time",
             lambda: start_service(
-                power_lost(base().fault(5, "standby", B, id=2, healed=12, impact=Impact(unfit=frozenset({B})))), A
+                power_lost(base().fault(5, "standby", B, id=2, healed=12, impact=Impact(ineligible=frozenset({B})))), A
             ),
             PASS,
         ),
         (
             "the standby was ineligible before",
             lambda: start_service(
-                power_lost(base().fault(5, "standby", B, id=2, healed=8, impact=Impact(unfit=frozenset({B})))), A
+                power_lost(base().fault(5, "standby", B, id=2, healed=8, impact=Impact(ineligible=frozenset({B})))), A
             ),
             FAIL,
         ),
@@ -100,7 +100,7 @@ def end_and_check(log: Log):
         (
             "of three, one was eligible",
             lambda: start_service(
-                power_lost(base(3).fault(5, "standby", C, id=2, impact=Impact(unfit=frozenset({C})))), A
+                power_lost(base(3).fault(5, "standby", C, id=2, impact=Impact(ineligible=frozenset({C})))), A
             ),
             FAIL,
         ),
@@ -152,7 +152,7 @@ def test_with_sbd_no_takeover_is_required_before_msgwait(msgwait, verdict):
 
 def out_of_service(log: Log, healed: float = 40, **impact_fields) -> Log:
     """rs-01 is unavailable from 10 s on, and stops its resources."""
-    log.fault(10, "standby", A, healed=healed, impact=Impact(**impact_fields or {"unfit": frozenset({A})}))
+    log.fault(10, "standby", A, healed=healed, impact=Impact(**impact_fields or {"ineligible": frozenset({A})}))
     return log.listen(11, A, False).vip(11, A, False).mount(11, A, False)
 
 
@@ -172,7 +172,7 @@ def out_of_service(log: Log, healed: float = 40, **impact_fields) -> Log:
             "it was restarted slowly by a cluster that does not know of the fault",
             lambda: (
                 base()
-                .fault(10, "network-cut", A, healed=40, impact=Impact(unfit=frozenset({A})))
+                .fault(10, "network-cut", A, healed=40, impact=Impact(ineligible=frozenset({A})))
                 .listen(11, A, False)
                 .listen(42, A)
             ),
@@ -181,14 +181,14 @@ def out_of_service(log: Log, healed: float = 40, **impact_fields) -> Log:
         (
             "the node was in maintenance mode",
             lambda: start_service(
-                out_of_service(base(), unfit=frozenset({A}), unmanaged_on=frozenset({("web", A)})), A, 42
+                out_of_service(base(), ineligible=frozenset({A}), unmanaged_on=frozenset({("web", A)})), A, 42
             ),
             PASS,
         ),
         (
             "the standby was out, too",
             lambda: start_service(
-                out_of_service(base().fault(5, "standby", B, id=2, impact=Impact(unfit=frozenset({B})))), A, 42
+                out_of_service(base().fault(5, "standby", B, id=2, impact=Impact(ineligible=frozenset({B})))), A, 42
             ),
             PASS,
         ),
@@ -196,7 +196,9 @@ def out_of_service(log: Log, healed: float = 40, **impact_fields) -> Log:
             "it had failed on the standby",
             lambda: start_service(
                 out_of_service(
-                    base().fault(2, "agent-fails", B, id=2, healed=8, impact=Impact(unfit_for=frozenset({("web", B)})))
+                    base().fault(
+                        2, "agent-fails", B, id=2, healed=8, impact=Impact(ineligible_for=frozenset({("web", B)}))
+                    )
                 ),
                 A,
                 42,

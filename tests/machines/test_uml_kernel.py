@@ -44,7 +44,7 @@ def test_a_kernel_that_boots_is_accepted(tmp_path, behaviour, seccomp):
 @pytest.mark.parametrize(
     ("changes", "words"),
     [
-        ({"does": PANICS}, "does not boot within"),
+        ({"behaviour": PANICS}, "does not boot within"),
         ({"modules": MODULES[:-1]}, f"has no {MODULES[-1]}"),
         ({"config": ""}, "no vector network cards"),
     ],

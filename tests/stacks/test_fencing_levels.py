@@ -70,9 +70,9 @@ def test_node_without_disk_access_cannot_fence_by_scsi():
     topology = load_topology("web-iscsi").model_copy(
         update={"fencing": load_topology("web-iscsi").fencing.model_copy(update={"method": "scsi"})}
     )
-    assert common_impacts.path_lost(topology, "san-01", frozenset({"rs-01"})).disarmed == {"rs-01"}
+    assert common_impacts.path_lost(topology, "san-01", frozenset({"rs-01"})).unable_to_fence == {"rs-01"}
     assert common_impacts.machine_lost(topology, "san-01").unfenceable == {"rs-01", "rs-02"}
-    assert not common_impacts.path_lost(load_topology("web-iscsi"), "san-01", frozenset({"rs-01"})).disarmed
+    assert not common_impacts.path_lost(load_topology("web-iscsi"), "san-01", frozenset({"rs-01"})).unable_to_fence
 
 
 def test_sbd_as_the_second_level():
@@ -98,7 +98,7 @@ def test_second_level_covers_a_failed_first_level():
 def test_only_sbd_fences_without_the_management_network():
     sbd = parse_topology(raw(**fencing([["ipmi"], ["sbd"]], pdus={}, sbd={"luns": ["sbd"]}), **SBD_DISK), "x")
     for topology, lost in ((load_topology("web-iscsi-levels"), {"rs-01"}), (sbd, set())):
-        assert common_impacts.cables_cut(topology, "rs-01", ["management"]).disarmed == lost
+        assert common_impacts.cables_cut(topology, "rs-01", ["management"]).unable_to_fence == lost
 
 
 def test_quorum_device_settings():

@@ -22,7 +22,7 @@ FindingKey = tuple[str, str]
 
 @dataclass(frozen=True)
 class ConfirmPlan:
-    """The plan of a confirmation on ``driver``; ``Plan`` describes the other fields.
+    """The plan of a confirmation on ``driver``; ``fenceline.chaos.plan.Plan`` describes the other fields.
 
     It has no time limit, because the number of episodes is fixed.
     """
@@ -66,7 +66,7 @@ def confirmation_schedules(
     """Return the schedules that run each of ``schedules`` on ``driver`` the given number of ``times``.
 
     Args:
-        started: The YAML text of the schedules of earlier sessions. They come first, so that they keep their numbers.
+        started: The YAML text of the schedules started before a resumption. They come first, to keep their numbers.
     """
     earlier = [parse_schedule(parse_yaml(text), "campaign") for text in started]
     run_counts = Counter(dump_schedule(started_schedule) for started_schedule in earlier)

@@ -84,7 +84,7 @@ class ScheduleExecutor:
                 "schedule": schedule.key,
                 "seed": schedule.seed,
                 "profile": schedule.profile,
-                "ground": schedule.mode,
+                "ground": schedule.mode,  # the log keeps the former name of ``mode``
                 "actions": len(schedule.actions),
             },
         ).t_ns

@@ -101,7 +101,7 @@ def _needs_healing_step(action: Action) -> bool:
 
 
 def _when_steps(schedule: Schedule, writer: StepWriter) -> Iterator[str]:
-    # An anchored step must be armed before its moment comes.
+    # Steps of the form "N ms after EVENT: ..." come first, because they must be waiting before their event happens.
     for action in schedule.actions:
         if action.after is None:
             continue

@@ -56,8 +56,9 @@ class CampaignPlan(Protocol):
 class Plan(Strict):
     """The plan of a campaign.
 
-    The topologies take turns with ``block`` episodes each, so that a cluster can be reused. An episode's profile and
-    seed follow from ``seed`` and its number.
+    The topologies take turns with ``block`` episodes each, so that a cluster can be reused. A profile says which faults
+    are generated, and ``profiles`` gives each a weight. An episode's profile and seed follow from ``seed`` and its
+    number. With ``guided``, combinations of fault and cluster state that earlier episodes rarely had are preferred.
     """
 
     topologies: tuple[str, ...] = Field(min_length=1)
@@ -75,7 +76,7 @@ class Plan(Strict):
         description="reuse clusters in virtual time too: faster, but an episode cannot be reproduced from its seed",
     )
     confirm: dict[str, int] = Field(
-        default_factory=dict, description="how often each finding is run again at the end, by driver"
+        default_factory=dict, description="how often each kind of failure is run again at the end, by driver"
     )
     disk: Size = Field(10 * 2**30, description="the limit for run folders, in bytes")
     hang_timeout: Duration = Field(

@@ -1,4 +1,7 @@
-"""Converts a scenario's saved run to a schedule, so that it can be replayed, shrunk or swept like an episode."""
+"""Converts a scenario's saved run to a schedule, the timed list of faults that an episode runs.
+
+The run can then be replayed, reduced to the faults that matter, or repeated with a second fault (``fenceline sweep``).
+"""
 
 from __future__ import annotations
 

@@ -99,7 +99,8 @@ def _value_text(value: Any) -> str:
 class Schedule(Strict):
     """The faults of one episode, and the cluster that they are injected into.
 
-    Clients probe ``service``, or the topology's first service. ``mode`` is that of the profile.
+    Clients probe ``service``, or the topology's first service. ``mode`` is the limit on the combined impact of the
+    faults with which it was generated: see ``fenceline.chaos.profile.Profile``.
     """
 
     fenceline: str | None = Field(None, description="the version that generated it")
@@ -195,7 +196,7 @@ def topology_of(schedule: Schedule, project_folders: Sequence[Path] = ()) -> Top
 
 
 def check_topology_path(schedule: Schedule, file: Path, project_folders: Sequence[Path]) -> None:
-    """Check that the schedule read from ``file`` names a topology of the user's, or one in a folder that was named.
+    """Check that the schedule read from ``file`` names a topology of the user's, or one in ``named_folders``.
 
     Raises:
         TopologyError: If there is no such topology, or it lies elsewhere and ``--allow-path`` does not cover it.

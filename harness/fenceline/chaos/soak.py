@@ -15,7 +15,7 @@ from fenceline.core.errors import FencelineError, UnreadableOutput
 from fenceline.report.trend import MIN_SAMPLES, Sample, trend
 
 _ALPHA = 0.05
-#: Emulated machines get longer.
+#: The timeout of ``_SAMPLE_SCRIPT``. It is scaled up for emulated machines.
 _COMMAND_TIMEOUT_S = 30.0
 #: Prints the boot id, the memory (KiB) and open files of the processes named in $daemons, and the size of /var/log.
 _SAMPLE_SCRIPT = """cat /proc/sys/kernel/random/boot_id

@@ -28,7 +28,7 @@ def make_parser() -> argparse.ArgumentParser:
         epilog=_EPILOG,
         formatter_class=argparse.RawDescriptionHelpFormatter,
         allow_abbrev=False,
-        description="Chaos and acceptance tests for high-availability clusters, on real machines.\n"
+        description="Chaos and acceptance tests for high-availability clusters, on virtual machines.\n"
         "`pytest features/` runs the scenarios. This command sets up the host, starts clusters\n"
         "for experiments, checks configurations, and analyses saved runs.",
     )
@@ -77,6 +77,7 @@ def main(argv: Sequence[str] | None = None) -> int:
             raise
         text, status = _explain(error)
         print(f"fenceline: {text}", file=sys.stderr)
+        # For a command that checks something, status 1 means that it found a problem.
         return max(status, 2) if getattr(args, "is_check", False) else status
 
 

@@ -261,7 +261,7 @@ class Cluster:
         return self.machines[node]
 
     def session(self, node: str) -> Session:
-        """Return the SSH session to ``node``."""
+        """Return the session that runs commands on ``node``: over SSH, or over a console in virtual time."""
         self.machine(node)  # raises for an unknown node
         return self._sessions[node]
 

@@ -1,4 +1,4 @@
-"""The clock that all code of a cluster is given. No other code reads the host's time or sleeps by itself.
+"""The clock that all code of a cluster is given. That code must not read the host's time or sleep by itself.
 
 For machines that run in real time, the clock is the host's ``CLOCK_MONOTONIC``. The virtual driver supplies its own
 clock, on which waiting advances the simulation. All waiting must therefore go through the clock: for a duration
@@ -31,7 +31,7 @@ class Clock(Protocol):
     def traffic(self) -> str | None:
         """On a deterministic clock, a hash of every byte that networks and serial lines have delivered to the machines.
 
-        Nondeterminism that leaks in from the host shows here at once. It shows in the trace only if it changes a
+        Nondeterminism that leaks in from the host shows here at once. It shows in the event log only if it changes a
         timestamp.
         """
 

@@ -1,7 +1,8 @@
 """Errors of the harness, its host and its input.
 
 None of them is an AssertionError, so test reports show them as errors and never as failures of the cluster. The
-verdicts that they lead to are described in ``fenceline.model.verdict``.
+verdicts that they lead to are described in ``fenceline.model.verdict``. The judge is the code that checks a run's
+event log against the invariants.
 """
 
 from __future__ import annotations
@@ -36,7 +37,7 @@ class ClusterError(FencelineError):
 
 
 class CommandFailed(ClusterError):
-    """A command in a guest exited with a non-zero ``status``."""
+    """A command in a guest failed. Here ``status`` is that command's exit status, which may be any value but 0."""
 
     def __init__(self, message: str, detail: str, status: int) -> None:
         super().__init__(message, detail)

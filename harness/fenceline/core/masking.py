@@ -359,8 +359,8 @@ class Secrets:
 def with_throwaway_keys(texts: dict[str, str]) -> dict[str, str]:
     """Return ``texts`` {name: text} with working PEM keys, so that a server can start.
 
-    If there is a private key, every private key becomes one fixed, public key, and every certificate a self-signed one
-    for that key.
+    If there is a private key, every private key becomes one fixed, publicly known private key, and every certificate a
+    self-signed one for that key.
     """
     if not any(map(_PRIVATE_KEY.search, texts.values())):
         return texts

@@ -1,8 +1,8 @@
 """A container as a cluster resource. It has its own root, PID, UTS and mount namespaces, and the node's network.
 
-The container runs the append server (the ``ledger`` application). Its root is a directory on a file system that all
-nodes mount, so any node can start it. It uses the node's /usr, read-only. The guests need no container engine, only
-unshare(1).
+The container runs ``ledger``, Fenceline's small server that appends its clients' records to a file. Its root is a
+directory on a file system that all nodes mount, so any node can start it. It uses the node's /usr, read-only. The
+guests need no container engine, only unshare(1).
 """
 
 from __future__ import annotations

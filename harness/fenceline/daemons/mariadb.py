@@ -16,8 +16,8 @@ CONF = "/etc/mysql/my.cnf"  # read by the OCF agent, the init script and the sys
 INIT = "/etc/mysql/fenceline.sql"
 DATA = "mysql"  # the data directory on the file system, next to lost+found
 _SOCKET, _PID, _LOG = "/run/mysqld/mysqld.sock", "/run/mysqld/mysqld.pid", "/var/log/mysql/error.log"
-#: Runs at every start before clients can connect, one statement per line. The fabric is isolated, so there is no
-#: password.
+#: Runs at every start before clients can connect, one statement per line. The networks are isolated, so there is
+#: no password.
 _INIT_SQL = f"""\
 CREATE DATABASE IF NOT EXISTS fenceline;
 CREATE TABLE IF NOT EXISTS {RECORDS_TABLE} (sequence BIGINT UNSIGNED NOT NULL AUTO_INCREMENT PRIMARY KEY, \

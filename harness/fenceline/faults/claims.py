@@ -100,6 +100,7 @@ class ClaimTracker:
         machine_claims = {claim for claim in claims if claim.machine is not None}
         if not machine_claims:
             return claims
+        # A "baseline" event only repeats the current state at the start of a log.
         restarted = {
             event.node
             for event in self._events()

@@ -39,9 +39,9 @@ _ACTIONS = {0: "off", 1: "on", 2: "cycle", 3: "reset"}  # by the argument of the
 OK, NOT_IN_THIS_STATE, FAILED = 0x00, 0xD5, 0xFF  # completion codes
 _UNKNOWN_COMMAND, _BAD_FIELD = 0xC1, 0xCC
 
-#: Called in the loop's thread with a completion code and, for a status request, whether the power is on.
+#: Called in the endpoint's thread with a completion code and, for a status request, whether the power is on.
 Reply = Callable[[int, bool], None]
-#: Called in the loop's thread with (action, the client's address, reply). The reply may be sent later.
+#: Called in the endpoint's thread with (action, the client's address, reply). The reply may be sent later.
 RequestHandler = Callable[[str, str, Reply], None]
 
 

@@ -38,7 +38,7 @@ class PduRack:
     A machine is off when all its outlets are off, and starts when one of them is switched on. Every change is recorded
     as an ``outlet`` event of the node. A change that cuts or restores the node's power is also recorded as
     ``bmc.request`` and ``bmc.done``, with the PDU in ``device``. A failure of the machine's driver is recorded as
-    ``broken``.
+    ``broken``, the event for a failure of the harness itself.
 
     Args:
         community: The SNMP community, which serves as the password.

@@ -112,7 +112,7 @@ def _judge_faults(history: History, tally: Tally) -> None:
         if record in ignored:
             continue  # it took effect, and the invariant "stack stops on request" reports the result
         if record.begin.data.get("drawn"):
-            continue  # a fault that chaos generated still grants its exemptions, in case it had some effect
+            continue  # a fault that chaos generated may stay unconfirmed; _judge_chaos requires one confirmed fault
         detail = f": {record.unconfirmed}" if record.unconfirmed else ""
         tally.add(
             Verdict.INVALID,
@@ -205,7 +205,7 @@ def _judge_guests(history: History, tally: Tally) -> None:
     causes = Causes(history)
     for node in history.power:
         _judge_power(history, tally, node, causes)
-    if history.by_kind.get("tick"):
+    if history.by_kind.get("tick"):  # a tick is an agent's periodic sign of life
         _judge_silences(history, tally, causes)
     for node in history.topology.cluster_nodes:
         if node not in last_heard_ns:

@@ -29,8 +29,9 @@ def apply_expectations(result: CheckResult, history: History) -> CheckResult:
     """Return ``result`` adjusted by the scenario's ``expect`` events.
 
     An expected violation that occurred gives PASS. If a required violation did not occur, the result is FAIL, or
-    UNKNOWN if an undecided step ended the scenario early. A violation that was merely allowed (``always`` is false)
-    need not occur. An UNKNOWN result stays UNKNOWN, and the evidence check cannot be expected to fail.
+    UNKNOWN if a step that could neither pass nor fail ("undecided") ended the scenario early. A violation that was
+    merely allowed (``always`` is false) need not occur. An UNKNOWN result stays UNKNOWN, and the evidence check cannot
+    be expected to fail.
     """
     if result.check == "evidence":
         return _validate_expectations(result, history)

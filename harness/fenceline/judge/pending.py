@@ -147,7 +147,7 @@ def _recent_faults(history: History, records: Iterable[FaultRecord]) -> Iterable
         since_ns, impact = record.injected_ns or 0, record.impact
         fenced = {node for node in topology.cluster_nodes if _was_fenced(history, node, since_ns)}
         to_fence = _still_to_fence(topology, impact, fenced)
-        must_move = impact.left | impact.unfit | {node for _, node in impact.unfit_for}
+        must_move = impact.left | impact.ineligible | {node for _, node in impact.ineligible_for}
         affects_services = impact.disturbed or impact.stopped
         if not (to_fence or must_move or affects_services):
             continue
@@ -239,7 +239,7 @@ def _restarted_directors(history: History) -> Iterable[PendingItem]:
     topology, first_ns = history.topology, history.first_fault_ns()
     if not topology.stack.moves_addresses_only or first_ns is None:
         return
-    for node, spans in history.quorum.items():
+    for node, spans in history.quorum.items():  # with keepalived, quorate means running as MASTER or BACKUP
         if len(spans) > 1 and spans[-1].value and (since_ns := spans[-1].start.latest_ns) > first_ns:
             yield PendingItem(
                 f"what {node} does now that it is back",
@@ -250,9 +250,12 @@ def _restarted_directors(history: History) -> Iterable[PendingItem]:
 def _moving_connections(history: History, records: Iterable[FaultRecord], impact: Impact) -> Iterable[PendingItem]:
     """Yield the remote nodes whose connection must move to a member that cannot reach them."""
     since_ns = max((record.injected_ns or 0 for record in records if record.ended_ns is None), default=0)
-    for remote in sorted({remote for _, remote in impact.unreached}):
+    for remote in sorted({remote for _, remote in impact.unreachable_remotes}):
         unable = (
-            impact.lost | impact.left | impact.unfit | {member for member, other in impact.unreached if other == remote}
+            impact.lost
+            | impact.left
+            | impact.ineligible
+            | {member for member, other in impact.unreachable_remotes if other == remote}
         )
         if unable.issuperset(history.topology.cluster_nodes) and not _was_fenced(history, remote, since_ns):
             yield PendingItem(
@@ -295,7 +298,7 @@ def _unanswered_services(
     history: History, records: Iterable[FaultRecord], impairment: Impairment
 ) -> Iterable[PendingItem]:
     """Yield the services whose owner was lost to an active fault, and that no eligible node has answered for since."""
-    unavailable = impairment.impact.lost | impairment.impact.left | impairment.impact.unfit
+    unavailable = impairment.impact.lost | impairment.impact.left | impairment.impact.ineligible
     expected = expected_outages(history)
     for name, service in history.topology.services.items():
         if (

@@ -93,7 +93,7 @@ def _figures(history: History, reported_outages: tuple[Outage, ...]) -> dict[str
         for request in requests_of(history, name)
         if request.sent_ns >= ready_ns
     ]
-    # An outage during the final healing is not a failover time.
+    # Every run ends by healing its remaining faults. An outage during that is not a failover time.
     longest = max(
         (outage for outage in reported_outages if not outage.healing), key=lambda outage: outage.seconds, default=None
     )
@@ -108,6 +108,7 @@ def _figures(history: History, reported_outages: tuple[Outage, ...]) -> dict[str
         "longest_outage_plus_minus_s": longest.plus_minus if longest else 0.0,
         "total_outage_s": round(sum((outage.seconds for outage in reported_outages if not outage.healing), 0.0), 9),
         "healing_outage_s": max((outage.seconds for outage in reported_outages if outage.healing), default=0.0),
+        # the time that the harness waited for the cluster to settle, before that healing
         "settled_s": _reported_seconds(
             event for event in history.events_of("settled") if event.data.get("after") != "healing"
         ),

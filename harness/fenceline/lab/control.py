@@ -1,8 +1,8 @@
 """Finds the clusters of ``fenceline up``, and sends requests to their supervisors.
 
-Each cluster has three files in ``clusters/`` of the state folder. Its supervisor holds a lock on ``NAME.lock`` for as
-long as it lives, so a free lock marks leftovers. ``NAME.json`` describes the cluster, and ``NAME.sock`` (mode 0600)
-accepts requests.
+A supervisor is the background process that keeps one cluster running. Each cluster has three files in ``clusters/`` of
+the state folder. Its supervisor holds a lock on ``NAME.lock`` for as long as it lives, so a free lock marks leftovers.
+``NAME.json`` describes the cluster, and ``NAME.sock`` (mode 0600) accepts requests.
 
 A request is one line of JSON: {"op": ..., ...}. So is the reply: {"ok": true, "result": ...} or {"ok": false, "error":
 ..., "detail": ...}.

@@ -1,4 +1,7 @@
-"""Runs requests in the supervisor's main thread, because virtual time advances only in threads that its clock knows."""
+"""Runs requests in the main thread of the supervisor (the background process that owns a cluster).
+
+Virtual time advances only in threads that its clock knows.
+"""
 
 from __future__ import annotations
 

@@ -18,7 +18,7 @@ from fenceline.observe.log import EventLog
 class ManualRebootWatcher:
     """Watches the log of ``cluster`` for nodes that reboot or shut down by themselves.
 
-    If no fault is active, that is logged as the fault "by-hand". It is healed when the node's agent starts again.
+    If no fault is active, that is logged as the fault "by-hand". It is healed when the node's guest agent restarts.
     """
 
     def __init__(self, cluster: Any, log: EventLog) -> None:

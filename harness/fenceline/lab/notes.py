@@ -50,7 +50,7 @@ class Notes:
                 targets=[],
                 params={},
                 outsider=True,  # not injected by Fenceline
-                cost=manual_changes(self._cluster.topology).as_dict(),
+                cost=manual_changes(self._cluster.topology).as_dict(),  # the fault's impact
             )
             self._record("fault.injected", fault_id)
             self._record("fault.confirmed", fault_id, evidence={"note": "somebody said so"})

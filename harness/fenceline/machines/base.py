@@ -74,7 +74,7 @@ class MachineBase:
         raise NotImplementedError
 
     def _clean_up_boot(self) -> None:
-        """Release the resources and journal entries of a boot that has ended."""
+        """Release the resources of a boot that has ended, and close its entries in the journal of host changes."""
         raise NotImplementedError
 
     def _replace_system(self, image: GuestImage) -> None:

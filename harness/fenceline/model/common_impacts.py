@@ -105,7 +105,7 @@ def node_starved(topology: Topology, node: str) -> Impact:
     """
     if node not in topology.service_nodes:
         return machine_lost(topology, node)
-    return Impact(victims=frozenset({node}), restless=node in topology.cluster_nodes)
+    return Impact(victims=frozenset({node}), unstable_membership=node in topology.cluster_nodes)
 
 
 def node_slowed(topology: Topology, node: str, factor: float) -> Impact:
@@ -125,7 +125,7 @@ def may_be_fenced(topology: Topology, node: str) -> Impact:
 def node_exhausted(topology: Topology, node: str) -> Impact:
     """Return the impact of ``node`` running out of a basic resource: it may be fenced, and is ineligible meanwhile."""
     return may_be_fenced(topology, node) | Impact(
-        unfit_for=frozenset((name, node) for name in topology.services if node in topology.preferred_nodes(name))
+        ineligible_for=frozenset((name, node) for name in topology.services if node in topology.preferred_nodes(name))
     )
 
 
@@ -137,7 +137,7 @@ def daemon_failed(topology: Topology, node: str, daemon: str) -> Impact:
     if daemon in topology.stack.optional_daemons:
         return Impact()
     if daemon in topology.stack.serving_daemons:
-        return Impact(unfit=frozenset({node}))
+        return Impact(ineligible=frozenset({node}))
     return machine_lost(topology, node) if topology.fencing.method == "none" else may_be_fenced(topology, node)
 
 
@@ -156,7 +156,7 @@ def manual_changes(topology: Topology) -> Impact:
     """Return the impact of changes from outside Fenceline, which may repeatedly stop or move services and fence
     nodes."""
     services, nodes = frozenset(topology.services), frozenset(topology.service_nodes)
-    return Impact(stopped=services, disturbed=services, unmanaged=services, victims=nodes, restless=True)
+    return Impact(stopped=services, disturbed=services, unmanaged=services, victims=nodes, unstable_membership=True)
 
 
 # -- networks ----------------------------------------------------------------------------------------------
@@ -179,7 +179,7 @@ def links_lost(topology: Topology, links: Collection[Link]) -> Impact:
     device = topology.stack.quorum.device
     heartbeats, management = heartbeat_networks(topology), topology.networks_with("management")
     impact = Impact(
-        unheard=frozenset(
+        dead_links=frozenset(
             (network, sender, receiver)
             for network, sender, receiver in links
             if (network in heartbeats and {sender, receiver} <= members)
@@ -196,16 +196,17 @@ def links_lost(topology: Topology, links: Collection[Link]) -> Impact:
         # a member holds the connection to a remote node, over the first heartbeat network
         lost = _unreachable_peers(node, topology.networks_with("heartbeat")[:1], links) & members
         impact |= (
-            Impact(victims=frozenset({node}), unfit=frozenset({node}))
+            Impact(victims=frozenset({node}), ineligible=frozenset({node}))
             if lost == members
             else Impact(
-                victims=frozenset({node} if lost else ()), unreached=frozenset((member, node) for member in lost)
+                victims=frozenset({node} if lost else ()),
+                unreachable_remotes=frozenset((member, node) for member in lost),
             )
         )
     for name, service in topology.services.items():
         real_servers = set(service.real_servers)
         impact |= Impact(
-            unfit_for=frozenset(
+            ineligible_for=frozenset(
                 (name, node)
                 for node in topology.service_nodes
                 if real_servers and real_servers <= _unreachable_peers(node, topology.networks_with("service"), links)
@@ -234,14 +235,14 @@ def fence_device_failed(topology: Topology, node: str, device: str) -> Impact:
     if not any(device in level for level in levels):
         return Impact()
     delay_s = topology.fencing.timeout * sum(device in level for level in levels[:-1])
-    return Impact(devices_out=frozenset({(node, device)})) | (fencing_slower([node], delay_s) if delay_s else Impact())
+    return Impact(dead_devices=frozenset({(node, device)})) | (fencing_slower([node], delay_s) if delay_s else Impact())
 
 
 def _storage_host_unreachable(topology: Topology, host: str, machines: frozenset[str]) -> Impact:
     """Return the impact of ``machines`` being unable to reach the storage host ``host``."""
     nodes = machines & frozenset(topology.service_nodes)
     if nodes and nodes >= eligible_nodes(topology, topology.services):
-        return replace(machine_lost(topology, host), lost=frozenset(), unfit=frozenset({host}))
+        return replace(machine_lost(topology, host), lost=frozenset(), ineligible=frozenset({host}))
     return path_lost(topology, host, nodes)
 
 
@@ -249,16 +250,18 @@ def path_lost(topology: Topology, host: str, nodes: frozenset[str]) -> Impact:
     """Return the impact of ``nodes``, but not all nodes, losing their path to the storage host ``host``."""
     services = services_of(topology, host)
     impact = Impact(
-        unfit_for=frozenset((service, node) for service in services for node in nodes),
+        ineligible_for=frozenset((service, node) for service in services for node in nodes),
         victims=nodes & eligible_nodes(topology, services),
     )
     if not any(kind.is_scsi for kind in _kinds_on(topology, host)):
         return impact
     if topology.fencing.is_in_every_level(SCSI):
-        impact |= Impact(disarmed=nodes)
+        impact |= Impact(unable_to_fence=nodes)
     if SBD in topology.fencing.devices and topology.fencing.required_sbd.luns:
         # such a node can neither read nor write poison pills
-        impact |= Impact(victims=nodes, disarmed=nodes if topology.fencing.is_in_every_level(SBD) else frozenset())
+        impact |= Impact(
+            victims=nodes, unable_to_fence=nodes if topology.fencing.is_in_every_level(SBD) else frozenset()
+        )
     return impact
 
 
@@ -277,11 +280,11 @@ def external_access_lost(topology: Topology, node: str, cut: Collection[str]) ->
     roles = {topology.networks[name].role for name in cut}
     if node in topology.service_nodes:
         return Impact(
-            unfit=frozenset({node} if "service" in roles else ()),
-            disarmed=frozenset({node} if "management" in roles and topology.fencing.needs_network else ()),
+            ineligible=frozenset({node} if "service" in roles else ()),
+            unable_to_fence=frozenset({node} if "management" in roles and topology.fencing.needs_network else ()),
         )
     if topology.nodes[node].role in ("real-server", "client") and "service" in roles:
-        return Impact(unfit=frozenset({node}))
+        return Impact(ineligible=frozenset({node}))
     return Impact()
 
 
@@ -292,7 +295,7 @@ def property_set(topology: Topology, key: str | None, value: str | None) -> Impa
     if (key, value) == ("stonith-enabled", "false"):
         # Pacemaker then treats every lost node as fenced, but a lock manager still waits for real fencing
         nodes = frozenset(topology.service_nodes)
-        return Impact(unfenceable=nodes) if topology.cluster_mountpoints else Impact(said_off=nodes)
+        return Impact(unfenceable=nodes) if topology.cluster_mountpoints else Impact(assumed_fenced=nodes)
     return Impact()
 
 
@@ -332,7 +335,7 @@ def sbd_disks_lost(topology: Topology, luns: Collection[str]) -> Impact:
         return Impact()
     gone = frozenset(luns) & frozenset(sbd.luns)
     if 2 * len(gone) <= len(sbd.luns):
-        return Impact(pills=gone)
+        return Impact(lost_sbd_disks=gone)
     is_required, nodes = topology.fencing.is_in_every_level(SBD), frozenset(topology.service_nodes)
     return Impact(unfenceable=nodes if is_required else frozenset(), victims=nodes)
 

@@ -98,9 +98,9 @@ class AgentResource(Strict):
         max_length=1,
         description=(
             "the clients' probe: a path (http), only a connection (tcp), a statement whose first column may name the "
-            "answering node (mysql, pgsql), a command (redis), or a shell command that the host runs inside the "
-            "fabric with $ADDRESS and $PORT (command: exit status 0 is success, and the first word of its output "
-            "names the node)"
+            "answering node (mysql, pgsql), a command (redis), or a shell command that the host runs in the "
+            "cluster's network with $ADDRESS and $PORT (command: exit status 0 is success, and the first word of its "
+            "output names the node)"
         ),
     )
     probe_interval: ProbeInterval = None

@@ -122,7 +122,7 @@ def parse_json(text: str | bytes) -> Any:
     except RecursionError:
         raise ValueError(too_deep) from None
     brackets = text.count("[") + text.count("{") if isinstance(text, str) else text.count(b"[") + text.count(b"{")
-    if brackets > MAX_DEPTH and _is_too_deep(value):  # the count spares most events the walk
+    if brackets > MAX_DEPTH and _is_too_deep(value):  # with fewer brackets it cannot be too deep
         raise ValueError(too_deep)
     return value
 

@@ -4,18 +4,19 @@ Every event has a timestamp in nanoseconds on the run's clock, taken when the ob
 time that clock is the *host's* ``CLOCK_MONOTONIC``. ``late_ns`` is the error bound: the event really happened within
 ``[t_ns - late_ns, t_ns]``. The guests' own clocks are never used.
 
-The judge understands these kinds (``node`` is the cluster node concerned, or None):
+The judge understands these kinds. ``node`` is the cluster node concerned, or None. The source ``fabric`` is the
+cluster's virtual network, and ``wire`` is packet capture on it. Records are the numbered writes of a test client.
 
 =================  ========  ===============================================================================
 kind               source    data
 =================  ========  ===============================================================================
 power.on           machine   {}: the machine began executing
-power.off          machine   {why}: it was stopped (power_off, reset, crash, panic, fence, restore), or it stopped
+power.off          machine   {why}: it was stopped (power_off, reset, crash, panic, fence), or it stopped
                              by itself (watchdog, sysrq after an SBD poison pill, reboot, poweroff)
 power.paused       machine   {}: its CPUs stopped; it may resume later
 power.resumed      machine   {}
-burst              machine   {}: virtual time only: a program used half a second of CPU time without a break, and may
-                             have been charged for it. From here on the run may not be reproducible
+burst              machine   {}: virtual time only: a program used half a second of CPU time without a break, so host
+                             time may have entered its clock. From here on the run may not be reproducible
 disk.torn          machine   {lost, written}: virtual time only: the power failed while the disks flushed their caches.
                              The numbers of sectors that kept their old content and that got the new one
 link.down          fabric    {network}: the node's cable in this network was cut
@@ -81,9 +82,11 @@ healing            scenario  {faults: [...]}: from here on, the remaining faults
 whole              scenario  {seconds, within, problems: [...], switched_on: [node, ...], rebooted: [node, ...],
                              cleaned: [...]}: the cluster recovered, unless there are problems; or {skipped: why
                              recovery was not required}
-chaos              scenario  {schedule, seed, profile, ground: the mode, actions: a count}: a schedule starts
+chaos              scenario  {schedule, seed, profile, ground: the profile's mode, actions: a count}: a chaos
+                             schedule starts
 chaos.hit          scenario  {number, fault, when, state, doing, roles: {node: role}, in_force: [fault, ...]}: the
-                             cluster's state just before action ``number`` is injected
+                             cluster's state just before action ``number`` is injected. ``when`` is its trigger,
+                             ``doing`` the state in more detail, and ``in_force`` the active faults
 chaos.skipped      scenario  {number, fault, reason}: the action was not injected, because it had nothing to act on
 chaos.end          scenario  {course: [state, ...]}: all actions of the schedule have been injected and healed
 scenario.end       scenario  {}

@@ -59,7 +59,7 @@ class Guest(Strict):
 
     @model_serializer(mode="wrap")
     def _omit_unset_image(self, serialize: SerializerFunctionWrapHandler) -> dict[str, Any]:
-        """Omit an unset ``image``, so that the topology keys in schedules that predate the field stay valid."""
+        """Omit an unset ``image``, so that the topology hashes in older chaos schedules still match."""
         return {name: value for name, value in serialize(self).items() if name != "image" or value is not None}
 
     def merged_over(self, base: Guest) -> Guest:

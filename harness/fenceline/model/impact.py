@@ -3,8 +3,6 @@
 Each fault declares its impact, and the ``fault.begin`` event carries it. The judge, which checks a run's event log,
 knows nothing else about a fault. The impact alone decides what is required of the cluster, which nodes may be fenced
 and which services may be interrupted.
-
-The field names of ``Impact`` are keys in the event log, so they must not change.
 """
 
 from __future__ import annotations
@@ -15,6 +13,21 @@ from typing import Any
 
 #: (network, sender, receiver): one direction of the path between two machines.
 Link = tuple[str, str, str]
+#: The fields of ``Impact`` that have another name in the event log, whose format must not change.
+_LOG_KEYS = {
+    "ineligible": "unfit",
+    "ineligible_for": "unfit_for",
+    "lost_sbd_disks": "pills",
+    "assumed_fenced": "said_off",
+    "losses_per_minute": "apart_a_minute",
+    "unstable_membership": "restless",
+    "dead_links": "unheard",
+    "lossy_links": "unsteady",
+    "unable_to_fence": "disarmed",
+    "dead_devices": "devices_out",
+    "unreachable_remotes": "unreached",
+}
+_FIELD_NAMES = {key: name for name, key in _LOG_KEYS.items()}
 
 
 @dataclass(frozen=True, slots=True)
@@ -22,7 +35,7 @@ class Impact:
     """What a fault takes from the cluster. Nodes, services and networks have their names from the topology.
 
     A ``lost`` node may be fenced even if it is not in ``victims``. A node that has ``left`` cleanly may not. A service
-    may be interrupted once if its node is in ``lost``, ``left``, ``unfit`` or ``victims``, even if the service is not
+    may be interrupted once if its node is in ``lost``, ``left``, ``ineligible`` or ``victims``, even if the service is not
     in ``disturbed``.
     """
 
@@ -31,36 +44,36 @@ class Impact:
     #: Nodes that left the cluster cleanly. They neither vote nor run services, and there is no reason to fence them.
     left: frozenset[str] = frozenset()
     #: Ineligible nodes, which vote but cannot run services, and other machines that are up but unreachable.
-    unfit: frozenset[str] = frozenset()
+    ineligible: frozenset[str] = frozenset()
     #: (service, node) for each node that is ineligible for one service.
-    unfit_for: frozenset[tuple[str, str]] = frozenset()
+    ineligible_for: frozenset[tuple[str, str]] = frozenset()
     #: Nodes that cannot be fenced.
     unfenceable: frozenset[str] = frozenset()
     #: (node, device) for each fence device that does not work. A node with another fencing level can still be fenced.
-    devices_out: frozenset[tuple[str, str]] = frozenset()
+    dead_devices: frozenset[tuple[str, str]] = frozenset()
     #: SBD disks that all nodes have lost, while a majority of the disks remains. The judge combines all active faults
     #: to see whether the majority is lost.
-    pills: frozenset[str] = frozenset()
+    lost_sbd_disks: frozenset[str] = frozenset()
     #: Nodes that cannot fence others, because they reach no fence device.
-    disarmed: frozenset[str] = frozenset()
+    unable_to_fence: frozenset[str] = frozenset()
     #: Nodes that may be fenced although they are not lost, for example because a daemon died or a stop failed.
     victims: frozenset[str] = frozenset()
     #: Nodes that the cluster treats as fenced, whether or not they are off. This happens when an administrator confirms
     #: the fencing by hand, when a node is lost while fencing is disabled, or after the node's resource manager was
     #: stopped cleanly.
-    said_off: frozenset[str] = frozenset()
+    assumed_fenced: frozenset[str] = frozenset()
     #: (member, remote node) for each member that cannot reach a remote node which other members still reach. The remote
     #: node is in ``victims``, because such a member may hold its connection. If none does, the judge removes it from
     #: there.
-    unreached: frozenset[tuple[str, str]] = frozenset()
+    unreachable_remotes: frozenset[tuple[str, str]] = frozenset()
     #: Links that deliver nothing: between members on heartbeat networks, and to or from the quorum device. The judge
     #: combines all active faults to find the members that hear each other on no network.
-    unheard: frozenset[Link] = frozenset()
+    dead_links: frozenset[Link] = frozenset()
     #: Links between members with so much loss or delay that a member is sometimes declared dead. If two members have no
     #: better link, either may be fenced.
-    unsteady: frozenset[Link] = frozenset()
+    lossy_links: frozenset[Link] = frozenset()
     #: The expected number of such membership losses per minute, or 0 if unknown.
-    apart_a_minute: float = 0.0
+    losses_per_minute: float = 0.0
     #: Whether the quorum device's votes are unavailable.
     quorum_device: bool = False
     #: A wrong number of expected votes, or 0 if the topology's number applies.
@@ -73,9 +86,9 @@ class Impact:
     unmanaged_on: frozenset[tuple[str, str]] = frozenset()
     #: Services that may be interrupted or moved once, although no node is down.
     disturbed: frozenset[str] = frozenset()
-    #: Whether the membership may change repeatedly although no link is ``unsteady``: links lose most but not all
+    #: Whether the membership may change repeatedly although no link is ``lossy_links``: links lose most but not all
     #: packets, or a node is starved of CPU.
-    restless: bool = False
+    unstable_membership: bool = False
     #: Extra seconds that a failover may take.
     slower_s: float = 0.0
     #: (node, seconds): extra time that fencing the node takes. It applies only to failovers in which that node is
@@ -87,8 +100,8 @@ class Impact:
         """Whether the impact ends with the injection: at most, a node is fenced or a service is interrupted."""
         return self == Impact(
             victims=self.victims,
-            said_off=self.said_off,
-            unreached=self.unreached,
+            assumed_fenced=self.assumed_fenced,
+            unreachable_remotes=self.unreachable_remotes,
             disturbed=self.disturbed,
             slower_s=self.slower_s,
             fencing_slower=self.fencing_slower,
@@ -99,8 +112,8 @@ class Impact:
         """Whether the impact is not empty and only hinders fencing, so that running services do not notice it."""
         return self != Impact() and self == Impact(
             unfenceable=self.unfenceable,
-            devices_out=self.devices_out,
-            disarmed=self.disarmed,
+            dead_devices=self.dead_devices,
+            unable_to_fence=self.unable_to_fence,
             fencing_slower=self.fencing_slower,
         )
 
@@ -119,7 +132,7 @@ class Impact:
         for field in fields(self):
             value = getattr(self, field.name)
             if value:
-                data[field.name] = (
+                data[_LOG_KEYS.get(field.name, field.name)] = (
                     [list(item) if isinstance(item, tuple) else item for item in sorted(value)]
                     if isinstance(value, frozenset)
                     else value
@@ -133,6 +146,7 @@ class Impact:
         Raises:
             ValueError: If ``data`` has an unknown key.
         """
+        data = {_FIELD_NAMES.get(key, key): value for key, value in data.items()}
         unknown = sorted(set(data) - {field.name for field in fields(Impact)})
         if unknown:
             raise ValueError(f"an impact has no field {', '.join(unknown)}")

@@ -70,7 +70,9 @@ def stable_name(name: str, project_folders: Sequence[Path] = ()) -> str:
 
 
 def name_for_schedules(name: str, project_folders: Sequence[Path] = ()) -> str:
-    """Return the ``stable_name`` of a topology that the user named, and let this command's schedules use it.
+    """Return the ``stable_name`` of a topology that the user named, and trust it for the rest of this command.
+
+    Chaos schedules may then use its fields that run code on the host: see ``check_executable``.
 
     Raises:
         TopologyError: See ``find_topology``.
@@ -123,7 +125,7 @@ def _read(path: Path) -> dict[str, Any]:
 
 
 def _declare_daemons(path: Path, folders: Sequence[Path]) -> None:
-    """Declare the daemons beside the folder of the topology file ``path``, if they belong to one of ``folders``."""
+    """Register the applications in ``../daemons/*.yaml``, seen from the file ``path``, if ``folders`` allow that."""
     daemons = path.absolute().parent.resolve().parent / "daemons"
     is_named = is_inside(daemons.parent, folders) or is_inside(daemons, ALLOW_PATH.paths)
     if path.parent == TOPOLOGY_DIR or not is_named:
@@ -192,7 +194,7 @@ def is_own_topology(path: Path, project_folders: Sequence[Path]) -> bool:
 def _executable_values(path: Path, project_folders: Sequence[Path]) -> Iterable[tuple[str, object]]:
     _declare_daemons(path, named_folders(path.parent, project_folders))
     try:
-        # not a Topology: the file may be consistent only with the changes
+        # not a Topology: the file may be valid only with a scenario's overrides
         return executable_fields(TopologyFields.model_validate(_read(path))).values()
     except ValidationError:
         return ()

@@ -64,7 +64,7 @@ def packets_lost(
     links = links_of(topology, network, node)
     if percent >= CUT_PERCENT:
         impact = links_lost(topology, links) | Impact(
-            restless=network in heartbeat_networks(topology) and percent < 100
+            unstable_membership=network in heartbeat_networks(topology) and percent < 100
         )
         if node is not None:
             return impact | external_access_lost(topology, node, [network])
@@ -118,8 +118,8 @@ def links_unreliable(topology: Topology, links: Iterable[Link], percent: float =
         for node in remotes & set(pair)
     )
     return Impact(
-        unsteady=frozenset(link for link in heartbeat_links if set(link[1:]) <= members),
-        apart_a_minute=round(splits_per_minute, 3),
+        lossy_links=frozenset(link for link in heartbeat_links if set(link[1:]) <= members),
+        losses_per_minute=round(splits_per_minute, 3),
         victims=affected_remotes,
     )
 
@@ -135,13 +135,13 @@ def packets_delayed(topology: Topology, network: str, node: str, seconds: float)
     links, impact = links_of(topology, network, node), Impact()
     heartbeat_links = frozenset(link for link in links if link[0] in heartbeat_networks(topology))
     if 2 * seconds >= member_timeout_s(topology) and topology.stack.on_corosync:
-        impact |= links_lost(topology, heartbeat_links) | Impact(restless=bool(heartbeat_links))
+        impact |= links_lost(topology, heartbeat_links) | Impact(unstable_membership=bool(heartbeat_links))
     elif 4 * seconds >= member_timeout_s(topology):
         impact |= links_unreliable(topology, heartbeat_links)
     role = topology.networks[network].role
     if role == "service" and node in topology.service_nodes:
         impact |= Impact(
-            unfit=frozenset({node} if 2 * seconds >= CLIENT_TIMEOUT_S else ()),
+            ineligible=frozenset({node} if 2 * seconds >= CLIENT_TIMEOUT_S else ()),
             slower_s=round(CLIENT_TRIPS * seconds, 3),
         )
     elif role == "storage":
@@ -167,7 +167,7 @@ def rate_limited(topology: Topology, network: str, node: str, kbit: float) -> Im
     if role == "storage":
         impact |= Impact(slower_s=round(TAKEOVER_KBIT / kbit, 3))
     elif role == "service" and node in topology.service_nodes and kbit < CLIENTS_KBIT:
-        impact |= Impact(unfit=frozenset({node}))
+        impact |= Impact(ineligible=frozenset({node}))
     return impact
 
 
@@ -182,7 +182,9 @@ def traffic_lost(topology: Topology, network: str, kind: str, percent: float) ->
     if any(kind == model.packets for model in STACKS.values()):
         heartbeat_links = links_of(topology, network) if network in heartbeat_networks(topology) else frozenset()
         if percent >= CUT_PERCENT:
-            return links_lost(topology, heartbeat_links) | Impact(restless=bool(heartbeat_links) and percent < 100)
+            return links_lost(topology, heartbeat_links) | Impact(
+                unstable_membership=bool(heartbeat_links) and percent < 100
+            )
         return links_unreliable(topology, heartbeat_links, percent) if percent > TOLERATED_PERCENT else Impact()
     if kind == "ipmi":
         affected_nodes = nodes_fenced_over(topology, network)

@@ -37,7 +37,7 @@ class _Facts(BaseModel):
     model_config = ConfigDict(strict=True)
 
     scenario: str = ""
-    origin: str = ""
+    origin: str = ""  # the test id or the command that started the run
     topology: str = ""
     driver: str = ""
     driver_used: str | None = None
@@ -48,7 +48,7 @@ class _Facts(BaseModel):
     tags: list[str] = []
     seed: int | None = None
     repetition: int = Field(1, ge=1)
-    point_ns: int = 0
+    point_ns: int = 0  # when this run performed the action of a step "at every moment between ..."
     versions: dict[str, str | None] | None = None
     given: _TopologyReference | None = None  # the topology and the overrides that the scenario named
 

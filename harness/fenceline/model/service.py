@@ -1,4 +1,8 @@
-"""A service in a topology: its group of resources, its failover domain and its clients."""
+"""A service in a topology: its group of resources, its failover domain and its clients.
+
+``ledger`` is Fenceline's own test application. Clients append numbered records to it and read them back, to detect lost
+writes (the append workload).
+"""
 
 from __future__ import annotations
 
@@ -296,7 +300,7 @@ class Service(Strict):
 
     @property
     def is_probed_at_vip(self) -> bool:
-        """Whether clients probe its VIP. Routed clients then depend on the announcements of the VIP."""
+        """Whether clients probe its VIP. Clients behind a router then depend on its gratuitous ARP."""
         return self.vip is not None and self.port is not None and self.active == "one" and self.client is None
 
     @property
@@ -323,7 +327,7 @@ class Service(Strict):
 
     @property
     def real_servers(self) -> tuple[str, ...]:
-        """The machines that requests are forwarded to. Empty if the node with the address answers them."""
+        """The machines that answer probes in place of the node with the VIP: real servers, or the NFS client."""
         if self.client is not None:
             return (self.client.node,)
         resource = self.daemon or self.virtual_server

@@ -91,7 +91,7 @@ class LinkQuality(Strict):
 
 
 class Network(Strict):
-    """A layer 2 segment: one bridge in the fabric."""
+    """A layer 2 segment: one virtual switch between the machines."""
 
     role: NetworkRole
     subnet: IPv4Network

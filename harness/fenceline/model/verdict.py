@@ -69,7 +69,10 @@ class Outage:
 
 @dataclass(frozen=True, slots=True)
 class Judgement:
-    """The judge's complete answer: the verdict, every check result and every outage."""
+    """The judge's complete answer: the verdict, every check result and every outage.
+
+    ``figures`` holds the run's statistics for reports, such as its duration (see ``fenceline.judge.verdict``).
+    """
 
     verdict: Verdict
     results: tuple[CheckResult, ...] = ()

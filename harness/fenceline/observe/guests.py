@@ -22,7 +22,7 @@ LATE_NS = dict.fromkeys(("listen", "scsi.key"), 120_000_000) | dict.fromkeys(
 )
 PUSHED_LATE_NS = 20_000_000
 _SILENCE_NS = 500_000_000  # two ticks: an agent that was silent for longer did not run, so it reports late
-_MAX_LINE_BYTES = 64 * 1024  # of one line
+_MAX_LINE_BYTES = 64 * 1024
 #: The data that each kind of report must have. ``tick`` is the agent's sign of life. ``unclean`` is the cluster's
 #: decision to fence ``target``, and ``unclean.watch`` says that the agent looks for such decisions. ``rc.failed`` is a
 #: failed command of ``rc_local``, and ``drbd.oos`` the amount of data that is out of sync.
@@ -50,7 +50,8 @@ _DRBD_KINDS = ("drbd.role", "drbd.connection", "drbd.disk", "drbd.oos")
 
 
 def late_ns(kind: str, data: dict[str, Any]) -> int:
-    """Return the error bound of a report in nanoseconds. QEMU pushes a virtual machine's state, including its port."""
+    """Return the error bound of a report in nanoseconds."""
+    # The port of a virtual machine resource ("machine") is not polled: it is reported when the machine starts or stops.
     return PUSHED_LATE_NS if "machine" in data else LATE_NS.get(kind, PUSHED_LATE_NS)
 
 
@@ -179,7 +180,7 @@ class GuestObserver:
         elif kind == "mount":
             self._set(("mount", data["mountpoint"]), data)
         elif kind == "address":
-            # an address on a device replaces the entry for "on no device"
+            # An address that the node lacked at first was reported with the device "". That entry goes when it appears.
             self._set(
                 ("address", data["ip"], data["device"]), data, ("address", data["ip"], "") if data["present"] else None
             )

@@ -13,7 +13,7 @@ from fenceline.model.topology import Service, Topology
 
 @dataclass(frozen=True, slots=True)
 class Target:
-    """One address at which ``service`` is probed. ``node`` is the owner of a fixed address, or None for a VIP."""
+    """One address at which ``service`` is probed. ``node`` is set only if the service is active on all nodes."""
 
     service: str
     node: str | None
@@ -50,5 +50,5 @@ def all_targets(topology: Topology) -> dict[str, list[Target]]:
 
 
 def target_fields(target: Target) -> dict[str, str]:
-    """Return the event data that identifies ``target`` within its service: ``to``, unless it is a VIP."""
+    """Return the event data that identifies ``target`` within its service: ``to``, if it has a ``node``."""
     return {} if target.node is None else {"to": target.node}

@@ -44,7 +44,7 @@ _REPLY_KEYS = (
 #: For each repetitive kind, two functions of an event: its subject, and the value whose change makes it significant.
 _REPEATED: dict[str, tuple[Callable[[Event], Hashable], Callable[[Event], Hashable]]] = {
     "reply": _REPLY_KEYS,
-    "reply.routed": _REPLY_KEYS,
+    "reply.routed": _REPLY_KEYS,  # a reply to the client behind a router
     "tick": (lambda event: event.node, lambda event: None),  # a guest agent's sign of life
     "arp": (
         lambda event: event.data.get("ip"),
@@ -52,7 +52,7 @@ _REPEATED: dict[str, tuple[Callable[[Event], Hashable], Callable[[Event], Hashab
     ),
     "write": (lambda event: (event.data.get("lun"), event.data.get("export")), lambda event: event.node),
     "append": _REPLY_KEYS,
-    "host.waited": (lambda event: None, lambda event: None),
+    "host.waited": (lambda event: None, lambda event: None),  # how long the machines waited for a host CPU
 }
 _STEADY_KINDS = ("reply", "reply.routed", "tick")  # these never pause in a healthy cluster
 

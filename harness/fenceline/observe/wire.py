@@ -104,7 +104,7 @@ class WireObserver(TimedObserver):
     ``wire.watch`` event with the watched addresses, and logs every owner again.
 
     Raises:
-        OSError: From ``start``, without the right to open packet sockets in the fabric.
+        OSError: From ``start``, without the right to open packet sockets in the cluster's networks (``fabric``).
     """
 
     interval = REQUEST_INTERVAL_S

@@ -66,7 +66,7 @@ class WriteObserver(TimedObserver):
     observer does nothing.
 
     Raises:
-        OSError: From ``start``, without the right to open packet sockets in the fabric.
+        OSError: From ``start``, without the right to open packet sockets in the cluster's network namespace.
     """
 
     interval = WINDOW_S
@@ -92,7 +92,7 @@ class WriteObserver(TimedObserver):
         )
         # by (client address, client port, server port)
         self._streams: dict[tuple[str, int, int], StreamParser] = {}
-        self._batcher, self._segment = WriteBatcher(), log.segment
+        self._batcher, self._log_segment = WriteBatcher(), log.segment
         self._frames: Any | None = None
 
     def _open(self) -> bool:
@@ -131,19 +131,19 @@ class WriteObserver(TimedObserver):
         return [disk for message in self._streams[key].feed(segment) if (disk := protocol.disk(message)) is not None]
 
     def _on_write(self, node: str, lun: str, t_ns: int) -> None:
-        self._follow_segment()
+        self._reset_for_new_scenario()
         batch = self._batcher.add(node, lun, t_ns)
         if batch is not None:
             self._record(node, lun, batch)
 
     def _tick(self) -> None:
-        self._follow_segment()
+        self._reset_for_new_scenario()
         for node, lun, batch in self._batcher.flush():
             self._record(node, lun, batch)
 
-    def _follow_segment(self) -> None:
-        if self._segment != self._log.segment:  # the pending writes belong to the previous scenario
-            self._batcher, self._segment = WriteBatcher(), self._log.segment
+    def _reset_for_new_scenario(self) -> None:
+        if self._log_segment != self._log.segment:  # the pending writes belong to the previous scenario
+            self._batcher, self._log_segment = WriteBatcher(), self._log.segment
 
     def _record(self, node: str, lun: str, batch: _Batch) -> None:
         self._log.record(

@@ -1,4 +1,4 @@
-"""Generators of the reference pages. Each module prints one page as Markdown when it is run with ``python -m``.
+"""Generators of the reference pages. Each prints one page as Markdown when it is run with ``python -m``.
 
-``steps``, ``faults``, ``invariants`` and ``impacts`` produce the pages of the same names in ``docs/reference/``.
+The page in ``docs/reference/`` is named after its module. ``fault_evidence`` and ``step_examples`` only supply content.
 """

@@ -26,22 +26,26 @@ This page lists every fault with its parameters and [steps](steps.md). `fencelin
 
 Every fault goes through the same stages:
 
-1. Its undo action is written to the journal on disk.
+1. Its undo action is written to disk, for `fenceline reap`.
 2. It is injected.
 3. It is confirmed by an observation that is independent of the injection. If it has no effect, the
    [verdict](../explanation/judging.md) is INVALID.
 4. It is healed, and the healing is confirmed too.
 
 Faults affect only the machines and network namespaces that the run created. `fenceline reap` removes those, together
-with any fault that a killed run left behind.
+with any fault that a killed run left behind. "The fabric" below means the virtual switches and cables of the run.
 
 The steps `When the fault "NAME" is healed` and `When all faults are healed` heal any fault. Any `When` step can be
 scheduled relative to an event: `200 ms after fencing starts: the power of the standby is cut`.
+In a step, NODE is the first node named and OTHER-NODE the second, so NODE is not always the parameter `node`.
+"The member with the connection to NODE" is the cluster node that runs the connection to that Pacemaker Remote node.
 
 "Confirmed on" quotes the observation from the latest recorded run with that driver. Most faults use the same code with
-every driver. Hardware faults need [virtual time](../explanation/virtual-time.md).
+every driver. Hardware faults need [virtual time](../explanation/virtual-time.md). For a BMC, `lamp` is the machine
+whose identification lamp lit up after `ipmitool chassis identify`, a harmless test of where the BMC's commands act.
 
-The part of a section's title before the comma, in lower case, is the name of that family of faults in chaos profiles.
+The part of a section's title before the comma, in lower case, is the name of that family of faults in
+[chaos profiles](chaos-files.md#profile), which select the faults of a campaign.
 """
 
 

@@ -33,7 +33,11 @@ nothing else about a fault. It combines the impacts of all active faults to deci
 required and which are exempt.
 
 This page shows the result for each fault on its own, on the shipped topologies. It refers to the first service of each
-topology, and names nodes by their roles.
+topology, and names nodes by their roles: `active`, `standby`, `third` and `fourth` are the first four nodes that can
+run the service, in order of preference. Further nodes are left out of the lists, even if the entry applies to them.
+
+The headings use roles too. `service`, `lun` and `drbd` are the topology's first service, LUN and DRBD resource, and
+`sbd_disk` is its first SBD disk. `heartbeat-net` is its first heartbeat network, and `heartbeat-nets` is all of them.
 
 ## How to read the entries
 
@@ -48,6 +52,9 @@ topology, and names nodes by their roles.
 | N s longer | This time is added to the budget of outages that overlap the fault. The service is still required. |
 | N s longer if ROLE is fenced | The same, but only if that node is fenced meanwhile. |
 
+The reason "no quorum" also appears for keepalived and Heartbeat, which have none. There it means that no node is left.
+
+`failover_budget` and `form_deadline` (the time for a cluster to form) are fields of the [topology](topology.md).
 When an exemption ends, the members have `form_deadline` to regain quorum. The service must then return within its
 budget, plus the time for an action that was already under way (a monitor and a stop, or a fencing). If a storage host
 was lost, the service gets `form_deadline` plus its budget.

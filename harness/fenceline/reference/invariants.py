@@ -23,7 +23,7 @@ failed in the same run. The other invariants may be exempt while a fault is acti
 
 ## Expected violations
 
-A scenario with a seeded defect can use these [steps](steps.md):
+A scenario that deliberately runs a [defective cluster](seeded-defects.md) can use these [steps](steps.md):
 
 | Step | Meaning |
 |---|---|
@@ -34,6 +34,7 @@ A scenario with a seeded defect can use these [steps](steps.md):
 ## All invariants
 
 The last column is the `Then` step that asserts the invariant at a particular point of a scenario, if there is one.
+Settings such as `failover_budget`, `stop_within` and `boot_time` are fields of the [topology](topology.md).
 
 | Invariant | Violated when | Then step |
 |---|---|---|

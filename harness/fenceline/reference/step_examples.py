@@ -32,7 +32,7 @@ _VALUES = {
     "parameters": "node=rs-01",
     "moment": "fencing starts",
     "later_moment": "the standby has the VIP",
-    "sentence": "the storage network of the standby is cut",
+    "step_text": "the storage network of the standby is cut",
     "seconds": "30",
     "delay": "200",
     "jitter": "50",

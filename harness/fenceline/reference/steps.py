@@ -24,9 +24,8 @@ _INTRODUCTION = """\
 This page lists every step that a scenario can use, by topic. Words in capitals are [placeholders](#placeholders).
 [Faults](faults.md) describes what each fault does, and [Extend Fenceline](../how-to/extend.md) shows how to add a step.
 
-- **Deadlines** ("within N seconds") count from the last fault or heal before the step. A step that waits prints how
-  long
-  it took.
+- **Deadlines** ("within N seconds") count from the last fault or heal before the step. A step that waits prints
+  how long it took.
 - **Negative assertions**, such as `nobody is fenced` and `was not interrupted`, cover the time since the start of the
   preceding group of `When` steps, even if faults were healed meanwhile.
 - **[Verdicts](../explanation/judging.md):** a `Then` step that does not hold gives FAIL. A fault without effect gives
@@ -87,7 +86,7 @@ _TOPICS = {
     _CLUSTER: "",
     _INVARIANTS: "All [invariants](invariants.md) are checked in every scenario. These steps check one of them at a "
     "particular point.",
-    _DATA: "These steps need a service with the append workload, in which a client writes numbered records.",
+    _DATA: "These steps need a service to which a client writes numbered records, as in the topology `ledger-iscsi`.",
     _DRBD: "",
     _CLUSTER_FS: "",
     _REMOTE: "",
@@ -132,7 +131,7 @@ def _placeholders() -> list[tuple[str, str]]:
         ("INVARIANT", "The name of an [invariant](invariants.md)."),
         ("FAULT, PARAMETERS", "The name of a [fault](faults.md), and its parameters as `name=value`."),
         ("MOMENT, LATER_MOMENT", _code(ANCHOR_EVENTS)),
-        ("SENTENCE", "The text of any `When` step."),
+        ("STEP_TEXT", "The text of any `When` step."),
         ("N, PERCENT, COUNT, ...", "A number, such as `20` or `0.5`."),
     ]
 

@@ -71,11 +71,11 @@ class PausedCluster:
         others = [
             machine for machine in self._calendar.machines.values() if machine.name != name and not machine.is_paused
         ]
-        for slot in others:
-            self._calendar.pause(slot)
+        for machine in others:
+            self._calendar.pause(machine)
         try:
             yield
         finally:
-            for slot in others:
-                if slot.is_alive:
-                    self._calendar.resume(slot)
+            for machine in others:
+                if machine.is_alive:
+                    self._calendar.resume(machine)

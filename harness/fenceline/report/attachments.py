@@ -1,8 +1,8 @@
 """The attachments of a run in the Allure report.
 
 Nothing here may fail a test: an unreadable file is replaced by a note, and a missing one is left out. The report is one
-HTML file with all scenarios, so each run has a size limit (``BUDGET_BYTES``). It gets the picture, the significant
-events and the ends of the logs, and a link to the run folder, which has everything.
+HTML file with all scenarios, so each run has a size limit (``BUDGET_BYTES``). It gets the picture of the timeline, the
+significant events and the ends of the logs, and a link to the run folder, which has everything.
 """
 
 from __future__ import annotations

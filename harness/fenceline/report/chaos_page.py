@@ -17,7 +17,11 @@ from fenceline.report.untrusted import safe_svg
 
 @dataclass(frozen=True)
 class EpisodeRow:
-    """One episode on the page. ``href`` is its run folder relative to the page, and ``picture`` its timeline as SVG."""
+    """One episode on the page.
+
+    ``states`` is the sequence of states that the cluster went through, ``href`` the run folder relative to the page,
+    and ``picture`` the timeline as SVG.
+    """
 
     number: int
     topology: str
@@ -34,8 +38,8 @@ class EpisodeRow:
 class FindingRow:
     """One finding on the page.
 
-    ``state`` is "new", "known" or "gone". ``count`` is the number of its episodes, ``first`` and ``last`` name
-    campaigns, and ``reruns`` says how often reruns reproduced it.
+    ``state`` is "new", "known" or "gone" (only the previous campaign had it). ``count`` is the number of its episodes,
+    ``first`` and ``last`` name the campaigns that had it, and ``reruns`` says how often reruns reproduced it.
     """
 
     state: str

@@ -27,6 +27,7 @@ def coverage_text(hits: Counter[Triple], states: Sequence[str], faults: Sequence
         by_state[state] += count
         pairs.add((state, fault))
     total = sum(hits.values())
+    # "N with the role" counts the distinct triples of state, fault and role.
     lines = [
         f"{total} hits of {len({fault for _, fault in pairs})} faults in {len(by_state)} states; "
         f"{len(pairs)} of {len(states) * len(faults)} pairs of state and fault, {len(hits)} with the role",

@@ -188,7 +188,7 @@ def record_run(db: sqlite3.Connection, folder: Path | str) -> bool:
                 json.dumps([_timing(phase, "name") for phase in outage["phases"]], ensure_ascii=False),
             )
             for number, outage in enumerate(verdict["outages"])
-            if not outage.get("healing")
+            if not outage.get("healing")  # an outage during the final healing of the faults is not a failover
         ]
         # Raise now, before anything is deleted, if SQLite cannot store one of the values.
         db.execute(f"SELECT ?{', ?' * len(row)}", (*row, json.dumps(outages, ensure_ascii=False)))

@@ -76,7 +76,10 @@ def headline(judgement: Judgement, has_client: bool = True) -> str:
 
 
 def closing_text(judgement: Judgement) -> str:
-    """Describe when redundancy was restored, and how long settling and recovery took. Return "" if that is unknown."""
+    """Describe when redundancy was restored, and how long settling and recovery took. Return "" if that is unknown.
+
+    Settling is the wait after the scenario's last step, until no check needs further evidence.
+    """
     figures = judgement.figures
     lines = [_redundancy_text(figures.get("redundancy"))]
     if figures.get("settled_s") is not None:

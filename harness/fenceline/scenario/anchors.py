@@ -142,6 +142,7 @@ class AnchoredAction:
         problem = self.disarm()
         if problem is not None:
             name = f"anchored: {self.what}"
+            # In the event log, "cost" is a fault's impact.
             self._log.record(
                 "fault",
                 None,

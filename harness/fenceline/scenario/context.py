@@ -27,7 +27,7 @@ from fenceline.scenario.sweep_step import SweepRange
 from fenceline.scenario.timed_assertions import TimedAssertions
 from fenceline.stacks.state import ClusterState
 
-#: Seconds within which the clients must have probed a healthy cluster, and the routed client must have had a reply.
+#: Seconds within which the clients must have probed a healthy cluster, and the one behind a router must have a reply.
 _CLIENT_TIMEOUT_S = 10.0
 #: Seconds for which a silent cluster is queried beyond its allowed silence, so that the error bounds leave no doubt.
 _SILENCE_MARGIN_S = 5.0
@@ -55,7 +55,7 @@ class ScenarioContext:
         self._cluster: Cluster | None = None
         self._roles: dict[str, str] = {}
         self._service = ""
-        #: The topology's stable name and the scenario's overrides.
+        #: What the Given step asked for: the topology's short name or absolute path, and the changes to it.
         self.given: tuple[str, dict[str, Any] | None] = "", None
         self.moments = ReferenceTimes(run.log)
         self.faults = ScenarioFaults(self)
@@ -160,8 +160,8 @@ class ScenarioContext:
         judgement = self.run.end()
         if self.run.bursts:
             self.progress(
-                f"{self.run.bursts} long computation(s) in a guest were charged by host time, so this run may not be "
-                "reproducible from its seed"
+                f"a guest computed for so long that host time was added to its virtual time ({self.run.bursts} times), "
+                "so this run may not be reproducible from its seed"
             )
         return judgement
 
@@ -174,7 +174,7 @@ class ScenarioContext:
         self.pool.close()
 
     def _close(self, cluster: Cluster, error: BaseException | None) -> None:
-        """Bring the log to its end: settle, read back the records, heal, and wait for recovery.
+        """Bring the log to its end: settle, read back what the clients wrote, heal, and wait for recovery.
 
         The run also settles after a failed Then step, so that the outage's length is known. After an ineffective fault
         or another error there is nothing to wait for.
@@ -308,6 +308,7 @@ class ScenarioContext:
 
     def _precondition_error(self, what: str, reason: str) -> FaultError:
         """Record for the judge that the precondition ``what`` did not hold, and return the error to raise."""
+        # It is logged as an unconfirmed fault, which makes the run INVALID. "cost" is the key of a fault's impact.
         name = f"awaited {self.clock.now_ns()}"
         self.run.log.record(
             "fault",

@@ -182,6 +182,7 @@ def reason_to_skip_recovery(events: list[Event], topology: Topology) -> str | No
     administrator can repair.
     """
     checked_after_healing = {invariant.name for invariant in all_invariants() if invariant.needs_healing}
+    # In an "expect" event, "break" names the invariant that the scenario expects to be violated.
     so_far = [
         event for event in events if event.kind != "expect" or event.data.get("break") not in checked_after_healing
     ]

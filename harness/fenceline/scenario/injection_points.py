@@ -1,6 +1,7 @@
 """Injection points: the events of a run after which an extra action may change what the cluster does.
 
-Sweeps use them, and so does the step "at every moment between ...".
+``fenceline sweep`` repeats a run once for each point, with a second fault right after it. The step "at every moment
+between ..." uses them too.
 """
 
 from __future__ import annotations

@@ -28,7 +28,7 @@ class InterimJudge:
         return check(invariant, build_history(events, self._context.cluster.topology))
 
     def check_with_state(self, invariant: str) -> CheckResult:
-        """Like ``check``, but first query the cluster's state if only the state shows a violation of ``invariant``."""
+        """Like ``check``, but first query the cluster's status if ``invariant`` cannot be checked without it."""
         invariant = current_invariant(invariant)
         if invariant in INVARIANTS and INVARIANTS[invariant].needs_status:
             with contextlib.suppress(FencelineError):

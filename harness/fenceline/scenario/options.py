@@ -26,8 +26,7 @@ _OPTIONS: dict[str, dict[str, Any]] = {
     },
     "libvirt-uri": {
         "metavar": "URI",
-        "help": "use this libvirt instead of a private one in the fabric; "
-        "qemu+ssh://HOST/system: the scenarios run on that host",
+        "help": "use this libvirt instead of a private one; qemu+ssh://HOST/system: the scenarios run on that host",
     },
     "runs-dir": {"metavar": "DIR", "help": "where run folders go (default: reports/runs)"},
     "seed": {"type": int, "metavar": "N", "help": "the random seed (default: generated and printed)"},
@@ -39,7 +38,7 @@ _OPTIONS: dict[str, dict[str, Any]] = {
     "point": {
         "type": int,
         "metavar": "NS",
-        "help": 'for a scenario with a step "at every moment ...": run only this point (point_ns in run.json)',
+        "help": 'for a scenario with a step "at every moment ...": run only this moment (point_ns in run.json)',
     },
     "history": {
         "metavar": "FILE",

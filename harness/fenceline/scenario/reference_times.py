@@ -21,8 +21,10 @@ class ReferenceTimes:
         self._kind, self._step_ns = kind, now if kind == "when" else 0
 
     def mark_awaited(self) -> None:
-        """Note that the scenario waited for what has happened so far. A Then step that forbids it applies from now
-        on."""
+        """Move the start of the When steps to now, because one of them has just waited for an event, such as a fencing.
+
+        A later Then step that forbids such events then does not count that one.
+        """
         self._when_steps_start_ns = self._log.clock.now_ns()
 
     def mark_fault(self) -> None:

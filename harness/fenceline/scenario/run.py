@@ -74,7 +74,9 @@ class Run:
         self.log = log
         self.topology: Topology | None = None
         self.judgement: Judgement | None = None
-        self.bursts = 0  # long computations that were charged by host time, which may make the run irreproducible
+        #: How often a guest computed for so long that the host's real time may have been added to its virtual time.
+        #: Such a run may not be reproducible.
+        self.bursts = 0
 
     @staticmethod
     def new_folder(base: Path, scenario: str) -> Path:
@@ -93,7 +95,7 @@ class Run:
                 folder = base / f"{stamp}-{slug}-{number}"
 
     def begin(self, topology: Topology, versions: dict[str, Any]) -> None:
-        """Start this run's segment of the log, and write topology.yaml and run.json."""
+        """Switch the log to this run's events.jsonl, and write topology.yaml and run.json."""
         self.topology = topology
         self.log.switch(self.folder / "events.jsonl")
         replace_file(self.folder / "topology.yaml", dump_topology(topology))
@@ -144,7 +146,7 @@ class Run:
         self.note(driver_used=cluster.driver.name, versions=cluster.versions())
 
     def collect_final_evidence(self, cluster: Any) -> None:
-        """Read back the appended records and stop the captures. A failure makes the run BROKEN, and is not raised."""
+        """Call ``read_back`` and stop the packet captures. A failure makes the run BROKEN, and is not raised."""
         try:
             self.read_back(cluster)
             cluster.capture.stop()
@@ -152,7 +154,7 @@ class Run:
             self.broken(error)
 
     def read_back(self, cluster: Any) -> None:
-        """Read back the records of the append workload."""
+        """Read back the numbered records that the client wrote to each service, so that lost writes show in the log."""
         for service in cluster.append_client.services:
             cluster.append_client.read_back(service)
 

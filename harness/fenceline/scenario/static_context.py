@@ -1,4 +1,4 @@
-"""Resolve the roles in a scenario's steps from the topology alone, before the scenario runs."""
+"""Resolve the roles in a scenario's steps ("the standby") from the topology alone, before the scenario runs."""
 
 from __future__ import annotations
 

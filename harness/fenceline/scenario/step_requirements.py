@@ -2,7 +2,8 @@
 
 A capability is a feature of a cluster, such as "fencing", "quorum" or "DRBD".
 
-In this module a ``definition`` is pytest-bdd's ``StepFunctionContext``.
+In this module a ``definition`` is pytest-bdd's ``StepFunctionContext``. A *deferred* step is one that another step
+runs later, as in "200 ms after fencing starts: STEP".
 """
 
 from __future__ import annotations
@@ -84,11 +85,11 @@ def _matched_steps(steps: Iterable[Any], definitions: Sequence[Any]) -> Iterator
 
 
 def step_texts(step: Any, definitions: Iterable[Any]) -> Iterator[tuple[str, str]]:
-    """Yield (kind, text) of ``step``, and of the When step that it defers in its argument ``sentence``, if any."""
+    """Yield (kind, text) of ``step``, and of the When step that it defers in its argument ``step_text``, if any."""
     yield step.type, step.name
     for definition in definitions:
         if matches(definition, step.type, step.name):
-            deferred = (definition.parser.parse_arguments(step.name) or {}).get("sentence")
+            deferred = (definition.parser.parse_arguments(step.name) or {}).get("step_text")
             if deferred is not None:
                 yield "when", deferred
                 return

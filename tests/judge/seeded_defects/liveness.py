@@ -286,7 +286,7 @@ def service_waits_for_the_lost_node(span: LogSpan) -> AlteredLog:
             )
             instant = span.with_span(power_off.t_ns + 1, power_off.t_ns + 1, span.random)
             if any(
-                (name, interval.node) in record.impact.unfit_for
+                (name, interval.node) in record.impact.ineligible_for
                 for interval in new
                 for record in fault_records(history)
             ):

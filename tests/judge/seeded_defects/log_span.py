@@ -147,20 +147,20 @@ class LogSpan:
             others = (
                 impact.lost
                 | impact.left
-                | impact.unfit
+                | impact.ineligible
                 | impact.victims
-                | {ineligible for _, ineligible in impact.unfit_for}
+                | {ineligible for _, ineligible in impact.ineligible_for}
             )
             other_effects = replace(
                 impact,
                 lost=_NONE,
                 left=_NONE,
-                unfit=_NONE,
+                ineligible=_NONE,
                 victims=_NONE,
-                unfit_for=_NONE,
+                ineligible_for=_NONE,
                 unfenceable=_NONE,
-                devices_out=_NONE,
-                disarmed=_NONE,
+                dead_devices=_NONE,
+                unable_to_fence=_NONE,
             )
             if other_effects != Impact() or node in others or not others <= set(self.topology.cluster_nodes):
                 return False

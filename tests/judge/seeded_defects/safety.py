@@ -316,7 +316,7 @@ def fenced_without_a_cause(span: LogSpan) -> AlteredLog:
         return None
     impacts = [record.impact for record in fault_records(span.history) if record.begin.t_ns < span.begin_ns]
     touched = frozenset().union(*(impact.lost | impact.victims for impact in impacts))
-    is_split = any(impact.unheard or impact.unsteady for impact in impacts)
+    is_split = any(impact.dead_links or impact.lossy_links for impact in impacts)
     node = pick(span, (node for node in _idle_members(span) if span.is_quiet() or not is_split and node not in touched))
     return node and _with_node_off(span, node)
 

@@ -1,5 +1,5 @@
 Feature: Patroni with etcd
-  A stack from outside: its fencing is its lease and its watchdog.
+  A plug-in adds Patroni. It uses a leader lease and a watchdog instead of fence devices.
 
   Scenario: The leader loses its power
     Given the topology "pg-patroni" is up and "pg" is answering

@@ -14,7 +14,7 @@ from fenceline.model.verdict import CheckResult, Verdict
     order=310,
     safety=True,
     step_text="the lease was waited out",
-    violated_when="the address of a leader that lost its power was taken before its lease could have ended",
+    violated_when="A node took the VIP of a powered-off leader before the leader's lease could have expired.",
 )
 def lease_waited_out(history: History) -> CheckResult:
     """Check that the VIP of a powered-off leader is not taken before its lease can have expired.
@@ -24,7 +24,7 @@ def lease_waited_out(history: History) -> CheckResult:
     tally = Tally("the lease is waited out")
     stack = history.topology.stack
     if stack.kind != "patroni":
-        return tally.result("not judged: there is no lease")
+        return tally.result("not checked: the stack has no lease")
     minimum_ns = round((stack.ttl - stack.loop_wait - stack.retry_timeout) * SECOND)
     takeovers = 0
     for _, intervals in history.intervals_by_key("address"):
@@ -39,7 +39,7 @@ def lease_waited_out(history: History) -> CheckResult:
                     Verdict.FAIL,
                     current.start.latest_ns,
                     f"{current.node} took the address {longest_gap_ns / SECOND:.1f} s "
-                    f"after {previous.node} lost its power, whose lease had {minimum_ns / SECOND:g} s at least",
+                    f"after {previous.node} lost its power, with at least {minimum_ns / SECOND:g} s of its lease left",
                     *current.events,
                 )
     return tally.result(f"{takeovers} takeovers from a powered-off leader" if takeovers else "no leader lost its power")

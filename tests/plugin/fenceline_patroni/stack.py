@@ -11,9 +11,9 @@ from fenceline_patroni import config, status
 
 _UNIT = """\
 [Service]
-# the callbacks put the address on a card
+# The callbacks add the VIP to an interface.
 AmbientCapabilities=CAP_NET_ADMIN CAP_NET_RAW
-# one that was killed is missed by its watchdog, and starts with its machine
+# If Patroni is killed, the watchdog resets the node. Patroni starts again at boot.
 Restart=no
 """
 
@@ -64,7 +64,7 @@ class PatroniStack(SessionStack):
         """Switch over to ``target``, or to a member that Patroni chooses."""
         leader = self.state().coordinator
         if leader is None:
-            raise ClusterError("Patroni has no leader that could hand over")
+            raise ClusterError("Patroni has no leader to switch over from")
         request = {"leader": leader} | ({"candidate": target} if target else {})
         self._moved = target
         self.command(config.api_command("/switchover", request), leader)

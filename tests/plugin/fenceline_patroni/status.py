@@ -40,11 +40,11 @@ def parse(node: str, text: str) -> MemberStatus:
     cluster_json, *rest = text.split("\n-- ")
     sections = {name: body for name, _, body in (section.partition("\n") for section in rest)}
     if set(sections) != {"health", "addresses"}:
-        raise UnreadableOutput(f"{node}: no status of Patroni", text[:500])
+        raise UnreadableOutput(f"{node}: cannot parse Patroni's status", text[:500])
     try:
         cluster = json.loads(cluster_json) if cluster_json.strip().startswith("{") else {}
     except ValueError as error:
-        raise UnreadableOutput(f"{node}: Patroni's answer is no JSON: {error}", cluster_json[:500]) from error
+        raise UnreadableOutput(f"{node}: Patroni's response is not JSON: {error}", cluster_json[:500]) from error
     members = cluster.get("members", [])
     return MemberStatus(
         "members" in cluster,

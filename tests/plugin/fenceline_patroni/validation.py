@@ -16,7 +16,7 @@ def problems(topology: Topology) -> list[str]:
     if topology.fencing.method != "none":
         messages.append("fencing.method: Patroni fences with its watchdog; set it to none")
     if len(topology.cluster_nodes) < 3:
-        messages.append(f"nodes: etcd needs three members to lose one, there are {len(topology.cluster_nodes)}")
+        messages.append(f"nodes: etcd needs three members to survive a loss, not {len(topology.cluster_nodes)}")
     if len(topology.services) != 1:
         messages.append(
             f"services: a Patroni cluster has one leader and one address, but there are {len(topology.services)} "

@@ -1,7 +1,8 @@
 """Generates schedules (lists of timed faults) from a profile (weights of faults).
 
 The same seed, topology, profile and version give the same schedule on every host. An action is injected either at a
-fixed time, or is anchored: it waits for a moment of a failover, such as "fencing starts".
+fixed time, or is anchored: it waits for a moment of a failover, such as "fencing starts". *Guided* generation
+makes several candidates for each action, and chooses among them by the caller's weights (``prefer``).
 """
 
 from __future__ import annotations

@@ -68,7 +68,9 @@ class Survivability:
 
     def recovered_s(self, end_s: float, impacts: Iterable[Impact]) -> float:
         """Return when the effect of a fault is over, if it has ``impacts`` and is healed at ``end_s``."""
-        takes_node_down = any(impact.lost or impact.left or impact.unfit or self.victims(impact) for impact in impacts)
+        takes_node_down = any(
+            impact.lost or impact.left or impact.ineligible or self.victims(impact) for impact in impacts
+        )
         return end_s + (self.topology.boot_time + REJOIN_S if takes_node_down else SETTLE_S)
 
     def outcomes(self, impact: Impact) -> tuple[Impact, ...]:

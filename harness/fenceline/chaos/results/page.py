@@ -48,7 +48,7 @@ def _finding_row(finding: Finding, state: str, folder: Path) -> FindingRow:
 
 
 def _link(run_folder: str, folder: Path) -> str:
-    """Return the path from ``folder`` to the run folder, or "" if the disk limit has removed it."""
+    """Return the path from ``folder`` to the run folder, or "" if the campaign has deleted it to save disk space."""
     return os.path.relpath(run_folder, folder) if run_folder and Path(run_folder).exists() else ""
 
 
@@ -61,7 +61,7 @@ def _episode_row(episode: Episode, folder: Path) -> EpisodeRow:
         schedule.get("seed", 0),
         str(outcome.verdict) if outcome else "UNKNOWN",
         outcome.reason if outcome else "did not finish",
-        " > ".join(outcome.course) if outcome else "",
+        " > ".join(outcome.course) if outcome else "",  # the states that the cluster went through
         _link(outcome.folder, folder) if outcome else "",
         picture_of(Path(outcome.folder), episode.number) if outcome and outcome.folder else "",
     )

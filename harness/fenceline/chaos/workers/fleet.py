@@ -31,7 +31,7 @@ from fenceline.report.untrusted import printable
 
 #: The dask resource of which each job takes one.
 CLUSTER_RESOURCE = "fenceline-cluster"
-#: A job is BROKEN after it has lost this many workers, because it may be what kills them.
+#: How often dask repeats a job that raised an exception. Lost workers count against dask's own ``allowed-failures``.
 RETRIES = 2
 #: How long the scheduler may take to answer.
 _SCHEDULER_TIMEOUT_S = 15

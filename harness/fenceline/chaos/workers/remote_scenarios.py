@@ -128,7 +128,7 @@ def _wait_for(process: subprocess.Popen, timeout_s: float, session: str) -> str:
 
 @pytest.hookimpl(tryfirst=True)
 def pytest_configure(config: pytest.Config) -> None:
-    """On a worker: ignore trust options in the project's ``addopts``. The worker's own are in its environment."""
+    """On a worker: ignore ``--allow-path`` and the like in the project's ``addopts``. Only its environment counts."""
     for permission in PERMISSIONS:
         setattr(config.option, permission.variable, None)
 

@@ -30,7 +30,7 @@ from fenceline.core.trust import PERMISSIONS
 from fenceline.host.process import signal_child, signal_own_group
 from fenceline.report.untrusted import printable
 
-#: Given to ``fenceline worker`` in place of a scheduler, this makes it read jobs from standard input.
+#: Given to ``fenceline worker`` in place of a Dask scheduler's address, this makes it read jobs from standard input.
 STDIN = "-"
 #: How long the host may take to send its identity.
 _CONNECT_TIMEOUT_S = 60.0

@@ -1,4 +1,7 @@
-"""The options of ``chaos``, ``sweep`` and the fleet's commands."""
+"""The options of ``chaos``, ``sweep`` and the commands for a fleet (worker hosts under one scheduler).
+
+A schedule is the timed list of faults of one episode.
+"""
 
 from __future__ import annotations
 
@@ -128,7 +131,7 @@ def _add_run(chaos: Commands) -> None:
     run.add_argument(
         "--keep",
         action="store_true",
-        help="soak test: use one cluster throughout, and report which of its resources grow",
+        help="soak test: use one cluster throughout, and report whether memory use, open files or logs grow",
     )
     run.add_argument("--dry-run", action="store_true", help="print the first schedule, and run nothing")
     run.add_argument(
@@ -216,7 +219,7 @@ def _add_coverage(chaos: Commands) -> None:
         "coverage",
         lazy("chaos", "coverage"),
         "show which faults have hit the cluster in which state",
-        "The counts cover all episodes in the history. They are also drawn as coverage.svg.",
+        "The counts cover all episodes recorded in the --history file. They are also drawn as coverage.svg.",
     )
     coverage.add_argument("--topology", metavar="NAME", help="count only this topology (default: all)")
     coverage.add_argument(

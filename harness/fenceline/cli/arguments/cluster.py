@@ -130,8 +130,8 @@ def add_tools(commands: Commands) -> None:
         "note",
         lazy("tools", "note"),
         "mark a period of manual changes in the event log",
-        "Between begin and end, only the safety invariants are checked. Services may stop or move,\n"
-        "and nodes may be fenced, without a fault.",
+        "Between begin and end, only the safety invariants (two mounts, lost writes, ...) are checked.\n"
+        "Services may stop or move, and nodes may be fenced, without a fault.",
     )
     note.add_argument("what", choices=("begin", "end"))
     note.add_argument("name", metavar="NAME", help="a name for the period, such as cts-lab")

@@ -92,7 +92,7 @@ def add_history(commands: Commands) -> None:
         lazy("history", "matrix"),
         "show which invariant caught which seeded defect, and any false alarms",
         "Judges the saved runs again, ignoring their scenarios' expectations. Runs tagged @known_bad must fail a\n"
-        "check, and all others must not. Create the runs with:\n"
+        "check, and all others must not (@control: the same scenario without its defect). Create the runs with:\n"
         "  pytest features -m 'known_bad or control' --runs-dir DIR\n"
         "exit status: 0 every defect was caught, with no false alarm; 1 otherwise; 2 there are no runs.",
         is_check=True,

@@ -1,7 +1,7 @@
 """The commands ``chaos run``, ``replay``, ``shrink`` and ``coverage``.
 
-A schedule is a list of faults with their times, generated from a seed and a profile. An episode is one run of a
-schedule on a cluster. A soak test runs many episodes on the same cluster.
+A schedule is a list of faults with their times, generated from a seed and a profile (weights of faults). An episode is
+one run of a schedule on a cluster. A soak test runs many episodes on the same cluster.
 """
 
 from __future__ import annotations

@@ -123,7 +123,7 @@ def _plan(args: argparse.Namespace, project: Project) -> tuple[SweepPlan, Topolo
     topology = topology_of(base, project.topologies)
     name, *pairs = args.fault
     cls = fault_class(name)
-    # `node=each` is validated with the first node in its place
+    # `node=each` means every cluster node in turn. It is validated with the first node in its place.
     each = {
         pair.partition("=")[0]: EACH
         for pair in pairs

@@ -43,6 +43,9 @@ class Acceptance:
 def read_adoption(project: Path) -> dict[str, Any]:
     """Return the contents of the project's adoption.json.
 
+    ``findings`` are the lint diagnostics (``remark`` marks a mere note), ``shows`` those that each scenario
+    demonstrates, ``fates`` what became of the input's lines, and ``budget_shown`` how the budget was calculated.
+
     Raises:
         FencelineError: If ``project`` is not an adopted project.
     """

@@ -20,7 +20,7 @@ _CHAOS_S = 60
 #: Time for a node that starts alone to act: Pacemaker waits for dc-deadtime (20 s) and fences the others; Heartbeat
 #: waits for initdead.
 _ALONE_S = 45
-#: (phrase in a diagnostic's ``diagnostics_by_scenario``, key of the scenario that demonstrates it).
+#: (phrase in a diagnostic's ``shown_by``, key of the scenario that demonstrates it).
 SCENARIO_BY_PHRASE = (
     ("loses its power", "power-active"),
     ("hangs", "hang-active"),
@@ -32,8 +32,8 @@ SCENARIO_BY_PHRASE = (
     ("lost node returns", "return"),
     ("all nodes lose their power", "dark"),
     ("replication link", "replication"),
-    ("stands still", "stun"),
-    ("can't start", "no-start"),
+    ("is paused", "stun"),
+    ("fails to start", "no-start"),
     ("any node loses", "power-standby"),
     ("most nodes", "minority"),
     ("all networks", "cut-off"),
@@ -458,7 +458,7 @@ def _cluster_wide_faults(
     members = topology.cluster_nodes
     if len(members) > 1:
         alone, *others = members
-        # With quorum, the quorum decides whether the node may serve. Without quorum, it must serve.
+        # If the stack uses quorum, that decides whether the lone node may serve. In any other stack it must serve.
         settle_s = math.ceil(topology.boot_time + _ALONE_S)
         then: tuple[str, ...] = (f'Then "{name}" answers within {recovery_s} seconds',)
         if "quorum" in capabilities:

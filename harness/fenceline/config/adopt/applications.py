@@ -156,7 +156,7 @@ def assign_ports(config: SourceConfig, real: dict[str, Software]) -> dict[str, i
             port = int(resource.value("port"))
         instance = resource.value("InstanceNumber")
         if not port and resource.type.startswith("SAP") and re.fullmatch(r"\d{2}", instance):
-            port = int(f"3{instance}15")
+            port = int(f"3{instance}15")  # SAP HANA's SQL port
         if not port and backend_ports:
             port = backend_ports.pop(0)
         if not port or port in ports.values():

@@ -15,6 +15,7 @@ def use_virtual_bmc_login(device: Element, is_plugin: bool) -> None:
     """Make ``device`` log in as the virtual BMCs require, and add a user and a password if it has none.
 
     ``is_plugin`` is true for a cluster-glue plugin, whose parameter names differ from those of fence-agents.
+    ``@bmc-user@`` and ``@bmc-password@`` are placeholders, which are filled in when the cluster is built.
     """
     blocks = list(device.all("instance_attributes"))
     for block in blocks:

@@ -1,6 +1,7 @@
 """The topology of an adopted CIB: its machines, networks and disks, and the services to observe.
 
 Pacemaker runs the CIB itself. The topology only tells the observers and the judge what to expect.
+A unit is a top-level resource of the CIB: a group, a clone or a standalone primitive.
 """
 
 from __future__ import annotations
@@ -193,7 +194,7 @@ class CibTopology(CibConverter):
         return [resource for resource in resources if not resource.is_remote]
 
     def exclusive_kinds(self, unit: str) -> list[str]:
-        """Keep two groups apart: each is a service that an administrator moves by its own id."""
+        """Never merge two colocated groups into one service: an administrator moves each by its own id."""
         return ["group"] if self.cib.top_level[unit].tag == "group" else []
 
     def add_service(self, members: list[str], domain: dict[str, Any] | None, constraints: Constraints) -> str | None:
@@ -210,6 +211,7 @@ class CibTopology(CibConverter):
                 resources[0].location, "kept", f"{leader} has target-role=Stopped: clients do not probe it"
             )
             return None
+        # "of" is the id of the entry's resource. ``_choose_probe`` uses and removes it.
         group = [entry | {"of": resource.id} for resource in resources for entry in self._group_entries(resource)]
         promoted = list(self._promoted_parts(set(members), group))
         waits_for_promotion = any(

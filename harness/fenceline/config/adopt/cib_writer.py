@@ -1,4 +1,7 @@
-"""The CIB that Pacemaker runs: the source CIB, with substitutes for what the test cluster cannot provide."""
+"""The CIB that Pacemaker runs: the source CIB, with substitutes for what the test cluster cannot provide.
+
+Values such as ``@bmc NODE@`` are placeholders, which the Pacemaker stack fills in at run time.
+"""
 
 from __future__ import annotations
 
@@ -289,6 +292,7 @@ class CibWriter:
             for plug in mapped.get(host, "").split(","):
                 if plug:
                     plugs[plug] = machine
+        # The stub waits after off and again after on. One second of each half is left for its own IPMI command.
         wait = minimum_fencing_s(self._cib_topology.config, device)[0] / 2 - 1.0
         self._fence_waits[device.type] = max(self._fence_waits.get(device.type, 0.0), wait)
         self._dispositions.record(

@@ -99,7 +99,7 @@ def _block_lines(
             dispositions.record(
                 corosync.at(directive), "stood in", f"the quorum device {value} runs on the machine {QUORUM_HOST}"
             )
-            value = f"@management {QUORUM_HOST}@"
+            value = f"@management {QUORUM_HOST}@"  # a placeholder for its management address, filled in at run time
         elif block.name == "net" and key == "tls":
             dispositions.record(
                 corosync.at(directive),

@@ -77,7 +77,7 @@ def make_project(
         files: The result of ``read_input_files``.
         name: The topology's name. The default is the cluster's name.
         explicit_budget: A failover budget such as "45s". The default is calculated from the configuration.
-        forced_stubs: Ids of resources that get a stub even though their software could run.
+        forced_stubs: Ids of resources that get a stub (a dummy agent) even though their software could run.
         tools: If given, they read crm text and pcs commands, and validate the generated files.
 
     Raises:
@@ -349,7 +349,10 @@ def _adopt_cib(
 
 
 def _web_server_setup(config: SourceConfig) -> list[str]:
-    """Return shell commands that enable the web servers' own configuration, and add the X-Node response header."""
+    """Return shell commands that enable the web servers' own configuration.
+
+    They also add the response header X-Node, which tells the probing client which node answered.
+    """
     types = {resource.type for resource in config.require_cib.resources}
     lines = []
     if types & {"apache", "apache2"}:
@@ -382,7 +385,7 @@ def _locks_setup(config: SourceConfig, topology: Topology) -> list[str]:
 
 
 def _pages_setup(pages: dict[str, dict[str, str]]) -> list[str]:
-    """Return shell commands that create ``pages`` on cluster file systems as soon as they are mounted."""
+    """Return shell commands that create ``pages``, {mount point: {file: text}}, once the file system is mounted."""
     lines = []
     for mountpoint, files in pages.items():
         commands = []

@@ -1,7 +1,9 @@
 """Stubs for software that the guests do not have.
 
 Resource agents and systemd units that start, listen, write and stop with configurable timing; and fence agents that
-switch the virtual BMCs under the name of the real agent.
+switch the virtual BMCs under the name of the real agent. Inside the guests a stub is called a stand-in.
+
+``@bmc NODE@`` (a BMC's address), ``@bmc-user@`` and ``@bmc-password@`` are filled in when the cluster is built.
 """
 
 from __future__ import annotations

@@ -227,7 +227,7 @@ def _remove_runtime_defaults(translation: CibTranslation) -> None:
     for service in translation.services:
         remove_pairs(service.group, "meta_attributes", ["migration-threshold", "failure-timeout"])
         if any(pair.get("name") == "resource-stickiness" and pair.get("value") == "0" for pair in service.group.walk()):
-            # rgmanager never moves a service just to spread the load. One point says so, and still allows failback.
+            # rgmanager never moves a service just to spread the load. Stickiness 1 does the same, and allows failback.
             add_pairs(service.group.children[0], "meta_attributes", [("resource-stickiness", "1")], service.group.line)
 
 
@@ -282,7 +282,7 @@ def _fence_action(uses: Sequence[Element], devices: Mapping[str, Element]) -> st
 
 
 def _adapt_storage_resources(draft: Draft, source: Source, service: TranslatedService) -> None:
-    """Turn the NFS and DRBD primitives, which ``adopt`` only stubs, into forms that the CIB converter knows."""
+    """Turn the translation's NFS and DRBD primitives into forms that the CIB converter knows."""
     definitions = service.definitions.values()
     mountpoint = next((resource.get("mountpoint") for resource in definitions if resource.get("mountpoint")), "")
     has_nfs_server = False

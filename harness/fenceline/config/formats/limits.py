@@ -79,7 +79,7 @@ def cpu_limit(limit_s: float, message: str) -> Iterator[None]:
 def resource_limits(origin: str) -> Iterator[None]:
     """Limit the CPU time, memory and recursion of a block that reads the files ``origin``.
 
-    This catches the multipliers for which no reader has a limit of its own, and therefore knows no line.
+    This catches costly input that no parser's own limit catches. The error therefore cannot name a line.
 
     Raises:
         InputLimitError: If a limit is exceeded.

@@ -1,7 +1,8 @@
 """The node setup and the libvirt domain of a virtual machine resource.
 
 The machine's disk image is on a file system that all nodes mount. It has its own interface in the service network, so
-from outside it looks like any other machine.
+from outside it looks like any other machine. It has no operating system: it runs the small *guest program*, whose C
+source is in this package's folder ``guest/``.
 """
 
 from __future__ import annotations

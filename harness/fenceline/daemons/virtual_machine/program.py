@@ -34,7 +34,7 @@ _FLAGS = (
 
 
 def program() -> bytes:
-    """Return the bytes with which a machine's image starts. Compile them (0.2 s) unless they are cached.
+    """Return the program, which goes at the start of the machine's disk image. Compile it (0.2 s) unless cached.
 
     Raises:
         HostError: If gcc is missing or fails.

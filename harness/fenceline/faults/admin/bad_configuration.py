@@ -37,7 +37,7 @@ class ConfigurationCorrupted(OnNode):
     heal_steps: ClassVar[tuple[StepText, ...]] = (StepText("the configuration of <service> on <node> is restored"),)
 
     def impact(self, topology: Topology) -> Impact:
-        return Impact(unfit_for=frozenset({(self.service, self.node)}))
+        return Impact(ineligible_for=frozenset({(self.service, self.node)}))
 
     def claims(self, topology: Topology) -> frozenset[Claim]:
         return frozenset({Claim(f"the configuration of {self.service} on {self.node}")})

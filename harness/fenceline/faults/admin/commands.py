@@ -90,7 +90,7 @@ class Ban(Move):
     heal_steps: ClassVar[tuple[StepText, ...]] = (StepText("<service> is allowed to run on <node> again"),)
 
     def impact(self, topology: Topology) -> Impact:
-        return Impact(unfit_for=frozenset({(self.service, self.node)}))  # it can still run on other nodes
+        return Impact(ineligible_for=frozenset({(self.service, self.node)}))  # it can still run on other nodes
 
     def inject(self, cluster: ClusterHandle) -> None:
         require_ability(cluster.stack, "ban").ban(self.service, self.node)
@@ -178,7 +178,7 @@ class Standby(OnNode):
         return frozenset({Claim(f"the standby of {self.node}")})
 
     def impact(self, topology: Topology) -> Impact:
-        return Impact(unfit=frozenset({self.node}))
+        return Impact(ineligible=frozenset({self.node}))
 
     def inject(self, cluster: ClusterHandle) -> None:
         cluster.stack.standby(self.node, on=True)
@@ -264,7 +264,9 @@ class NodeMaintenance(OnNode):
     """Puts ``node`` into maintenance. The cluster stops managing the resources on it; other nodes are not affected."""
 
     services: Annotated[
-        tuple[str, ...], NameList(SERVICE, min_length=0), "the services that run on the node (* for all that can)"
+        tuple[str, ...],
+        NameList(SERVICE, min_length=0),
+        "tells the judge which services become unmanaged there (* for all that can run there)",
     ] = ("*",)
     name: ClassVar[str] = "node-maintenance"
     samples: ClassVar[tuple[str, ...]] = ("node={active} services=*",)
@@ -312,7 +314,7 @@ class NodeMaintenance(OnNode):
         """Return the impact: the node's services are unmanaged, and no others may start there."""
         possible = [name for name in topology.services if self.node in topology.preferred_nodes(name)]
         names = possible if "*" in self.services else self.services
-        return Impact(unfit=frozenset({self.node}), unmanaged_on=frozenset((name, self.node) for name in names))
+        return Impact(ineligible=frozenset({self.node}), unmanaged_on=frozenset((name, self.node) for name in names))
 
 
 @fault
@@ -345,7 +347,7 @@ class ManualFencing(OneShot, OnNode):
 
     def impact(self, topology: Topology) -> Impact:
         # A node that is still on learns that it was fenced, and then stops or resets.
-        return common_impacts.may_be_fenced(topology, self.node) | Impact(said_off=frozenset({self.node}))
+        return common_impacts.may_be_fenced(topology, self.node) | Impact(assumed_fenced=frozenset({self.node}))
 
     def inject(self, cluster: ClusterHandle) -> None:
         command = f"echo $$ > {_CONFIRM_PID_FILE}; exec stonith_admin --confirm {shlex.quote(self.node)}"

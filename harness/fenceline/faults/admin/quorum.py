@@ -23,7 +23,7 @@ if TYPE_CHECKING:
     from fenceline.model.topology import Topology
 
 #: This module's section of the fault reference: title, how the faults are injected, how they are healed.
-FAMILY = ("Quorum", "on the quorum device, with corosync-quorumtool, or in the fabric", "the change is reverted")
+FAMILY = ("Quorum", "on the quorum device, with corosync-quorumtool, or in the network", "the change is reverted")
 
 _NOTICE_TIMEOUT_S = 30.0  # time until every member must have noticed the change
 _EXPECTED_VOTES_LINE = re.compile(r"^Expected votes:\s*(\d+)", re.MULTILINE)

@@ -33,7 +33,7 @@ class ServiceStopped(OnCluster):
     service: Service
     name: ClassVar[str] = "service-stopped"
     samples: ClassVar[tuple[str, ...]] = ("service={service}",)
-    needs: ClassVar[tuple[str, ...]] = ("service switch",)
+    needs: ClassVar[tuple[str, ...]] = ("service switch",)  # the stack can switch one service off and on
     inject_steps: ClassVar[tuple[StepText, ...]] = (StepText("<service> is stopped by the administrator"),)
     heal_steps: ClassVar[tuple[StepText, ...]] = (StepText("<service> is started by the administrator again"),)
 

@@ -71,7 +71,8 @@ class Upgrade(Shutdown):
 
 
 #: Repacks the installed package $1 with a higher version, and installs it as `apt-get upgrade` would: dpkg runs the
-#: package's scripts and keeps edited configuration files.
+#: package's scripts and keeps edited configuration files. Top-level entries of the package are not copied: /lib, for
+#: example, is a folder in the package but a symbolic link on the node.
 _REINSTALL_SCRIPT = r"""
 set -e
 export DEBIAN_FRONTEND=noninteractive

@@ -77,7 +77,7 @@ class _ClockFault(GuestFault):
     """Base class of faults that change the clock of ``node``."""
 
     def impact(self, topology: Topology) -> Impact:
-        # Nothing in the cluster depends on the time of day.
+        # A wrong clock is no excuse for the cluster: no node may be fenced, and no service interrupted.
         return Impact()
 
     claimed_resource: ClassVar[str] = "the clock"

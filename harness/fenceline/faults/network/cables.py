@@ -135,7 +135,7 @@ class NetworkCut(OnNode):
         """
         topology = cluster.topology
         if self.node not in topology.nodes or not set(self.networks) <= set(topology.networks_of(self.node)):
-            return {"links": "as they were: there are no such ones"}
+            return {"links": "unchanged: the node or the network does not exist"}
         networks = [
             network
             for network in self.networks

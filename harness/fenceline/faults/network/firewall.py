@@ -185,7 +185,7 @@ class PortBlocked(_FirewallFault):
     )
 
     def impact(self, topology: Topology) -> Impact:
-        return Impact(unfit_for=frozenset({(self.service, self.node)}))
+        return Impact(ineligible_for=frozenset({(self.service, self.node)}))
 
     def _port(self, cluster: ClusterHandle) -> int:
         return cast(int, cluster.topology.services[self.service].port)

@@ -30,7 +30,7 @@ if TYPE_CHECKING:
 #: This module's section of the fault reference: title, how the faults are injected, how they are healed.
 FAMILY = (
     "Network, packets through netem",
-    "in the fabric, or inside the guest if the host has no netem",
+    "in the network, or inside the guest if the host has no netem",
     "the queueing discipline is deleted",
 )
 

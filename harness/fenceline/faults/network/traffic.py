@@ -27,7 +27,7 @@ if TYPE_CHECKING:
     from fenceline.model.topology import Topology
 
 #: This module's section of the fault reference: title, how the faults are injected, how they are healed.
-FAMILY = ("Network, packets", "from outside, in the fabric", "the queueing discipline or the rules are deleted")
+FAMILY = ("Network, packets", "from outside, in the network", "the queueing discipline or the rules are deleted")
 
 #: A rate limit is confirmed by a flood. It lasts as long as _FLOOD_BYTES take at the limit, within the two bounds. The
 #: flood must be short because it blocks heartbeats: a full second caused a token timeout.

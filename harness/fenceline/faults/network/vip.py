@@ -27,7 +27,7 @@ if TYPE_CHECKING:
     from fenceline.model.topology import Topology
 
 #: This module's section of the fault reference: title, how the faults are injected, how they are healed.
-FAMILY = ("Network service", "from outside, in the fabric", "the foreign host is removed, or the rules are deleted")
+FAMILY = ("Network service", "from outside, in the network", "the foreign host is removed, or the rules are deleted")
 
 #: The MAC address of the foreign host. It is locally administered, and the harness never gives it to a machine.
 FOREIGN_MAC = "02:fe:0b:ad:ca:fe"
@@ -64,8 +64,7 @@ class VipConflict(_VipFault):
     """
 
     name: ClassVar[str] = "vip-stranger"
-    # Excluded from chaos campaigns: a second owner violates the invariant "single VIP owner", whatever the cluster
-    # does.
+    # Excluded from chaos: a second owner violates the invariant "single VIP owner", whatever the cluster does.
     chaos_samples: ClassVar[tuple[str, ...]] = ()
     # Example parameters (see fenceline.faults.samples). "?address" limits the sample to services with a VIP.
     samples: ClassVar[tuple[str, ...]] = ("service={service} ?address",)
@@ -150,7 +149,7 @@ class GratuitousArpDrop(BridgeRule, _VipFault):
     """
 
     name: ClassVar[str] = "garp-drop"
-    # Excluded from chaos campaigns: it always violates the invariant "new owner announces itself".
+    # Excluded from chaos: it always violates the invariant "new owner announces itself".
     chaos_samples: ClassVar[tuple[str, ...]] = ()
     samples: ClassVar[tuple[str, ...]] = ("service={service} ?address",)
     inject_steps: ClassVar[tuple[StepText, ...]] = (StepText("gratuitous ARP for the VIP of <service> is dropped"),)

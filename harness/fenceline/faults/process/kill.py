@@ -219,4 +219,5 @@ class ServiceKill(OneShot, OnNode):
             cluster.stack.start_daemon(self.node, service_daemon(cluster, self.service).name)
 
     def confirm_healed(self, cluster: ClusterHandle) -> dict[str, Any]:
+        # "its start": ``heal`` started the application.
         return {"healed_by": "its start" if cluster.topology.stack.moves_addresses_only else "the cluster"}

@@ -157,7 +157,7 @@ class AgentFails(_AgentFault):
     def impact(self, topology: Topology) -> Impact:
         """Return the impact. A failed stop gets the node fenced; after a failed start it cannot run the service."""
         if self.action == "start":
-            return Impact(unfit_for=frozenset({(self.service, self.node)}))
+            return Impact(ineligible_for=frozenset({(self.service, self.node)}))
         return Impact(victims=frozenset({self.node}), disturbed=frozenset({self.service}))
 
 
@@ -197,7 +197,7 @@ class AgentSlow(_AgentFault):
         if self.seconds < timeout:
             return Impact(slower_s=self.seconds)
         if self.action == "start":
-            return Impact(unfit_for=frozenset({(self.service, self.node)}), slower_s=timeout)
+            return Impact(ineligible_for=frozenset({(self.service, self.node)}), slower_s=timeout)
         return Impact(victims=frozenset({self.node}), disturbed=frozenset({self.service}), slower_s=timeout)
 
 

@@ -31,7 +31,7 @@ if TYPE_CHECKING:
 #: This module's section of the fault reference: title, how the faults are injected, how they are healed.
 FAMILY = (
     "DRBD",
-    "with DRBD's own commands and fault injection; a link cut in the fabric",
+    "with DRBD's own commands and fault injection; a link cut by a rule on the switch",
     "the rule is deleted, the disk is reattached or the split brain is resolved; DRBD then resynchronises",
 )
 
@@ -172,7 +172,9 @@ class DrbdLinkCut(BridgeRule, OnCluster):
 
 
 def _without_replica(topology: Topology, node: str, resource: str) -> Impact:
-    return Impact(unfit_for=frozenset((service, node) for service in common_impacts.services_on(topology, resource)))
+    return Impact(
+        ineligible_for=frozenset((service, node) for service in common_impacts.services_on(topology, resource))
+    )
 
 
 @dataclass(frozen=True)

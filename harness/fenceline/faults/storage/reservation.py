@@ -79,9 +79,9 @@ class _ReservationFault(OnCluster):
     def _sg_persist(self, cluster: ClusterHandle, node: str, arguments: str) -> str:
         """Run sg_persist on a node, and return its output.
 
-        After a change by another node, the target first answers "Unit attention", so the command is retried. LIO
-        answers "Device not ready" although it has registered the key, so that error is ignored and callers read the
-        result back.
+        After a change by another node, the target first answers "Unit attention", so the command is retried. If LIO
+        cannot save a key in /var/target/pr, it answers "Device not ready" although it has registered the key. That
+        error is ignored, and callers read the result back.
         """
         session = cluster.session(node)
         session.wait(cluster.boot_deadline)

@@ -86,7 +86,10 @@ class Cause:
     def displaces(self, service: str, node: str) -> bool:
         """Return whether the fault gives ``service`` a reason to leave ``node``."""
         impact = self.impact
-        return node in impact.lost | impact.left | impact.unfit | impact.victims or (service, node) in impact.unfit_for
+        return (
+            node in impact.lost | impact.left | impact.ineligible | impact.victims
+            or (service, node) in impact.ineligible_for
+        )
 
     def covers(self, ns: int) -> bool:
         """Return whether the fault is a cause at ``ns``."""
@@ -152,7 +155,8 @@ class Causes:
     def _reacted_ns(self, record: FaultRecord) -> int:
         if record.ended_ns is None:
             return self.history.log_end_ns
-        # A slowdown still affects operations started before it was healed. Its seconds cover one whole takeover.
+        # A fault that slows the cluster down still delays operations that began before it was healed. Its ``slower_s``
+        # is the delay of a whole takeover, so it is added once.
         slower_s = sum(
             other.impact.slower_s
             for other in fault_records(self.history)
@@ -247,10 +251,12 @@ class Causes:
     def link_degrading_faults(self, node: str, ns: int) -> list[Cause]:
         """Return the faults whose packet loss or delay may get ``node`` or a peer declared dead, latest first."""
         causes = list(self.active_at(ns))
-        degrading = [cause for cause in causes if cause.impact.unsteady]
+        degrading = [cause for cause in causes if cause.impact.lossy_links]
         # Lost nodes are ignored here, because the cluster may still be reacting to a fault that has ended.
         impact = reduce(
-            or_, (Impact(unheard=cause.impact.unheard, unsteady=cause.impact.unsteady) for cause in causes), Impact()
+            or_,
+            (Impact(dead_links=cause.impact.dead_links, lossy_links=cause.impact.lossy_links) for cause in causes),
+            Impact(),
         )
         return degrading if degrading and node in poorly_connected(self.history.topology, impact) else []
 
@@ -285,7 +291,7 @@ class Causes:
     def splits(self) -> tuple[Split, ...]:
         """All splits in order. A new split begins when a link is cut again, or another fault that cuts links begins."""
         splits: list[Split] = []
-        cutting = [cause for cause in self.faults if cause.impact.unheard]
+        cutting = [cause for cause in self.faults if cause.impact.dead_links]
         if not cutting:
             return ()
         cuts = sorted(
@@ -307,7 +313,7 @@ class Causes:
         )
         for begin_ns, end_ns in zip(timestamps, [*timestamps[1:], self.history.log_end_ns], strict=True):
             active = [cause for cause in self.faults if cause.begin_ns <= begin_ns and cause.record.is_active(begin_ns)]
-            cuts_now = [cause for cause in active if cause.impact.unheard]
+            cuts_now = [cause for cause in active if cause.impact.dead_links]
             if not cuts_now:
                 continue
             impact = reduce(or_, (cause.impact for cause in active))

@@ -44,7 +44,8 @@ def eligible_nodes(
         if node == interruption.old_owner or node not in topology.cluster_nodes:
             continue
         if any(
-            node in impact.lost | impact.left | impact.unfit or (interruption.service, node) in impact.unfit_for
+            node in impact.lost | impact.left | impact.ineligible
+            or (interruption.service, node) in impact.ineligible_for
             for impact in impacts
         ):
             continue
@@ -159,7 +160,7 @@ def had_failed(
         if booted_ns <= cause.until_ns and cause.begin_ns <= interruption.required_end_ns
     )
     was_hit_by_fault = any(
-        (interruption.service, node) in impact.unfit_for
+        (interruption.service, node) in impact.ineligible_for
         or node in impact.victims
         or interruption.service in impact.disturbed | impact.stopped
         for impact in impacts_since_boot

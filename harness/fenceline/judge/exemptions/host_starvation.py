@@ -1,7 +1,8 @@
 """Members that the host starved of CPU. The others rightly consider them lost, although no fault was the cause.
 
-A long total wait for a CPU does not prove that a machine was silent, because it may consist of many short waits. The
-agent's tick, four times a second, shows whether it ran. A machine that is silent without waiting for a CPU is hanging.
+A long total wait for a CPU does not prove that a machine was silent, because it may consist of many short waits.
+Fenceline's agent in each guest sends a tick four times a second, which shows whether the machine ran. A machine that is
+silent without waiting for a CPU is hanging.
 """
 
 from __future__ import annotations

@@ -1,8 +1,8 @@
 """Which partition of the cluster should survive a given impact, and which services it is required to run.
 
 These are pure functions of a topology and the combined ``Impact`` of all active faults, which says what the faults take
-from the cluster. In it, ``lost`` nodes are down, ``left`` nodes have left cleanly, ``unfit`` nodes cannot run services,
-and ``unheard`` links deliver nothing.
+from the cluster. In it, ``lost`` nodes are down, ``left`` nodes have left cleanly, ``ineligible`` nodes cannot run services,
+and ``dead_links`` links deliver nothing.
 """
 
 from __future__ import annotations
@@ -37,10 +37,10 @@ def exemption_reason(topology: Topology, service: str, impact: Impact, *, stays_
     if service in impact.stopped:
         return "no node can run it: its disk, export or address is gone, or it was stopped by hand"
     host = topology.storage_host(service)
-    if host is not None and host in impact.lost | impact.left | impact.unfit:
+    if host is not None and host in impact.lost | impact.left | impact.ineligible:
         return f"the storage host {host} is unavailable"
     real_servers = topology.services[service].real_servers
-    if real_servers and all(node in impact.lost | impact.left | impact.unfit for node in real_servers):
+    if real_servers and all(node in impact.lost | impact.left | impact.ineligible for node in real_servers):
         role = "client" if topology.services[service].client else "real server"
         return f"no {role} ({', '.join(real_servers)}) is left"
     reasons = [
@@ -90,11 +90,11 @@ def _exemption_in(
 
 def _eligible_nodes(topology: Topology, service: str, impact: Impact, partition: Partition) -> frozenset[str]:
     """Return the nodes on which ``partition`` can run ``service``."""
-    serving = {*partition, *topology.nodes_with("remote")} - impact.lost - impact.left - impact.unfit
+    serving = {*partition, *topology.nodes_with("remote")} - impact.lost - impact.left - impact.ineligible
     return frozenset(
         node
         for node in topology.preferred_nodes(service)
-        if node in serving and (service, node) not in impact.unfit_for
+        if node in serving and (service, node) not in impact.ineligible_for
     )
 
 
@@ -108,7 +108,7 @@ def _fencing_blocker(topology: Topology, impact: Impact, partition: Partition) -
     unfenceable = sorted((to_fence | impact.victims) & unfenceable_nodes(topology, impact))
     if unfenceable:
         return f"{', '.join(unfenceable)} can't be fenced"
-    if to_fence and partition <= impact.disarmed:
+    if to_fence and partition <= impact.unable_to_fence:
         return f"{', '.join(sorted(partition))} can't fence {', '.join(sorted(to_fence))}: no fence device is reachable"
     return None
 
@@ -117,15 +117,15 @@ def unfenceable_nodes(topology: Topology, impact: Impact) -> frozenset[str]:
     """Return the nodes that cannot be fenced: each fencing level has a failed device, or most SBD devices are gone."""
     without_level = (
         node
-        for node, _ in impact.devices_out
+        for node, _ in impact.dead_devices
         if all(
-            any((node, device) in impact.devices_out for device in level) for level in topology.fencing.levels_of(node)
+            any((node, device) in impact.dead_devices for device in level) for level in topology.fencing.levels_of(node)
         )
     )
     return (
         impact.unfenceable
         | frozenset(without_level)
-        | common_impacts.sbd_disks_lost(topology, impact.pills).unfenceable
+        | common_impacts.sbd_disks_lost(topology, impact.lost_sbd_disks).unfenceable
     )
 
 
@@ -155,7 +155,7 @@ def partition_victims(topology: Topology, impact: Impact) -> frozenset[str]:
 
 def poorly_connected(topology: Topology, impact: Impact) -> frozenset[str]:
     """Return the members whose link to another member is so poor that either may be declared dead."""
-    bad_links = impact.unheard | impact.unsteady
+    bad_links = impact.dead_links | impact.lossy_links
     return frozenset(
         node
         for partition in connected_partitions(topology, impact)
@@ -206,7 +206,7 @@ def _reaches_quorum_device(topology: Topology, impact: Impact, node: str) -> boo
         not impact.quorum_device
         and device not in impact.lost | impact.left
         and not any(
-            (network, node, device) in impact.unheard or (network, device, node) in impact.unheard
+            (network, node, device) in impact.dead_links or (network, device, node) in impact.dead_links
             for network in topology.networks_with("management")
         )
     )
@@ -220,14 +220,14 @@ def connected_partitions(topology: Topology, impact: Impact) -> tuple[Partition,
     """Return the maximal sets of live members in which every member hears every other."""
     alive = _live_members(topology, impact)
     disconnected = frozenset(
-        pair for pair in combinations(sorted(alive), 2) if not _hear_each_other(impact.unheard, topology, *pair)
+        pair for pair in combinations(sorted(alive), 2) if not _hear_each_other(impact.dead_links, topology, *pair)
     )
     return _cliques(alive, disconnected)
 
 
-def _hear_each_other(unheard: Collection[Link], topology: Topology, first: str, second: str) -> bool:
+def _hear_each_other(dead_links: Collection[Link], topology: Topology, first: str, second: str) -> bool:
     return any(
-        (network, first, second) not in unheard and (network, second, first) not in unheard
+        (network, first, second) not in dead_links and (network, second, first) not in dead_links
         for network in common_impacts.heartbeat_networks(topology)
         if network in topology.networks_of(first) and network in topology.networks_of(second)
     )
@@ -265,8 +265,8 @@ def affects_service(
     lost node, justifies a move but never such a restart.
     """
     host = topology.storage_host(service)
-    unavailable = impact.lost | impact.left | impact.unfit
-    is_node_affected = node in unavailable | impact.victims | set(victims) or (service, node) in impact.unfit_for
+    unavailable = impact.lost | impact.left | impact.ineligible
+    is_node_affected = node in unavailable | impact.victims | set(victims) or (service, node) in impact.ineligible_for
     may_be_displaced = (
         topology.stack.displaces_services and not in_place and not unavailable.isdisjoint(topology.service_nodes)
     )

@@ -153,7 +153,7 @@ def _host_delay_s(history: History, taken: Edge, announcement: Event | None) -> 
 
 def _announcement(history: History, ip: str, later: Interval) -> Event | None:
     """Return the new owner's first announcement, as seen on its own link or on the bridge."""
-    # The kernel may notify the agent of the address after the first announcement has left.
+    # The kernel may notify the guest agent of the address after the first announcement has left.
     since_ns = later.start.earliest_ns - CLEAN_GAP_NS
     announcements = (
         event
@@ -192,7 +192,7 @@ def _doubt(history: History, node: str, taken: Edge, due_ns: int) -> str | None:
 
 
 def _starved_ns(history: History, node: str, taken: Edge) -> int:
-    """Return for how long the guest was not run around the takeover, going by the gaps between its ticks."""
+    """Return for how long the guest was not run around the takeover, from gaps in its agent's periodic ticks."""
     ticks = [
         event.t_ns
         for event in history.by_kind.get("tick", ())

@@ -31,7 +31,7 @@ def stack_stops_on_request(history: History) -> CheckResult:
     for record in ignored_commands(history):
         begin_ns, end_ns = record.begin.t_ns, record.given_up_ns or history.log_end_ns
         seconds = (end_ns - begin_ns) / SECOND
-        # A healthy cluster needs at most half of that time.
+        # ``seconds`` is how long the harness waited before it gave up. A healthy cluster needs at most half of that.
         verdict, doubt = judge_overrun(history.events_of("host.waited"), begin_ns, end_ns, seconds, seconds / 2)
         tally.add(
             verdict,
@@ -44,7 +44,7 @@ def stack_stops_on_request(history: History) -> CheckResult:
 
 
 def ignored_commands(history: History) -> list[FaultRecord]:
-    """Return the faults that were administrative commands which the cluster failed to carry out without a reason."""
+    """Return the administrative commands that the cluster did not carry out, although no other fault hindered it."""
     given_up = [(record, record.given_up_ns) for record in fault_records(history) if record.given_up_ns is not None]
     if not given_up or history.topology.stack.runs_own_configuration:
         return []

@@ -30,8 +30,8 @@ READ_ROUND_NS = 60 * SECOND
     order=80,
     safety=True,
     violated_when=(
-        "A write that the ledger service or the database had acknowledged was missing, duplicated or out of order "
-        "when the data was read back."
+        "A write that the database or the ledger service (Fenceline's test application, which appends numbered records "
+        "to a file) had acknowledged was missing, duplicated or out of order when the data was read back."
     ),
 )
 def durability(history: History) -> CheckResult:
@@ -186,7 +186,7 @@ def _judge_line(text: str, following: int | None, sent: dict[int, Event]) -> Ver
 
 
 def _judge_thinned(history: History, tally: Tally, service: str, known: set[int], read: Event) -> None:
-    """Check the records that were acknowledged during a thinned part of the log.
+    """Check the records that were acknowledged while the log dropped repetitive events, as it does in long runs.
 
     A ``quiet`` event keeps only their first and last number (``fenceline.observe.thin_log``). ``known`` holds the
     numbers that have an event or are in the ledger.

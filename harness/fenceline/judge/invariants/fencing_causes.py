@@ -122,11 +122,11 @@ def fenced_only_for_cause(history: History) -> CheckResult:
     A node is a legitimate victim in these cases:
 
     - The fault's ``Impact`` lists it as lost or as a victim.
-    - It is outside a side of a split that may survive. In a symmetric split, either side may be fenced.
+    - It may be on the losing side of a split. In a symmetric split, either side may be fenced.
     - It lost power for one of these reasons, and is not yet a quorate member again.
     - It could not stop its cluster file system, which was frozen because of another node.
     - It left in maintenance mode with a cluster file system mounted, or was still down when maintenance ended.
-    - It became unclean for a fault while it was alone, and no peer has had time to fence it.
+    - A fault made it unclean while all its peers were down, and none has been back long enough to fence it.
     """
     tally = Tally("fenced only for cause")
     first_fault_ns = history.first_fault_ns()
@@ -201,7 +201,7 @@ def _recovered_remark(history: History, causes: Causes, fencing: Fencing, all_fe
     nearby = [cause for cause in causes.faults if cause.begin_ns <= fencing.requested_ns and cause.until_ns >= gone_ns]
     # A node that was never off may still have a stop that fails, or be fenced by a peer that could not do it before.
     fencing_was_hindered = any(
-        cause.impact.disarmed or cause.impact.unfenceable or cause.impact.devices_out for cause in nearby
+        cause.impact.unable_to_fence or cause.impact.unfenceable or cause.impact.dead_devices for cause in nearby
     )
     was_victim = any(fencing.node in cause.impact.victims for cause in nearby)
     is_pending = (gone_ns, back_ns) in absences and (was_victim or fencing_was_hindered)
@@ -359,12 +359,12 @@ def _is_same_quorum_loss(history: History, causes: Causes, fencing: Fencing, las
 def _max_explained_fencings(degrading: list[Cause], duration_ns: int) -> float:
     """Return how many fencings the packet loss explains within ``duration_ns``: the 99.9 % Poisson quantile.
 
-    There is no limit if a fault does not declare how often per minute members lose each other (``apart_a_minute``).
+    There is no limit if a fault does not declare how often per minute members lose each other (``losses_per_minute``).
     """
-    if any(not cause.impact.apart_a_minute for cause in degrading):
+    if any(not cause.impact.losses_per_minute for cause in degrading):
         return math.inf
     # Measured counts ranged from half to twice the prediction of the formula.
-    mean = 2 * sum(cause.impact.apart_a_minute for cause in degrading) * duration_ns / SECOND / 60
+    mean = 2 * sum(cause.impact.losses_per_minute for cause in degrading) * duration_ns / SECOND / 60
     if mean > _MAX_EXPECTED_LOSSES:
         return math.inf
     count, chance = 0, math.exp(-mean)

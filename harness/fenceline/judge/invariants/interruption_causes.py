@@ -357,7 +357,7 @@ def _possible_causes(history: History, causes: Causes, interruption: Interruptio
         impact = cause.impact
         if any((name, interruption.old_owner) in impact.unmanaged_on for name in related):
             # nothing is started or stopped on that node
-            impact = replace(impact, unfit=impact.unfit - {interruption.old_owner})
+            impact = replace(impact, ineligible=impact.ineligible - {interruption.old_owner})
         is_affected = any(
             affects_service(topology, name, interruption.old_owner, impact, in_place=in_place) for name in related
         )
@@ -438,7 +438,9 @@ def _may_hang_monitors(
 
     They do not if the node itself is down. Nor do they notice standby mode or a cut service network.
     """
-    elsewhere = replace(impact, lost=impact.lost - {node}, left=impact.left - {node}, unfit=impact.unfit - {node})
+    elsewhere = replace(
+        impact, lost=impact.lost - {node}, left=impact.left - {node}, ineligible=impact.ineligible - {node}
+    )
     return any(affects_service(topology, name, node, elsewhere, in_place=in_place) for name in related)
 
 
@@ -465,7 +467,7 @@ def _as_intended(history: History, causes: Causes, interruption: Interruption) -
     def was_diverted(node: str) -> bool:
         return any(
             interruption.begin_ns <= cause.begin_ns <= (interruption.end_ns or history.log_end_ns)
-            and (cause.displaces(interruption.service, node) or cause.impact.unheard)
+            and (cause.displaces(interruption.service, node) or cause.impact.dead_links)
             for cause in causes.faults
         )
 

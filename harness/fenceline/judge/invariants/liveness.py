@@ -58,9 +58,10 @@ BUDGET_MARGIN_NS = SECOND // 2
 def liveness(history: History) -> CheckResult:
     """Check that every outage was within its service's budget, and that every service answered at the end.
 
-    The budget is ``failover_budget`` plus the delay that the active faults declare. It also applies to times without an
-    acknowledged record. A service is exempt while too little of the cluster is left to run it, and the reason then says
-    so. An outage that the scenario expects is exempt from the first fault until the cluster has recovered.
+    The budget is ``failover_budget`` plus the delay that the active faults declare. It also applies to times when no
+    write of a client was acknowledged. A service is exempt while too little of the cluster is left to run it, and the
+    reason then says so. An outage that the scenario expects is exempt from the first fault until the cluster has
+    recovered.
 
     When an exemption ends, the service gets the time that forming the cluster may take, plus the budget. All outages
     between one fault (or healing) and the next share one budget. A fault without impact does not start a new budget.

@@ -155,7 +155,7 @@ def _allowed_ns(
 ) -> int:
     """Return how long the fencing may take.
 
-    Without ``concurrent-fencing``, which is off by default, Pacemaker fences lost nodes one after the other.
+    Without ``concurrent-fencing``, whose default depends on the build, Pacemaker fences lost nodes one after the other.
     """
     awaiting_fencing = {
         other.lost
@@ -204,7 +204,7 @@ def _required_spans(history: History, loss: Loss, timeline: list[tuple[int, Impa
 def _is_safe(history: History, loss: Loss, until_ns: int) -> bool:
     """Return whether the lost node was fenced, had rebooted or was back by ``until_ns``.
 
-    It also counts as fenced if a fault makes the cluster treat it so (``said_off``), as a manual confirmation does.
+    It also counts as fenced if a fault makes the cluster treat it so (``assumed_fenced``), as a manual confirmation does.
     With SBD, no device confirms the fencing of a node that is not running. The poison pill is the only evidence.
     """
     begin_ns = earliest_confirmation_ns(history, loss.lost, loss.seen)
@@ -218,7 +218,7 @@ def _is_safe(history: History, loss: Loss, until_ns: int) -> bool:
     if is_back or is_fenced or has_rebooted:
         return True
     is_declared_off = any(
-        loss.lost in record.impact.said_off and begin_ns <= (record.injected_ns or 0) <= until_ns
+        loss.lost in record.impact.assumed_fenced and begin_ns <= (record.injected_ns or 0) <= until_ns
         for record in fault_records(history)
     )
     return is_declared_off or (
@@ -231,8 +231,8 @@ def _is_safe(history: History, loss: Loss, until_ns: int) -> bool:
 def _has_poison_pill(history: History, loss: Loss, until_ns: int) -> bool:
     """Return whether another member has written to an SBD device since the loss.
 
-    Also return True if that cannot be seen: there is no such device, writes were not observed, or the log was thinned
-    (``quiet``), which may drop a late poison pill as a repetition.
+    Also return True if that cannot be seen: there is no such device, writes were not observed, or the log of a
+    long run omits repetitive events (a ``quiet`` event marks this), which may include a late poison pill.
     """
     luns = history.topology.fencing.required_sbd.luns
     writes = history.by_kind.get("write", ())
@@ -249,13 +249,13 @@ def _is_postponed(topology: Topology, loss: Loss, impact: Impact) -> bool:
     """Return whether ``impact`` exempts ``loss.survivor`` from fencing for now."""
     survivor_is_affected = loss.survivor in impact.lost | impact.left | impact.victims
     is_unmanaged = bool(impact.unmanaged or impact.unmanaged_on)
-    is_not_needed = loss.lost in impact.said_off or is_unmanaged
+    is_not_needed = loss.lost in impact.assumed_fenced or is_unmanaged
     return survivor_is_affected or is_not_needed or _fencing_fails(topology, loss, impact)
 
 
 def _fencing_fails(topology: Topology, loss: Loss, impact: Impact) -> bool:
     """Return whether ``impact`` makes this fencing fail, or that of another lost node, which may come first."""
-    return loss.survivor in impact.disarmed or not unfenceable_nodes(topology, impact).isdisjoint(
+    return loss.survivor in impact.unable_to_fence or not unfenceable_nodes(topology, impact).isdisjoint(
         {loss.lost, *impact.lost}
     )
 
@@ -263,7 +263,8 @@ def _fencing_fails(topology: Topology, loss: Loss, impact: Impact) -> bool:
 def _is_given_up(history: History, loss: Loss, until_ns: int, timeline: list[tuple[int, Impairment]]) -> bool:
     """Return whether the node left cleanly, or its fencing failed so often that Pacemaker gave up.
 
-    Pacemaker then waits for a quarter of an hour (``stonith-max-attempts``, ``cluster-recheck-interval``).
+    After ``stonith-max-attempts`` failures, Pacemaker waits for ``cluster-recheck-interval``: 15 minutes by default,
+    and 60 s in the CIB that Fenceline generates.
     """
     spans = list(impairment_spans(timeline, loss.seen.t_ns, until_ns))
     failing_ns = sum(

@@ -43,10 +43,10 @@ _DEFAULT_BUDGET_S = 45.0
     needs=("quorum",),
     violated_when=(
         "The membership kept changing without a cause: three or more memberships formed in a row, or a running node "
-        "stayed excluded for longer than the settling time. The settling time is five times Corosync's `token` plus "
-        "`consensus` (Heartbeat: `deadtime` plus `keepalive`), counted from the last fault, healing, or change of a "
-        "machine, cluster stack or link. Active faults extend it by the delay that they declare. Nothing is required "
-        "while links are lossy or flapping."
+        "stayed excluded for longer than the settling time. The settling time is five times the sum of Corosync's "
+        "`token` and `consensus` (Heartbeat: `deadtime` and `keepalive`), counted from the last fault, healing, or "
+        "change of a machine, cluster stack or link. Active faults extend it by the delay that they declare. Nothing "
+        "is required while links are lossy or flapping."
     ),
 )
 def membership_settles(history: History) -> CheckResult:
@@ -95,7 +95,7 @@ def _judge_exclusions(
     """Check that ``node`` does not exclude a running member without a cause for longer than the settling time.
 
     A glitch is over by then, and a lost node should have been fenced. If the final recovery check (the event ``whole``)
-    failed, the recovery invariant reports that, and this check ends where the healing began.
+    failed, the recovery invariant reports that, and this check ends where the run began to heal its remaining faults.
     """
     checked_until_ns = next(
         (
@@ -178,9 +178,9 @@ def _unexplained_since_ns(
 
 def _may_hear(history: History, faults: Causes, pair: tuple[str, str], ns: int) -> bool:
     """Return whether the faults active at ``ns`` leave ``pair`` a network on which they hear each other."""
-    unheard = frozenset(link for cause in faults.active_at(ns) for link in cause.impact.unheard)
+    unheard = frozenset(link for cause in faults.active_at(ns) for link in cause.impact.dead_links)
     return any(
-        partition.issuperset(pair) for partition in connected_partitions(history.topology, Impact(unheard=unheard))
+        partition.issuperset(pair) for partition in connected_partitions(history.topology, Impact(dead_links=unheard))
     )
 
 
@@ -220,7 +220,7 @@ def _cause_spans(history: History) -> list[tuple[int, int]]:
     for record in fault_records(history):
         impact = record.impact
         begin_ns, healed_ns = record.begin.t_ns, record.ended_ns or history.log_end_ns
-        if impact.restless or impact.unsteady:
+        if impact.unstable_membership or impact.lossy_links:
             spans.append((begin_ns, healed_ns + round(impact.slower_s * SECOND)))
         else:
             spans += [(at_ns, at_ns + round(impact.slower_s * SECOND)) for at_ns in (begin_ns, healed_ns)]

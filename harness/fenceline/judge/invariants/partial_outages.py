@@ -83,7 +83,7 @@ def _is_affected(
     nodes = [owner] if owner is not None else topology.preferred_nodes(name)
     return any(
         impairment.impact.slower_s
-        or impairment.impact.restless
+        or impairment.impact.unstable_membership
         or any(
             affects_service(topology, name, node, impairment.impact, legitimate_victims(topology, impairment.impact))
             for node in nodes

@@ -38,7 +38,7 @@ def placement(history: History) -> CheckResult:
     - ``colocated_with``, and VRRP sync groups: the services are not on different nodes for 5 s.
     - The failover domain: a service stays inside a ``restricted`` one, and moves to the most preferred eligible node.
 
-    A service is located where its first observable resource is. It has started when its last one is there.
+    A service is located where its first observable resource is. It counts as started once its last one runs.
     """
     tally = Tally("placement", manual_change_spans(history))
     judged, timeline, causes = [], impairment_timeline(history), Causes(history)
@@ -76,7 +76,7 @@ def _service_intervals(history: History, name: str, last: bool = False) -> tuple
 
 
 def _is_new(history: History, interval: Interval) -> bool:
-    """Return whether the start of ``interval`` was observed, and was not just part of the agent's initial report."""
+    """Return whether the start of ``interval`` was observed, and was not just in the guest agent's initial report."""
     return interval.start.event is not None and interval.start.latest_ns > history.start_ns + BASELINE_NS
 
 

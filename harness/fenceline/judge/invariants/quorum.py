@@ -92,6 +92,7 @@ def _false_quorum_intervals(history: History) -> list[Interval]:
     intervals = []
     for node in topology.cluster_nodes:
         has_seen_all = True
+        # A "baseline" event only repeats the current state at the start of a log.
         reports = [
             event
             for event in history.events_of("quorum", "power.on")
@@ -266,7 +267,7 @@ def _judge_stop(history: History, tally: Tally, inquorate: Interval, held: Inter
 
 
 def _managed_from_ns(history: History, held: Interval, lost_ns: int, limit_ns: int) -> int:
-    """Return when a node without quorum since ``lost_ns`` had to begin stopping ``held``, once that was managed."""
+    """Return when the time to stop ``held`` begins: at ``lost_ns``, or when a fault no longer keeps it unmanaged."""
     services = {name for name, _ in _resources_with(history, held.key)}
     if held.key[0] == "primary":
         services |= services_on(history.topology, str(held.key[1]))

@@ -44,7 +44,7 @@ def clients_behind_a_router(history: History) -> CheckResult:
     notes = []
     for name, service in history.topology.services.items():
         if not requests_of(history, name, ROUTED):
-            # Only a run that observed the links has such a client.
+            # Only a run that captured network traffic (the event "wire.watch") has such a client.
             if history.by_kind.get("wire.watch") and service.is_probed_at_vip:
                 tally.add(Verdict.UNKNOWN, history.start_ns, f"no client behind a router probed {name}")
             continue

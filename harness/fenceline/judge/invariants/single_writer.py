@@ -1,7 +1,8 @@
 """Invariant: at most one node writes to a shared disk, as observed on the storage network.
 
 Mount tables show what a node believes, but write commands on the wire show what the disk receives. The timestamps come
-from the kernel and are accurate to a millisecond. One event stands for up to 100 ms of writes.
+from the kernel and are accurate to a millisecond. One event stands for up to 100 ms of writes. Mounts are
+reported by Fenceline's agent in each guest, which is the "agent" in this module.
 """
 
 from __future__ import annotations

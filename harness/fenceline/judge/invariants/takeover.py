@@ -128,8 +128,8 @@ def _was_unavailable(
         (
             until_ns
             for _, until_ns, impairment in spans
-            if interruption.old_owner in impairment.impact.lost | impairment.impact.left | impairment.impact.unfit
-            or (interruption.service, interruption.old_owner) in impairment.impact.unfit_for
+            if interruption.old_owner in impairment.impact.lost | impairment.impact.left | impairment.impact.ineligible
+            or (interruption.service, interruption.old_owner) in impairment.impact.ineligible_for
         ),
         default=interruption.begin_ns,
     )

@@ -1,4 +1,4 @@
-"""Part of the liveness invariant: outages that no fault explains. The failover budget does not apply to them."""
+"""Outages that no fault explains, for ``liveness.py``. The failover budget does not apply to them."""
 
 from __future__ import annotations
 
@@ -168,7 +168,7 @@ def judge_each_node(history: History, tally: Tally, name: str, causes: Causes, s
 def _is_left_behind(
     history: History, name: str, node: str, gap: tuple[int, int], nearby: list[Cause], budget_s: float
 ) -> bool:
-    """Return whether the other nodes had been writing again for over a budget, and no fault affects ``node``."""
+    """Return whether the other nodes had been serving again for over ``budget_s``, and no fault affects ``node``."""
     begin_ns, end_ns = gap
     since_ns = max(
         (
@@ -238,6 +238,6 @@ def _may_disturb(
     is_slower = impact.slower_s > 0 and not (targets and targets <= all_nodes - nodes)
     return (
         is_slower
-        or bool(machines & {*targets, *impact.lost, *impact.left, *impact.unfit})
+        or bool(machines & {*targets, *impact.lost, *impact.left, *impact.ineligible})
         or any(affects_service(topology, name, node, impact, victims) for node in nodes)
     )

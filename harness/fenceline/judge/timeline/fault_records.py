@@ -114,11 +114,11 @@ def _build_records(history: History) -> tuple[FaultRecord, ...]:
 
 
 def _sbd_majority_impact(history: History, record: FaultRecord, records: list[FaultRecord]) -> Impact:
-    """Return the impact of losing too many SBD devices (``pills``), if ``record`` leaves too few of them."""
-    if not record.impact.pills:
+    """Return the impact of losing too many SBD devices (``lost_sbd_disks``), if ``record`` leaves too few of them."""
+    if not record.impact.lost_sbd_disks:
         return Impact()
-    lost_devices = record.impact.pills.union(
-        *(other.impact.pills for other in records if other.is_active(record.begin.t_ns))
+    lost_devices = record.impact.lost_sbd_disks.union(
+        *(other.impact.lost_sbd_disks for other in records if other.is_active(record.begin.t_ns))
     )
     return sbd_disks_lost(history.topology, lost_devices)
 
@@ -213,6 +213,7 @@ def returned_ns(history: History, node: str, since_ns: int) -> int | None:
 
     A member is working when it is quorate. Any other machine is working when its agent has started.
     """
+    # A "baseline" event only repeats the current state at the start of a log.
     on_ns = next(
         (
             event.t_ns

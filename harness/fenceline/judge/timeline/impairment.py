@@ -153,7 +153,7 @@ class _ImpairmentTracker:
 
     def _mark_off(self, event: Event) -> None:
         node = node_of(event)
-        # A node that the cluster fenced without cause grants no exemption.
+        # The loss of a node that the cluster fenced without cause excuses no outage.
         if not is_fencing(event) or self._is_victim(node, event.t_ns):
             self.down_for_cause.add(node)
         self.just_fenced = is_fencing(event)
@@ -290,6 +290,7 @@ def _apply_sbd_start_delay(topology: Topology, events: Sequence[Event]) -> Seque
     adjusted: list[Event] = []
     delay_end_ns: dict[str, int] = {}
     for event in events:
+        # a baseline event only states that the node was already on when the log began
         if event.kind == "power.on" and not event.data.get("baseline"):
             delay_end_ns[node_of(event)] = event.t_ns + round(sbd.delay_start * SECOND)
         elif event.kind == "power.off":

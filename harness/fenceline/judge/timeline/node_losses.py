@@ -108,7 +108,7 @@ def _is_unreachable_during(remote: str, span: tuple[int, int, Impairment]) -> bo
 
 def _is_unreachable(remote: str, impact: Impact) -> bool:
     """Return whether ``remote`` is lost or cut off from all members, which makes it ineligible and a victim."""
-    return remote in impact.lost | (impact.victims & impact.unfit)
+    return remote in impact.lost | (impact.victims & impact.ineligible)
 
 
 def fencing_outcome(history: History, node: str, begin_ns: int, until_ns: int) -> tuple[bool, str]:
@@ -177,7 +177,7 @@ def earliest_confirmation_ns(history: History, node: str, loss: Event) -> int:
 
 def _stop_confirmations(history: History, node: str) -> list[Event]:
     """Return the events that may confirm that ``node`` has stopped or lost its disk, in time order."""
-    declaring_fault_ids = {record.id for record in fault_records(history) if node in record.impact.said_off}
+    declaring_fault_ids = {record.id for record in fault_records(history) if node in record.impact.assumed_fenced}
     events = [event for event in history.fencing_events() if event.kind == "scsi.key" and event.node == node]
     for event in history.events_of("bmc.done", "power.on", "fault.injected"):
         if event.kind == "fault.injected":

@@ -32,7 +32,7 @@ NO_REPLY = "no reply"
 #: The normal response time is the longest one in this window before an outage. A guest with one CPU stalls for about 20
 #: ms once a second, which a shorter window would sometimes miss.
 _RESPONSE_WINDOW_NS = 3 * SECOND
-#: A client waits up to 2 s for the acknowledgement of a record before it sends the next one.
+#: A client waits up to 2 s for the acknowledgement of a record before it sends the next. This adds a margin.
 _IN_FLIGHT_S = 2.5
 
 
@@ -59,9 +59,10 @@ def outages(history: History) -> tuple[Outage, ...]:
 
 
 def write_outages(history: History) -> tuple[Outage, ...]:
-    """Return the times in which a single-node service acknowledged no record, although it answered at least at times.
+    """Return the times in which a single-node service acknowledged no write, beyond its outages for probes.
 
-    Its disk may be full or read-only. A record that was in flight when the log ended does not count.
+    Its disk may be full or read-only. A write (an appended record) that was in flight when the log ended does not
+    count.
     """
     services = {
         name: appends_or_probes(history, name)

@@ -70,7 +70,7 @@ class _RedundancyTracker:
         # VRRP has no membership: each director sees only itself.
         self._sees_all = not topology.stack.moves_addresses_only
         self._records = {record.id: record for record in fault_records(history)}
-        self._down: set[str] = set()  # off, paused, or on again and not yet heard
+        self._down: set[str] = set()  # off, paused, or on again and not yet a member
         self._alone: set[str] = set()  # members that lack another member or quorum
         self._behind: set[tuple[str, str, str]] = set()  # (node, DRBD resource, event kind) of replicas out of sync
         self._degrading_faults: set[str] = set()  # active faults that make a node ineligible or cut it off
@@ -115,7 +115,10 @@ class _RedundancyTracker:
         if record is None:
             return False
         impact = record.impact
-        if not (impact.lost | impact.left | impact.unfit | partition_victims(self._topology, impact)) & self._nodes:
+        if (
+            not (impact.lost | impact.left | impact.ineligible | partition_victims(self._topology, impact))
+            & self._nodes
+        ):
             return False
         (self._degrading_faults.add if event.kind == "fault.injected" else self._degrading_faults.discard)(record.id)
         return True

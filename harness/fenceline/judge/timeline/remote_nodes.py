@@ -22,7 +22,7 @@ _RECONNECT_S = 10.0
 
 def without_connected_remotes(history: History, impact: Impact, begin_ns: int, end_ns: int) -> Impact:
     """Return ``impact`` without the remote victims whose connection was unaffected during the span."""
-    remotes = {remote for _, remote in impact.unreached}
+    remotes = {remote for _, remote in impact.unreachable_remotes}
     connected = {remote for remote in remotes if _stayed_connected(history, remote, impact, begin_ns, end_ns)}
     return replace(impact, victims=impact.victims - connected) if connected else impact
 
@@ -33,7 +33,7 @@ def _stayed_connected(history: History, remote: str, impact: Impact, begin_ns: i
     If the connection may have had to move, return False: the cluster is not blamed for what the log does not show.
     """
     owner, since_ns = connection_holder(history, remote, begin_ns)
-    if owner is None or (owner, remote) in impact.unreached:
+    if owner is None or (owner, remote) in impact.unreachable_remotes:
         return False
     # "cost" is the key under which the event carries the fault's ``Impact``.
     earlier_impacts = (
@@ -67,7 +67,7 @@ def is_fenced_and_not_back(history: History, remote: str, at_ns: int) -> bool:
     )
     if fenced_ns is None or any(
         event.node == remote and fenced_ns < event.t_ns < at_ns - _RECONNECT_S * SECOND
-        for event in history.events_of("agent.start")
+        for event in history.events_of("agent.start")  # Fenceline's agent in the guest starts at each boot
     ):
         return False
     owner, status_ns = connection_holder(history, remote, at_ns)

@@ -69,8 +69,8 @@ def _is_reachable(history: History, remote: str, ns: int) -> bool:
     return not any(
         record.is_active(ns)
         and (
-            remote in record.impact.lost | record.impact.left | record.impact.unfit
-            or any(remote == other for _, other in record.impact.unreached)
+            remote in record.impact.lost | record.impact.left | record.impact.ineligible
+            or any(remote == other for _, other in record.impact.unreachable_remotes)
         )
         for record in fault_records(history)
     )

@@ -49,8 +49,8 @@ class ReplicaStates:
     def ineligibility(self, topology: Topology, impact: Impact, at_ns: int) -> Impact:
         """Return the nodes that cannot run the services on their replica at ``at_ns``, under ``impact``.
 
-        A replica that is still outdated after it had time to catch up grants no exemption: that is the cluster's own
-        failure.
+        A replica that is still outdated after it had time to catch up does not excuse an outage: that is the
+        cluster's own failure.
         """
         ineligible = set()
         connect_intervals_ns = {drbd.name: round(drbd.connect_int * SECOND) for drbd in topology.storage.drbd}
@@ -67,7 +67,7 @@ class ReplicaStates:
                 ineligible |= {(service, node) for service in services}
             if _INCONSISTENT in states:
                 ineligible |= {(service, node) for service in services}
-        return Impact(unfit_for=frozenset(ineligible))
+        return Impact(ineligible_for=frozenset(ineligible))
 
     def _has_peer(self, key: tuple[str, str], impact: Impact) -> bool:
         """Return whether the replica ``key`` is up, and has a peer from which it can catch up."""

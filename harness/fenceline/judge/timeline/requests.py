@@ -113,8 +113,8 @@ def outage_gaps(requests: list[Request], end_ns: int) -> list[Gap]:
     """Return the gaps between good replies that are outages.
 
     A gap is an outage if a request in it failed, or if it is longer than 250 ms and a request in it took more than 1 s.
-    So a slow node that answers everything within a second has no outage, however far apart its replies are. Nor does a
-    node that was not probed, which is a stall of the harness.
+    So a slow node that answers everything within a second has no outage, however far apart its replies are. Nor is it
+    an outage if no request was sent: then the harness stalled, not the service.
 
     A request that timed out belongs to the longest long gap in which it waited, or else to the gap in which it was
     sent. Failures before the very first good reply are not an outage, unless there was no good reply at all.

@@ -2,6 +2,8 @@
 
 A node that was fenced by removing its key keeps running and keeps its mount, but can do no harm with it. It also keeps
 its other resources, in particular its addresses.
+
+A parameter named ``key`` is not a reservation key. It identifies a resource, such as ``("mount", "/srv")``.
 """
 
 from __future__ import annotations

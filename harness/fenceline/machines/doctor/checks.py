@@ -123,7 +123,7 @@ def program_check(name: str, package: str, purpose: str, *needed_by: str) -> Cal
 
 PROGRAM_CHECKS = (
     program_check("ip", "iproute2", "creates the fabric", RUN),
-    program_check("nft", "nftables", "drops packets in the fabric", RUN),
+    program_check("nft", "nftables", "drops packets between the machines", RUN),
     program_check("ipmitool", "ipmitool", "confirms faults of the fencing devices", RUN),
     program_check("ssh", "openssh-client", "for `fenceline ssh`", RUN),
     program_check("mmdebstrap", "mmdebstrap", "builds the guest image", BUILD),
@@ -135,7 +135,7 @@ PROGRAM_CHECKS = (
 def check_netem(host: HostInfo) -> Check:
     """Check whether the host's kernel can delay and reorder packets in the fabric."""
     if host.has_module("sch_netem"):
-        return Check("sch_netem", State.OK, "delay, jitter and reordering can be injected in the fabric")
+        return Check("sch_netem", State.OK, "delay, jitter and reordering can be injected between the machines")
     return Check("sch_netem", State.NOTE, "not in the host's kernel: delay and jitter are injected inside the guests")
 
 

@@ -155,7 +155,7 @@ def _add_disks(devices: ET.Element, spec: MachineSpec, settings: DomainSettings)
 def _interface(nic: Nic, plugged: bool) -> ET.Element:
     interface = ET.Element("interface", type="ethernet")
     ET.SubElement(interface, "mac", address=nic.mac)
-    # The fabric has already created the tap and attached it to its bridge. libvirt only opens it.
+    # The harness has already created the tap and attached it to its bridge. libvirt only opens it.
     ET.SubElement(interface, "target", dev=nic.tap, managed="no")
     ET.SubElement(interface, "model", type="virtio")
     # Let QEMU move the packets. vhost's kernel thread would not stop at once when QEMU is paused or killed.

@@ -1,4 +1,7 @@
-"""A QEMU machine under libvirt. Its domain is transient, so nothing remains of it after it stops."""
+"""A QEMU machine under libvirt. Its domain is transient, so nothing remains of it after it stops.
+
+The journal is the run's list of undo actions, with which ``fenceline reap`` cleans up after a killed run.
+"""
 
 from __future__ import annotations
 
@@ -299,7 +302,7 @@ class LibvirtMachine(MachineBase):
             super().set_plugged(network, plugged)
 
     def is_plugged(self, network: str) -> bool:
-        """Return whether both libvirt and the fabric report the cable as connected."""
+        """Return whether both libvirt and the virtual switch report the cable as connected."""
         with self.lock:
             is_card_plugged: bool | None = True
             if self.boot is not None:

@@ -59,7 +59,7 @@ def write_launcher(path: Path, memory_bytes: int, access: Sandbox) -> None:
         readable=[*access.readable, _DOMAIN_FOLDERS],
         environment={"MALLOC_ARENA_MAX": "2"},
         memory_bytes=memory_bytes + _QEMU_OVERHEAD_BYTES,
-        # `fenceline reap` finds leftover processes by the fabric's namespace.
+        # `fenceline reap` finds leftover processes by the cluster's network namespace.
         shares_network=True,
         # libvirt asks QEMU for the ids of its CPU threads, and then changes the host's threads with those ids.
         shares_pids=True,

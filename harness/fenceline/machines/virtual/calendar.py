@@ -98,7 +98,7 @@ class Calendar:
         self._due: list[int] = []
         self._tick = 0  # see ``side_by_side``; 0 while machines run one at a time
         self._serving = _ServedMachine()
-        self._starting: dict[int, tuple[socket.socket, int]] = {}  # by machine: (connection, number of its START)
+        self._starting: dict[int, tuple[socket.socket, int]] = {}  # by machine: (connection, seq of its START)
         self._jobs: list[tuple[int, int, Job]] = []  # a heap of (time, job number, job)
         self._job_number = 0
         # By machine number. This is the hot path, so it uses epoll directly instead of ``selectors``.

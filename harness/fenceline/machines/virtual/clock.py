@@ -150,7 +150,7 @@ class VirtualClock:
             self._wait(_ceil_ns(seconds))
 
     def wait(self, changed: threading.Condition, seconds: float | None) -> bool:
-        waiter: _Waiter = self._local.turn
+        waiter: _Waiter = self._local.waiter
         waiter.was_notified = False
         # notify() calls release() on the entries of this queue, in order.
         waiters = changed._waiters  # type: ignore[attr-defined]
@@ -196,7 +196,7 @@ class VirtualClock:
 
         Call it from the thread that is currently scheduled. An exception from ``action`` propagates in the main thread.
         """
-        if self._local.turn is self._main:
+        if self._local.waiter is self._main:
             action()
             return
         self._main_thread_call = action
@@ -207,19 +207,19 @@ class VirtualClock:
 
     def is_managed_thread(self) -> bool:
         """Return whether this clock schedules the calling thread."""
-        return getattr(self._local, "turn", None) is not None
+        return getattr(self._local, "waiter", None) is not None
 
     def enter(self, waiter: _Waiter) -> None:
         """Register the calling thread as the owner of ``waiter``, and as running."""
-        self._local.turn = waiter
+        self._local.waiter = waiter
         waiter.is_waiting = False
         if self._has_ended:
             raise SimulationEnded("the simulation has ended")
 
     def leave(self) -> None:
         """Unregister the calling thread, which is about to exit, and schedule the next one."""
-        self._waiters.remove(self._local.turn)
-        self._local.turn = None
+        self._waiters.remove(self._local.waiter)
+        self._local.waiter = None
         if not self._has_ended:
             self._next_ready().go.put(None)
 
@@ -241,7 +241,7 @@ class VirtualClock:
                 waiter.go.put(None)
 
     def _wait(self, delay: int | None) -> None:
-        waiter: _Waiter | None = getattr(self._local, "turn", None)
+        waiter: _Waiter | None = getattr(self._local, "waiter", None)
         if waiter is None:
             raise MachineError(
                 f"the thread {threading.current_thread().name} waits in a simulation that does not manage it"

@@ -97,7 +97,7 @@ def find_kernel() -> VirtualKernel | None:
         try:
             metadata = json.loads(metadata_file.read_text())
             is_incomplete = any(is_truncated(metadata_file.with_name(name)) for name in _OUTPUTS)
-            # Older kernels have no sizes.
+            # An older kernel.json records no file sizes.
             if is_incomplete or not has_sizes(metadata_file.parent, metadata.get("sizes", {})):
                 continue
             candidates.append(

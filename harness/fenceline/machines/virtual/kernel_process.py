@@ -98,12 +98,12 @@ class KernelProcess:
     def power_on(self, environment: dict[str, str], on_exit: Callable[[], None]) -> None:
         """Start the kernel, and run it until its first wait.
 
-        ``on_exit`` is called as a calendar job if the kernel exits by itself. The process must then be collected with
+        ``on_exit`` is called by the scheduler if the kernel exits by itself. The process must then be collected with
         ``reap``.
 
         Raises:
             HostError: If the kernel cannot be started.
-            MachineError: If it exits at once, or never ends its first turn.
+            MachineError: If it exits at once, or never reaches its first wait.
         """
         # The guest writes nothing on the host: its folder is in memory, with only the sockets of its devices in it.
         access = Sandbox(

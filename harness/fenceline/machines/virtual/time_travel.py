@@ -52,7 +52,8 @@ class TimeTravelClient:
         # times in messages, unlike those in shared memory, count from ``began``
         self.began, self._epoch = began, epoch
         self.is_alive = True
-        self.is_waiting = self.is_paused = self.has_hung_up = self.had_cpu_burst = False
+        self.is_waiting = self.is_paused = self.has_hung_up = False
+        self.had_cpu_burst = False  # a program used so much host CPU in this turn that the run may not be reproducible
         self.local = began  # its own time, which may be ahead of the calendar
         self.earliest = 0  # the end of its last pause; it does not run earlier
         self.runs = 0  # the number of RUN messages so far

@@ -2,7 +2,7 @@
 
 Without these costs its CPU is infinitely fast, and only waiting takes time. The costs are boot parameters of the kernel
 (``kernel/patches``, 0001), which charges them where the work is done, so they are the same in every run. A node's
-``slowness`` multiplies them.
+``cpu_slowdown`` multiplies them.
 """
 
 from __future__ import annotations

@@ -151,7 +151,7 @@ def link_spans(events: Sequence[Event], node: str, end_ns: int) -> list[Span]:
 
 
 def _resets_agent_state(event: Event, node: str) -> bool:
-    """Return whether ``event`` invalidates the agent's earlier reports: it restarted, or its machine stopped."""
+    """Return whether ``event`` invalidates the guest agent's reports: it restarted, or its machine stopped."""
     return event.node == node and event.kind in ("agent.start", "power.off")
 
 
@@ -171,7 +171,7 @@ def quorum_spans(events: Sequence[Event], node: str, end_ns: int) -> list[Span]:
 
 
 def guest_spans(events: Sequence[Event], node: str, kind: str, key: str, value: object, end_ns: int) -> list[Span]:
-    """Return the "yes" spans in which the agent on ``node`` reported a resource as present.
+    """Return the "yes" spans in which the guest agent on ``node`` reported a resource as present.
 
     ``kind`` is "mount", "address" or "listen", and the resource is the one with ``data[key] == value``.
     """

@@ -30,7 +30,7 @@ def draw_node(
     for kind, key, value, name in resources:
         spans = lanes.guest_spans(events, node, kind, key, value, end_ns)
         if kind == "address" and value not in reported_ips:
-            # No agent reported this address, so use the ARP packets instead.
+            # No guest agent reported this address, so use the ARP packets instead.
             spans = lanes.arp_owner_spans(events, node, str(value), end_ns)
         _draw_bars(frame, name, kind, spans)
         if kind == "address":

@@ -24,10 +24,10 @@ _RESERVED_DIRECTIVES = {
     "stonith": "fencing",
     "stonith_host": "fencing",
     "respawn": "ipfail",
-    "crm": "no, always",
+    "crm": "Fenceline, always to no",
     "logfile": "Fenceline, which reads it",
     "debugfile": "Fenceline, which reads it",
-    "logfacility": "none, always",
+    "logfacility": "Fenceline, always to none",
 }
 
 

@@ -191,6 +191,7 @@ def haproxy_cfg(topology: Topology, name: str, service: Service) -> str:
         f"    server {server} {address(topology, server, network)}:80 check inter {interval_ms} fall 1 rise 1\n"
         for server in service.builtin_daemon.real_servers
     )
+    # With one retry and redispatch, a dead real server costs a request one timeout: the retry goes to another server.
     return f"""\
 global
     maxconn 2000

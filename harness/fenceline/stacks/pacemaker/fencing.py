@@ -1,6 +1,6 @@
 """The fence devices and fencing levels of the CIB: BMCs, PDU outlets, SBD and SCSI reservations.
 
-The device for a node's BMC is named ``fence-<node>``, and the device for an outlet ``fence-<node>-<unit>-<outlet>``.
+The device for a node's BMC is named ``fence-<node>``, and the device for an outlet ``fence-<node>-<pdu>-<outlet>``.
 """
 
 from __future__ import annotations

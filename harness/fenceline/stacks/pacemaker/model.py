@@ -23,7 +23,7 @@ class Pacemaker(PacemakerSettings):
         settings = topology.services[service]
         if self.runs_own_configuration:
             return None
-        # A virtual machine configures its own address.
+        # If the service is a virtual machine, its VIP has no resource of its own: it comes and goes with the machine.
         return resource_name(
             service,
             settings.daemon if is_virtual_machine(settings) and resource.kind == "vip" else resource,

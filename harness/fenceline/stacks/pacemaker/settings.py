@@ -56,6 +56,8 @@ class PacemakerSettings(StackModel):
     """The ``stack`` section for Pacemaker and Corosync, and the values that derive from it."""
 
     is_default: ClassVar[bool] = True
+    #: "fencing switch" and "service switch": fencing, or a service, can be turned off and on. "configuration": cluster
+    #: properties can be set.
     abilities: ClassVar[frozenset[str]] = frozenset(
         {
             "ban",

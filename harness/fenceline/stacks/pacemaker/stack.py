@@ -259,7 +259,7 @@ class PacemakerStack(SessionStack):
         self.command(["crm_attribute", "--type", "crm_config", "--name", name, "--delete"])
 
     def cleanup(self) -> None:
-        """Clear the failed actions and the fencing history, so that the next scenario sees only its own."""
+        """Clear the failed actions and fail counts, so that the next scenario sees only its own."""
         self.command(["crm_resource", "--cleanup"])
 
     def epoch(self) -> int:

@@ -1,6 +1,7 @@
 """Validation of a topology for Pacemaker. Each problem starts with the path of its field.
 
-A ``Mistake`` is a problem that a topology may accept on purpose, by listing its name under ``mistakes``.
+A ``Mistake`` is a problem that a topology may accept on purpose, by listing its name under ``mistakes``. A service's
+own ``mistakes`` are seeded defects (see ``Service``), which are checked here for having an effect.
 """
 
 from __future__ import annotations

@@ -1,6 +1,6 @@
 """The storage plug-in for DRBD: its validation, its setup on the nodes, and the impact of losing its link."""
 
-# StorageKind cannot import Topology, so it declares protocols for the arguments that these methods name precisely.
+# These methods narrow their argument types: StorageKind cannot import Topology, and uses protocols in its place.
 # mypy: disable-error-code="override"
 
 from __future__ import annotations

@@ -69,7 +69,7 @@ def seed_target(topology: Topology, seed: SeedDisk) -> None:
         "mountpoint -q /sys/kernel/config || mount -t configfs configfs /sys/kernel/config",
         "T=/sys/kernel/config/target",
         f"G=$T/iscsi/{name}/tpgt_1",
-        # LIO keeps reservations in /var/target/pr. Without it, a registration fails with "not ready".
+        # LIO keeps reservations in /var/target/pr. Without it, LIO answers a registration with "Device not ready".
         "mkdir -p $T/iscsi $G /var/target/pr",
     ]
     for number, lun in enumerate(iscsi.luns):
@@ -120,7 +120,7 @@ def watched_keys(topology: Topology) -> dict[str, Any]:
 
 
 def seed_initiator(topology: Topology, node: str, seed: SeedDisk) -> None:
-    """Add to ``seed`` the login at boot. The commands in ``seed.late`` continue once every LUN is present."""
+    """Add to ``seed`` the login at boot. Commands added to ``seed.late`` afterwards wait for the LUNs to appear."""
     iscsi = topology.storage.iscsi
     seed.add("/etc/iscsi/initiatorname.iscsi", f"InitiatorName={initiator_name(topology, node)}\n", 0o600)
     record = f"/etc/iscsi/nodes/{target_name(topology)}/{portal(topology).replace(':', ',')},1"

@@ -63,7 +63,7 @@ class Stream(StreamParser):
     """One TCP connection from a client to the server."""
 
     def feed(self, segment: Segment) -> list[Change]:
-        """Return the changes whose calls start in ``segment``."""
+        """Return the changes of the calls whose first ``_HEAD_BYTES`` end in ``segment``."""
         return super().feed(segment)
 
     def _is_message_start(self, data: bytes) -> bool:

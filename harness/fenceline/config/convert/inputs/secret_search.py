@@ -48,6 +48,7 @@ class _Recorder:
         """Record one call, with each name=value also as a CIB ``nvpair``, in which ``Secrets`` recognises passwords."""
         pairs = [word.partition("=") for word in words if re.match(r"[\w.-]+=", word)]
         self.lines += [f'<nvpair name="{name}" value="{html.escape(value)}"/>' for name, _, value in pairs]
+        # Without the leading "-", ``Secrets`` would take these expanded lines for a script, and "$" for a variable.
         self.lines += [" ".join(("-", *filter(is_known, words))), *(content for _, content in text)]
         return Status.ASSUMED_SUCCESS
 

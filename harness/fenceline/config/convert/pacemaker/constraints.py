@@ -60,8 +60,8 @@ class Constraints:
     def merge_units(self, units: Sequence[str], kinds: Mapping[str, Collection[str]]) -> list[list[str]]:
         """Group the colocated ``units`` into services, each in start order.
 
-        Two units are not merged if they share one of their ``kinds``, of which a service has only one, or if either is
-        a clone.
+        Two units are not merged if either is a clone, or if they share one of their ``kinds``. These are the kinds of
+        resource that a service can have only once, such as vip and filesystem.
         """
         root = {name: name for name in units}
 

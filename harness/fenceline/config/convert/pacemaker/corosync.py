@@ -24,8 +24,8 @@ from fenceline.config.formats.names import is_address
 from fenceline.config.formats.source import Source
 from fenceline.model.units import format_duration, parse_duration
 
-#: Options that get no "not expressed" note: they are converted, or irrelevant because the test network has its own
-#: addresses.
+#: Options that are converted, or irrelevant because the test network has its own addresses. Any other option gets the
+#: note "not expressed", which means that the topology has no equivalent.
 _KNOWN_OPTIONS = {
     "totem": {
         "version",

@@ -1,4 +1,4 @@
-"""Convert the settings of a CIB's fence devices for ``import``. A virtual BMC or PDU replaces each device."""
+"""Convert the settings of a CIB's fence devices to a topology. A virtual BMC or PDU replaces each device."""
 
 from __future__ import annotations
 

@@ -1,4 +1,7 @@
-"""Convert the operations of a CIB's resources: the monitor interval and depth. Other settings get a note."""
+"""Convert the operations of a CIB's resources: the monitor interval and depth. Other settings get a note.
+
+In a note, "not expressed" means that the generated topology leaves the setting out.
+"""
 
 from __future__ import annotations
 

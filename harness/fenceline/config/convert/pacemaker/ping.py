@@ -38,7 +38,8 @@ def import_ping(
 ) -> None:
     """Convert the ping resource in ``clone`` for the services that have a connectivity rule.
 
-    A rule on a DRBD clone applies to the service that runs where it is promoted. ``services`` is {unit: its service}.
+    A rule on a DRBD clone applies to the service that runs where it is promoted. ``services`` maps the id of each
+    top-level resource (a unit) to its service.
     """
     stack = draft.raw["stack"]
     for rule, names in constraints.pinged.items():

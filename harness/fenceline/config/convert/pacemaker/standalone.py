@@ -1,4 +1,4 @@
-"""Convert the resources of a CIB for ``import``: to a topology from which Fenceline generates its own CIB.
+"""Convert the resources of a CIB for ``fenceline import``: to a topology from which Fenceline generates its own CIB.
 
 Each resource becomes an address, a file system, an export or one of Fenceline's applications. Everything else gets a
 note.

@@ -12,7 +12,7 @@ _MOVED_PROPERTIES = {
     "default-resource-stickiness": ("rsc_defaults", "resource-stickiness"),
     "is-managed-default": ("rsc_defaults", "is-managed"),
 }
-#: Properties that Pacemaker no longer reads. Corosync counts the votes now, and the schema rejects them here.
+#: Properties that Pacemaker no longer reads. expected-quorum-votes is obsolete because Corosync counts the votes.
 _REMOVED_PROPERTIES = (
     "default-migration-threshold",
     "default-resource-failure-stickiness",

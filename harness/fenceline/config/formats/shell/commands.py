@@ -12,7 +12,7 @@ from pathlib import PurePosixPath
 from fenceline.config.formats.cib.builder import Word, line_of
 from fenceline.config.formats.shell.patterns import translate_posix_classes
 
-#: A conversion in a printf format. The groups are all of it, the width and the type.
+#: A conversion in a printf format. The groups are everything after the %, the width and the type.
 _SPEC = re.compile(r"%(%|(-?0?\d{0,3})([sdi]))")
 _ESCAPES = {"n": "\n", "t": "\t", "\\": "\\", "r": "", "'": "'", '"': '"'}
 _CASES = {
@@ -24,7 +24,7 @@ _CASES = {
 
 
 def unescape(text: str) -> str:
-    r"""Interpret backslash escapes such as ``\\n`` and ``\\t``."""
+    r"""Interpret backslash escapes such as ``\n`` and ``\t``."""
     return re.sub(r"\\([nt\\r'\"])", lambda match: _ESCAPES[match[1]], text)
 
 

@@ -327,6 +327,7 @@ class _Interpreter(Streams):
         return self._call(words, text, node)
 
     def _call(self, words: list[str], text: Sequence[tuple[int, str]], node: Node) -> Status:
+        """Run the command ``words``. Here and below, ``text`` is its standard input, as (line number, line) pairs."""
         while words and (words[0] in _PREFIX_COMMANDS or (words[0].startswith("-") and len(words) > 1)):
             words = words[2:] if words[0] in ("-u", "-g") else words[1:]
         name = words[0].rpartition("/")[2] if words else ""

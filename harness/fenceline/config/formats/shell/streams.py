@@ -176,7 +176,7 @@ class Streams(ControlFlow):
             if output is None:
                 status = self._run_with_input(stage, text) if text is not None else self._execute(stage)
             text = output
-        # `pcs resource | grep -q web` asks whether the resource exists.
+        # `pcs resource | grep -q web` asks whether the resource exists. The handler gets that as `pcs ? web`.
         first, last = (self._words.text_of(stage) for stage in (stages[0], stages[-1]))
         grep = re.fullmatch(r"grep\s+(?:-\w+\s+)*[\"']?([\w.-]+)[\"']?.*", last, re.DOTALL)
         if grep and first.split()[0] in self._handler.commands:

@@ -12,7 +12,8 @@ from fenceline.config.source.input_files import InputFile
 from fenceline.config.source.line_files import LocatedValue
 from fenceline.config.source.source_config import CibConfig, SourceConfig
 
-_SHOWN_BY_TICKET_MOVE = "the ticket goes to the other site (which is not here)"
+#: The scenario that would demonstrate these problems. It cannot be run, because a test cluster has only one site.
+_SHOWN_BY_TICKET_MOVE = "no scenario: the test cluster has no second site"
 
 
 def booth_files(

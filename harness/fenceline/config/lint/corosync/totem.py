@@ -316,7 +316,7 @@ def check_token_too_long(config: SourceConfig, budget: float) -> Iterator[Diagno
         )
 
 
-@rule("token-short", "corosync.conf(5), token", "the active node stands still for a moment, or is overloaded")
+@rule("token-short", "corosync.conf(5), token", "the active node is paused briefly, or is overloaded")
 def check_token_too_short(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """The token timeout is so short that a briefly busy node is fenced."""
     timeouts: list[tuple[str, str]] = []
@@ -326,7 +326,7 @@ def check_token_too_short(config: SourceConfig, _budget: float) -> Iterator[Diag
     if config.corosync and (setting := config.corosync.last("totem", "token")):
         timeouts.append((setting.value, setting.location))
     for value, location in timeouts:
-        # By default Corosync adds 0.65 s to any token timeout for each node beyond two.
+        # This ignores the 0.65 s that Corosync adds by default for each node beyond two.
         if value.isdigit() and 0 < int(value) < _MIN_TOKEN_MS:
             yield diagnostic_at(
                 location,

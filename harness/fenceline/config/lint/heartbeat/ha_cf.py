@@ -24,7 +24,7 @@ from fenceline.config.lint.heartbeat.haresources import misspelled_nodes
 from fenceline.config.source.line_files import LineFile
 from fenceline.config.source.source_config import SourceConfig
 
-_SHOWN_BY_PAUSE = "the active node stands still for a moment, or is overloaded"
+_SHOWN_BY_PAUSE = "the active node is paused briefly, or is overloaded"
 #: Directives of ha.cf that may differ between nodes.
 _PER_NODE_DIRECTIVES = ("ucast", "bcast", "mcast", "serial", "stonith", "stonith_host")
 _IMPLAUSIBLE_DEADTIME_S = 600.0  # a value this large was meant as milliseconds

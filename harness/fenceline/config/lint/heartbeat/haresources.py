@@ -24,7 +24,8 @@ _INFRASTRUCTURE = re.compile(
 def _node_names(config: SourceConfig) -> tuple[set[str], list[set[str]]]:
     """Return the node names in ha.cf, and the names from each other source.
 
-    The other sources are the stonith_host lines, the input folders, DRBD's ``on`` sections and haresources.
+    The other sources are the stonith_host lines, the names of the per-node folders that hold the copies of ha.cf,
+    DRBD's ``on`` sections and haresources.
     """
     known = {name for file in config.ha_cf for _, tokens in file.all("node") for name in tokens}
     return known, [

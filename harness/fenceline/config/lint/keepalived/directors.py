@@ -214,7 +214,8 @@ def check_single_member_sync_group(config: SourceConfig, _budget: float) -> Iter
                 )
 
 
-#: Shell syntax after commands that fail on such arguments. pidof is not listed: `pidof a || exit 1` still finds a.
+#: Shell syntax that makes a command fail when no shell interprets it, and the command gets it as arguments. pidof is
+#: not listed: `pidof a || exit 1` still finds a.
 _NEEDS_SHELL = re.compile(
     r"(?:\S*/)?(?!(?:ba|da|k|z)?sh\s)(?:\S+\s.*(`|\$\()|(?:ps|killall|pgrep|curl|wget|nc|ping|"
     r"netstat|ss|test|cat|echo|grep|mysql(?:admin)?)\s.*\s(\|\|?|&&|;)\s)"

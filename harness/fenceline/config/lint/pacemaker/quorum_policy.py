@@ -15,7 +15,7 @@ from fenceline.config.source.source_config import CibConfig
     f"{SHOWN_BY_PARTITION}, or most nodes lose their power",
 )
 def check_no_quorum_policy(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
-    """no-quorum-policy is ignore although a majority exists, or is not freeze although the cluster uses DLM."""
+    """no-quorum-policy is ignore with over two nodes or a quorum device, or is not freeze although DLM is used."""
     setting = config.option("no-quorum-policy")
     value = setting.value.lower() if setting else "stop"
     if setting and value == "ignore" and (len(config.members) > 2 or config.has_quorum_device):

@@ -62,7 +62,7 @@ def check_short_watchdog_timeout(config: SourceConfig, _budget: float) -> Iterat
 
 @rule("sbd-disks", "sbd(8): one disk or three", _SHOWN_BY_ISOLATION)
 def check_device_list(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
-    """SBD has two devices, a repeated or malformed device, a device that holds data, or no device on two nodes."""
+    """SBD has two devices, a repeated or malformed device, a device that holds data, or none in a two-node cluster."""
     sysconfig = config.sbd_settings
     if sysconfig is None:
         return
@@ -198,7 +198,8 @@ def check_devices_and_pacemaker_integration(config: SourceConfig, _budget: float
     for line, values in sysconfig.all("sbd_device"):
         paths = [path for path in re.split(_DEVICE_SEPARATORS, " ".join(values)) if path]
         uninitialized = [path for path in paths if path not in initialized]
-        # A disk may have several names, so report a name only if others match the dump.
+        # The output of `sbd dump` may use other names for these disks. So report the unmatched names only if it has
+        # more disks than that.
         if uninitialized and len(uninitialized) < len(initialized):
             yield diagnostic_at(
                 sysconfig.at(line),

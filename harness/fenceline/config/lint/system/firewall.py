@@ -22,7 +22,7 @@ _PROTOCOL = re.compile(r"(?:-p|--protocol|ip protocol|meta l4proto)\s+\{?\s*(\w+
 
 
 def _accepts(file: InputFile, protocol: str, port: int) -> bool:
-    """Return whether any rule accepts traffic to ``port`` from any source. Use 0 for a protocol without ports."""
+    """Return whether a rule accepts traffic to ``port``. Addresses are ignored. Use 0 if there are no ports."""
     for _, _, line in numbered_lines([file]):
         text = line.partition("#")[0]
         if (

@@ -56,7 +56,7 @@ class Ring:
     taken: int = 0  # the index into the available ring, modulo 2**16
     given: int = 0  # the index into the used ring, modulo 2**16
     enabled: bool = False
-    called_after: int | None = None  # the machine's run count at the last interrupt
+    called_after: int | None = None  # how often the calendar had let the machine run, at the last interrupt
 
 
 class Device:

@@ -35,9 +35,9 @@ class Connection:
         self.is_open = self.ended = False
         self.error = 0
         self.received = b""
-        self._unacknowledged = b""  # sent data from the sequence number ``_oldest`` on
-        # A port is reused only after 28,000 connections, so old segments cannot be mistaken for this connection's.
-        # The sequence number of the first byte that is not acknowledged. The factor is an arbitrary prime.
+        self._unacknowledged = b""  # sent data from ``_first_unacknowledged`` on
+        # The initial sequence number is the port times an arbitrary prime. It need not be random: a port is reused only
+        # after 28,000 connections, so old segments cannot be mistaken for this connection's.
         self._first_unacknowledged = self._key[1] * 100_003 % _SEQUENCE_MODULUS
         self._expected = 0  # the peer's next sequence number
         self._retries, self._timer = 0, 0  # incrementing ``_timer`` cancels the retransmission timer

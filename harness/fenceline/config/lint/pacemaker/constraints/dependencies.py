@@ -295,7 +295,7 @@ def check_colocation_without_order(config: CibConfig, _budget: float) -> Iterato
 @cib_rule(
     "colocation-without-role",
     "Pacemaker Explained, colocation: with-rsc-role",
-    "the service can't start any more where it is",
+    "the service fails to start on the active node",
 )
 def check_colocation_role(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     """A resource needs the promoted instance of a clone, but is colocated with any instance."""

@@ -212,7 +212,7 @@ def check_ping_attribute(config: CibConfig, _budget: float) -> Iterator[Diagnost
 @cib_rule(
     "ping-unused",
     "ocf_pacemaker_ping(7); Pacemaker Explained, rules: moving resources due to connectivity",
-    "the network of clients is cut off from the active node",
+    "the service network of the active node is cut",
 )
 def check_unused_ping(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     """A ping resource measures connectivity, but no constraint uses the result."""

@@ -330,7 +330,7 @@ def check_start_delay(config: CibConfig, budget: float) -> Iterator[Diagnostic]:
 @cib_rule(
     "start-retried-forever",
     "Pacemaker Explained, cluster options: start-failure-is-fatal",
-    "the service can't start any more where it is",
+    "the service fails to start on the active node",
 )
 def check_endless_start_retries(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     """A failed start is retried on the same node for ever, and never on another node."""
