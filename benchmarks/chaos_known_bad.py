@@ -5,9 +5,9 @@
 
 Each run in RUNS gives a cluster, the faults that expose its defect, and the invariants that are violated. The benchmark
 generates a campaign of 1000 schedules for that cluster, which would take eight hours on two cores. Episodes in virtual
-time are independent and deterministic, so it runs only those most similar to the scenario: up to ``--max-runs`` more, until
-one violates an expected invariant. A defect is out of reach if it needs a fault that chaos never generates, such as a
-false fencing confirmation. Run folders stay in DIR. Pass the same DIR to resume.
+time are independent and deterministic, so it runs only those most similar to the scenario: up to ``--max-runs`` more,
+until one violates an expected invariant. A defect is out of reach if it needs a fault that chaos never generates, such
+as a false fencing confirmation. Run folders stay in DIR. Pass the same DIR to resume.
 """
 
 from __future__ import annotations

@@ -35,8 +35,8 @@ class Impact:
     """What a fault takes from the cluster. Nodes, services and networks have their names from the topology.
 
     A ``lost`` node may be fenced even if it is not in ``victims``. A node that has ``left`` cleanly may not. A service
-    may be interrupted once if its node is in ``lost``, ``left``, ``ineligible`` or ``victims``, even if the service is not
-    in ``disturbed``.
+    may be interrupted once if its node is in ``lost``, ``left``, ``ineligible`` or ``victims``, even if the service is
+    not in ``disturbed``.
     """
 
     #: Nodes that neither vote nor run services, and other machines (storage host, real server, client) that are down.
@@ -86,7 +86,7 @@ class Impact:
     unmanaged_on: frozenset[tuple[str, str]] = frozenset()
     #: Services that may be interrupted or moved once, although no node is down.
     disturbed: frozenset[str] = frozenset()
-    #: Whether the membership may change repeatedly although no link is ``lossy_links``: links lose most but not all
+    #: Whether the membership may change repeatedly although ``lossy_links`` is empty: links lose most but not all
     #: packets, or a node is starved of CPU.
     unstable_membership: bool = False
     #: Extra seconds that a failover may take.

@@ -1,8 +1,8 @@
 """Which partition of the cluster should survive a given impact, and which services it is required to run.
 
 These are pure functions of a topology and the combined ``Impact`` of all active faults, which says what the faults take
-from the cluster. In it, ``lost`` nodes are down, ``left`` nodes have left cleanly, ``ineligible`` nodes cannot run services,
-and ``dead_links`` links deliver nothing.
+from the cluster. In it, ``lost`` nodes are down, ``left`` nodes have left cleanly, ``ineligible`` nodes cannot run
+services, and ``dead_links`` deliver nothing.
 """
 
 from __future__ import annotations

@@ -204,8 +204,8 @@ def _required_spans(history: History, loss: Loss, timeline: list[tuple[int, Impa
 def _is_safe(history: History, loss: Loss, until_ns: int) -> bool:
     """Return whether the lost node was fenced, had rebooted or was back by ``until_ns``.
 
-    It also counts as fenced if a fault makes the cluster treat it so (``assumed_fenced``), as a manual confirmation does.
-    With SBD, no device confirms the fencing of a node that is not running. The poison pill is the only evidence.
+    It also counts as fenced if a fault makes the cluster treat it so (``assumed_fenced``), as a manual confirmation
+    does. With SBD, no device confirms the fencing of a node that is not running. The poison pill is the only evidence.
     """
     begin_ns = earliest_confirmation_ns(history, loss.lost, loss.seen)
     is_back = loss.back_ns is not None and loss.back_ns <= until_ns
