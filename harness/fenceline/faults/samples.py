@@ -80,7 +80,7 @@ class RoleMap:
         names_by_role |= {kind.disk_field: kind.disks(topology)[0].name for kind in storage_kinds_in(topology)}
         sbd = topology.fencing.sbd
         if sbd and sbd.luns:
-            names_by_role["sbd_disk"] = sbd.luns[0]
+            names_by_role["sbd-disk"] = sbd.luns[0]
         return names_by_role
 
     def with_names(self, text: str) -> str:

@@ -37,7 +37,7 @@ topology, and names nodes by their roles: `active`, `standby`, `third` and `four
 run the service, in order of preference. Further nodes are left out of the lists, even if the entry applies to them.
 
 The headings use roles too. `service`, `lun` and `drbd` are the topology's first service, LUN and DRBD resource, and
-`sbd_disk` is its first SBD disk. `heartbeat-net` is its first heartbeat network, and `heartbeat-nets` is all of them.
+`sbd-disk` is its first SBD disk. `heartbeat-net` is its first heartbeat network, and `heartbeat-nets` is all of them.
 
 ## How to read the entries
 

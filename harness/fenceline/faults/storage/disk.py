@@ -135,7 +135,7 @@ class DiskErrors(_DiskFault):
 
     what: Annotated[str, Choice(tuple(_FLAKEY_FEATURES)), "the operations that fail"] = "all"
     name: ClassVar[str] = "disk-errors"
-    samples: ClassVar[tuple[str, ...]] = ("lun={lun}", "lun={sbd_disk}")
+    samples: ClassVar[tuple[str, ...]] = ("lun={lun}", "lun={sbd-disk}")
     needs: ClassVar[tuple[str, ...]] = ("guest module dm-flakey",)
     inject_steps: ClassVar[tuple[StepText, ...]] = (
         StepText("the disk behind the LUN <lun> fails"),
