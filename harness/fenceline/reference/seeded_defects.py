@@ -12,8 +12,13 @@ _INTRODUCTION = """\
 # Seeded defects
 
 Each scenario with the tag `@known_bad` runs a cluster with a known defect. The table shows which
-[invariants](invariants.md) were violated when its runs were judged without the scenario's expectations. Scenarios with
-the tag `@control` are the controls, and must pass. `fenceline matrix` shows the results of both.
+[invariants](invariants.md) its runs violated, whether or not the scenario declares the violation as expected. A
+scenario with the tag `@control` is a similar one without the defect, and must pass. `fenceline matrix` shows the
+results of both.
+
+Some invariants cover more than their names say, which is why they appear for clusters without fencing. "fence before
+takeover" is violated by any takeover from a node that had neither released the resource nor been fenced. "healthy
+cluster fences nobody" is also violated if a service moves before the first fault. *Records* are numbered test writes.
 
 To regenerate this page in a checkout:
 

@@ -1,4 +1,4 @@
-"""Which check catches which seeded defect, from saved runs that are judged again without their expectations.
+"""Which check catches which seeded defect, from saved runs that are judged again with no violation expected.
 
 A scenario tagged @known_bad runs a cluster with a deliberate (seeded) defect, and must fail at least one check. A
 failed check in any other scenario is a false alarm.

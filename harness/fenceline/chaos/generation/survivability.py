@@ -26,14 +26,15 @@ _MAX_OUTCOMES = 512
 
 @dataclass(frozen=True)
 class Footprint:
-    """When an action affects the cluster, and how.
+    """When and how an action (one fault in an episode's schedule) affects the cluster.
 
     Attributes:
         begin_s: When the fault is injected.
         end_s: When it is healed.
         recovered_s: When its effect is over.
         impacts: Its possible impacts. There are several if its target is not known in advance.
-        claims: (resource, whether it can be shared) for everything that the fault needs.
+        claims: (resource, whether it can be shared) for everything that the fault needs. Here a resource is something
+            that faults change, such as a node's power, and not a Pacemaker resource.
         is_admin: Whether it is an administrative action.
     """
 

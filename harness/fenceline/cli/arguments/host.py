@@ -44,6 +44,7 @@ def add_image(commands: Commands) -> None:
         help="build the images of this topology (default: the standard image)",
     )
     add_deb(build)
+    # makes_network restarts an ordinary user's command as root of a user namespace; needs_internet keeps it online.
     build.set_defaults(makes_network=True, needs_internet=True)
     prune = image.add(
         "prune",

@@ -19,7 +19,8 @@ from fenceline.model.topology import Topology
 from fenceline.model.verdict import Verdict
 
 #: After this long as an eligible member, a node's resource manager is running and the cluster knows that the node is
-#: eligible. A failed ping counts until the next ping, plus its damping.
+#: eligible. This allows for the ping resource, which reports restored connectivity only after its next monitor and its
+#: ``dampen`` delay.
 _ELIGIBLE_AFTER_NS = 30 * SECOND
 
 

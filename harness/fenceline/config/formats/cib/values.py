@@ -92,7 +92,7 @@ def _operation_key(op: Element) -> tuple[str, str]:
 
 
 def read_settings(notes: NoteCollector, source: Source, element: Element, tag: str) -> Settings:
-    """Merge the ``tag`` sets of ``element``. The set with the highest score wins, then the first."""
+    """Merge the ``tag`` sets of ``element``. cib-bootstrap-options wins, then the highest score, then the first."""
     merged: Settings = {}
     blocks = sorted(
         element.all(tag),
