@@ -1,4 +1,4 @@
-"""When steps that wait, compute the parameters of a fault, or combine several faults.
+"""``When`` steps that wait, compute the parameters of a fault, or combine several faults.
 
 Steps that inject exactly one fault are generated in ``fenceline.steps.faults``.
 """

@@ -1,4 +1,4 @@
-"""Then steps about fencing, failover, quorum and recovery. Their deadlines count from the last fault."""
+"""Then steps about fencing, failover, quorum and recovery. "Within" counts from the last fault or healing."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Then steps about special clients: a machine that mounts the service, and a client behind a router."""
+"""``Then`` steps about special clients: one that mounts the service's file system, and one behind a router."""
 
 from __future__ import annotations
 

@@ -28,8 +28,8 @@ def all_answered(context: ScenarioContext, service: str, seconds: str) -> None:
 
 
 def _answers_through_others(context: ScenarioContext, service: str, node: str) -> bool:
-    """Return whether other machines answer on behalf of ``node``: a director's real servers, or an NFS server's
-    client."""
+    """Return whether other machines answer on behalf of ``node``: a director's real servers, or the machine that
+    mounts an NFS server's export and answers the probes."""
     real_servers = context.cluster.topology.services[service].real_servers
     return bool(real_servers) and node not in real_servers
 

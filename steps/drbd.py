@@ -1,4 +1,7 @@
-"""Steps about DRBD: roles, replicas, split brains, and the records that a replication protocol may lose."""
+"""Steps about DRBD: roles, replicas, split brains, and the records that a replication protocol may lose.
+
+A record is a numbered test write that a client sends to a service, which appends it to a file and acknowledges it.
+"""
 
 from __future__ import annotations
 
@@ -52,6 +55,7 @@ _PEER_FENCED = (4, 5, 7)
 @when(phrase(rf"the cluster has been told that the peer of {_DRBD} is behind within <seconds>"))
 @needs("DRBD resource {drbd}", "DRBD fencing")
 def peer_fenced(context: ScenarioContext, drbd: str, seconds: str) -> None:
+    """Wait until DRBD's fence-peer handler has made sure that Pacemaker does not promote the peer."""
     context.await_event(
         lambda event: (
             event.kind == "drbd.helper"

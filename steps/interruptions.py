@@ -53,6 +53,7 @@ def interruptions(context: ScenarioContext, service: str) -> Iterator[tuple[int,
         resource, is_change = _affected_resource(settings, event), False
         if resource is not None:
             # A standby that has just booted reports resources as absent that it never had. That is not a change.
+            # Nor is a "baseline" event, which only repeats the current state at the start of a log.
             is_change = not event.data.get("baseline") and (
                 _is_present(event) or was_present.get((event.node, resource), True)
             )

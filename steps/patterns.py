@@ -41,7 +41,7 @@ _PLACEHOLDERS = {
 
 
 def placeholder_pattern(placeholder: str) -> str:
-    """Return the regular expression of one of the placeholders of ``phrase``, with its group named NAME."""
+    """Return the regular expression of a placeholder of ``phrase``, with its group renamed to the literal "NAME"."""
     return _PLACEHOLDERS[placeholder].replace(f"?P<{placeholder}>", "?P<NAME>")
 
 

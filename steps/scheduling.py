@@ -1,4 +1,7 @@
-"""Steps that schedule another When step: "200 ms after fencing starts: the power of the standby is cut"."""
+"""Steps that schedule another When step: "200 ms after fencing starts: the power of the standby is cut".
+
+A moment is a named event, such as "fencing starts". ``fenceline.scenario.anchors`` lists them, and runs the steps.
+"""
 
 from __future__ import annotations
 

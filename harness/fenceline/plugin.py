@@ -59,7 +59,8 @@ _POOL: pytest.StashKey[ClusterPool] = pytest.StashKey()
 _FAULT_ENVIRONMENT: pytest.StashKey[Environment] = pytest.StashKey()
 _WORKER_EXIT_TIMEOUT_S = 180  # xdist's default of 10 s is too short to judge a run and take its cluster down
 _WORKERS = pytest.StashKey[list[subprocess.Popen]]()  # the xdist workers that have features
-# the injection points (ns) of a swept scenario, and the point of the current rerun: see fenceline.scenario.sweep_step
+# A scenario with a sweep step ("at every moment between A and B: STEP") is rerun once for each injection point, a time
+# (ns) at which to run STEP. These are all its points, and that of the current rerun: see fenceline.scenario.sweep_step.
 _POINTS, _POINT = pytest.StashKey[list[int]](), pytest.StashKey[int]()
 _REPETITION = "fenceline_repetition"  # the parameter of a repeated scenario
 
@@ -369,7 +370,7 @@ def pytest_runtest_protocol(item: pytest.Item, nextitem: pytest.Item | None) -> 
 
 @pytest.hookimpl(wrapper=True, specname="pytest_runtestloop")
 def pytest_runtestloop_on_full_disk(session: pytest.Session) -> Generator[None, object, object]:
-    """Report a full disk under another plugin's files, such as Allure's results, in one line."""
+    """Report in one line that the disk was full when another plugin, such as Allure, wrote its files."""
     try:
         return (yield)
     except OSError as error:
@@ -381,7 +382,7 @@ def pytest_runtestloop_on_full_disk(session: pytest.Session) -> Generator[None, 
 
 @pytest.hookimpl(wrapper=True, trylast=True)  # inside the terminal's, so that the summary is still printed
 def pytest_sessionfinish(session: pytest.Session) -> Generator[None]:
-    """Report a full disk under pytest's cache or the JUnit file in one line."""
+    """Report in one line that the disk was full when pytest wrote its cache or the JUnit file."""
     try:
         return (yield)
     except OSError as error:
@@ -523,8 +524,8 @@ def pytest_bdd_after_step(request: pytest.FixtureRequest, step: Step) -> None:
 
 
 def pytest_bdd_step_error(request: pytest.FixtureRequest, step: Step, exception: BaseException) -> None:
-    # Only a failed assertion is the cluster's failure. Other errors have the events `broken` and `fault.unconfirmed`.
-    # The judge decides whether a silent cluster was silent for too long.
+    # Only a failed assertion is the cluster's failure. Other errors reach the judge as the events `broken` and
+    # `fault.unconfirmed`. If the cluster did not answer, the judge decides whether that lasted too long.
     if isinstance(exception, AssertionError):
         status = "failed"
     elif isinstance(exception, (ClusterSilent, Undecided)):

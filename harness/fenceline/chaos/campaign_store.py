@@ -87,7 +87,7 @@ class CampaignStore:
 
     @property
     def elapsed_s(self) -> float:
-        """The campaign's running time, over all sessions."""
+        """The campaign's running time, summed over every time that it was started or resumed."""
         return float(self._fact("spent"))
 
     def add_elapsed(self, seconds: float) -> None:
@@ -126,7 +126,7 @@ class CampaignStore:
         )
 
     def check(self, project_folders: Sequence[Path], planned: Sequence[str] = ()) -> None:
-        """Validate the episodes of earlier sessions. They are untrusted, because the file may come from another user.
+        """Validate the episodes already in the file. They are untrusted, because the file may come from another user.
 
         Args:
             project_folders: The topology folders of the user's project.

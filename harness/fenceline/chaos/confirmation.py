@@ -80,7 +80,10 @@ def confirmation_schedules(
 def confirmation_summaries(
     findings: Mapping[FindingKey, tuple[Schedule, Outcome]], driver: str, episodes: Iterable[Episode]
 ) -> dict[FindingKey, str]:
-    """Return how often each finding was reproduced on ``driver``, as text such as "DRIVER: 1 of 2"."""
+    """Return how often each finding was reproduced on ``driver``, as text such as "DRIVER: 1 of 2".
+
+    A run reproduces a finding if it violates the same invariant (``Outcome.broken``).
+    """
     runs: dict[str, list[Outcome]] = defaultdict(list)
     for episode in episodes:
         if episode.outcome is not None:

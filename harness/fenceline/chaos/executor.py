@@ -203,7 +203,10 @@ class ScheduleExecutor:
             self.context.progress(f"  {action.fault}: not healed yet: {error.message}")
 
     def _prepare(self, action: Action) -> tuple[Any | None, str]:
-        """Return (the fault of ``action`` with its roles resolved, ""), or (None, why it is skipped)."""
+        """Return (the fault of ``action``, ""), or (None, why it is skipped).
+
+        Roles in its parameters, such as "the standby", are replaced with node names.
+        """
         cluster = self.context.cluster
         try:
             fault = make_fault(action.fault, **resolve_roles(action.fault, action.parameters, self._resolve_node))
@@ -213,6 +216,7 @@ class ScheduleExecutor:
         off = [node for node in fault.targets if node in cluster.machines and not cluster.is_running(node)]
         if reason is None and off:
             reason = f"{', '.join(off)} is not running"
+        # False means that the fault must not target the active node, such as a move to where the service already runs.
         if reason is None and getattr(fault, "on_serving_node", None) is False:
             serving = self._active_node(getattr(fault, "service", self._service))
             reason = f"{serving} is already the active node" if serving in fault.targets else None

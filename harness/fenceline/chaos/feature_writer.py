@@ -142,7 +142,7 @@ def _intrinsic_duration_s(action: Action) -> float:
 
 
 def _moment_text(text: str, writer: StepWriter) -> str:
-    """Return the text of a moment, with the node's name replaced by its role."""
+    """Return ``text``, which names the event that an action waits for, with the node's name replaced by its role."""
     first, _, rest = text.partition(" ")
     if first != "node":
         return text

@@ -1,7 +1,9 @@
 """The coverage and findings (kinds of failure) of all chaos campaigns so far.
 
-They are stored in the history file, next to the runs' figures. In the tables, ``course`` is an episode's sequence of
-cluster states, ``beside`` has the other active faults joined by "+", and ``night`` is a campaign's name.
+Coverage is how often each fault was injected in each cluster state, and on a node of which role. Both are stored in the
+SQLite file that holds the measurements of all runs. In the tables, ``course`` is an episode's sequence of cluster
+states (in ``chaos_course``, a hash of it), ``beside`` has the other active faults joined by "+", and ``night`` is a
+campaign's name.
 """
 
 from __future__ import annotations

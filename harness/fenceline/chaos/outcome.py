@@ -26,7 +26,8 @@ class Outcome:
         broken: The names of the violated invariants.
         folder: The run folder.
         confirmed: The number of faults that took effect.
-        hits: (state, fault, role of the target, other active faults joined by "+") for each injection.
+        hits: (state, fault, role of the target, other active faults joined by "+") for each injection and role. The
+            state is a ``fenceline.chaos.states.State``.
         course: The sequence of states that the cluster went through.
         redundancy_s: The time until redundancy was restored, if it was lost.
         seconds: The episode's duration, including the cluster's start.

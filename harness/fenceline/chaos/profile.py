@@ -61,6 +61,8 @@ class Profile(Strict):
     - ``survivable``: some part of the cluster can always run every service.
     - ``any``: no limit. Services are required only while enough of the cluster is left.
     - ``maintenance``: the administrative actions alone are survivable, and one other fault at a time is added.
+
+    ``share_during_failover`` is the share of faults that are triggered by a stage of a failover, not by the clock.
     """
 
     description: str = ""

@@ -99,8 +99,9 @@ def _value_text(value: Any) -> str:
 class Schedule(Strict):
     """The faults of one episode, and the cluster that they are injected into.
 
-    Clients probe ``service``, or the topology's first service. ``mode`` is the limit on the combined impact of the
-    faults with which it was generated: see ``fenceline.chaos.profile.Profile``.
+    Clients probe ``service``, or the topology's first service. A generated schedule names its ``profile``, which says
+    which faults to choose and how often. ``mode`` comes from there, and limits how much of the cluster the faults may
+    take down together: see ``fenceline.chaos.profile.Profile``.
     """
 
     fenceline: str | None = Field(None, description="the version that generated it")
@@ -174,8 +175,8 @@ def topology_of(schedule: Schedule, project_folders: Sequence[Path] = ()) -> Top
     """Load the topology of ``schedule``, with its overrides. ``project_folders`` are searched before the shipped ones.
 
     Raises:
-        TopologyError: If it is missing or invalid, or the schedule brings in an executable field or a host path that
-            was not allowed.
+        TopologyError: If it is missing or invalid, or would run code or read a path on the host without the user's
+            permission.
         ScheduleError: If it has changed since the schedule was generated, or has no such service.
     """
     topology = load_with_overrides(schedule.topology, project_folders, schedule.changes, "the schedule")
@@ -196,7 +197,7 @@ def topology_of(schedule: Schedule, project_folders: Sequence[Path] = ()) -> Top
 
 
 def check_topology_path(schedule: Schedule, file: Path, project_folders: Sequence[Path]) -> None:
-    """Check that the schedule read from ``file`` names a topology of the user's, or one in ``named_folders``.
+    """Check that the schedule read from ``file`` names a topology that is shipped, the user's, or in ``named_folders``.
 
     Raises:
         TopologyError: If there is no such topology, or it lies elsewhere and ``--allow-path`` does not cover it.

@@ -203,7 +203,7 @@ class Shrinker:
     def _still_fails(self, schedule: Schedule, description: str) -> bool:
         """Return whether ``schedule`` fails about as often as the original.
 
-        It is run until it fails, or until a run without a failure would be unlikely at the original's rate.
+        It is run until it fails, or until so many runs without a failure would be unlikely at the original's rate.
         """
         result = self._result
         assert result is not None

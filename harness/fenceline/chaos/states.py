@@ -236,9 +236,10 @@ class StateTracker:
     # Roles.
 
     def role(self, node: str | None, fault: str = "") -> str:
-        """Return the role that coverage records for ``node`` as the target of ``fault``. None means the whole cluster.
+        """Return the role of ``node`` as the target of ``fault``, as ``fenceline chaos coverage`` counts it.
 
-        "serves" is an active node, "stands by" a standby, and "coordinator" a standby that is Pacemaker's DC.
+        "serves" is an active node, "stands by" a standby, and "coordinator" a standby that is Pacemaker's DC. If
+        ``node`` is None, the role is "cluster". A fault that hits only a part, such as "fencing device", gives that.
         """
         if part := affected_part_of(fault):
             return part

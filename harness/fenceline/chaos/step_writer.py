@@ -31,7 +31,8 @@ class _Candidate:
 class StepWriter:
     """Writes steps for clusters of ``topology`` in which clients probe ``service``.
 
-    Nodes are called by their role if the node on which the service starts is predictable, and otherwise by name.
+    Nodes are called by their role in the scenario, such as "the standby", if the node on which the service starts is
+    predictable, and otherwise by name.
     """
 
     def __init__(self, topology: Topology, service: str) -> None:
@@ -124,7 +125,10 @@ class StepWriter:
         active_node: str,
         must_match_fully: bool,
     ) -> bool:
-        """Return whether the step with ``values`` produces the fault ``wanted`` while ``active_node`` is active."""
+        """Return whether the step with ``values`` produces the fault ``wanted`` while ``active_node`` is active.
+
+        Without ``must_match_fully`` (for a healing step), only the parameters that the step sets are compared.
+        """
         context = SimpleNamespace(
             cluster=SimpleNamespace(topology=self.topology, serving=lambda service: active_node),
             node=self._node_resolver(active_node),

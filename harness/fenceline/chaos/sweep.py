@@ -1,4 +1,4 @@
-"""A sweep injects a second fault just after each event of a base run, to find windows in which the cluster is unsafe.
+"""A sweep injects a second fault just after each change in a base run, to find windows in which the cluster is unsafe.
 
 The base schedule is run once in virtual time. Each further run is identical to it, to the nanosecond, until its second
 fault. A moment is the name of an event, such as "fencing starts".
@@ -55,6 +55,9 @@ class SweepPlan:
         max_runs: The maximum number of runs, or 0 for no limit.
         duration_s: When the second fault is healed. By default it stays active.
         time: No run starts after this many seconds.
+        episodes: The number of runs to perform, including the base run.
+        disk: The space that the run folders may take, in bytes.
+        hang_timeout: The seconds by which a run may exceed the schedule's ``length``.
     """
 
     base: Schedule
@@ -91,7 +94,7 @@ class SweepPlan:
 def points(events: Sequence[Event], first: str | None, last: str | None) -> list[Point]:
     """Return the points of a run between the moments ``first`` and ``last``.
 
-    No two points have the same time. Of consecutive disk writes, only the first counts.
+    No two points have the same time. Of consecutive disk writes by one node, only the first counts.
 
     Raises:
         SweepError: If the run has no schedule, or a moment did not occur.

@@ -1,7 +1,8 @@
 """A running cluster, built from a topology.
 
 It consists of the machines, their virtual network (the fabric), storage, the cluster software (the stack), virtual
-fence devices, and the observers that write the event log.
+fence devices, and the observers that write the event log. Its journal is a file that lists how to undo each change to
+the host, for ``fenceline reap``.
 """
 
 from __future__ import annotations
@@ -186,7 +187,7 @@ class Cluster:
         for observer in (self.client, self.routed_client, wire, writes, self.append_client, host):
             observer.start()
             self._undo.callback(observer.stop)
-        # start the helper machines first: the cluster nodes wait for the storage host
+        # start the cluster nodes last: they wait for the storage host
         for node in sorted(topology.nodes, key=lambda name: topology.nodes[name].role == "cluster"):
             self.machines[node].start()
 
@@ -341,9 +342,9 @@ class Cluster:
         return health_problems(self)
 
     def baseline(self) -> None:
-        """Record the current power, mounts, addresses and quorum at the start of a new log.
+        """Record the current power, mounts, addresses and quorum as the first events of a scenario's log.
 
-        Also clear the router's neighbour cache, because it may have missed a move between two scenarios.
+        Also clear the router's neighbour cache, because a VIP may have moved unnoticed between two scenarios.
         """
         self.router.flush_neighbours()
         for node, machine in self.machines.items():

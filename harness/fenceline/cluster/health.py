@@ -60,7 +60,7 @@ def _nodes_that_requested_fencing(cluster: ClusterHandle) -> set[str]:
 
 
 def is_quorate_and_complete(cluster: ClusterHandle, node: str) -> bool:
-    """Return whether ``node`` reports quorum and sees every member."""
+    """Return whether Fenceline's guest agent on ``node`` reports that the node has quorum and sees every member."""
     quorum = cluster.agents.quorum_of(node)
     return quorum is not None and quorum["quorate"] and set(quorum["members"]) == cluster.stack.members_seen_by(node)
 

@@ -16,7 +16,7 @@ class GuestLogs:
         self._cluster = cluster
 
     def link_consoles(self, folder: Path) -> None:
-        """Link the console logs, which span the cluster's whole life, into the ``folder`` of a later scenario."""
+        """Link the console logs into the ``folder`` of a scenario that reuses the cluster. They span its whole life."""
         folder.mkdir(parents=True, exist_ok=True)
         for node in self._cluster.topology.nodes:
             link = folder / f"{node}.log"

@@ -45,7 +45,7 @@ class Waits:
     def first_probes(self, within: float) -> None:
         """Wait until the log has a probe result, good or bad, for every probed service.
 
-        A reused cluster is ready as soon as the new log begins, which can be before the first probe.
+        A cluster that is reused from an earlier scenario is ready at once, when this scenario's log is still empty.
 
         Raises:
             Timeout: If a service is not probed within ``within`` seconds.
@@ -62,7 +62,7 @@ class Waits:
         """Clean up the cluster's failed actions, and retry until that succeeds.
 
         Raises:
-            ClusterError: If the DC keeps changing for ``boot_deadline`` seconds.
+            ClusterError: If it keeps failing for ``boot_deadline`` seconds, as it does while the DC changes.
         """
         cluster = self._cluster
         cluster.poll(lambda: try_cleanup(cluster), cluster.boot_deadline, "the cleanup of failed actions")
@@ -73,7 +73,7 @@ class Waits:
         Args:
             within: The timeout in seconds.
             may_clean_up: Clean up once if failed actions are the only problem. This is for the first start, when
-                machines that boot at the same time can be too slow for an agent's timeout.
+                machines that boot at the same time can be too slow for a resource agent's timeout.
 
         Raises:
             ClusterError: If problems remain after ``within`` seconds. The error lists them, with the tail of a console.
@@ -81,7 +81,7 @@ class Waits:
         cluster = self._cluster
         deadline = Deadline(cluster.clock, within)
         last_shown_problem, is_cleanup_allowed = "", may_clean_up
-        # wait for the client first, which puts no load on a busy guest
+        # First wait for replies to the client's probes: unlike status queries, that adds no load to a busy guest.
         for service in cluster.client.services:
             while not cluster.services.is_answering(service):
                 if deadline.has_passed or self._machine_stays_off():

@@ -12,8 +12,8 @@ from pathlib import Path
 
 from fenceline.core.errors import HostError
 
-#: A disk that cannot take this much counts as full. Consoles and captures are written by other processes, which report
-#: no errors, and the last blocks of a disk come and go with temporary files.
+#: A disk that cannot take this much counts as full. The margin is needed because other processes write the console
+#: logs and packet captures without reporting errors, and because deleted temporary files briefly free a few blocks.
 _MIN_FREE_BYTES = 128 * 2**10
 _FULL = (errno.ENOSPC, errno.EDQUOT)
 

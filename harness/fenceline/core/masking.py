@@ -394,7 +394,7 @@ def _last_group_span(match: re.Match[str]) -> Span:
 
 
 def _values_after(pattern: re.Pattern[str], text: str) -> Iterator[tuple[re.Match[str], Span]]:
-    """Yield each match of ``pattern`` with the value that follows it, without quotation marks."""
+    """Yield each match of ``pattern`` with the span of the value that follows it, without quotation marks."""
     syntax = _SHELL_VALUE if _IS_SHELL.search(text) else _VALUE
     for match in pattern.finditer(text):
         if value := syntax.match(text, match.end("sign") if "sign" in pattern.groupindex else match.end()):
@@ -402,7 +402,7 @@ def _values_after(pattern: re.Pattern[str], text: str) -> Iterator[tuple[re.Matc
 
 
 def _assignments(text: str) -> Iterator[tuple[str, Span]]:
-    """Yield (name, value) of each ``name=value``, also within another value."""
+    """Yield (name, span of the value) for each ``name=value``, also within another value."""
     for match, (start, end) in _values_after(_ASSIGNMENT, text):
         quote = text[match.start() - 1 : match.start()]
         if quote in ("'", '"') and start == match.end() and quote not in match[0]:  # "name=two words"
@@ -428,7 +428,7 @@ def _named_spans(text: str) -> Iterator[Span]:
 
 
 def _unnamed_spans(text: str, identifiers: Collection[str]) -> Iterator[Span]:
-    """Yield the secrets that are known by their position in a file."""
+    """Yield the secrets that only their context in a file reveals: a command, a directive, a comment or a PEM block."""
     for pattern in _PREFIXES:
         yield from (span for _, span in _values_after(pattern, text))
     for pattern in (_OPTION, _ATTRIBUTE_UPDATE, *_NAMED_ARGUMENTS):

@@ -74,7 +74,7 @@ def replace_file(path: Path, content: str | bytes) -> Path:
 
 
 def remove_folder(folder: Path) -> None:
-    """Remove a folder that foreign code has written to, as far as possible. Links and mounts are not followed.
+    """Remove a folder that untrusted code has written to, as far as possible. Links and mounts are not followed.
 
     ``shutil.rmtree`` is recursive in Python 3.11, and a guest can nest folders deeper than Python's stack.
     """

@@ -39,7 +39,9 @@ class Project:
         return self.root / "reports" / "runs"
 
     def check_outside(self, run_folder: Path) -> None:
-        """Make sure that a run folder does not act as the project, which supplies programs and receives output.
+        """Make sure that a saved run's folder was not taken for the project.
+
+        A run folder may come from someone else, whereas a project is trusted: its code is run, and output goes there.
 
         Raises:
             ProjectError: If the project's root is ``run_folder`` or lies inside it.

@@ -11,8 +11,8 @@ the registry is first read, and the module then registers what it provides::
     # in its module:
     FAULTS.register("coffee-spilled", CoffeeSpilled)
 
-A registry maps names to registered objects, sorted by name. A shipped kind is a file in its group's folder. There is no
-central list.
+A registry maps names to registered objects, sorted by name. Each shipped implementation is a module in the package that
+its entry point names. There is no central list.
 """
 
 from __future__ import annotations

@@ -1,6 +1,6 @@
-"""The explicit options that widen what input may do (docs/explanation/security.md).
+"""Options that lift the restrictions on untrusted input files (docs/explanation/security.md).
 
-Each option is kept in an environment variable, so that the workers and supervisors which a run starts inherit it.
+Each option is kept in an environment variable, so that child processes inherit it.
 """
 
 from __future__ import annotations
@@ -65,7 +65,7 @@ ALLOW_PATH = Permission(
     "allow-path", "let topologies read this file or folder outside their project; may be repeated", "PATH"
 )
 PERMISSIONS = (NO_SANDBOX, ALLOW_EXECUTABLE, ALLOW_PATH)
-#: Not an option. A command records here the topology files that the user named to it.
+#: Not an option: the topology files given on the command line. A fault schedule may use them like the project's own.
 NAMED_TOPOLOGIES = Permission("named-topologies", "schedules may use these files as the user's own", "PATH")
 
 

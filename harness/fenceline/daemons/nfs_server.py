@@ -135,7 +135,10 @@ def export_path(service: Service) -> str:
 
 
 def seed_client(topology: Topology, node: str, seed: SeedDisk) -> None:
-    """Make ``node`` the client of the services that name it: it mounts the export and runs the append server on it."""
+    """Make ``node`` the client of the services that name it.
+
+    It mounts the export and runs ``ledger.py``, which appends Fenceline's numbered test records to a file there.
+    """
     for name, service in topology.services.items():
         client = service.client
         if client is None or client.node != node:

@@ -60,7 +60,10 @@ esac
 
 
 def prepare_agent() -> str:
-    """Return an agent that runs the command ``run`` unless the path ``creates`` exists. Stopping it undoes nothing."""
+    """Return an agent for one-time setup. Stopping it undoes nothing.
+
+    On start it runs the command in its parameter ``run``, unless the path in its parameter ``creates`` exists.
+    """
     return """\
 #!/bin/sh
 S=$OCF_RESKEY_state

@@ -12,7 +12,7 @@ from fenceline.model.declared_daemons import AgentResource
 from fenceline.model.topology import Daemon, Service, Topology
 from fenceline.model.virtual_machines import is_virtual_machine
 
-#: The agent of an ``export`` resource.
+#: The agent of an ``export`` resource, which exports a directory over NFS.
 EXPORT_AGENT = nfs_server.AGENT
 
 

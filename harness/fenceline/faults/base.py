@@ -1,6 +1,7 @@
 """The fault protocol, the fault registry, and the controller that injects and heals faults.
 
-A fault goes through five stages: journal entry, inject, confirm, heal, confirm healed.
+A fault goes through five stages: entry in the undo journal (for cleaning up after a crash), inject, confirm, heal,
+confirm healed.
 """
 
 from __future__ import annotations
@@ -33,8 +34,8 @@ class Fault(Protocol):
     Required members:
         name: The name in commands, schedules and the event log.
         targets: The machines that the fault acts on.
-        impact: What the cluster loses while the fault is active. The judge knows nothing else about a fault. It must
-            not raise if a parameter names an unknown node; ``inject`` reports that.
+        impact: What the cluster loses while the fault is active. The judge derives from it what to require of the
+            cluster. It must not raise if a parameter names an unknown node; ``inject`` reports that.
         inject: Cause the fault.
         confirm: Observe the effect independently of the command that caused it, and return the evidence. Raise
             ``FaultError`` if there is no effect.
@@ -43,7 +44,7 @@ class Fault(Protocol):
 
     Optional members:
         inject_steps, heal_steps: The Gherkin steps that inject and heal it (``fenceline.faults.step_text``).
-        claims(topology): The resources that it holds while active (``fenceline.faults.claims``).
+        claims(topology): What it reserves against other faults, such as a cable (``fenceline.faults.claims``).
         needs: Its requirements on the topology (``fenceline.faults.compatibility``) and on the host and guests
             (``fenceline.faults.requirements``).
         incompatibility(topology): Why it cannot be injected, if ``needs`` cannot express that; otherwise None.
@@ -54,7 +55,7 @@ class Fault(Protocol):
             same effect from another cause, such as fencing, and returns whether it could.
         affected_part: The part of its targets that it affects, if not the whole machine: "fencing device".
         samples: Example parameters for the impact reference (``fenceline.faults.samples``).
-        chaos_samples: The samples that chaos campaigns use; the default is ``samples``. Leave it empty for a fault
+        chaos_samples: The samples that chaos campaigns use; the default is ``samples``. Set it to () for a fault
             under which no cluster can hold its invariants.
         on_serving_node: True if chaos campaigns must inject it on the node that currently runs the service, because
             it has no effect elsewhere. False if they must never do so.

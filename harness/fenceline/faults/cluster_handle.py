@@ -36,11 +36,15 @@ class Agents(Protocol):
 
     def quorum_of(self, node: str) -> dict | None: ...
     def drbd_of(self, node: str, resource: str) -> dict: ...
-    def holdings_of(self, node: str) -> list[str]: ...
+    def holdings_of(self, node: str) -> list[str]:
+        """Return the mounts, addresses and listening ports that ``node`` has."""
 
 
 class Services(Protocol):
-    """Where each service runs. Implemented in ``fenceline.cluster.services``."""
+    """Where each service runs, according to the cluster (``owner``) or as clients see it (``serving``).
+
+    Implemented in ``fenceline.cluster.services``.
+    """
 
     def owner(self, service: str) -> str: ...
     def serving(self, service: str) -> str: ...

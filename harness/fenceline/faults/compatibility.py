@@ -3,8 +3,8 @@
 Every name in the fault's parameters must exist in the topology, and the topology must offer what the fault needs.
 
 A fault class lists its requirements in ``needs``. Each is either a capability of the topology (see
-``fenceline.stacks.capabilities``), in which ``{name}`` stands for a parameter, or a requirement on the host (see
-``fenceline.faults.requirements``). The class can make further checks in ``incompatibility(topology)``.
+``fenceline.stacks.capabilities``), in which ``{name}`` stands for a parameter, or a requirement on the host or the
+guests (see ``fenceline.faults.requirements``). The class can make further checks in ``incompatibility(topology)``.
 """
 
 from __future__ import annotations

@@ -1,7 +1,7 @@
-"""Samples: example parameters of faults, for the impact reference and for chaos campaigns (runs of random faults).
+"""Samples: example parameters of faults, for docs/reference/impacts.md and for chaos campaigns.
 
 A sample such as ``node={active} networks={heartbeat-nets}`` names roles in braces, so it fits any topology. It may end
-with ``?`` and a further requirement on the topology. A ``RoleMap`` replaces the roles with names.
+with a requirement on the topology, such as ``?ping``. A ``RoleMap`` replaces the roles with names.
 """
 
 from __future__ import annotations

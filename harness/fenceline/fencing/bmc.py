@@ -131,7 +131,7 @@ class BmcRack:
         has_supply: Returns whether a node's PDUs supply it with power.
 
     Raises:
-        HostError: If an address cannot be bound, or the thread cannot enter the fabric.
+        HostError: If an address cannot be bound, or the thread cannot enter the cluster's network namespace.
     """
 
     def __init__(

@@ -45,7 +45,7 @@ class PduRack:
         power: Maps a node's name to its machine.
 
     Raises:
-        HostError: If an address cannot be bound, or the thread cannot enter the fabric.
+        HostError: If an address cannot be bound, or the thread cannot enter the cluster's network namespace.
     """
 
     def __init__(

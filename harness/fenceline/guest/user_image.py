@@ -1,9 +1,9 @@
 """The setup of guests that boot a user-supplied disk instead of Fenceline's image.
 
 Such a guest needs a systemd unit that unpacks its seed disk (its configuration files; see ``SeedDisk``) and runs
-``foreign.sh``. systemd 256 and newer accept units from the machine's firmware (systemd.system-credentials(7),
-``systemd.extra-unit.*`` and ``systemd.unit-dropin.*``), so the disk needs no preparation. With an older systemd, the
-disk must contain the unit from ``unpack_unit()``.
+``foreign.sh``, the boot script next to this module. systemd 256 and newer accept units from the machine's firmware
+(systemd.system-credentials(7), ``systemd.extra-unit.*`` and ``systemd.unit-dropin.*``), so the user's disk needs no
+preparation. With an older systemd, it must contain the unit from ``unpack_unit()``.
 """
 
 from __future__ import annotations

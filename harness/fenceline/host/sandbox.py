@@ -84,7 +84,7 @@ class Sandbox:
     Attributes:
         readable: Files and folders to read. They must be readable by everyone.
         cached: Files and folders of Fenceline's cache to read. They are made readable by everyone.
-        writable: Files and folders to write. They are given to the sandbox's user, without their contents.
+        writable: Files and folders to write. The sandbox's user becomes their owner, but not of files already in them.
         devices: Device files in addition to /dev/null, /dev/zero and the like. There is never a terminal.
         scratch: Empty folders in memory, in addition to /tmp and /dev/shm.
         environment: The environment variables, apart from PATH. Nothing is inherited.
@@ -182,7 +182,8 @@ class Sandbox:
     def command_prefix(self) -> list[str]:
         """Return the arguments that run a command in the sandbox, for a caller that does not start it itself.
 
-        ``keeps_group`` and ``acts_as_root`` need file descriptors, and so work only with ``start``.
+        ``keeps_group``, ``acts_as_root`` and the seccomp filter that denies the keyring calls need file descriptors,
+        and so work only with ``start``.
 
         Raises:
             HostError: If this host cannot provide the sandbox.

@@ -63,7 +63,7 @@ def is_after(end: Edge, start: Edge) -> bool | None:
 
 
 def _reported_in_order(first: Event | None, second: Event | None) -> bool:
-    """Return whether one agent's reports prove that the port change ``first`` preceded ``second``.
+    """Return whether one agent's reports prove that ``first``, a change of a listening port, preceded ``second``.
 
     The agent polls for ports. Before it reports them, it reports all address and mount notifications received so far.
     """

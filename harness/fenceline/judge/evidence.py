@@ -34,7 +34,7 @@ MAX_STALL_NS = 5 * SECOND
 REQUEST_TIMEOUT_NS = SECOND
 #: If the last probe ended longer than this before the end, the log does not show the final state.
 TAIL_NS = 10 * SECOND
-#: A guest that reports this long after its power was cut was not off, because its pipe drains at once.
+#: A guest that reports this long after its power was cut was not off: buffered reports arrive sooner.
 PIPE_DRAIN_NS = SECOND
 #: If an agent is silent for longer than this, the resources on its node are unknown.
 SILENCE_NS = 10 * SECOND
@@ -44,7 +44,8 @@ def check_evidence(history: History) -> CheckResult:
     """Check that the log is usable.
 
     The harness did not fail, and the cluster became ready. Every fault took effect (in a chaos episode, at least one
-    did), and so did the topology's ``rc_local``. The clients probed without a pause, and every member's agent reported.
+    did), and the topology's boot commands (``rc_local``) succeeded. The clients probed without a long pause, and every
+    member's agent reported.
     """
     tally = Tally("evidence")
     is_fencing_loop = _is_in_fencing_loop(history)
@@ -85,7 +86,8 @@ def check_evidence(history: History) -> CheckResult:
 def _is_in_fencing_loop(history: History) -> bool:
     """Return whether the cluster never became ready because it repeatedly fenced a member without any fault.
 
-    Unless the host starved a member, that is the cluster's own failure, which "healthy cluster fences nobody" reports.
+    Unless the host starved a member of CPU time, that is the cluster's own failure, which the invariant "healthy
+    cluster fences nobody" reports.
     """
     if history.ready_ns() is not None or history.first_fault_ns() is not None:
         return False

@@ -1,6 +1,7 @@
 """Expected violations: a scenario that sets up a known defect must violate the invariant that it names.
 
 An ``expect`` event names that invariant under the key ``break``, or a service that may be down under ``outage``.
+The check "evidence" is not an invariant: it decides whether the event log is good enough to judge the run.
 """
 
 from __future__ import annotations

@@ -45,7 +45,8 @@ _FIRST_ACTION_S = 2.0
 _BOOT_S = 20.0
 #: How long a node that starts alone waits before it becomes DC: Pacemaker's dc-deadtime.
 _DC_DEADTIME_S = 20.0
-#: The events that may open or close a pending item, apart from good replies.
+#: The events that may open or close a pending item, apart from successful replies to clients. "agent.start" marks a
+#: boot: it comes from Fenceline's agent in the guest, not from a resource agent.
 _RELEVANT_KINDS = frozenset(
     {
         "power.on",

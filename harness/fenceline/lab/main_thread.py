@@ -1,6 +1,7 @@
 """Runs requests in the main thread of the supervisor (the background process that owns a cluster).
 
-Virtual time advances only in threads that its clock knows.
+Virtual time advances only when the main thread, or a thread that the simulation's clock started, waits on that clock.
+The threads that receive requests are neither.
 """
 
 from __future__ import annotations

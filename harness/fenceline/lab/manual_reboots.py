@@ -51,7 +51,7 @@ class ManualRebootWatcher:
             fault="by-hand",
             targets=[event.node],
             params={"node": event.node, "what": event.data["why"]},
-            cost=machine_lost(self._cluster.topology, event.node).as_dict(),
+            cost=machine_lost(self._cluster.topology, event.node).as_dict(),  # the log's key for a fault's impact
         )
         self._record(event.t_ns, "fault.injected", fault_id)
         self._record(event.t_ns, "fault.confirmed", fault_id, evidence={"power": "its guest ended by itself"})

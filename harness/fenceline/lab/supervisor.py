@@ -113,7 +113,7 @@ class Supervisor:
         return 1 if self._problems else 0
 
     def _on_signal(self, number: int, frame: FrameType | None) -> None:
-        # Use another thread. This one may hold the event's lock, and would deadlock.
+        # Use another thread. This one may hold the lock inside ``_shutdown_requested``, and would deadlock.
         _thread.start_new_thread(self._request_shutdown, ())
         if self._is_building:
             # Raise only once, so that the cleanup is not interrupted.
@@ -218,7 +218,7 @@ class Supervisor:
         journal = getattr(self._cluster, "journal", None)
         if journal is None or not journal.path.exists():
             return problems
-        # The journal exists as long as something is left to undo.
+        # The journal lists what the cluster created on the host. It exists as long as something is left to remove.
         reaped = reap_journal(journal.path)
         print(f"removed by the journal: {', '.join(reaped.undone) or 'nothing'}", file=sys.stderr, flush=True)
         return [*(problems if reaped.alive else []), *reaped.problems]
@@ -284,6 +284,7 @@ class Supervisor:
             return [fault_status(candidate, self._cluster.clock.now_ns()) for candidate in chosen]
 
     def _note(self, what: str, name: str) -> None:
+        """Begin or end (``what``) the period ``name``, in which a person or another tool changes the cluster."""
         self._refuse_if_stopping()
         (self._notes.begin if what == "begin" else self._notes.end)(name)
 

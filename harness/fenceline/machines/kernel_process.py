@@ -59,8 +59,8 @@ def start_kernel(
         # The kernel maps the guest's memory a second time for vmalloc, and a guest process may map pages repeatedly.
         memory_bytes=2 * memory_bytes + 2 * GIB,
         processes=_MAX_PROCESSES,
-        # The kernel first calls setsid. A pause would then miss it, and the host would schedule it as a separate
-        # session.
+        # Make the kernel's setsid call fail. Otherwise it would leave the process group that is signalled to pause the
+        # machine, and the host would schedule it as a separate session.
         keeps_group=True,
     )
     return sandbox.start(["bash", "-c", 'exec -a "$0" "$@"', str(reset_script), *command], **options)

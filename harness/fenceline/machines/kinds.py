@@ -70,8 +70,8 @@ class ImageKernel:
 class BootsOwnKernel(Protocol):
     """A kind whose machines boot a special kernel, stored in the guest image next to the distribution's.
 
-    ``recipe`` becomes part of the image's key, so that an image without this kernel is not reused. It is empty if every
-    image has the kernel.
+    ``recipe`` identifies that kernel. It becomes part of the image's cache key, so that an image without the kernel is
+    not reused. It is empty if every image has the kernel.
     """
 
     recipe: str
@@ -91,7 +91,7 @@ class BootsOwnKernel(Protocol):
 
 
 class BuiltKernel(Protocol):
-    """A kernel in the cache, compiled on this host from the version ``source`` with the recipe key ``recipe``."""
+    """A cached kernel, compiled on this host from the version ``source``. ``recipe`` identifies its build settings."""
 
     binary: Path
     source: str
@@ -113,7 +113,7 @@ class CompilesKernel(Protocol):
         """Return the kernel if it is in the cache."""
 
     def kernel_key(self) -> str:
-        """Return the cache key of the kernel's recipe."""
+        """Return the cache key of the kernel's build settings."""
 
 
 @runtime_checkable
@@ -127,7 +127,8 @@ class BootsDisks(Protocol):
 class HasUndoActions(Protocol):
     """A kind whose machines leave more on the host than processes, files and a namespace.
 
-    ``entry_kinds`` names the journal entries that it writes for those resources.
+    ``entry_kinds`` names the entries that it writes for those resources to the undo journal, from which
+    ``fenceline reap`` cleans up.
     """
 
     entry_kinds: frozenset[str]

@@ -81,7 +81,7 @@ PowerListener = Callable[[str, str, int, dict], None]
 
 
 class AgentStream(Protocol):
-    """A non-blocking byte stream from the guest agent, which the clock's poller can wait for."""
+    """A non-blocking byte stream from Fenceline's agent in the guest, which the clock's poller can wait for."""
 
     def read(self, size: int) -> bytes:
         """Return up to ``size`` bytes, or b"" at the end. Raise BlockingIOError if no data has arrived."""
@@ -152,7 +152,7 @@ class Machine(Protocol):
         """Make the guest's kernel panic. It stays down until ``reset``, or ``power_off`` and ``start``."""
 
     def slow_down(self, slowness: float) -> None:
-        """Make all CPU work take ``slowness`` times as long from now on. Virtual time only."""
+        """Make all CPU work take ``slowness`` times as long as at full speed, from now on. Virtual time only."""
 
     def fail_sectors(self, disk: int, sectors: range) -> None:
         """Make reads and writes of ``sectors`` fail. ``disk`` is an index into ``spec.disks``. Virtual time only."""
@@ -182,7 +182,7 @@ class Driver(Protocol):
     """Creates the machines of one cluster.
 
     Attributes:
-        slowdown: The factor by which deadlines are stretched for emulated machines. It never affects invariants.
+        slowdown: The factor by which deadlines are stretched for emulated machines. Failover budgets are not.
         boot_time: The default duration of a power-on in seconds, for topologies that set none.
     """
 

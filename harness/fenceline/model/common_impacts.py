@@ -118,12 +118,12 @@ def node_slowed(topology: Topology, node: str, factor: float) -> Impact:
 
 
 def may_be_fenced(topology: Topology, node: str) -> Impact:
-    """Return the impact of a problem for which ``node`` may be fenced. It is empty if the machine has no fencing."""
+    """Return the impact of a problem for which ``node`` may be fenced. Only members and remote nodes can be."""
     return Impact(victims=frozenset({node}) & frozenset(topology.service_nodes))
 
 
 def node_exhausted(topology: Topology, node: str) -> Impact:
-    """Return the impact of ``node`` running out of a basic resource: it may be fenced, and is ineligible meanwhile."""
+    """Return the impact of ``node`` running out of processes or open files: it may be fenced, and can run nothing."""
     return may_be_fenced(topology, node) | Impact(
         ineligible_for=frozenset((name, node) for name in topology.services if node in topology.preferred_nodes(name))
     )

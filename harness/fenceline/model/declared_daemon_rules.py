@@ -1,4 +1,4 @@
-"""Validation of declared applications, and of settings that are passed through to the cluster software."""
+"""Validation of resources that name their own agent in YAML, and of settings passed on to the cluster software."""
 
 from __future__ import annotations
 

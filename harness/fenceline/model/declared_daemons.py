@@ -133,7 +133,7 @@ class AgentResource(Strict):
 
     @property
     def name(self) -> str:
-        """The display name. It never equals the name of a ``DaemonKind``."""
+        """The display name. It never equals that of an application defined in Python (``model.daemon.DaemonKind``)."""
         return self.daemon or self.agent
 
     @property
@@ -151,7 +151,7 @@ class AgentResource(Strict):
 
 
 def fill_markers(text: str, values: Mapping[str, str]) -> str:
-    """Return ``text`` with its markers replaced by ``values``."""
+    """Return ``text`` with its ``@name@`` placeholders replaced by ``values``."""
     return _MARKER.sub(lambda match: values.get(match[1], match[0]), text)
 
 

@@ -5,7 +5,9 @@ time that clock is the *host's* ``CLOCK_MONOTONIC``. ``late_ns`` is the error bo
 ``[t_ns - late_ns, t_ns]``. The guests' own clocks are never used.
 
 The judge understands these kinds. ``node`` is the cluster node concerned, or None. The source ``fabric`` is the
-cluster's virtual network, and ``wire`` is packet capture on it. Records are the numbered writes of a test client.
+cluster's virtual network, and ``wire`` is packet capture on it. ``guest`` is the guest agent, Fenceline's observer
+inside each node, and ``stack`` is a status query to the cluster software. Records are the numbered writes of a test
+client.
 
 =================  ========  ===============================================================================
 kind               source    data
@@ -51,7 +53,7 @@ unclean            guest     {target, why}: it wants to fence target, for the lo
 start.begin        guest     {resource}: node's cluster software logged that it starts or promotes the resource
 stop.begin         guest     {resource}: node's cluster software logged that it stops the resource
 rc.failed          guest     {command, status}: a command of the node's ``rc_local`` exited with a non-zero status
-agent.start        guest     {}: the agent (re)started, so its earlier reports no longer apply
+agent.start        guest     {}: the guest agent (re)started, so its earlier reports no longer apply
 bmc.request        bmc       {action: on | off | cycle | reset | status, from: ip}
 bmc.done           bmc       {action, ok: bool, error}; also {mode} if the BMC misbehaves, and {device} for a PDU
 outlet             bmc       {device, outlet: int, on: bool}: a PDU switched one of the node's power supplies
@@ -63,17 +65,19 @@ host.waited        host      {over, seconds: {machine: s}}: how long each machin
                              CPU during the preceding ``over`` seconds
 state              stack     ClusterState.as_dict(): a normalised snapshot
 state.unknown      stack     {asked_ns, nodes, unreachable, error}: nodes were reached, but none reported the state
-fault.begin        fault     {id, fault, targets: [node, ...], params, cost: the impact}. For a fault that ends without
-                             healing: {lasts_s}; {once: true} if it ends with its injection; {gone_with: [machine,
-                             ...]} if it ends when those have rebooted. {borne_s}: it has no impact for this long.
-                             {drawn: true}: chaos generated it, so it need not take effect
+fault.begin        fault     {id, fault, targets: [node, ...], params, cost: its ``Impact``, what the cluster lacks
+                             meanwhile}. For a fault that ends without healing: {lasts_s}; {once: true} if it ends with
+                             its injection; {gone_with: [machine, ...]} if it ends when those have rebooted.
+                             {borne_s}: it has no impact for this long. {drawn: true}: a chaos campaign generated it, so
+                             it need not take effect
 fault.injected     fault     {id}
 fault.confirmed    fault     {id, evidence: {...}}
 fault.unconfirmed  fault     {id, reason}; {undone: true} if it was a command that the cluster did not carry out
 fault.healed       fault     {id}
 fault.unhealed     fault     {id, reason}
 scenario.begin     scenario  {name, feature, tags, seed}
-ready              scenario  {service, roles, slowdown}: the precondition held: the cluster is healthy and answers
+ready              scenario  {service, roles, slowdown}: the precondition held: the cluster is healthy and answers.
+                             ``slowdown`` is the factor by which the machines are slower than real ones
 step               scenario  {text, status: begin | passed | failed | undecided | error, error, seconds}
 expect             scenario  {break: invariant name, always: false if the violation is optional} or
                              {outage: service, why}
@@ -82,8 +86,8 @@ healing            scenario  {faults: [...]}: from here on, the remaining faults
 whole              scenario  {seconds, within, problems: [...], switched_on: [node, ...], rebooted: [node, ...],
                              cleaned: [...]}: the cluster recovered, unless there are problems; or {skipped: why
                              recovery was not required}
-chaos              scenario  {schedule, seed, profile, ground: the profile's mode, actions: a count}: a chaos
-                             schedule starts
+chaos              scenario  {schedule, seed, profile, ground: survivable | any | maintenance, actions: a count}: a list
+                             of generated faults starts. ``ground`` limits how much of the cluster they may take down
 chaos.hit          scenario  {number, fault, when, state, doing, roles: {node: role}, in_force: [fault, ...]}: the
                              cluster's state just before action ``number`` is injected. ``when`` is its trigger,
                              ``doing`` the state in more detail, and ``in_force`` the active faults

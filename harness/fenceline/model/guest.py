@@ -1,4 +1,4 @@
-"""The guest system of a machine: a Debian release with the common base, plus the topology's additions."""
+"""The guest system of a machine: a Debian release with Fenceline's base packages, plus the topology's additions."""
 
 from __future__ import annotations
 

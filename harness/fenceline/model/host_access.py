@@ -29,7 +29,7 @@ def _guests(topology: TopologyFields) -> Iterator[tuple[str, Guest]]:
 
 
 def executable_fields(topology: TopologyFields) -> dict[str, tuple[str, object]]:
-    """Return the fields whose content is executed on the host.
+    """Return the fields whose content is executed on the host, by a guest image's build or as a probe command.
 
     Returns:
         For each field, such as ``nodes.rs-01.guest.run``, its kind (``run``) and its value. Empty fields are left out.

@@ -63,8 +63,8 @@ class Impact:
     #: stopped cleanly.
     assumed_fenced: frozenset[str] = frozenset()
     #: (member, remote node) for each member that cannot reach a remote node which other members still reach. The remote
-    #: node is in ``victims``, because such a member may hold its connection. If none does, the judge removes it from
-    #: there.
+    #: node is in ``victims``, because such a member may hold its connection. If another member holds it, the judge
+    #: removes the remote node from ``victims``.
     unreachable_remotes: frozenset[tuple[str, str]] = frozenset()
     #: Links that deliver nothing: between members on heartbeat networks, and to or from the quorum device. The judge
     #: combines all active faults to find the members that hear each other on no network.
@@ -86,8 +86,8 @@ class Impact:
     unmanaged_on: frozenset[tuple[str, str]] = frozenset()
     #: Services that may be interrupted or moved once, although no node is down.
     disturbed: frozenset[str] = frozenset()
-    #: Whether the membership may change repeatedly although ``lossy_links`` is empty: links lose most but not all
-    #: packets, or a node is starved of CPU.
+    #: Whether the membership may change repeatedly although ``lossy_links`` is empty: for example, some
+    #: ``dead_links`` still deliver a few packets, or a node is starved of CPU.
     unstable_membership: bool = False
     #: Extra seconds that a failover may take.
     slower_s: float = 0.0

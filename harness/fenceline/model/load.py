@@ -72,7 +72,7 @@ def stable_name(name: str, project_folders: Sequence[Path] = ()) -> str:
 def name_for_schedules(name: str, project_folders: Sequence[Path] = ()) -> str:
     """Return the ``stable_name`` of a topology that the user named, and trust it for the rest of this command.
 
-    Chaos schedules may then use its fields that run code on the host: see ``check_executable``.
+    Chaos schedules (files of timed faults) may then use its fields that run code on the host: see ``check_executable``.
 
     Raises:
         TopologyError: See ``find_topology``.
@@ -125,7 +125,10 @@ def _read(path: Path) -> dict[str, Any]:
 
 
 def _declare_daemons(path: Path, folders: Sequence[Path]) -> None:
-    """Register the applications in ``../daemons/*.yaml``, seen from the file ``path``, if ``folders`` allow that."""
+    """Register the applications in ``../daemons/*.yaml``, relative to the topology file ``path``.
+
+    Nothing is registered for a shipped topology, or from outside ``folders`` and the paths of ``--allow-path``.
+    """
     daemons = path.absolute().parent.resolve().parent / "daemons"
     is_named = is_inside(daemons.parent, folders) or is_inside(daemons, ALLOW_PATH.paths)
     if path.parent == TOPOLOGY_DIR or not is_named:
@@ -149,8 +152,8 @@ def check_paths(paths: Iterable[tuple[str, str]], folders: Sequence[Path], origi
 def check_executable(topology: Topology, source: Path, project_folders: Sequence[Path], origin: str) -> None:
     """Check that a schedule or a saved run brings in no code to run on the host.
 
-    A field is accepted if the user's own topology has the same value. That is ``source`` if it is shipped, is in one of
-    the ``project_folders`` or was named to this command. Otherwise it is the own or shipped topology of the same name.
+    An executable field is accepted if a trusted topology file has the same value. That file is ``source`` if
+    ``is_own_topology`` accepts it. Otherwise it is the project's or the shipped topology of the same name.
 
     Args:
         topology: The topology as the schedule or the run has it.
@@ -182,8 +185,8 @@ def check_executable(topology: Topology, source: Path, project_folders: Sequence
 
 
 def is_own_topology(path: Path, project_folders: Sequence[Path]) -> bool:
-    """Return whether the file is shipped, is directly in one of the ``project_folders``, or was named to this
-    command."""
+    """Return whether the file is shipped, is directly in one of the ``project_folders``, or was given on the
+    command line."""
     folder = path.absolute().parent.resolve()
     return (
         folder in [known.resolve() for known in (*project_folders, TOPOLOGY_DIR)]
@@ -284,7 +287,8 @@ def load_with_overrides(
 ) -> Topology:
     """Return the topology ``name`` with ``changes`` merged over it.
 
-    The file alone need not be valid: the changes may fix a value, or list a wrong one under ``mistakes``.
+    The file alone need not be valid: the changes may fix a value, or declare a wrong one as a seeded defect under
+    the key ``mistakes``.
 
     Args:
         name: See ``find_topology``.

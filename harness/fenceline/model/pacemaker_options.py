@@ -48,7 +48,7 @@ META_ATTRIBUTES = frozenset(
         "target-role",
     }
 )
-#: Cluster properties that are passed through.
+#: Cluster properties that have no field of their own. A topology sets them under ``stack.properties``.
 PROPERTIES = frozenset(
     {
         "batch-limit",

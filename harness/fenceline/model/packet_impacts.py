@@ -37,7 +37,7 @@ CUT_PERCENT = 50.0
 #: ``fenceline.model.totem``, two members with a token of 1 s split within a minute with a probability of 1 % at 1 %
 #: loss, and of 9 % at 2 % loss. Heartbeat must miss six packets in a row, and VRRP three.
 TOLERATED_PERCENT = 1.0
-#: Round trips of a client from its ARP request to the reply.
+#: Round trips of a client from its ARP request to the service's reply.
 CLIENT_TRIPS = 5
 #: A client's timeout for one round trip, in seconds.
 CLIENT_TIMEOUT_S = 1.0

@@ -50,7 +50,7 @@ def placement_problems(topology: TopologyFields) -> list[str]:
 
 
 def find_cycle(edges: Mapping[str, Sequence[str]]) -> list[str]:
-    """Return a cycle in the graph ``edges`` as a list that ends with its first name, or [] if there is none."""
+    """Return a cycle of two or more names in ``edges``, as a list that ends with its first name, or else []."""
 
     def walk(path: list[str]) -> list[str]:
         for other in edges.get(path[-1], ()):

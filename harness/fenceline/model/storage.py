@@ -61,7 +61,7 @@ class StorageKind:
     """One kind of storage.
 
     Methods are called only for topologies that use the kind (``is_used``), unless their docstring says otherwise.
-    Overriding the methods with an empty default result is optional.
+    A subclass need not override a method that has a default result.
     """
 
     #: The key under ``storage`` in a topology, and the name in the registry.
@@ -130,6 +130,8 @@ class StorageKind:
     def packets_lost(self, topology: TopologyView) -> Impact:
         """Return the impact of losing all of its traffic."""
         return Impact()
+
+    # -- devices -----------------------------------------------------------------------------------------------
 
     def device(self, topology: TopologyView, name: str) -> str:
         """Return the device path of the disk ``name`` on a member."""

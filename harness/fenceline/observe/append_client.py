@@ -31,9 +31,10 @@ class Writer(Protocol):
         """Stop writing. An append in progress gets no event. Idempotent."""
 
     def read(self, within: float) -> tuple[str | None, list[list[Any]]]:
-        """Return (answering node, [[id, node, sequence], ...]) with all stored records in order.
+        """Return (answering node, [[record number, writing node, sequence], ...]) with all stored records in order.
 
-        ``within`` is the timeout of each network operation, in seconds.
+        The sequence is the server's own counter of appends. ``within`` is the timeout of each network operation, in
+        seconds.
 
         Raises:
             OSError, ValueError: If the records cannot be read or parsed.

@@ -1,4 +1,4 @@
-"""Record numbers and ``append`` events for the append workload, which writes numbered records through a service."""
+"""Numbering and logging of appends: test writes in which a client adds a numbered record to a service's data."""
 
 from __future__ import annotations
 

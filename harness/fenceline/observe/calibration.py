@@ -265,7 +265,7 @@ def plain_server(fabric: Any, node: str, network: str, address: str) -> Iterator
     """Run a plain HTTP server at ``address`` that answers as ``node``, in its own namespace attached to ``network``.
 
     Raises:
-        HostError: If it does not start within 60 s.
+        HostError: If it does not start.
     """
     server = subprocess.Popen(
         fabric.command(

@@ -1,6 +1,6 @@
 """Packet captures of the heartbeat and service networks, as size-limited pcap files in the run folder.
 
-They let a reader verify a verdict. A host without tcpdump cannot capture, and nothing else depends on the captures.
+They let a reader verify a verdict, and nothing else depends on them. Except in the simulation, capturing needs tcpdump.
 """
 
 from __future__ import annotations

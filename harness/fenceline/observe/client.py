@@ -25,14 +25,15 @@ from fenceline.observe.probers import PROBERS
 from fenceline.observe.targets import Target, all_targets, target_fields
 from fenceline.observe.timed import TimedObserver
 
-#: Seconds between probes while connections are not accepted, or half the usual interval if that is longer. Such probes
-#: cost the guests nothing, and show the recovery sooner. The lower limit matters because all pending connections arrive
-#: at once on recovery: at 4 ms, PostgreSQL had to fork 250 processes and was down again for minutes.
+#: Seconds between probes while connections are not accepted. Such probes cost the guests nothing, and show the recovery
+#: sooner. Half the service's usual interval is used if that is longer, because all pending connections arrive at once
+#: on recovery: probed every 4 ms, PostgreSQL had to fork 250 processes and was down again for minutes.
 INTERVAL_DOWN_S = 0.004
 #: Seconds between probes while an accepted connection waits for its reply. The service works off that queue first when
 #: it recovers, so more probes would prolong the outage. At 6 ms, a stall of 1 s took another second to clear.
 INTERVAL_SLOW_S = 0.020
-#: Seconds between probes of ``RoutedClientObserver``. Its outages last for minutes, or as long as the direct client's.
+#: Seconds between probes of ``RoutedClientObserver``. It need not be precise: either a stale ARP entry makes its outage
+#: last for minutes, or ``ClientObserver`` measures the same outage.
 INTERVAL_ROUTED_S = 0.250
 #: Seconds between probes before the first good reply, in virtual time. No outage can begin before that.
 INTERVAL_STARTUP_S = 0.050
@@ -283,7 +284,7 @@ class ClientObserver(TimedObserver):
 
 
 class RoutedClientObserver(ClientObserver):
-    """A client behind ``router``, which keeps its neighbour entries for minutes. Each result is one ``reply.routed``.
+    """A client behind a router that keeps its ARP entries for minutes. Each result is one ``reply.routed`` event.
 
     It probes every service that has a VIP, and reaches a new owner only if that owner announced the address.
     """

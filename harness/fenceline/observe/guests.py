@@ -25,7 +25,7 @@ _SILENCE_NS = 500_000_000  # two ticks: an agent that was silent for longer did 
 _MAX_LINE_BYTES = 64 * 1024
 #: The data that each kind of report must have. ``tick`` is the agent's sign of life. ``unclean`` is the cluster's
 #: decision to fence ``target``, and ``unclean.watch`` says that the agent looks for such decisions. ``rc.failed`` is a
-#: failed command of ``rc_local``, and ``drbd.oos`` the amount of data that is out of sync.
+#: failed boot command (the topology's ``rc_local``), and ``drbd.oos`` the amount of data that is out of sync.
 _REQUIRED_KEYS = {
     "agent.start": (),
     "tick": (),

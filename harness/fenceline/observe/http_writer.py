@@ -120,7 +120,10 @@ def parse_records(ledger: str) -> list[list[Any]]:
 
 
 def parse_record(line: str) -> list[Any]:
-    """Return [id, node, sequence] of a record. A malformed line gives [None, line, None], for the judge to assess."""
+    """Return [record number, node that wrote it, that server's count of appends since it started].
+
+    A malformed line gives [None, line, None], for the judge to assess.
+    """
     fields = line.split(" ")
     if len(fields) == 3 and fields[0].isdigit() and fields[2].isdigit():
         return [int(fields[0]), fields[1], int(fields[2])]

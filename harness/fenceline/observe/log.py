@@ -24,8 +24,8 @@ Listener = Callable[[Event], None]
 class EventLog:
     """A thread-safe, append-only log. Without a ``path`` it is kept in memory only.
 
-    ``clock`` is the cluster's clock. It timestamps events and measures waits. When the log moves on to another cluster,
-    it gets that cluster's clock before the new segment begins.
+    ``clock`` is the cluster's clock. It timestamps events and measures waits. To use the log for another cluster, set
+    ``clock`` to that cluster's clock before calling ``switch``.
 
     Each of ``listeners`` is called with every event, in the recording thread, with no lock held. A listener that raises
     makes the run BROKEN, but does not stop the observer that recorded the event.

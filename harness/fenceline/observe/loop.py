@@ -44,8 +44,9 @@ class ObserverLoop:
     """A thread that runs the observers' callbacks. It starts at once, in the cluster's networks (``fabric``) if given.
 
     Sockets that callbacks create are then in those networks. Callbacks run one after the other and must not block. An
-    exception becomes a ``broken`` event, once per message, and the loop continues. A timer that is more than
-    ``STALL_S`` late gives an ``observer.stall`` event from ``source``, because nothing was observed in that time.
+    exception is logged as a ``broken`` event (a failure of the harness), once per message, and the loop continues. A
+    timer that is more than ``STALL_S`` late gives an ``observer.stall`` event from ``source``, because nothing was
+    observed in that time.
 
     Raises:
         HostError: If the thread cannot enter the fabric.

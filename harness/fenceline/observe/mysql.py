@@ -29,7 +29,10 @@ def packet(sequence: int, payload: bytes) -> bytes:
 
 
 class MysqlDialogue:
-    """Read the greeting, log in, and run ``request`` (default: ``SELECT @@hostname``). The result names the node."""
+    """Read the greeting, log in, and run ``request`` (default: ``SELECT @@hostname``).
+
+    The query must return exactly one column and at least one row. Its first value is taken as the node's name.
+    """
 
     opening = b""
 

@@ -11,7 +11,10 @@ _SIMPLE_STRING, _ERROR, _BULK_STRING = b"+", b"-", b"$"
 
 
 class RedisDialogue:
-    """Send ``request`` (default: PING). Any reply but an error is success, and a string may name the node."""
+    """Send ``request`` (default: PING). Any reply but an error is success.
+
+    A string reply is taken as the name of the node that answered.
+    """
 
     def __init__(self, service: str, request: str | None = None) -> None:
         self.opening = (request or "PING").encode() + b"\r\n"

@@ -1,6 +1,7 @@
 """The addresses at which a service is probed.
 
-This is its VIP, or each node's own address if it is active on all nodes, or the address of its client machine.
+This is its VIP, or each node's own address if it is active on all nodes. For an NFS export it is the address of the
+client machine that mounts it.
 """
 
 from __future__ import annotations

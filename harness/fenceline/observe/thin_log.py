@@ -1,12 +1,13 @@
 """An event log for clusters that run for hours. It drops most repetitions that show no change.
 
-Good replies every few milliseconds make up most of a log. The judge, which checks the invariants afterwards, needs them
-where something happens, and elsewhere only as proof that probing went on. A repetition is kept if it is within
-``KEEP_AROUND_NS`` before or after any other event, or while a caller waits for an event. Of the rest, one per kind and
-minute is kept. Every outage, move, fencing and fault therefore has the same surrounding events as in a full log.
+Successful replies to the clients' probes make up most of a log. The judge, which checks the invariants afterwards,
+needs them where something happens, and elsewhere only as proof that probing went on. A repetition is kept if it is
+within ``KEEP_AROUND_NS`` before or after a change, or while a caller waits for an event. Of the rest, one per minute is
+kept for each kind and subject (such as a service or node). Every outage, move, fencing and fault therefore has the same
+surrounding events as in a full log.
 
 A ``quiet`` event ends each thinned period. It lists the nodes that reported throughout, the services that were probed,
-and the records that were acknowledged.
+and the numbered records that a test client wrote through a service and saw acknowledged (``append`` events).
 """
 
 from __future__ import annotations
@@ -23,10 +24,10 @@ from fenceline.observe.log import EventLog, Predicate
 #: Everything is kept for this long before and after a change. The judge looks at the 3 s before an outage
 #: (``fenceline.judge.timeline.outages``), and an outage shows only 1 s after its start, when the first probe times out.
 KEEP_AROUND_NS = 6 * SECOND
-#: In a quiet period, one repetition is kept per interval of this length. Repeated failures are not sampled.
+#: In a quiet period, one repetition is kept per interval of this length. Failed ones are all dropped.
 SAMPLE_INTERVAL_NS = 60 * SECOND
-#: A steady source that sends nothing for this long has gone silent. This is less than ``KEEP_AROUND_NS``, so that its
-#: last event has not been dropped yet.
+#: A subject of ``_STEADY_KINDS`` without an event for this long has gone silent. This is less than ``KEEP_AROUND_NS``,
+#: so that its last event has not been dropped yet.
 SILENT_NS = 4 * SECOND
 #: A reply that takes this long, or follows the previous one by this much, is a change. The judge treats a reply that
 #: takes over a second as missing, and a shorter gap is never an outage.

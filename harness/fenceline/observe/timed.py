@@ -6,7 +6,8 @@ from fenceline.model.event import Event
 from fenceline.observe.log import EventLog
 from fenceline.observe.loop import ObserverLoop, Timer
 
-#: Event kinds that occur all the time and do not count as activity.
+#: Event kinds that occur all the time and do not count as activity. The event "tick" is a guest's sign of life,
+#: and unrelated to ``_tick`` below.
 ROUTINE_KINDS = frozenset({"reply", "reply.routed", "append", "arp", "write", "tick", "log", "state", "drbd.oos"})
 
 

@@ -1,12 +1,12 @@
 """Observe which nodes claim a floating address on the service network.
 
-An ARP reply identifies its sender, whatever the cluster software believes, so this is the only place where two owners
-of one VIP show. An owner is silent unless asked, so the observer sends ARP requests.
+An ARP reply identifies its sender, whatever the cluster software believes, so it reveals two owners of one VIP.
+An owner is silent unless asked, so the observer sends ARP requests.
 
 Claims are seen in two places. ``arp`` is what passes the bridge, as other machines hear it. ``arp.sent`` is an
 announcement on the owner's own cable, before any rule of the switch could drop it.
 
-A virtual machine has the same MAC address on every node. The cable that its replies come from identifies its node.
+A VirtualDomain resource keeps its MAC address when it moves. The cable that its replies come from identifies its node.
 """
 
 from __future__ import annotations
@@ -117,7 +117,7 @@ class WireObserver(TimedObserver):
         self._virtual_machine_ips = {
             str(service.required_vip.address) for service in topology.services.values() if is_virtual_machine(service)
         }
-        # for the claims of virtual machines
+        # for the claims of VirtualDomain resources
         self._throttle_by_node = {node: Throttle() for node in topology.service_nodes}
         self._throttle, self._announcement_throttle, self._segment = Throttle(), Throttle(), -1
         self._bridges: list[tuple[Any, str]] = []  # (frame socket, the harness's address in that network)

@@ -62,8 +62,8 @@ class WriteBatcher:
 class WriteObserver(TimedObserver):
     """Watches the storage bridge, and records at most about ten ``write`` events per second for each node and disk.
 
-    An event has the timestamp of its last write, and ``late_ns`` reaches back to its first. Without shared storage the
-    observer does nothing.
+    An event has the timestamp of its last write, and its error bound (``late_ns``) reaches back to its first. Without
+    shared storage the observer does nothing.
 
     Raises:
         OSError: From ``start``, without the right to open packet sockets in the cluster's network namespace.
@@ -92,6 +92,7 @@ class WriteObserver(TimedObserver):
         )
         # by (client address, client port, server port)
         self._streams: dict[tuple[str, int, int], StreamParser] = {}
+        # Unrelated to TCP: the event log starts a new segment for each scenario.
         self._batcher, self._log_segment = WriteBatcher(), log.segment
         self._frames: Any | None = None
 

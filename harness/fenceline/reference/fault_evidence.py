@@ -1,4 +1,4 @@
-"""The project's record of how each fault was confirmed on real machines, which the fault reference quotes.
+"""The project's record of how each fault was confirmed in actual runs, which the fault reference quotes.
 
 ``python -m fenceline.reference.fault_evidence reports/runs [MORE...]`` updates ``tests/faults/evidence.json`` in a
 source checkout. The record has one example for each fault and driver, from the latest run that confirmed the fault.
@@ -15,7 +15,7 @@ from typing import Any
 
 FILE = Path(__file__).resolve().parents[3] / "tests" / "faults" / "evidence.json"
 
-#: Examples by "FAULT DRIVER". Each has the keys params, evidence, kernel, begun and scenario.
+#: Examples by "FAULT DRIVER". Each has the keys params, evidence, kernel, begun (the run's start) and scenario.
 Examples = dict[str, dict[str, Any]]
 
 

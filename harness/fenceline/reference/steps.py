@@ -81,14 +81,19 @@ _TOPICS = {
     _ANY_FAULT: "",
     _WAITING: "A scenario with `at every moment between` runs once without the inner step. It then runs once more for "
     "each event between the two moments, with the inner step right after that event. This needs "
-    "[virtual time](../explanation/virtual-time.md) and the tag `@virtual`.",
+    "[virtual time](../explanation/virtual-time.md) and the tag `@virtual`. `the fault is over` waits until all "
+    "faults with a duration have ended.",
     _SERVICES: "",
     _CLUSTER: "",
     _INVARIANTS: "All [invariants](invariants.md) are checked in every scenario. These steps check one of them at a "
-    "particular point.",
+    "particular point. `where it belongs` is about placement and ordering constraints, `a history of its own` is a "
+    "DRBD split brain, and `announced itself` means gratuitous ARP.",
     _DATA: "These steps need a service to which a client writes numbered records, as in the topology `ledger-iscsi`.",
-    _DRBD: "",
-    _CLUSTER_FS: "",
+    _DRBD: "`the cluster has been told that the peer ... is behind` waits until DRBD's `fence-peer` handler has "
+    "succeeded.",
+    _CLUSTER_FS: "A client appends numbered records to one file through every node. A service is *frozen* "
+    "on a node that answers but acknowledges no record, and *written through* a node that acknowledges records. "
+    "The steps about reading compare the file's content as each node returns it.",
     _REMOTE: "",
     _OTHER: "",
 }
@@ -128,6 +133,7 @@ def _placeholders() -> list[tuple[str, str]]:
         ("TOPOLOGY", "The name of a topology, or the path of its file."),
         ("SERVICE, LUN, RESOURCE, DRBD, UNIT, PINGED", "A name from the topology."),
         ("DAEMON", "; ".join(f"{kind}: {_code(model.known_daemons)}" for kind, model in STACKS.items())),
+        ("PROFILE", "The name of a chaos profile, which says which random faults are generated and how often."),
         ("INVARIANT", "The name of an [invariant](invariants.md)."),
         ("FAULT, PARAMETERS", "The name of a [fault](faults.md), and its parameters as `name=value`."),
         ("MOMENT, LATER_MOMENT", _code(ANCHOR_EVENTS)),

@@ -78,7 +78,7 @@ def check_trust(saved: SavedRun, project: Project) -> None:
 
     Raises:
         ProjectError: If the run folder itself would be the project.
-        TopologyError: If its topology has an executable field or an image path that was not allowed.
+        TopologyError: If its topology has a field with code to run, or an image path, that the user has not allowed.
     """
     project.check_outside(saved.folder)
     topology, file = load_run_topology(saved.folder), saved.folder / "topology.yaml"
@@ -119,13 +119,14 @@ def run_again(
 
     Args:
         scratch: Where the new run folder goes.
-        watch: Called with the cluster pool before anything starts.
+        watch: Called with the ``ClusterPool``, which will create the cluster, before anything starts.
         log_progress: Receives each line of progress.
 
     Raises:
         NotReplayableError: If its scenario or schedule is missing.
         KeyboardInterrupt: If the user ended the replay.
     """
+    # "origin" says where the run came from. For a scenario, it is pytest's test id.
     if missing := [key for key in ("origin", "seed") if saved.facts.get(key) is None]:
         raise NotReplayableError(f"{saved.folder / 'run.json'} has no {missing[0]}: run the scenario again")
     file = run_file(saved.folder, SCHEDULE_FILE)
@@ -189,7 +190,7 @@ def _run_scenario(saved: SavedRun, project: Project, scratch: Path, watch: Calla
     origin, repetition = saved.facts["origin"], saved.facts.get("repetition", 1)
     # A repeated test has the repetition's number at the end of its id: test_x[2] or test_x[web-2].
     options = [f"--fenceline-repeat={repetition}"] if re.search(rf"[\[-]{repetition}\]$", origin) else []
-    if "point_ns" in saved.facts:  # the point in time at which a step was injected
+    if "point_ns" in saved.facts:  # the moment that this run chose for a step "at every moment between ..."
         options.append(f"--fenceline-point={saved.facts['point_ns']}")
     file, _, test = origin.partition("::")
     feature = _trusted_feature(file, project, saved.folder)

@@ -116,7 +116,7 @@ def _attach_picture(run: _RunAttachments, judgement: Judgement) -> None:
 
 
 def _attach_events(run: _RunAttachments) -> None:
-    """Attach the significant events: no agent heartbeats (``tick``), and replies and writes only when they change."""
+    """Attach the events, without guests' signs of life (``tick``) and replies or writes with an unchanged outcome."""
     path = run.folder / "events.jsonl"
     if not path.is_file():
         return

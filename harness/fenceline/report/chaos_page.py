@@ -63,8 +63,9 @@ def chaos_page(
 ) -> str:
     """Return the page of the campaign ``name``.
 
-    ``times`` holds (label, seconds in this campaign, seconds in earlier campaigns). ``coverage`` is an SVG picture, and
-    ``coverage_text`` the same as text.
+    ``times`` holds failover and recovery times as (label, seconds in this campaign, seconds in earlier campaigns).
+    ``coverage`` is an SVG picture of which faults were injected in which cluster states, and ``coverage_text`` the same
+    as text.
     """
     return render(
         "chaos.html.j2",

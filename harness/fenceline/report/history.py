@@ -102,7 +102,7 @@ class _SoftwareNames:
         self._known: list[tuple[str, dict[str, Any]]] = []
 
     def of(self, versions: dict[str, Any]) -> str:
-        """Return the name for ``versions``, or "" if they list no package."""
+        """Return the name for ``versions``, or "" if they list no package. "image" is the guest image's hash."""
         packages = {name: version for name, version in versions.items() if name != "image"}
         if not packages:
             return ""

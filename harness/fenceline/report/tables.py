@@ -59,7 +59,10 @@ def routed_texts(judgement: Judgement) -> list[str]:
 
 
 def worst_failover(judgement: Judgement) -> Outage | None:
-    """Return the longest outage outside the final healing, or None. One that never ended counts as the longest."""
+    """Return the longest outage, or None. One that never ended counts as the longest.
+
+    Outages that began while the remaining faults were healed, at the end of the scenario, do not count.
+    """
     return max(judgement.failovers, key=lambda outage: (outage.end_ns is None, outage.seconds), default=None)
 
 

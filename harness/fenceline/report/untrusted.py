@@ -75,7 +75,7 @@ def import_allure_results(source: Path, target: Path, run_folders: dict[str, Pat
     """Copy the Allure results in ``source`` to ``target``, without anything that a browser would run or load.
 
     HTML attachments become plain text, and pictures go through ``safe_svg``. A link is kept if it leads to the web or
-    to one of the run folders. No file in ``target`` is replaced.
+    to one of the run folders. No file in ``target`` is replaced. Copied attachments are deleted from ``source``.
 
     Args:
         source: The results of a worker. It need not exist.

@@ -34,19 +34,20 @@ from fenceline.model.verdict import VIOLATED_AS_EXPECTED, Judgement, Verdict
 from fenceline.observe.log import EventLog
 from fenceline.stacks.capabilities import capabilities_of
 
-#: The shortest time between two scans of the log, in seconds. The observers share the interpreter with the scan.
+#: The shortest time between two scans of the log for what is still pending, in seconds. A scan slows the observers
+#: down, because they are threads of the same process.
 _MIN_SCAN_INTERVAL_S = 0.25
 #: Scans are also at least this fraction of the elapsed time apart, because a longer log takes longer to scan.
 _SCAN_BACKOFF = 0.1
-#: How often a wait is extended because a service stopped answering during a scan, or because a deadline moved. The
-#: judge has enough evidence by then if that goes on forever.
+#: How many times a wait may be extended because a service stopped answering during a scan, or because a deadline
+#: moved. If that keeps happening, the log already has enough evidence of it for the judge.
 _MAX_EXTENSIONS = 10
 #: Seconds that an event may take to travel from a guest agent to the log.
 _EVENT_DELAY_S = 0.5
 #: Nanoseconds to wait past a deadline. In virtual time the log would otherwise end exactly at the deadline, when
 #: nothing is late yet.
 _OVERDUE_NS = 1_000_000
-#: Seconds after which a machine that is still off is assumed to stay off.
+#: Seconds after which a machine that is still off, or still fenced from its disks, is assumed to stay so.
 _LEFT_OFF_S = 5.0
 #: After a failed Then step, deadlines that are more seconds away than this are not waited for. A very slow disk can
 #: extend an outage's deadline to a quarter of an hour.

@@ -90,7 +90,7 @@ class ScenarioFaults:
         self._context.moments.mark_fault()
 
     def is_lost(self, node: str | None) -> bool:
-        """Return whether the impacts of the active faults make ``node`` lost, so that it must not serve.
+        """Return whether ``node`` is lost: the active faults take it out of the cluster, so it must not run services.
 
         If all nodes are lost, none counts as lost, because they cannot be told apart.
         """

@@ -24,8 +24,8 @@ from fenceline.scenario.options import is_in_feature_folder, project_of
 def collect(path: Path, parent: pytest.Collector) -> FeatureFile | None:
     """Return a collector for the feature file ``path`` if it is a Fenceline feature, otherwise None.
 
-    It is one if it lies in a folder of ``fenceline_features``, is named on the command line, or has a Fenceline step.
-    The step definitions are registered with pytest in any case.
+    It is one if it lies in a folder of the ini option ``fenceline_features``, is named on the command line, or has a
+    Fenceline step. The step definitions are registered with pytest in any case.
 
     Raises:
         pytest.Collector.CollectError: If a plug-in's steps cannot be imported.

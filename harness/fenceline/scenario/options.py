@@ -1,6 +1,6 @@
 """The plugin's pytest options and ini settings.
 
-Each option has a ``--fenceline-`` name, and also a short name unless another plugin has taken that.
+Each option has a ``--fenceline-`` name. Most also work without that prefix, unless another plugin has taken the name.
 """
 
 from __future__ import annotations

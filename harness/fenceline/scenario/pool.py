@@ -47,7 +47,7 @@ class ClusterPool:
 
         Args:
             topology: The cluster to provide.
-            begin: Switches ``log`` to the scenario's segment. It is called before a new cluster is built, so that the
+            begin: Switches ``log`` to the scenario's own file. It is called before a new cluster is built, so that the
                 bring-up is judged too, or once a reused cluster is ready.
             consoles: The folder for the console logs.
             seed: The seed of a new simulation.
@@ -101,10 +101,10 @@ class ClusterPool:
     def release(self, cluster: Cluster, judgement: Judgement | None = None) -> list[str]:
         """Heal the active faults, and keep ``cluster`` for the next scenario if that is safe.
 
-        The cluster is taken down if a fault could not be healed, a node was upgraded, or an ``rc_local`` command may
-        have failed. It is also taken down if ``judgement`` shows a violation, expected or not: a disk that two nodes
-        wrote to looks healthy but is not. Recovery is awaited only in ``acquire``, because the next scenario may need
-        another topology.
+        The cluster is taken down if a fault could not be healed, a node was upgraded, or one of a node's boot
+        commands (``rc_local``) may have failed. It is also taken down if ``judgement`` could not decide or shows a
+        violation, expected or not: a disk that two nodes wrote to looks healthy but is not. Recovery is awaited only in
+        ``acquire``, because the next scenario may need another topology.
 
         Returns:
             A message for each fault that could not be healed.
@@ -132,7 +132,7 @@ class ClusterPool:
 def _permits_reuse(judgement: Judgement, cluster: Cluster) -> bool:
     if judgement.is_clean:
         return True
-    # a failed rc_local command makes a run INVALID, just as an ineffective fault does
+    # A fault without effect leaves the cluster intact, but a failed rc_local command gives the same verdict, INVALID.
     return judgement.proved_nothing and not any(node.rc_local for node in cluster.topology.nodes.values())
 
 
@@ -145,7 +145,7 @@ def reset_placement(cluster: Cluster) -> None:
     cluster.waits.healthy(cluster.boot_deadline)
     for service, settings in cluster.topology.services.items():
         home = cluster.topology.preferred_nodes(service)[0]
-        # ask the client, which knows at once; querying the cluster takes a second or more
+        # ask the probing client, which knows at once; querying the cluster takes a second or more
         if has_preferred_node(settings) and cluster.services.serving(service) != home:
             with cluster.progress.step(f"moving {service} back to {home}"):
                 cluster.stack.move(service, home)

@@ -1,6 +1,6 @@
 """Report a scenario's result: on the terminal, as a page in its run folder, in Allure and in the history.
 
-A reporting error never changes the verdict.
+The history is an SQLite file with the figures of all runs. A reporting error never changes the verdict.
 """
 
 from __future__ import annotations

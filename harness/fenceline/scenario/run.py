@@ -32,7 +32,7 @@ from fenceline.observe.log import EventLog
 def software_fingerprint(driver: str, topology: Topology) -> dict[str, Any]:
     """Return what a deterministic run depends on besides its seed, with the keys of run.json.
 
-    These are ``code``, and the ``versions`` of this installation's kernel and image.
+    These are ``code``, a hash of Fenceline's code, and the ``versions`` of this installation's kernel and image.
     """
     image = find_image()
     return {
@@ -53,7 +53,8 @@ class RunInfo:
         origin: The test id or the command that started the run.
         seed: The seed of all randomness.
         repetition: The number of the repetition, from 1.
-        point_ns: The injection point, for a swept scenario (``fenceline.scenario.sweep_step``).
+        point_ns: For a scenario that is repeated with one step performed at a different time in each run
+            (``fenceline.scenario.sweep_step``), that time in this run.
     """
 
     scenario: str
@@ -159,7 +160,11 @@ class Run:
             cluster.append_client.read_back(service)
 
     def broken(self, error: BaseException) -> None:
-        """Record that the harness or its host failed, or that a wait for the cluster timed out (``awaited``)."""
+        """Record that the harness or its host failed, which normally gives the run the verdict BROKEN.
+
+        The event has the key ``awaited`` if the error is a timeout or a ``ClusterError``, which the cluster may have
+        caused.
+        """
         if is_caused_by_full_disk(error):
             error = DiskFullError(self.folder)
         message = error.message if isinstance(error, FencelineError) else f"{type(error).__name__}: {error}"

@@ -1,7 +1,8 @@
 """The sweep step: "at every moment between fencing starts and NODE has the VIP: STEP".
 
 The scenario first runs once without the inner step. It then runs again for each injection point between the two events.
-Each rerun is identical up to its point, and performs the inner step just after it. This needs virtual time.
+A point is a logged change, such as of power, quorum or an address. Each rerun is identical up to its point, and
+performs the inner step just after it. This needs virtual time.
 """
 
 from __future__ import annotations

@@ -1,7 +1,7 @@
 """Assertions for steps: something happens within a time, or does not happen.
 
-The start time is fixed when the step begins to wait, so a fault that another thread injects meanwhile moves no
-deadline. If waiting for host CPUs could explain a missed deadline, the result is undecided.
+Deadlines usually count from the last fault before the step. A fault that another thread injects while the step waits
+moves no deadline. If waiting for host CPUs could explain a missed deadline, the result is undecided.
 """
 
 from __future__ import annotations
@@ -167,7 +167,9 @@ class TimedAssertions:
         return self._check_deadline(first_check_s, within, "the cluster is healthy")
 
     def expect_next_event(self, predicate: Callable[[Event], bool], within: float, what: str) -> None:
-        """Assert that a matching event occurs within ``within`` seconds from now. For use with ``context.from_now``.
+        """Assert that a matching event occurs within ``within`` seconds from now.
+
+        ``begin_ns`` should be the present, as it is in ``ScenarioContext.from_now``.
 
         Raises:
             AssertionError: If none does.

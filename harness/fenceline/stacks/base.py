@@ -97,7 +97,8 @@ class BansNodes(Protocol):
 class HasProperties(Protocol):
     """The ability ``configuration``: the members share properties that can be changed at run time.
 
-    The getters return None for a property that is not set. With ``node``, they read that node's local copy.
+    The getters return None for a property that is not set. With ``node``, ``property`` reads that node's local
+    copy. ``original_property`` returns the value in the cluster's initial configuration.
     """
 
     def property(self, name: str, node: str | None = None) -> str | None: ...

@@ -1,4 +1,4 @@
-"""The capabilities of a topology: what its stack can do and which faults apply to it.
+"""The capabilities of a topology: what its stack (the cluster software) can do and which faults apply to it.
 
 Capabilities follow from the topology alone, so a scenario that needs more is rejected at collection, before any machine
 starts.

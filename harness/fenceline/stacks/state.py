@@ -1,4 +1,4 @@
-"""The state that a cluster reports about itself, in one form for all stacks."""
+"""The state that a cluster reports about itself, in one form for all stacks (Pacemaker, keepalived, Heartbeat)."""
 
 from __future__ import annotations
 

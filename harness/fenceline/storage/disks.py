@@ -1,4 +1,4 @@
-"""Creation of the data disk images of storage machines, in addition to their root and seed disks."""
+"""Creation of the data disk images of the machines that provide storage."""
 
 from __future__ import annotations
 
@@ -27,7 +27,7 @@ def initial_content(
     """Return the initial content of the disk ``volume``, in the form that ``make_disk`` takes.
 
     It consists of an index.html that names the disk, ``files``, and the database or export directory that a service
-    keeps there.
+    keeps there. ``folder`` is where ``tables.extract`` has put the initial database.
     """
     entries: dict[str, str | Path | None] = {"index.html": f"{topology.name}: {volume}\n", **files}
     if tables.has_database(topology, volume):

@@ -51,7 +51,7 @@ _IN_FAILOVER_SHARE, _ANCHORED_SHARE = 0.35, 0.4
 _FIRST_LOSS_WEIGHT = 4.0
 #: Assumed durations, used only to predict the cluster's state at an action.
 _FENCING_S, _TAKEOVER_S = 1.5, 6.0
-#: A numeric parameter is its sample value times one of these.
+#: A numeric parameter is its value in one of the fault's samples (example parameters) times one of these.
 _SCALE_FACTORS = (0.5, 1.0, 1.0, 2.0)
 
 
@@ -285,7 +285,7 @@ class ScheduleGenerator:
         )
         parameters = self._parameters(fault)
         on_active_node = self._retargeted_to_active_node(parameters, type(fault))
-        # Some steps can only name the active node.
+        # A schedule can be exported as a scenario, and some Gherkin steps can only name the active node.
         if (
             stream.happens(self.profile.share_on_active_node)
             or getattr(fault, "on_serving_node", None)
@@ -357,7 +357,7 @@ class ScheduleGenerator:
         return self._sample_faults[key]
 
     def _varied(self, stream: RandomStream, fault: Any) -> Any:
-        """Return ``fault`` with its numeric parameters scaled at random."""
+        """Return ``fault`` with random scaling of the numbers that its Gherkin steps can state, except counts."""
         step_parameters = {
             parameter
             for step_text in getattr(fault, "inject_steps", ())

@@ -1,4 +1,4 @@
-"""The moments of a failover (events such as "fencing starts") that a generated action may wait for."""
+"""The moments of a failover (events such as "fencing starts") that a chaos episode may wait for to inject a fault."""
 
 from __future__ import annotations
 
@@ -9,7 +9,7 @@ from fenceline.model.storage import storage_kinds_in
 from fenceline.model.topology import Topology
 from fenceline.stacks.capabilities import missing_capabilities_reason
 
-#: Seconds from a moment to the action: at once, during the activity that starts there, or just after it.
+#: Seconds from a moment to the fault: at once, during the activity that starts there, or just after it.
 DELAYS_S = (0.0, 0.05, 0.2, 0.5, 1.0, 2.0)
 
 

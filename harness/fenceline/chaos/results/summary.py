@@ -1,4 +1,4 @@
-"""Summarises a chaos campaign: its findings (kinds of failure), and whether enough episodes reached a verdict."""
+"""Summarises a chaos campaign: its findings (kinds of failure), and whether enough episodes passed or failed."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Identifies this installation, so that a client can refuse workers that run something else."""
+"""Identifies this installation, so that a run can refuse workers that have other code or another guest image."""
 
 from __future__ import annotations
 

@@ -30,11 +30,11 @@ class Job:
 
     Attributes:
         number: The episode's number in its campaign.
-        schedule: The schedule as YAML text.
+        schedule: The episode's fault schedule as YAML text, or the request for a batch as JSON.
         folder: Where the results go.
         origin: What started the job, for the run's records.
         timeout_s: The time limit, not counting the time spent waiting for a CPU.
-        session: On a fleet's worker, the client that sent the job.
+        session: For a job from another host (see ``fenceline.chaos.workers.fleet``), the id of its sender.
     """
 
     number: int

@@ -87,6 +87,7 @@ def die_with_parent() -> None:
 def worker_command(driver: str, history: Path, reuse: bool = False) -> tuple[str, ...]:
     """Return the command that starts a worker for ``driver``. With ``reuse``, it reuses even simulated clusters.
 
+    ``history`` is the database in which the results of runs are recorded.
     The driver's kernel is built first if necessary, because a worker that compiles it would seem to hang.
 
     Raises:

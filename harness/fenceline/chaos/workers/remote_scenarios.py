@@ -60,7 +60,8 @@ def run_scenario_job(job: dict[str, Any], output: int | None = None) -> dict[str
     """Run the scenarios of a job from ``run_remotely`` and return the answer that ``answer.receive`` takes.
 
     Args:
-        job: The job. Its "schedule" is JSON with the project, the scenarios and pytest's options.
+        job: The job. Its "schedule" is JSON with the project, the scenarios and pytest's options. "within" is its
+            timeout in seconds, and "session" identifies the client that sent it.
         output: A descriptor for pytest's output. Without one, the end of the output is part of the answer.
     """
     request, session = json.loads(job["schedule"]), job.get("session", "")
@@ -155,7 +156,10 @@ _Seconds = Annotated[float, Field(ge=0, le=1e9)]
 
 
 class _Report(BaseModel):
-    """One phase of a scenario, as ``pytest_runtest_logreport`` wrote it on a worker."""
+    """One phase of a scenario, as ``pytest_runtest_logreport`` wrote it on a worker.
+
+    ``figures`` holds the measured outages, each as (test id, title, seconds).
+    """
 
     nodeid: str
     when: Literal["setup", "call", "teardown"]
@@ -199,8 +203,8 @@ class _Result(BaseModel):
 def files_to_send(root: Path) -> Iterator[Path]:
     """Yield the files below ``root`` that its scenarios may need, relative to it.
 
-    Left out are an adopted project's ``config/``, hidden files, keys, the output of earlier runs, and symbolic links
-    to anything that is not sent itself.
+    Left out are ``config/`` in ``root`` or in an adopted project, hidden files, keys, the output of earlier runs, and
+    symbolic links to anything that is not sent itself.
     """
     root = root.resolve()
     candidates = []

@@ -1,8 +1,8 @@
 """Runs scenarios on the host of a ``qemu+ssh://HOST/system`` URI, with the Fenceline that is installed there.
 
 The machines' networks and BMCs must be on the same host as the machines, so the whole scenario runs remotely. The
-connection is ``ssh HOST fenceline worker -``. The first line of JSON is the host's identity. After it, each job and
-each answer is one line. pytest's output arrives on standard error.
+connection is ``ssh HOST fenceline worker -``. The first line of JSON is the host's identity: which code and guest
+image it has. After it, each job and each answer is one line. pytest's output arrives on standard error.
 """
 
 from __future__ import annotations
@@ -101,7 +101,7 @@ class SshWorker:
         self._log_progress, self._last_output = log_progress, ""
         self._job: Job | None = None
         self._answers: queue.Queue[dict[str, Any] | None] = queue.Queue()
-        # ssh may be set up to pass variables on (SendEnv), and the other host decides about its own trust options
+        # These variables relax security, such as the sandbox. ssh must not pass them on to the other host (SendEnv).
         trust_variables = {permission.variable for permission in PERMISSIONS}
         environment = {name: value for name, value in os.environ.items() if name not in trust_variables}
         try:

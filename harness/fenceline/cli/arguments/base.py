@@ -31,7 +31,7 @@ class _Parser(argparse.ArgumentParser):
         action = super().add_argument(*args, **kwargs)
         for former, current in OPTIONS.items():
             if current in action.option_strings:
-                self._option_string_actions[former] = action  # accepted, but not shown in the help
+                self._option_string_actions[former] = action  # an old name: accepted, but not shown in the help
         return action
 
     def parse_known_args(self, args=None, namespace=None):
@@ -83,7 +83,7 @@ class Commands:
         )
         if run is not None:
             parser.set_defaults(run=run, is_check=is_check)
-            # Every command takes them, and `fenceline --help` describes them once.
+            # Every command takes --no-sandbox and the --allow-* options. `fenceline --help` describes them once.
             trust.add_options(parser.add_argument, help=argparse.SUPPRESS, default=argparse.SUPPRESS)
         return parser
 

@@ -1,6 +1,7 @@
 """The options of ``chaos``, ``sweep`` and the commands for a fleet (worker hosts under one scheduler).
 
-A schedule is the timed list of faults of one episode.
+A schedule is the timed list of faults of one episode. A finding is a group of failed episodes with the same violated
+invariant, cluster state and active faults.
 """
 
 from __future__ import annotations
@@ -19,7 +20,7 @@ or topology, or something missing on the host); 3 inconclusive: no episode passe
 
 def _add_schedule(parser: argparse.ArgumentParser) -> None:
     parser.add_argument(
-        "schedule", metavar="SCHEDULE", help="a schedule file, or the run folder of an episode or a scenario"
+        "schedule", metavar="SCHEDULE", help="a file of timed faults, or the run folder of an episode or a scenario"
     )
 
 
@@ -248,7 +249,7 @@ def add_fleet(commands: Commands) -> None:
     certificates = commands.add(
         "certificates",
         lazy("fleet", "certificates"),
-        "create the TLS certificates of a fleet",
+        "create the TLS certificates of a fleet (several hosts that share the runs)",
         "Anyone who has one of the keys can run commands on every host of the fleet. To revoke a key, create a new\n"
         "set and replace the files on all hosts.",
     )

@@ -90,7 +90,8 @@ def accept(args: argparse.Namespace) -> int:
         folder = create_report_folder(project)
         # All scenarios use one topology, so recovering the cluster is faster than rebuilding it, even in virtual time.
         options = ["--fenceline-reuse", *([f"--fenceline-driver={args.driver}"] if args.driver else [])]
-        # Only the simulation needs no host network. Its results do not depend on the host's load, and it uses one CPU.
+        # The simulation, the only driver that needs no host network, gets one job per CPU: each run uses one CPU, and
+        # its results do not depend on the host's load.
         jobs = args.jobs or (1 if needs_network(args.driver) else len(os.sched_getaffinity(0)))
         options += ["-n", str(jobs), "--dist=worksteal"] if jobs > 1 else []
         run_scenarios(project, folder, [*options, *(["-k", args.only] if args.only else [])])

@@ -1,7 +1,8 @@
 """The commands ``chaos run``, ``replay``, ``shrink`` and ``coverage``.
 
 A schedule is a list of faults with their times, generated from a seed and a profile (weights of faults). An episode is
-one run of a schedule on a cluster. A soak test runs many episodes on the same cluster.
+one run of a schedule on a cluster. A soak test runs many episodes on the same cluster, and samples figures such as
+memory use after each. Shrinking reduces a failing schedule to a smaller one that still violates the same invariant.
 """
 
 from __future__ import annotations
@@ -348,7 +349,7 @@ def shrink(args: argparse.Namespace) -> int:
 
 
 def reap_dead() -> None:
-    """Remove the machines that killed workers have left."""
+    """Remove the machines that killed Fenceline processes have left behind."""
     from fenceline.machines.reaper import reap
 
     for result in reap():

@@ -1,4 +1,7 @@
-"""The commands ``certificates``, ``scheduler`` and ``worker``, which set up a fleet: hosts that share jobs by dask."""
+"""The commands ``certificates``, ``scheduler`` and ``worker``, which set up a fleet.
+
+A fleet is a set of hosts that share the jobs of a chaos campaign. Its scheduler and workers are those of Dask.
+"""
 
 from __future__ import annotations
 

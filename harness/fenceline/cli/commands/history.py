@@ -19,7 +19,7 @@ def _no_runs(base: Path) -> NoHistoryError:
 
 
 def report(args: argparse.Namespace) -> int:
-    """Write the history page."""
+    """Add new runs to the history database, and write an HTML page of all its runs, and the Allure report."""
     import sqlite3
 
     from fenceline.report import history
@@ -27,7 +27,7 @@ def report(args: argparse.Namespace) -> int:
     from fenceline.report.history_page import history_page
 
     base = runs_dir(args.runs_dir)
-    # the folder may have come with somebody else's runs
+    # The folder may come from somebody else, so no link in it may lead a write out of it.
     path = Path(args.history) if args.history else confined(base.parent, history.NAME)
     target = Path(args.output) if args.output else confined(base.parent, "history.html")
     if not path.is_file() and not any(base.glob("*/verdict.json")):

@@ -1,6 +1,6 @@
 """The command ``sweep``: it reruns a schedule of faults many times, with a second fault at a different point each time.
 
-A point is an event of the first run, such as a mount or a fence request.
+A point is an event, such as a mount or a fence request, of the base run: the first run, which has no second fault.
 """
 
 from __future__ import annotations

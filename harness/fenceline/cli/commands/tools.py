@@ -109,7 +109,7 @@ def _console_session(info: control.ClusterInfo, node: str, command: str) -> int:
 def ssh(args: argparse.Namespace) -> int:
     """Replace this process with an SSH client that is connected to a node."""
     info = control.find(args.cluster, args.node)
-    if info.has_own_time:
+    if info.has_own_time:  # it runs in virtual time
         return _console_session(info, args.node, " ".join(_without_separator(args.command)))
     info, topology = reachable_cluster(args.cluster, args.node)
     control.check_node(info, topology.nodes, args.node)

@@ -1,4 +1,4 @@
-"""Choice between a resource's real agent and a stub.
+"""Choice between a resource's real agent and a stub, a dummy that only starts, stops and perhaps listens on a port.
 
 The real agent runs if its software is in the guest or can be installed, and needs nothing that the input lacks.
 """

@@ -11,7 +11,7 @@ from fenceline.config.formats.xml_tree import Element
 from fenceline.core.errors import FencelineError
 from fenceline.model.pacemaker_options import cib_header
 
-#: The newest schema of the guest's Pacemaker, 2.1.5.
+#: The newest schema of Pacemaker 2.1.5, the version in Debian 12 guests.
 _SCHEMA = (3, 9)
 _SECTIONS = (
     "crm_config",

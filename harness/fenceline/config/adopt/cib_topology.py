@@ -1,7 +1,8 @@
 """The topology of an adopted CIB: its machines, networks and disks, and the services to observe.
 
 Pacemaker runs the CIB itself. The topology only tells the observers and the judge what to expect.
-A unit is a top-level resource of the CIB: a group, a clone or a standalone primitive.
+A unit is a top-level resource of the CIB: a group, a clone or a standalone primitive. A stub is a dummy that
+replaces software that the guests lack. A group entry, or part, is an item of a service's ``group`` in the topology.
 """
 
 from __future__ import annotations
@@ -43,9 +44,9 @@ class CibTopology(CibConverter):
         config: The source configuration.
         name: The topology's name.
         budget: The failover budget of every service.
-        dispositions: Receives what happened to each line.
+        dispositions: Receives what happened to each line of the input.
         forced_stubs: Ids of resources that get a stub even though their software could run.
-        suspects: Ids of resources that have a diagnostic. Scenarios target these where there is a choice.
+        suspects: Ids of resources whose failure, by lint's findings, would go unhandled. Scenarios prefer these.
 
     Attributes:
         raw: The topology, as YAML will have it.
@@ -199,11 +200,11 @@ class CibTopology(CibConverter):
 
     def add_service(self, members: list[str], domain: dict[str, Any] | None, constraints: Constraints) -> str | None:
         services, resources = self.draft.raw["services"], self._resources_in(members)
-        # Moving the unit that depends on the others takes them along.
+        # Name the service after a unit that no other depends on: moving that unit takes the others along.
         needed = {target for dependent, target in constraints.together if dependent in members and dependent != target}
         in_file_order = [unit for unit in self.cib.top_level if unit in members]
         leader = next((unit for unit in in_file_order if unit not in needed), in_file_order[0])
-        # If all services are stopped, they are observed anyway.
+        # Leave a stopped service out, unless all are stopped: there would be nothing left to observe.
         if _are_stopped(resources) and not _are_stopped(
             self._resources_in(self.cib.top_level.keys() - self.cib.clones)
         ):
@@ -276,7 +277,7 @@ class CibTopology(CibConverter):
         for resource in resources:
             if resource.type == "Filesystem" and resource.value("fstype").lower() not in CLUSTER_FILESYSTEMS:
                 if NFS_DEVICE.match(resource.value("device")):
-                    list(self.volumes.mount(resource))
+                    list(self.volumes.mount(resource))  # only to create the export
                 continue
             group += [
                 part for part in self._group_entries(resource) if part["kind"] == "filesystem" or part.get("port")
@@ -407,7 +408,7 @@ class CibTopology(CibConverter):
         return 0.0
 
     def _choose_probe(self, group: list[dict[str, Any]]) -> None:
-        """Leave one probe in ``group``: on a suspect resource, or else on the last one that listens."""
+        """Leave one probe in ``group``: on a suspect resource, or else on the last that listens. None without a VIP."""
         probed = sorted((part for part in group if part.get("probe")), key=lambda part: part["of"] in self._suspects)
         for part in probed[:-1]:
             del part["probe"]

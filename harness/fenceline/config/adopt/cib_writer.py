@@ -1,6 +1,7 @@
 """The CIB that Pacemaker runs: the source CIB, with substitutes for what the test cluster cannot provide.
 
-Values such as ``@bmc NODE@`` are placeholders, which the Pacemaker stack fills in at run time.
+Values such as ``@bmc NODE@`` are placeholders, which Fenceline fills in when it sets up the test cluster. A "member" is
+a full cluster node. Each change is recorded for the user in ``Dispositions``, where "stood in" means substituted.
 """
 
 from __future__ import annotations
@@ -114,7 +115,7 @@ class CibWriter:
             block.children = [bundle for bundle in block.children if bundle.tag != "bundle"]
 
     def _remove_unconvertible(self, root: Element) -> None:
-        """Remove rules that the built-in parsers could not convert to XML, and constraints on missing resources."""
+        """Remove rules that Fenceline's crm and pcs parsers could not convert, and constraints on missing resources."""
         known = {
             element.get("id") for tag in ("resources", "tags") for block in root.all(tag) for element in block.walk()
         }
@@ -371,7 +372,7 @@ class CibWriter:
                     element.attributes[attribute] = pattern.sub(lambda match: names[match[1]], value)
 
     def _set_device_passwords(self, root: Element) -> None:
-        """Give fence devices the test cluster's password. Other secrets keep their substitutes, as in service files."""
+        """Give fence devices the test cluster's password. Other secrets stay masked (``fenceline.core.masking``)."""
         devices = [element for element in root.walk() if element.get("class") == "stonith"]
         # Their class may come from a template.
         devices += [_find_primitive(root, device.id) for device in self._cib.devices]

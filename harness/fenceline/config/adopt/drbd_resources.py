@@ -19,7 +19,8 @@ class DrbdResources:
     Attributes:
         raw: The section, as YAML will have it.
         names: The topology's resource name for each DRBD primitive, by id.
-        unsupported: Ids of the primitives whose resource is stacked, or does not have exactly two replicas.
+        unsupported: Ids of the primitives whose resource is stacked, or of all if the cluster is not two nodes.
+            A stub replaces each of them, which is recorded as "stood in".
     """
 
     def __init__(self, config: SourceConfig, draft: Draft, dispositions: Dispositions) -> None:

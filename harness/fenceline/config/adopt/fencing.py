@@ -26,13 +26,13 @@ def _is_diskless(cib: Cib) -> bool:
 
 
 class Fencing:
-    """Completes the ``converted`` section for the fence agents that really run: SBD, SCSI reservations or power.
+    """Completes the draft section ``converted`` for the test cluster's method: SBD, SCSI reservations or power.
 
     Attributes:
         raw: The section, as YAML will have it.
         reserved_disks: The disks on which a lost node's SCSI reservation is revoked. Empty with any other method.
         luns: The LUNs to create for SBD.
-        links: The device that replaces each configured SBD device.
+        links: {SBD device in the user's configuration: the device that replaces it in the test cluster}.
     """
 
     def __init__(

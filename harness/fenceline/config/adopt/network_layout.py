@@ -37,7 +37,7 @@ class Layout:
         device: The name of the members' interface in the clients' network, if the input sets one.
         moved: The new address of each IPaddr2 resource whose address had to change, by resource id.
         rings: (network, address by member) for each Corosync link. The network is None if the test cluster cannot
-        have it.
+            reproduce it.
     """
 
     def __init__(self, config: SourceConfig, dispositions: Dispositions) -> None:
@@ -107,7 +107,7 @@ class Layout:
 
     def _rings(self) -> list[tuple[ipaddress.IPv4Network | None, dict[str, ipaddress.IPv4Address]]]:
         """Return the network and the members' addresses of each link. The network is None if the test cluster
-        cannot have it."""
+        cannot reproduce it."""
         if not self._nodes and (interface_rings := self._interface_rings()):
             return interface_rings
         count = max(
@@ -193,7 +193,7 @@ class Layout:
         return address
 
     def allocate_address(self) -> ipaddress.IPv4Address:
-        """Allocate an address that the configuration does not use, for a virtual machine's stub."""
+        """Allocate an address that the configuration does not use, for the stub that replaces a VirtualDomain."""
         if self.service is None:
             networks = [
                 network
@@ -256,7 +256,7 @@ class Layout:
         return addresses
 
     def management(self, index: int) -> dict[str, str]:
-        """Return the management address of machine number ``index``, if a BMC takes its default address."""
+        """Return the management address of machine number ``index``, or {} if no BMC has a usual host number."""
         return {"management": address} if (address := _spare_address(self.bmcs.values(), _MACHINE_HOSTS, index)) else {}
 
     @functools.cached_property

@@ -215,7 +215,11 @@ def _suspect_resources(config: SourceConfig, diagnostics: list[Diagnostic]) -> f
 
 
 def _adoption_json(project: Project) -> str:
-    """Return the text of adoption.json, from which the acceptance report is built."""
+    """Return the text of adoption.json, from which the acceptance report is built.
+
+    "findings" has all diagnostics, "shows" those that each scenario demonstrates, and "fates" what became of the input
+    lines. "stood in" means replaced by a substitute. "budget_shown" explains how the budget was calculated.
+    """
 
     def as_json(diagnostic: Diagnostic) -> dict[str, Any]:
         return diagnostic.to_json() | {
@@ -420,7 +424,10 @@ def _tickets_setup(config: SourceConfig, dispositions: Dispositions) -> list[str
 
 
 def _add_service_files(config: SourceConfig, dispositions: Dispositions, generated: dict[str, tuple[str, int]]) -> None:
-    """Add the services' own files to ``generated``. Every member gets each at the path in its first lines."""
+    """Add the services' own files to ``generated``, to be installed on every member.
+
+    A file's path comes from a comment at its top, or else from another input file that refers to it.
+    """
     texts = with_throwaway_keys({file.name: file.source.text for file in config.files if file.kind == SERVICE_FILE})
     for file in config.files:
         if file.kind in (SBD_DUMP, SBD_SETTINGS):

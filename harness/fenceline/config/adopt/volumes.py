@@ -1,4 +1,7 @@
-"""Storage for the file systems of an adopted CIB: the LUNs, DRBD resources and NFS exports that replace its devices."""
+"""Storage for the file systems of an adopted CIB: the LUNs, DRBD resources and NFS exports that replace its devices.
+
+A "group entry" is one item of a service's ``group`` (its list of resources) in the topology.
+"""
 
 from __future__ import annotations
 
@@ -46,7 +49,8 @@ class Volumes:
         self.parameters: dict[str, dict[str, str]] = {
             name: {"drbd_resource": drbd_name} for name, drbd_name in self.drbd.names.items()
         }
-        #: {mount point: {relative path: text}} for cluster file systems, which can be filled only once mounted.
+        #: {mount point: {relative path: text}}: the files, such as index pages, to create on each cluster file system
+        #: once it is mounted.
         self.pages: dict[str, dict[str, str]] = {}
         #: The group entry of each file system, by mount point.
         self.mounts: dict[str, dict[str, Any]] = {}
@@ -66,8 +70,10 @@ class Volumes:
         return self.raw.setdefault("iscsi", {"target": STORAGE_HOST, "luns": []})["luns"]
 
     def mount(self, resource: Primitive) -> Iterator[dict[str, Any]]:
-        """Yield the group entry for a Filesystem resource, and create its disk or export. Yield nothing if it is not
-        observed.
+        """Yield the group entry for a Filesystem resource, and create its disk or export.
+
+        Yield nothing if the mount point is unusable, or if it or the device (except for a cluster file system) is
+        already in use. The resource then still runs, but Fenceline does not watch its mounts.
         """
         device, mountpoint, fstype = (
             resource.value("device"),

@@ -227,7 +227,7 @@ def _remove_runtime_defaults(translation: CibTranslation) -> None:
     for service in translation.services:
         remove_pairs(service.group, "meta_attributes", ["migration-threshold", "failure-timeout"])
         if any(pair.get("name") == "resource-stickiness" and pair.get("value") == "0" for pair in service.group.walk()):
-            # rgmanager never moves a service just to spread the load. Stickiness 1 does the same, and allows failback.
+            # rgmanager never moves a service just to spread the load. Stickiness 1 prevents that, but not failback.
             add_pairs(service.group.children[0], "meta_attributes", [("resource-stickiness", "1")], service.group.line)
 
 
@@ -308,7 +308,7 @@ def _adapt_storage_resources(draft: Draft, source: Source, service: TranslatedSe
 
 
 def _add_drbd_resource(draft: Draft, source: Source, drbd: Element, resources: Sequence[Element]) -> None:
-    """Add a DRBD resource. Unless drbd.conf says otherwise, it holds the next DRBD device that starts after it."""
+    """Add a DRBD resource. Unless drbd.conf names its device, assume the next /dev/drbd* used in ``resources``."""
     is_in_drbd_conf = f"drbddisk::{drbd.get('resource')}" in draft.drbd_devices
     name = draft.drbd_resource(drbd.get("resource"), source.at(drbd.line))
     devices = [

@@ -59,7 +59,7 @@ def note_cman_settings(draft: Draft, source: Source, root: Element) -> None:
         draft.note(source.at(child.line), f"cman <{child.tag}>: the topology uses knet for heartbeats")
     delays = ("post_fail_delay", "post_join_delay")
     for name in delays:
-        if daemon.get(name, "0") not in ("0", "3"):  # the defaults
+        if daemon.get(name, "0") not in ("0", "3"):  # the defaults of post_fail_delay and post_join_delay
             draft.note(source.at(daemon.line), f"{name}={daemon.get(name)}: the topology fences without this delay")
     known = {*delays, "clean_start"} if daemon.get("clean_start") == "0" else delays
     note_unknown_attributes(draft, source, daemon, known, "fence_daemon")

@@ -1,7 +1,7 @@
 """The topology under construction, shared by all converters.
 
-Every setting that a topology cannot express, or replaces with an equivalent (a ping node, httpd), gets a note with its
-location. Without the notes, a user would assume that the conversion is complete.
+Every setting that a topology cannot express, or replaces with an equivalent (nginx for httpd), gets a note with its
+location, which is ``file:line``. Without the notes, a user would assume that the conversion is complete.
 """
 
 from __future__ import annotations
@@ -114,7 +114,8 @@ class Draft(DraftResources):
     ) -> str | None:
         """Add a service and return its name, or None (with a note) if none of its resources could be converted.
 
-        With ``everywhere``, the service is active on all nodes.
+        ``group`` holds its resources in start order, and ``domain`` says on which nodes it may run (the data of a
+        ``FailoverDomain``). With ``everywhere``, the service is active on all nodes instead.
         """
         group = nfs.complete_nfs_group(self.note, source_name, location, group, self.raw["stack"]["kind"])
         if not group:

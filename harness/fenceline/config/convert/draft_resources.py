@@ -1,4 +1,4 @@
-"""Convert the resources of a service: addresses, file systems and applications."""
+"""Convert the addresses, file systems and applications of an existing cluster's service to a topology's resources."""
 
 from __future__ import annotations
 
@@ -54,7 +54,10 @@ _IPV4 = re.compile(r"^\d+\.\d+\.\d+\.\d+(/.*)?$")
 
 
 class DraftResources(NoteCollector):
-    """The methods of ``Draft`` that create the resources of a service."""
+    """The methods of ``Draft``, a topology under construction, that create the resources of a service.
+
+    ``raw`` is the topology's YAML data. The argument ``group`` holds the resources that the service has so far.
+    """
 
     raw: dict[str, Any]
     drbd_devices: dict[str, str]

@@ -1,7 +1,8 @@
 """Convert drbd.conf and *.res files (DRBD 8.3 and 8.4 syntax) to the storage of a topology; see drbd.conf(5).
 
-They are read before the cluster's main file, so that its devices are known. Settings that depend on the cluster (its
-members, whether it fences) are checked afterwards.
+They are read before the cluster's main file (such as a CIB or haresources), so that the DRBD devices that it mounts are
+known. Settings that depend on the cluster (its members, whether it fences) are checked afterwards. A note that says
+"not expressed" tells the user that the topology has no equivalent for a setting, which is dropped.
 """
 
 from __future__ import annotations

@@ -83,7 +83,7 @@ def import_heartbeat(draft: Draft, ha_cf: Source, haresources: Source, authkeys:
             device = arguments[0] if script == "Filesystem" and arguments else None
             is_unknown_device = device is not None and device not in draft.drbd_devices
             if promoted and is_unknown_device and _may_be_on_drbd(arguments[0], volume_groups):
-                # Without drbd.conf, assume a resource promoted earlier in the line, or a volume on it.
+                # Without drbd.conf, assume that the device is on a DRBD resource promoted earlier in the line.
                 if len(promoted) > 1:
                     draft.note(
                         location,
@@ -262,7 +262,7 @@ def _fill_default_times(draft: Draft, source: Source, stack: dict[str, Any]) -> 
     seconds.setdefault("keepalive", 1.0)
     deadtime = seconds.setdefault("deadtime", 30.0)
     seconds.setdefault("warntime", deadtime / 2)
-    # Above 10 s, Heartbeat uses deadtime itself, but a topology requires a longer initdead.
+    # If deadtime is above 10 s, Heartbeat's default initdead equals it, but a topology requires a longer one.
     seconds.setdefault("initdead", deadtime + 1 if deadtime > 10 else max(12.0, 2 * deadtime))
     for key, value in seconds.items():
         if key not in stack:
@@ -385,11 +385,10 @@ register_file_kind(
 )
 register_file_kind(
     FileKind(
-        # other files easily match this pattern
         name="haresources",
         order=20,
         required_files=_REQUIRED_FILES,
-        precedence=-1,
+        precedence=-1,  # other files easily match this pattern
         pattern=re.compile(r"^\s*(?:\$\(?)?[A-Za-z0-9][\w.)-]*[ \t].*(::|\d+\.\d+\.\d+\.\d+)", re.MULTILINE),
     )
 )

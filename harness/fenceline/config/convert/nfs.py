@@ -11,7 +11,7 @@ from typing import Any
 
 #: The resources of one service as topology data, in start order.
 Group = list[dict[str, Any]]
-#: Records a note, given its location and text.
+#: Records a note, given its location (``file:line``) and text.
 Note = Callable[[str, str], None]
 
 

@@ -22,11 +22,11 @@ class BooleanSyntax:
         return True if value in self.true else False if value in self.false else None
 
     def is_true(self, text: str) -> bool:
-        """Return whether ``text`` spells true. An empty or invalid value is neither true nor false."""
+        """Return whether ``text`` spells true. An invalid value is neither true nor false."""
         return self.parse(text) is True
 
     def is_false(self, text: str) -> bool:
-        """Return whether ``text`` spells false. An empty or invalid value is neither true nor false."""
+        """Return whether ``text`` spells false. An invalid value is neither true nor false."""
         return self.parse(text) is False
 
     def normalize(self, text: str) -> str:

@@ -11,7 +11,7 @@ def _is_typo(name: str, other: str) -> bool:
     if name.lower() == other.lower():
         return True
     if re.search("[A-Za-z]", name) and re.sub(r"\D", "", name) != re.sub(r"\D", "", other):
-        return False  # web-1 is not a typo of web-2. Two IP addresses may differ in a digit by mistake.
+        return False  # web-1 is not a typo of web-2. But in an IP address, a wrong digit is a typo.
     prefix, suffix, shorter = 0, 0, min(len(name), len(other))
     while prefix < shorter and name[prefix] == other[prefix]:
         prefix += 1

@@ -1,6 +1,6 @@
 """The lint framework: diagnostics, the ``@rule`` decorator, and the function that runs all rules.
 
-A rule is a generator that takes the source configuration and the failover budget in seconds. The first line of its
+A rule is a generator that takes the parsed configuration and the failover budget in seconds. The first paragraph of its
 docstring summarises the problem, and becomes its entry in the rule reference::
 
     @cib_rule("fencing-off", "Pacemaker Explained, Fencing: stonith-enabled", SHOWN_BY_PARTITION)
@@ -23,8 +23,8 @@ from fenceline.config.source.source_config import CibConfig, SourceConfig
 from fenceline.core.aliases import LINT_RULES
 from fenceline.core.registry import Registry
 
-# Values for ``shown_by``, the scenario that demonstrates a problem on a running cluster. The generator of the
-# acceptance suite picks scenarios by matching words in these texts.
+# Values for ``shown_by``, the scenario that demonstrates a problem on a running cluster. ``fenceline adopt``
+# picks the scenarios that it generates by matching words in these texts.
 SHOWN_BY_POWER_LOSS = "the active node loses its power"
 SHOWN_BY_HANG = "the active node loses its power, or hangs"
 SHOWN_BY_KILL = "the process of the service is killed"

@@ -1,4 +1,4 @@
-"""The parameter names of the agents in ClusterLabs' resource-agents, from their metadata (versions 4.1 to 4.16)."""
+"""The parameter names of many agents in ClusterLabs' resource-agents, from their metadata (versions 4.1 to 4.16)."""
 
 #: Parameter names by agent type.
 PARAMETERS = {

@@ -22,7 +22,7 @@ _MIN_BUDGET_S = 10.0
 #: Corosync 3.1's default token timeout, and what it adds for each node beyond two.
 _DEFAULT_TOKEN_S = 3.0
 _TOKEN_COEFFICIENT_S = 0.65
-#: Slower monitors, and slower keepalived checks, do not extend the budget. Lint rules report them instead.
+#: Slower monitors are ignored, and slower keepalived checks count as this limit. Lint rules report them instead.
 _MAX_MONITOR_INTERVAL_S = 60.0
 _MAX_CHECK_TIME_S = 15.0
 #: Corosync's default consensus timeout, as a multiple of the token timeout.

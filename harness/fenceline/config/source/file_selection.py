@@ -99,7 +99,8 @@ def _reclassify_helper_scripts(inputs: Sequence[InputFile]) -> list[InputFile]:
     configuring_files = [file for file in pacemaker_files if file not in candidates]
 
     def is_helper(file: InputFile) -> bool:
-        # A second script for the same tool may continue the first, unless it begins with a comment that gives its path.
+        # A script that uses the same tool (crm or pcs) as the setup scripts may be a part of the setup. It is not if it
+        # begins with a comment that gives its own path.
         return file in candidates and (
             bool(_PATH_COMMENT.match(file.source.text))
             or any(

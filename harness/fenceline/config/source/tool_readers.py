@@ -29,7 +29,7 @@ _OFFLINE_NOISE = re.compile(
     r"Warnings found during check|INFO:|apply to resources which override|Errors found during check"
 )
 _MAX_ATTEMPTS = 8
-#: Removed properties. One of them makes the current schema reject the whole property set.
+#: Properties that Pacemaker no longer has. Any of them makes the current schema reject the whole property set.
 _REMOVED_PROPERTY = re.compile(
     r"""\s(expected-quorum-votes=("[^"]*"|\S*)|cluster-infrastructure=("""
     r""""[^"]*(openais|cman|heartbeat)[^"]*"|(openais|cman|heartbeat)(?=\s|$)))"""
@@ -232,7 +232,8 @@ def read_with_pcs(
 
     known = {(element.tag, element.get("id")): element.line for element in builtin_root.walk() if element.get("id")}
     set_lines(root, 1)
-    # A command may span several lines. Constraints are skipped, because the two parsers give them different ids.
+    # A command may span several lines, and the built-in parser knows the line of each option. Constraints are skipped,
+    # because the two parsers give them different ids.
     builtin_ids = {element.get("id") for element in builtin_root.walk()}
     option_sections = [
         Element(

@@ -23,7 +23,7 @@ _CONFIG_DIR = "/etc/fenceline/machines"
 # a one-sector disk with the node's name, so that the machine can report its host
 _HOST_NAME_DISK = "/run/fenceline-host"
 #: The sector from which the guest program reads its settings (see guest/disks.c), and the size of the image in sectors.
-#: The image holds 34,000 records of the append workload.
+#: The image has room for 34,000 of the numbered records that clients write in order to detect lost data.
 _SETTINGS_SECTOR, _IMAGE_SECTORS = 100, 18 * 2048
 
 _LIBVIRTD = """\

@@ -65,7 +65,7 @@ class _SoftwareFault:
 def _software_of(topology: Topology, node: str) -> tuple[Sequence[str], str]:
     """Return (units, process) of a node's cluster software.
 
-    The systemd units are in start order. ``process`` is a ``pgrep -x`` pattern for the first process of the last unit.
+    The systemd units are in start order. ``process`` is a ``pgrep -x`` pattern for the main process of the last unit.
     """
     stack = topology.stack
     if node in topology.nodes_with("remote"):
@@ -116,7 +116,7 @@ def _wait_for_exit(cluster: ClusterHandle, node: str, processes: str) -> bool:
 def wait_stopped(cluster: ClusterHandle, nodes: Sequence[str], since_ns: int | None = None) -> None:
     """Wait until no cluster daemon runs on the nodes.
 
-    A node that has been off since ``since_ns`` (default: now) counts as stopped.
+    A node that has lost power since ``since_ns`` (default: now) counts as stopped.
 
     Raises:
         CommandIgnored: If a daemon is still running at the deadline.
@@ -228,6 +228,7 @@ class ComponentStop(OnNode, _SoftwareFault):
     component: Annotated[str, Text("a systemd unit of the cluster software")] = "pacemaker"
     how: Annotated[str, Choice(("stop", "kill")), "how the component ends"] = "stop"
     name: ClassVar[str] = "component-stop"
+    # Example parameters. The text after "?" is what a topology must have for the example to apply.
     samples: ClassVar[tuple[str, ...]] = (
         "node={active} component=corosync how=kill ?daemon corosync",
         "node={active} component=pacemaker how=stop ?daemon pacemakerd",
@@ -310,8 +311,8 @@ STARTED_AGAIN = (StepText("the cluster software of <node> is started again"),)
 @fault
 @dataclass(frozen=True)
 class StartInterrupted(OnNode, _SoftwareFault):
-    """Restarts the cluster software on ``node``, and stops it again ``after`` seconds after its first daemon has
-    appeared.
+    """Restarts the cluster software on ``node``, and stops it again ``after`` seconds after its main daemon
+    (such as pacemakerd) has appeared.
     """
 
     after: Annotated[float, Seconds(0, 60), "time from the first daemon to the stop"] = 0.5

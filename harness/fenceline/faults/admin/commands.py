@@ -113,7 +113,7 @@ class ConfigChange(OnCluster):
     key: Annotated[str, Text("a property of the cluster")] = "cluster-recheck-interval"
     value: Annotated[str, Text("its new value")] = "73s"
     name: ClassVar[str] = "config-change"
-    chaos_samples: ClassVar[tuple[str, ...]] = ("",)
+    chaos_samples: ClassVar[tuple[str, ...]] = ("",)  # chaos campaigns use only the default key and value
     samples: ClassVar[tuple[str, ...]] = ("", "key=maintenance-mode value=true", "key=stonith-enabled value=false")
     needs: ClassVar[tuple[str, ...]] = ("configuration",)
     inject_steps: ClassVar[tuple[StepText, ...]] = (

@@ -185,7 +185,7 @@ class PingLost(BridgeRule):
 
     pinged: Pinged
     name: ClassVar[str] = "ping-lost"
-    samples: ClassVar[tuple[str, ...]] = ("pinged=client ?ping",)
+    samples: ClassVar[tuple[str, ...]] = ("pinged=client ?ping",)  # "?ping": only for topologies with ping nodes
     inject_steps: ClassVar[tuple[StepText, ...]] = (StepText("the ping node <pinged> answers no ping"),)
 
     @property

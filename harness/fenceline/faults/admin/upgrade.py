@@ -54,7 +54,7 @@ class Upgrade(Shutdown):
         *packages, kernel = session.run("dpkg-query -W -f '${Package}=${Version}\\n'; uname -r", within=30).out.split()
         versions = {name: version for name, _, version in (package.partition("=") for package in packages)}
         versions["kernel"] = kernel
-        # Skip the two entries that are not packages in the guest: the image's key, and the host's UML kernel.
+        # Skip the two entries that are not packages in the guest: the image's cache key, and the host's UML kernel.
         mismatches = [
             f"{name} {versions.get(name, 'not installed')}"
             for name, version in expected_versions.items()
@@ -107,7 +107,7 @@ class PackageUpgrade(OnNode):
     package: Annotated[str, Text("an installed Debian package")] = "corosync"
     name: ClassVar[str] = "package-upgrade"
     samples: ClassVar[tuple[str, ...]] = (
-        "node={active} package=corosync ?daemon corosync",
+        "node={active} package=corosync ?daemon corosync",  # "?": only in a topology that runs this daemon
         "node={active} package=resource-agents",
     )
     inject_steps: ClassVar[tuple[StepText, ...]] = (

@@ -97,7 +97,7 @@ class _LostLinks(BridgeRule, OnCluster):
     def confirm(self, cluster: ClusterHandle, since_ns: int) -> dict[str, Any]:
         """Count the frames sent and received between running machines.
 
-        For a machine that is off, only the existence of the rule can be checked.
+        For a machine that is off, only the existence of the rule can be checked. The result lists it under "silent".
         """
         all_links = self._links_by_network(cluster)
         off = sorted({node for _, *nodes in all_links for node in nodes if not cluster.is_running(node)})

@@ -134,7 +134,7 @@ PACKET_FILTERS = {
     "iscsi": Packets("tcp", ((3260, 3260),)),
     "nfs": Packets("tcp", ((2049, 2049),)),
     "ipmi": Packets("udp", ((623, 623),)),
-    # match the replies, because the harness's clients are not machines
+    # Match the replies: only packets that machines send are dropped, and the requests come from the harness.
     "http": Packets("tcp", ((80, 80),), by_source_port=True),
     "drbd": Packets("tcp", ((7788, 7799),)),
     "vrrp": Packets("vrrp"),

@@ -30,8 +30,8 @@ if TYPE_CHECKING:
 #: This module's section of the fault reference: title, how the faults are injected, how they are healed.
 FAMILY = ("Process and CPU", "inside the guest", "the fault ends by itself, or the cluster repairs it")
 
-# Sets the CPU time that the kernel reserves for tasks that are not real-time (5 % by default). Some kernels lack this
-# file, or do not allow writing to it.
+# Limits the CPU time of real-time tasks (95 % by default; -1 means no limit). Some kernels lack this file, or do not
+# allow writing to it.
 _RT_LIMIT = "/proc/sys/kernel/sched_rt_runtime_us"
 _CHILD_EXIT_TIMEOUT_S = 3.0  # time that the children of a killed process may take to exit
 

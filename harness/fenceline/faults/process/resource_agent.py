@@ -28,9 +28,9 @@ FAMILY = (
 )
 
 _ACTIONS = ("start", "stop")
-_WRAPPER_STATUS = 42  # exit status of the wrapper for the probe action, "fenceline"
+_WRAPPER_STATUS = 42  # exit status of the wrapper for "fenceline", a made-up action that tests the wrapper
 _TIMEOUT_STATUS = 124  # exit status of timeout(1) when the command takes too long
-_PROBE_TIMEOUT_S = 2  # time that a probe waits for a slow agent
+_PROBE_TIMEOUT_S = 2  # time that this test waits for a slow agent
 _KILL_HOLDER_S = 5.0  # time that an agent needs to find and kill a process that keeps a mount busy
 
 

@@ -108,7 +108,7 @@ class _DiskFault(OnCluster):
         return status == "0", int(elapsed_ns) / 1e9
 
     def _try_write(self, cluster: ClusterHandle) -> bool:
-        """Rewrite the first sector, which no file system uses, with its own content. Return whether that succeeded."""
+        """Rewrite the first sector (unused by ext4 and GFS2) with its own content. Return whether that succeeded."""
         result = self._run(
             cluster,
             "dd if=$D bs=512 count=1 iflag=direct status=none | "

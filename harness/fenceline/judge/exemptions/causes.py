@@ -47,7 +47,8 @@ def reaction_time_s(topology: Topology) -> float:
 def manual_change_spans(history: History) -> tuple[tuple[int, int], ...]:
     """Return the spans in which someone outside Fenceline changed the cluster, including its reaction time.
 
-    The log records such a span as a fault with the key ``outsider``. Only the safety invariants are checked during it.
+    The log records such a span as a fault with the key ``outsider``. Invariants about the cluster's decisions, such as
+    placement and takeover, are not checked during it. Those about safety, such as no double mount, still are.
     """
     return tuple(
         (cause.begin_ns, cause.until_ns) for cause in Causes(history).faults if cause.record.begin.data.get("outsider")
@@ -148,7 +149,7 @@ class Causes:
 
     @cached_property
     def reaction_ns(self) -> int:
-        """The cluster's reaction time, scaled by the slowdown of the run's machines."""
+        """The cluster's reaction time, multiplied by the driver's ``slowdown``, its allowance for emulated machines."""
         slowdown = next((float(event.data.get("slowdown", 1)) for event in self.history.events_of("ready")), 1.0)
         return round(reaction_time_s(self.history.topology) * slowdown * SECOND)
 

@@ -8,7 +8,7 @@ from fenceline.core.clock import SECOND
 from fenceline.model.event import Event
 from fenceline.model.verdict import Verdict
 
-#: A shorter delay decides nothing and is not mentioned.
+#: A shorter delay by the host is not mentioned in the reason for a verdict.
 NEGLIGIBLE_S = 0.05
 
 

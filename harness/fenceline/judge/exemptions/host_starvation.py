@@ -20,7 +20,7 @@ _LOOKBACK_NS = 10 * SECOND
 
 
 def starvation_remark(history: History, at_ns: int) -> str:
-    """Return a remark for the reason if the host starved a member just before ``at_ns``, or else "".
+    """Return text to append to a verdict's reason if the host starved a member just before ``at_ns``, or else "".
 
     The member must have been both starved and silent for longer than the failure detection timeout. Otherwise the
     cluster is responsible for what happened.

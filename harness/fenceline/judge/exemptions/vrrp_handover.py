@@ -70,7 +70,8 @@ def regained_after_pause(history: History, later: Interval, node: str, ns: int) 
 def has_not_heard(history: History, claim: Event, rival: Event) -> bool:
     """Return whether the node of ``claim`` cannot know yet that it lost the address to the node of ``rival``.
 
-    That is so if the rival has only just taken the address, or the node has only just resumed.
+    Both are ARP events for the address. The node cannot know if the rival has only just taken the address, or if it
+    has only just resumed itself.
     """
     within_ns = history.topology.stack.handover_s * SECOND
     return claim.t_ns - rival.t_ns <= within_ns or (
@@ -107,8 +108,8 @@ def _released_on_resume(history: History, later: Interval) -> bool:
 def _is_preferred(history: History, later: Interval, node: str) -> bool:
     """Return whether the failover domain prefers ``node`` to the later owner.
 
-    A master yields when it hears a better one, even without preemption (RFC 5798, 6.4.3). ``moved_only_for_cause``
-    checks whether that failback was allowed.
+    A master yields when it hears a better one, even without preemption (RFC 5798, 6.4.3). The invariant "moved only
+    for cause" checks whether that failback was allowed.
     """
     domains = (
         service.domain

@@ -57,7 +57,7 @@ def new_owner_announces_itself(history: History) -> CheckResult:
 
 
 def pending_announcements(history: History) -> Iterator[tuple[str, str, int]]:
-    """Yield (address, new owner, deadline) for each announcement that a growing log does not contain yet."""
+    """Yield (address, new owner, deadline) for each announcement still missing from the log of a live run."""
     for ip, _, later in _takeovers(history):
         due_ns = _due_ns(history, later)
         if _held_until_ns(history, later) >= due_ns and _announcement(history, ip, later) is None:
@@ -176,7 +176,7 @@ def _held_until_ns(history: History, interval: Interval) -> int:
 
 
 def _doubt(history: History, node: str, taken: Edge, due_ns: int) -> str | None:
-    """Return why a missing announcement proves nothing, or None if it is a violation."""
+    """Return why a missing announcement proves nothing, or None if the observation was complete."""
     watched = history.by_kind.get("wire.watch", ())
     if not any(event.t_ns <= taken.earliest_ns for event in watched):
         return f"the link of {node} was not observed"
@@ -192,7 +192,7 @@ def _doubt(history: History, node: str, taken: Edge, due_ns: int) -> str | None:
 
 
 def _starved_ns(history: History, node: str, taken: Edge) -> int:
-    """Return for how long the guest was not run around the takeover, from gaps in its agent's periodic ticks."""
+    """Return for how long the guest was not run around the takeover, from gaps in its guest agent's ticks."""
     ticks = [
         event.t_ns
         for event in history.by_kind.get("tick", ())

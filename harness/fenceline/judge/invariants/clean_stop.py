@@ -24,8 +24,8 @@ from fenceline.model.verdict import CheckResult
 def stack_stops_on_request(history: History) -> CheckResult:
     """Check that a healthy cluster's stack stops on request. A member on which a resource cannot stop must be fenced.
 
-    The cluster is exempt if another fault was active or had just ended. So is a cluster with its own configuration,
-    whose resource agents may have longer timeouts.
+    The cluster is exempt if another fault was active or had just ended. So is a cluster that runs the user's
+    configuration files instead of generated ones, because its resource agents may have longer timeouts.
     """
     tally = Tally("stack stops on request", manual_change_spans(history))
     for record in ignored_commands(history):

@@ -112,7 +112,10 @@ def _had_mounted(history: History, mountpoint: str, node: str, loss: Event) -> b
     ),
 )
 def same_on_every_node(history: History) -> CheckResult:
-    """Check that all nodes read the same records (``ledger.read`` events): each read is a prefix of the next."""
+    """Check that all nodes read the same ledger: each read is a prefix of the next.
+
+    The ledger is the file to which the test client appends numbered records.
+    """
     tally = Tally("same on every node")
     notes = []
     for name, service in history.topology.services.items():

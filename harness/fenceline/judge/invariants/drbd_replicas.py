@@ -127,13 +127,15 @@ class Allowance:
 
 
 def allowed_loss(history: History, service: str, lost: list[Event], acknowledged: list[Event]) -> Allowance | None:
-    """Return whether the DRBD protocol under ``service`` allows the loss of the appends ``lost``.
+    """Return whether the DRBD protocol under ``service`` allows the loss of the records ``lost``.
+
+    A test client appends numbered records to the service. Each event stands for one that the service acknowledged.
 
     Protocol A may lose what a primary acknowledged just before its power was cut. Protocol B may do so if the peer lost
     power too, and protocol C may lose nothing. "Just before" is at most DRBD's timeout, after which a primary knows
     that its peer is gone. Only the last records may be lost, without a gap: a replica lags but has no holes.
 
-    ``acknowledged`` holds all acknowledged appends. Return None if nothing was lost or the service is not on DRBD.
+    ``acknowledged`` holds all acknowledged records. Return None if nothing was lost or the service is not on DRBD.
     """
     filesystem = history.topology.services[service].filesystem
     drbd = next(

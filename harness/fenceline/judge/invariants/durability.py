@@ -1,8 +1,8 @@
 """Invariant: every acknowledged write is durable. It is read back exactly once and in order.
 
 A client appends numbered records to a file or table, called the ledger, and logs an ``append`` event for each. Reading
-the ledger back gives a ``ledger.read`` event, whose ``records`` start with the number and the writing node, or a
-``ledger.unread`` event if it fails.
+the ledger back gives a ``ledger.read`` event, or a ``ledger.unread`` event if it fails. Each entry of the event's
+``records`` starts with the record's number and the node that wrote it, or with None and the text of a malformed line.
 """
 
 from __future__ import annotations

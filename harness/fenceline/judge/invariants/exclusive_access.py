@@ -247,7 +247,7 @@ def _judge_claims(history: History, tally: Tally) -> None:
 
 
 def _claimer(claim: Event) -> tuple[str, str | None]:
-    """Return the MAC address and the node of ``claim``. A virtual machine keeps its MAC address on every node."""
+    """Return the MAC address and the node of ``claim``. A VM that is a cluster resource keeps its MAC when it moves."""
     return str(claim.data.get("mac")).lower(), claim.node
 
 

@@ -117,12 +117,14 @@ def fenced_only_for_cause(history: History) -> CheckResult:
     """Check that, from the first fault on, only legitimate victims of an active or just healed fault are fenced.
 
     The same applies to fencing requests, and to nodes that reboot or shut down by themselves. The result is UNKNOWN if
-    the host starved a member so that it looked lost.
+    the host starved a member of CPU so that it looked lost.
 
     A node is a legitimate victim in these cases:
 
     - The fault's ``Impact`` lists it as lost or as a victim.
     - It may be on the losing side of a split. In a symmetric split, either side may be fenced.
+    - Packet loss or delay may get it or a peer declared dead.
+    - Faults left it without quorum, and it must then reset itself (diskless SBD, or the policy ``suicide``).
     - It lost power for one of these reasons, and is not yet a quorate member again.
     - It could not stop its cluster file system, which was frozen because of another node.
     - It left in maintenance mode with a cluster file system mounted, or was still down when maintenance ended.
@@ -184,7 +186,7 @@ def fenced_only_for_cause(history: History) -> CheckResult:
 
 
 def _recovered_remark(history: History, causes: Causes, fencing: Fencing, all_fencings: list[Fencing]) -> str:
-    """Return a remark for the reason if ``fencing`` hit a node that had long recovered, or else "".
+    """Return a clause for the violation's message if ``fencing`` hit a node that had long recovered, or else "".
 
     The node had been off or lost for a fault that has ended, and had been a member again for longer than an earlier
     fencing request could be pending. ``one_fault_one_fencing`` covers nodes that were already fenced for that fault.
@@ -363,7 +365,7 @@ def _max_explained_fencings(degrading: list[Cause], duration_ns: int) -> float:
     """
     if any(not cause.impact.losses_per_minute for cause in degrading):
         return math.inf
-    # Measured counts ranged from half to twice the prediction of the formula.
+    # Measured counts ranged from half to twice what ``losses_per_minute`` predicts.
     mean = 2 * sum(cause.impact.losses_per_minute for cause in degrading) * duration_ns / SECOND / 60
     if mean > _MAX_EXPECTED_LOSSES:
         return math.inf

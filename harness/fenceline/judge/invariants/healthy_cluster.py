@@ -23,8 +23,8 @@ from fenceline.model.verdict import CheckResult, Verdict
 def healthy_cluster_fences_nobody(history: History) -> CheckResult:
     """Check that no node is fenced or reboots, and nothing moves, between readiness and the first fault.
 
-    Administrative actions count as faults. The result is UNKNOWN if the host had just starved a member for longer than
-    the failure detection timeout.
+    Administrative actions count as faults. A fencing or a move gives UNKNOWN if the host had just starved a member of
+    CPU time for longer than the failure detection timeout.
 
     While the cluster forms, it may move services but must not fence. For example, two nodes that start after a power
     failure must not fence each other.

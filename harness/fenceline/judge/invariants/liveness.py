@@ -60,7 +60,7 @@ def liveness(history: History) -> CheckResult:
 
     The budget is ``failover_budget`` plus the delay that the active faults declare. It also applies to times when no
     write of a client was acknowledged. A service is exempt while too little of the cluster is left to run it, and the
-    reason then says so. An outage that the scenario expects is exempt from the first fault until the cluster has
+    result then says so. An outage that the scenario expects is exempt from the first fault until the cluster has
     recovered.
 
     When an exemption ends, the service gets the time that forming the cluster may take, plus the budget. All outages
@@ -108,7 +108,7 @@ def ownership_outages(history: History) -> list[Outage]:
 
     These are the outages of a service that no client can probe, such as a file system and an address without a managed
     application. For other services, such a time counts only if clients were answered while a node was seen to run just
-    some of the resources. Clients probe only one of several addresses.
+    some of the resources. That can happen because clients probe only one of a service's addresses.
     """
     result = []
     for name, service in history.topology.services.items():
@@ -155,7 +155,7 @@ def _was_partly_running(history: History, name: str, end_ns: int) -> bool:
 def _judge_unprobed(
     history: History, tally: Tally, name: str, incomplete: list[Outage], timeline: list[tuple[int, Impairment]]
 ) -> list[str]:
-    """Judge the outages of the service ``name``, which no client can probe, and return notes for the reason."""
+    """Judge the outages of the service ``name``, which no client can probe, and return notes for the result's text."""
     required = unexpected_outages(history, (outage for outage in incomplete if outage.service == name))
     exemptions = [
         exemption
@@ -178,7 +178,7 @@ def _judge_outage(
 ) -> str | None:
     """Judge one outage, and return the reason for its exemption if it has one.
 
-    ``symptom`` describes the outage in the reason, such as "was down".
+    ``symptom`` describes the outage in the result's text, such as "was down".
     """
     end_ns = outage.end_ns or history.end_ns
     spans = list(_exemption_spans(history, outage, end_ns, timeline))
@@ -213,7 +213,7 @@ def _limit_s(
 
 
 def _unfenced_remark(history: History, outage: Outage, until_ns: int) -> str:
-    """Return a remark for the reason if the cluster lost the service's owner and never fenced it, or else ""."""
+    """Return a remark for the result if the cluster lost the service's owner and never fenced it, or else ""."""
     topology, node = history.topology, outage.owner_before
     if topology.fencing.method == "none" or node not in topology.service_nodes:
         return ""

@@ -251,7 +251,7 @@ def _bursts(events: list[Event], gap_ns: int) -> list[list[Event]]:
 
 
 def _host_delay_remark(history: History, burst: list[Event]) -> str:
-    """Return a remark for the reason if the host starved the members, which makes them lose the token, or else ""."""
+    """Return a suffix for the message if members waited so long for a host CPU that they may lose the token, or ""."""
     delay_s = host_delay_s(history.events_of("host.waited"), burst[0].t_ns, burst[-1].t_ns)
     if 2 * delay_s * SECOND >= burst[-1].t_ns - burst[0].t_ns:
         return f"; but machines waited {delay_s:.1f} s for a host CPU"

@@ -24,7 +24,8 @@ def one_instance(history: History) -> CheckResult:
     """Check that the port of a service's application is open on at most one running cluster node.
 
     This does not apply to a service that is active on all nodes, or to a stack that moves only the address. An
-    application on a paused node answers no client, and one that is locked out of its disk does no harm.
+    application on a paused node answers no client, and one that is locked out of its disk does no harm, so neither
+    counts.
     """
     tally = Tally("one instance")
     ports = exclusive_ports(history.topology)

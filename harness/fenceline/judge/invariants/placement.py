@@ -38,7 +38,8 @@ def placement(history: History) -> CheckResult:
     - ``colocated_with``, and VRRP sync groups: the services are not on different nodes for 5 s.
     - The failover domain: a service stays inside a ``restricted`` one, and moves to the most preferred eligible node.
 
-    A service is located where its first observable resource is. It counts as started once its last one runs.
+    Only mounts, addresses and listening ports can be observed. A service is located where the first of these in its
+    group is, and counts as started once the last one is there.
     """
     tally = Tally("placement", manual_change_spans(history))
     judged, timeline, causes = [], impairment_timeline(history), Causes(history)

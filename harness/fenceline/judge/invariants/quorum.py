@@ -36,9 +36,9 @@ from fenceline.model.verdict import CheckResult, Verdict
 def no_service_without_quorum(history: History) -> CheckResult:
     """Check that a node without quorum starts no resource, and stops its resources within ``stack.quorum.stop_within``.
 
-    A node also lacks quorum if it claims it among too few members, or by the same vote as another partition. Only
-    running time counts towards the limit, because a paused node cannot stop anything. A start counts from its beginning
-    if the stack reports that.
+    A node also lacks quorum if it claims it among too few members, or if another partition uses the quorum device's
+    vote too. Only running time counts towards the limit, because a paused node cannot stop anything. A start counts
+    from its beginning if the stack reports that.
 
     With ``without_quorum: ignore`` nothing is checked, and with ``freeze`` only starts are checked.
     """
@@ -82,8 +82,8 @@ def no_service_without_quorum(history: History) -> CheckResult:
 def _false_quorum_intervals(history: History) -> list[Interval]:
     """Return the intervals in which a node claimed quorum that the topology's votes do not give it.
 
-    If both halves did so, both would serve. This includes one of two nodes that claims quorum without having seen the
-    other since it started, although ``wait_for_all`` requires it to wait.
+    This includes one of two nodes that claims quorum without having seen the other since it started, although
+    ``wait_for_all`` requires it to wait.
     """
     topology = history.topology
     if topology.stack.quorum.last_man_standing:
@@ -160,7 +160,7 @@ def _ran_resource(history: History, nodes: frozenset[str], begin_ns: int, end_ns
 
 
 def _votes_at(history: History, event: Event) -> Impact:
-    """Return the wrong number of expected votes that an active fault had set when ``event`` was reported, if any."""
+    """Return an impact whose ``votes`` are the expected votes that a fault had set at the time of ``event``, or 0."""
     return Impact(
         votes=max(
             (
@@ -197,7 +197,8 @@ def _merge_adjacent(intervals: list[Interval]) -> list[Interval]:
 def _start_began_before(history: History, inquorate: Interval, held: Interval) -> bool:
     """Return whether the start of ``held`` may have begun before quorum was lost, so that the node has time to stop it.
 
-    A start in progress cannot be cancelled. Each reported start accounts for only one interval.
+    A start in progress cannot be cancelled. A logged start counts only if it came after the node last released the
+    resource.
     """
     lost_ns = inquorate.start.latest_ns
     if held.start.earliest_ns < lost_ns:

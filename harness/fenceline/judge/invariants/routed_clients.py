@@ -35,8 +35,8 @@ _GRACE_NS = 3 * SECOND
 def clients_behind_a_router(history: History) -> CheckResult:
     """Check that each outage of the client behind a router ends within the service's ``failover_budget``.
 
-    If the other clients' outage was longer, the limit is ``_GRACE_NS`` after its end. The liveness invariant checks
-    that outage. Dropped announcements are no exemption, because they are exactly what this check is meant to reveal.
+    It may also last until ``_GRACE_NS`` after the end of the other clients' outage, which the liveness invariant
+    checks. Dropped announcements are no exemption, because they are exactly what this check is meant to reveal.
     """
     tally = Tally("clients behind a router")
     direct, routed = outages(history), routed_outages(history)

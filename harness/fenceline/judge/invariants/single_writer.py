@@ -1,8 +1,8 @@
 """Invariant: at most one node writes to a shared disk, as observed on the storage network.
 
 Mount tables show what a node believes, but write commands on the wire show what the disk receives. The timestamps come
-from the kernel and are accurate to a millisecond. One event stands for up to 100 ms of writes. Mounts are
-reported by Fenceline's agent in each guest, which is the "agent" in this module.
+from the kernel and are accurate to a millisecond. One event stands for up to 100 ms of writes, from
+``t_ns - late_ns`` to ``t_ns``. Mounts are reported by Fenceline's agent in each guest, the "agent" in this module.
 """
 
 from __future__ import annotations
@@ -147,7 +147,10 @@ def _last_fencing(history: History, node: str, before_ns: int) -> Event | None:
 
 
 def _restarted(history: History, node: str, done: Event, until_ns: int) -> bool:
-    """Return whether ``node`` really was power-cycled around ``done``, whose timestamp comes from another thread."""
+    """Return whether ``node`` was powered on between the fencing confirmation ``done`` and ``until_ns``.
+
+    A power-on up to 10 s before ``done`` counts too, because the two are timestamped by different threads.
+    """
     return any(
         event.node == node and done.t_ns - 10 * SECOND <= event.t_ns <= until_ns
         for event in history.by_kind.get("power.on", ())
@@ -158,7 +161,7 @@ def _restarted(history: History, node: str, done: Event, until_ns: int) -> bool:
 def _judge_alternation(
     history: History, tally: Tally, lun: str, events: list[Event], mounts: dict[str, list[Interval]]
 ) -> None:
-    """Check that a node that writes after another has mounted the file system since the other's last write."""
+    """Check each change of writer: the new writer must have mounted the file system after the old one's last write."""
     writes_by_node: dict[str, list[Event]] = defaultdict(list)
     for event in events:
         for other, other_writes in writes_by_node.items():

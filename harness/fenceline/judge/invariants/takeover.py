@@ -113,9 +113,10 @@ def _was_off(history: History, interruption: Interruption) -> bool:
 def _was_unavailable(
     history: History, timeline: list[tuple[int, Impairment]], interruption: Interruption, duration_ns: int
 ) -> bool:
-    """Return whether the old owner could not run the service for longer than ``duration_ns``, and held none of it then.
+    """Return whether the old owner could not run the service for longer than ``duration_ns``.
 
-    It may have been in standby, without its cluster stack, or cut off. Return False if the service was unmanaged.
+    It may have been in standby, without its cluster stack, or cut off. Return False if it still held one of the
+    service's resources after ``duration_ns``, or if the service was unmanaged.
     """
     spans = list(impairment_spans(timeline, interruption.begin_ns, interruption.required_end_ns))
     if any(
@@ -165,7 +166,7 @@ def _rejoined_after_msgwait_ns(
 
 
 def _failback_race_remark(history: History, interruption: Interruption, node: str) -> str:
-    """Return a remark for the reason if ``node`` was starting the service when the preferred old owner rejoined.
+    """Return a clause for the message if ``node`` was starting the service when the preferred old owner rejoined.
 
     A start that began just then counts too, because the cluster had already ordered it. One that had failed by then
     does not.

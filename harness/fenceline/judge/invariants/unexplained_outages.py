@@ -100,7 +100,7 @@ def _unrelated_faults(
         return None
     nearby = _nearby_faults(history, causes, begin_ns, soon_ns)
     owners = {outage.owner_before, outage.owner_after}
-    # A fault that has just moved the service may still affect it on its new node.
+    # Count a node that the service has just left as an owner too: the fault there may still explain the outage.
     owners |= {
         interruption.old_owner
         for interruption in interruptions(history, outage.service)

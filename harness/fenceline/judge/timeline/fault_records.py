@@ -211,7 +211,7 @@ def _find_end_ns(history: History, record: FaultRecord) -> int | None:
 def returned_ns(history: History, node: str, since_ns: int) -> int | None:
     """Return when ``node`` was working again after a power-on at or after ``since_ns``, or None.
 
-    A member is working when it is quorate. Any other machine is working when its agent has started.
+    A member is working when it is quorate. Any other machine is working when Fenceline's agent in it has started.
     """
     # A "baseline" event only repeats the current state at the start of a log.
     on_ns = next(
@@ -236,7 +236,7 @@ def returned_ns(history: History, node: str, since_ns: int) -> int | None:
 
 
 def serves_clients(service: Service) -> bool:
-    """Return whether the client observer can probe ``service``, which needs an address and a port."""
+    """Return whether the client observer can probe ``service``: it has a port, and a VIP or runs on all nodes."""
     return (service.vip is not None or service.active == "all") and service.port is not None
 
 

@@ -20,8 +20,8 @@ from fenceline.model.event import Event, is_fencing
 from fenceline.model.storage import storage_kinds_in
 from fenceline.model.topology import Resource, Service, Topology
 
-#: A guest agent reports the complete current state when it starts. A resource that it reports again within this time
-#: was held without a break. Any other resource had been released by then.
+#: The guest agent, Fenceline's observer on each node, reports the complete state when it starts. A resource that it
+#: reports again within this time was held without a break. Any other resource had been released by then.
 BASELINE_NS = 2 * SECOND
 
 ON, PAUSED, OFF = "on", "paused", "off"
@@ -39,9 +39,9 @@ _START_PHRASES = {"mount": "mounted {}", "address": "took {}", "listen": "opened
 class Ended(StrEnum):
     """The reason why an interval ended."""
 
-    RELEASED = "released"  # the node was seen to release it
+    RELEASED = "released"  # the node was seen to release it, or its value changed
     OFF = "off"  # the machine stopped running
-    AGENT_RESTARTED = "void"  # the agent restarted and did not report it again
+    AGENT_RESTARTED = "void"  # the guest agent restarted and did not report it again
     OPEN = "open"  # it lasts to the end of the log
     PREEMPTED = "preempted"  # the node's SCSI reservation key was removed from the underlying disk
 
@@ -62,7 +62,10 @@ class Edge:
 
 @dataclass(frozen=True, slots=True)
 class Interval:
-    """The time during which ``node`` held ``key`` with ``value``. ``end`` is None if the interval never ended."""
+    """The time during which ``node`` held ``key`` with ``value``. ``end`` is None if the interval never ended.
+
+    ``value`` is ON, PAUSED or OFF for ``POWER``, whether the node was quorate for ``QUORUM``, and otherwise True.
+    """
 
     node: str
     key: Key

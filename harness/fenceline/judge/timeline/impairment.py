@@ -29,7 +29,7 @@ class Impairment:
     #: The nodes that the cluster may legitimately fence.
     victims: frozenset[str] = frozenset()
     faults: tuple[str, ...] = ()
-    #: The impact without those faults that only make services unmanaged.
+    #: The impact without the faults that make a service unmanaged, such as maintenance mode.
     damage_only: Impact = Impact()
 
 
@@ -138,7 +138,7 @@ class _ImpairmentTracker:
             return False
         if event.node in self.topology.cluster_nodes:
             return event.kind == "quorum" and event.data["quorate"]
-        return True  # its agent has started, so it has booted
+        return True  # any event from a machine that is not a member shows that it has booted
 
     def _apply_scsi_key(self, event: Event) -> bool:
         """Apply a SCSI key event. A node without a key is down until it registers again or is power-cycled."""

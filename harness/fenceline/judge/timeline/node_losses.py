@@ -16,7 +16,8 @@ from fenceline.judge.timeline.remote_nodes import is_fenced_and_not_back
 from fenceline.model.event import Event
 from fenceline.model.impact import Impact
 
-#: The power may be seen to go off this long before or after the report of it: different threads record the two.
+#: The power may be seen to go off this long before or after a fence device reports it: different threads
+#: record the two.
 CONFIRMATION_TOLERANCE_NS = BMC_TOLERANCE_NS
 
 
@@ -43,7 +44,7 @@ class Loss:
         return min(ns for ns in (self.fenced_ns, self.back_ns, history.log_end_ns + 1) if ns is not None)
 
 
-#: Cached for as long as the history exists, because every fencing needs the losses.
+#: Cached for as long as the history exists, because the losses are needed to judge each fencing.
 _CACHE: WeakKeyDictionary[History, tuple[Loss, ...]] = WeakKeyDictionary()
 
 
@@ -107,7 +108,10 @@ def _is_unreachable_during(remote: str, span: tuple[int, int, Impairment]) -> bo
 
 
 def _is_unreachable(remote: str, impact: Impact) -> bool:
-    """Return whether ``remote`` is lost or cut off from all members, which makes it ineligible and a victim."""
+    """Return whether ``remote`` is lost or cut off from all members.
+
+    A node that is cut off cannot run services (``ineligible``) and may be fenced (``victims``).
+    """
     return remote in impact.lost | (impact.victims & impact.ineligible)
 
 

@@ -32,7 +32,7 @@ NO_REPLY = "no reply"
 #: The normal response time is the longest one in this window before an outage. A guest with one CPU stalls for about 20
 #: ms once a second, which a shorter window would sometimes miss.
 _RESPONSE_WINDOW_NS = 3 * SECOND
-#: A client waits up to 2 s for the acknowledgement of a record before it sends the next. This adds a margin.
+#: A client waits up to 2 s for the acknowledgement of a write before it sends the next. This adds a margin.
 _IN_FLIGHT_S = 2.5
 
 
@@ -59,7 +59,7 @@ def outages(history: History) -> tuple[Outage, ...]:
 
 
 def write_outages(history: History) -> tuple[Outage, ...]:
-    """Return the times in which a single-node service acknowledged no write, beyond its outages for probes.
+    """Return the times in which a single-node service acknowledged no write for longer than it failed probes.
 
     Its disk may be full or read-only. A write (an appended record) that was in flight when the log ended does not
     count.
@@ -83,7 +83,7 @@ def exceeds_client_outages(history: History, outage: Outage) -> bool:
 
 
 def _overlapping_outages(history: History, outage: Outage) -> list[Outage]:
-    """Return the client outages that overlap ``outage``. There may be several between two records."""
+    """Return the client outages that overlap ``outage``. There may be several between two acknowledged writes."""
     return [
         other
         for other in outages(history)
@@ -94,7 +94,7 @@ def _overlapping_outages(history: History, outage: Outage) -> list[Outage]:
 
 
 def _may_be_in_flight(history: History, outage: Outage) -> bool:
-    """Return whether the service came back so shortly before the end of the log that a record may be in flight."""
+    """Return whether the service came back so shortly before the end of the log that a write may be in flight."""
     since_ns = max(
         (other.end_ns or history.end_ns for other in _overlapping_outages(history, outage)), default=outage.start_ns
     )
@@ -383,7 +383,10 @@ class _FailoverSteps:
         )
 
     def _resource_start(self, key: Key | None) -> Edge | None:
-        """Return the last start of ``key`` on the new owner. Earlier, failed attempts did not restore the service."""
+        """Return the last start of ``key`` on the new owner. Earlier, failed attempts did not restore the service.
+
+        For an address without an observed start, return its first gratuitous ARP.
+        """
         if key is None:
             return None
         starts = [

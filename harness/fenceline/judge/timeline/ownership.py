@@ -24,7 +24,7 @@ class LostBy(StrEnum):
     RELEASED = "released"  # it released a resource
     OFF = "off"  # its machine stopped
     PAUSED = "paused"  # its machine's CPUs stopped
-    UNKNOWN = "unknown"  # its agent restarted, so the time in between was not observed
+    UNKNOWN = "unknown"  # its guest agent restarted, so the time in between was not observed
 
 
 @dataclass(frozen=True, slots=True)
@@ -62,7 +62,7 @@ class Interruption:
 
 
 def ownership_keys(history: History, service: str) -> list[Key]:
-    """Return the keys that a node must hold to own ``service``.
+    """Return the keys (addresses, mounts and listening ports) that a node must hold to own ``service``.
 
     A key that two services share, such as a port, is left out. So is an application that runs on every member.
     """

@@ -17,7 +17,8 @@ def redundancy(history: History) -> dict[str, Any] | None:
     """Return the longest time without full redundancy, or None if it was never lost.
 
     The time starts at the first sign of a loss: a stopped machine, a missing member, a replica that fell behind, or a
-    fault that makes a node ineligible. It ends when all members see each other and all replicas are up to date.
+    fault that keeps a node from running services. It ends when all members see each other, all replicas are up to date,
+    and no such fault is active.
 
     Returns:
         ``lost_s`` and ``restored_s`` in seconds from the start of the log (``restored_s`` is None if the log ends
@@ -73,7 +74,7 @@ class _RedundancyTracker:
         self._down: set[str] = set()  # off, paused, or on again and not yet a member
         self._alone: set[str] = set()  # members that lack another member or quorum
         self._behind: set[tuple[str, str, str]] = set()  # (node, DRBD resource, event kind) of replicas out of sync
-        self._degrading_faults: set[str] = set()  # active faults that make a node ineligible or cut it off
+        self._degrading_faults: set[str] = set()  # active faults that keep a node from running services or cut it off
 
     def is_full(self) -> bool:
         """Return whether nothing is missing."""

@@ -16,12 +16,12 @@ from fenceline.model.impact import Impact
 #: The time that Pacemaker takes to give up a remote connection. It tries to move, stop and start the connection, and
 #: then fences the node (measured: 107 s).
 CONNECTION_TIMEOUT_S = 120.0
-#: The time to connect to a remote node that has booted: twice our ``reconnect_interval``.
+#: The time to connect to a remote node that has booted: twice the ``reconnect_interval`` that Fenceline configures.
 _RECONNECT_S = 10.0
 
 
 def without_connected_remotes(history: History, impact: Impact, begin_ns: int, end_ns: int) -> Impact:
-    """Return ``impact`` without the remote victims whose connection was unaffected during the span."""
+    """Remove from ``impact.victims`` (nodes that may be fenced) the remote nodes whose connection was unaffected."""
     remotes = {remote for _, remote in impact.unreachable_remotes}
     connected = {remote for remote in remotes if _stayed_connected(history, remote, impact, begin_ns, end_ns)}
     return replace(impact, victims=impact.victims - connected) if connected else impact
@@ -35,7 +35,7 @@ def _stayed_connected(history: History, remote: str, impact: Impact, begin_ns: i
     owner, since_ns = connection_holder(history, remote, begin_ns)
     if owner is None or (owner, remote) in impact.unreachable_remotes:
         return False
-    # "cost" is the key under which the event carries the fault's ``Impact``.
+    # "cost" is the key under which the event carries the fault's ``Impact``, and "unfit" is its ``ineligible``.
     earlier_impacts = (
         event.data.get("cost") or {} for event in history.events_of("fault.begin") if event.t_ns < begin_ns
     )

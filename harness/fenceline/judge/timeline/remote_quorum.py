@@ -1,4 +1,4 @@
-"""The quorum of remote nodes. They have no vote, and follow the member that holds their connection."""
+"""The quorum of Pacemaker Remote nodes. They have no vote, and follow the member that holds their connection."""
 
 from __future__ import annotations
 
@@ -13,8 +13,9 @@ def inquorate_remote_intervals(history: History, inquorate_intervals: Iterable[I
     """Return the intervals in which each remote node was without quorum, given those of the members.
 
     A remote node is without quorum when the member that holds its connection loses quorum while running, and no other
-    member is quorate. If the holder is unknown, all members must have lost quorum. A booting member has no connection
-    yet, and a member that cannot reach the remote node cannot stop anything there.
+    member is quorate. If the holder is unknown, all members must have lost quorum. Two cases do not count: a member
+    that never had quorum since its boot, because it has no connection yet; and a remote node that a fault has made
+    unreachable, because the cluster cannot stop anything there.
     """
     lost = [
         inquorate

@@ -63,6 +63,7 @@ class ReplicaStates:
             elif not services & impact.disturbed and self._has_peer(key, impact):
                 self.can_sync_since_ns.setdefault(key, at_ns)
             elif at_ns - self.can_sync_since_ns.get(key, at_ns) <= connect_intervals_ns.get(resource, 0):
+                # It cannot catch up now, and has not had more than DRBD's connect-int to do so.
                 self.can_sync_since_ns.pop(key, None)
                 ineligible |= {(service, node) for service in services}
             if _INCONSISTENT in states:

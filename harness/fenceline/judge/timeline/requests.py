@@ -81,7 +81,7 @@ def availability_requests(history: History, service: str) -> list[Request]:
 
 
 def appends_or_probes(history: History, service: str) -> list[Request]:
-    """Return the append requests to ``service``, or its probes if there were no appends."""
+    """Return the client's writes to ``service`` (each appends a numbered record), or its probes if there were none."""
     return [
         _request(event)
         for event in history.by_kind.get("append", ())

@@ -90,7 +90,10 @@ class HostInfo:
         )
 
     def dead_journals(self) -> list[str]:
-        """Return the names of the undo journals that killed runs left behind. A live run locks its journal."""
+        """Return the names of the undo journals that killed runs left behind.
+
+        A journal lists a run's changes to the host, for ``fenceline reap`` to undo. A live run locks its journal.
+        """
         names = []
         for path in sorted((state_dir() / "journal").glob("*.jsonl")):
             try:

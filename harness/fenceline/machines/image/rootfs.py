@@ -56,7 +56,7 @@ class ImageError(HostError):
 
 @dataclass(frozen=True)
 class PackageList:
-    """The contents of ``packages.txt``."""
+    """The contents of ``recipe/packages.txt``."""
 
     install: tuple[str, ...]
     extract: tuple[str, ...]  # only unpacked, not installed

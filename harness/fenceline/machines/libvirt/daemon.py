@@ -102,7 +102,10 @@ def open_connection(uri: str) -> libvirt.virConnect:
 
 
 class Libvirtd:
-    """A private libvirtd with all its files in ``folder``. Call ``start`` first."""
+    """A private libvirtd with all its files in ``folder``. Call ``start`` first.
+
+    Its process and folder are recorded in ``journal``, so that ``fenceline reap`` can remove them after a crash.
+    """
 
     def __init__(self, fabric: Fabric, journal: Journal, folder: Path) -> None:
         self._fabric = fabric
@@ -192,7 +195,9 @@ class Libvirtd:
             HOST_CLOCK.sleep(0.01)
 
     def qemu_pid(self, domain: str) -> int:
-        """Return the pid of the process that libvirt started for ``domain``: the launcher, which leads QEMU's group.
+        """Return the pid of the process that libvirt started for ``domain``.
+
+        That is not QEMU itself, but the launcher that runs it in a sandbox and leads its process group.
 
         Raises:
             MachineError: If the domain has no process.

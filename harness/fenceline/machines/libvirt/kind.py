@@ -18,7 +18,7 @@ _PREFERRED_TO_UML = 2  # the UML driver's preference is 1
 
 
 class Libvirt(RealTimeKind):
-    """The libvirt driver's ``DriverKind``, which also implements ``BootsDisks`` and ``HasUndoActions``.
+    """The libvirt driver's ``DriverKind``, which also implements ``kinds.BootsDisks`` and ``kinds.HasUndoActions``.
 
     It is selected automatically only with working KVM or a libvirt URI.
     """

@@ -26,7 +26,12 @@ STOP_TIMEOUT_S = 10.0
 
 @dataclass(frozen=True, slots=True)
 class HypervisorConnection:
-    """The state that all machines of a driver share. ``daemon`` is None if the user's own libvirt runs them."""
+    """The state that all machines of a driver share.
+
+    Attributes:
+        slowdown: How many times slower than real hardware the machines are.
+        daemon: Fenceline's private libvirtd, or None if the user's own libvirt runs the machines.
+    """
 
     context: DriverContext
     connection: libvirt.virConnect
@@ -44,7 +49,7 @@ class Boot:
         console: Its console output.
         pid: QEMU's pid, or None if unknown.
         started: QEMU's start time in clock ticks, or None if unknown.
-        entries: The ids of its open entries in the undo journal.
+        entries: The ids of its open entries in the undo journal, the list of what `fenceline reap` must clean up.
         gone: Set by libvirt's event thread when the domain has stopped.
         panicked: Set by libvirt's event thread when the guest has panicked.
     """

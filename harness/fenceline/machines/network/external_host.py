@@ -8,9 +8,10 @@ from fenceline.machines.network.sockets import ETH_P_ARP
 
 
 class ExternalHost:
-    """The switch port ``name`` in ``network``. ``fabric`` is the cluster's ``Fabric``. It receives only ARP frames.
+    """The host on the switch port ``name`` in ``network``. It receives only ARP frames.
 
-    Its socket is closed when the object is garbage-collected. ``BridgeRules.unplug`` removes the port.
+    ``fabric`` manages the Linux bridges that serve as the cluster's switches.
+    The socket is closed when the object is garbage-collected. ``BridgeRules.unplug`` removes the port.
     """
 
     def __init__(self, fabric: Any, name: str, network: str) -> None:

@@ -1,4 +1,4 @@
-"""Measures the switch: counts frames on taps, and sends marked frames to nodes.
+"""Measures traffic on a cluster's virtual switch (a bridge): counts frames on tap devices, and sends test frames.
 
 The measurements are independent of the rules that drop or delay frames. A tap shows what a guest sends before any rule
 applies, and what it receives after all of them.
@@ -98,7 +98,7 @@ def count_frames(
 def flood(
     fabric: Any, network: str, target: str, tap: str, rate: float, seconds: float, size: int = 1000
 ) -> tuple[int, int]:
-    """Send marked frames of ``size`` bytes to the MAC address ``target`` at ``rate`` bytes/s for ``seconds``.
+    """Send test frames of ``size`` bytes to the MAC address ``target`` at ``rate`` bytes/s for ``seconds``.
 
     Returns:
         The bytes sent, and the bytes that left the switch at ``tap`` in that time.

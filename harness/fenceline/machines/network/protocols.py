@@ -78,7 +78,10 @@ class Networks(Sockets, Protocol):
         """
 
     def capture(self, network: str, path: Path, snap_length: int, size: int) -> Any:
-        """Start writing the traffic of ``network`` to pcap files. Return None if the host lacks the tools."""
+        """Start writing the traffic of ``network`` to two rotating pcap files of ``size`` bytes each.
+
+        Return None if the host lacks the tools.
+        """
 
     # Cables
 
@@ -87,7 +90,7 @@ class Networks(Sockets, Protocol):
 
     def link_is_up(self, node: str, network: str) -> bool: ...
     def answers_arp(self, node: str, network: str, within: float) -> bool:
-        """Return whether ``node`` answers an ARP probe in ``within`` seconds. This observes a cable independently."""
+        """Return whether ``node`` answers an ARP probe in ``within`` seconds: proof that its cable works."""
 
     # Switch rules
 
@@ -107,7 +110,7 @@ class Networks(Sockets, Protocol):
 
     def is_shaped(self, node: str, network: str, discipline: str) -> bool: ...
     def unshape(self, node: str, network: str, discipline: str) -> None:
-        """Remove the shaping. Idempotent."""
+        """Remove the shaping with the tc qdisc ``discipline`` (see ``Shaping.discipline``). Idempotent."""
 
     def count_frames(
         self, watches: Sequence[Watch], seconds: float, provoke: Callable[[], None] | None = None

@@ -16,7 +16,7 @@ if TYPE_CHECKING:
 
 
 class Uml(RealTimeKind):
-    """The UML driver's ``DriverKind``, which also implements ``BootsOwnKernel``.
+    """The UML driver's ``DriverKind`` and ``BootsOwnKernel``. ``fenceline.machines.kinds`` documents their members.
 
     UML runs on every supported host, and is faster than emulation.
     """

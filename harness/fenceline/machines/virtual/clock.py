@@ -24,7 +24,7 @@ from fenceline.machines.virtual.network.switch import LATENCY
 
 #: The time of day that guests see when any simulation begins, in ns since 1970: 2027-01-15 08:00 UTC.
 EPOCH = 1_800_000_000_000_000_000
-#: How long (ns) a busy machine runs without interrupts: a tenth of its scheduler's tick.
+#: How long (ns) a busy machine runs without interrupts: a tenth of its kernel's timer tick.
 BUSY_SLICE_NS = 1_000_000
 _MAX_EXTRA_CPUS = 3  # a fifth of all work is Python code, which does not run in parallel
 

@@ -83,7 +83,7 @@ class _Worker:
         """Wait until the worker is idle, and re-raise the error of its job, if any."""
         try:
             self._wait()
-        except BaseException:  # Ctrl-C: teardown must not begin during a machine's turn
+        except BaseException:  # Ctrl-C: teardown must not begin while the worker still runs a machine
             self._wait()
             raise
         failure, self._failure = self._failure, None

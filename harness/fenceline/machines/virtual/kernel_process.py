@@ -96,14 +96,14 @@ class KernelProcess:
         return None if self._process is None else program_pid(self._process.pid)
 
     def power_on(self, environment: dict[str, str], on_exit: Callable[[], None]) -> None:
-        """Start the kernel, and run it until its first wait.
+        """Start the kernel, and run it until it first waits for the scheduler.
 
         ``on_exit`` is called by the scheduler if the kernel exits by itself. The process must then be collected with
         ``reap``.
 
         Raises:
             HostError: If the kernel cannot be started.
-            MachineError: If it exits at once, or never reaches its first wait.
+            MachineError: If it exits at once, or never gets that far.
         """
         # The guest writes nothing on the host: its folder is in memory, with only the sockets of its devices in it.
         access = Sandbox(

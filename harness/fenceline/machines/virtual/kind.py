@@ -21,7 +21,7 @@ if TYPE_CHECKING:
 
 
 class Virtual:
-    """The virtual-time driver's ``DriverKind``, which also implements ``CompilesKernel``.
+    """The virtual-time driver's ``machines.drivers.DriverKind``. It also implements ``kinds.CompilesKernel``.
 
     It is never selected automatically, because its measurements are not comparable with those in real time.
     """

@@ -28,8 +28,8 @@ _HEADER_BYTES, _CLIENT_BYTES = 4096, 128
 _CALENDAR, _KERNEL, _CLIENTS = 0, 1, 2  # two client ids, and the number of clients
 _FLAGS_WORD = (_HEADER_BYTES + _CLIENT_BYTES * _KERNEL) // 8
 _REQUESTED_TIME_WORD = _FLAGS_WORD + 1
-_SLOWNESS_WORD = _FLAGS_WORD + 8  # the cost factor for work in thousandths; 0 means 1000 (kernel patch 0001)
-BUSY_UNTIL_WORD = _FLAGS_WORD + 9  # how far a busy machine may run (kernel patch 0012)
+_SLOWNESS_WORD = _FLAGS_WORD + 8  # the factor of ``slow`` in thousandths; 0 means 1000 (kernel/patches/0001)
+BUSY_UNTIL_WORD = _FLAGS_WORD + 9  # the time until which a busy machine may run (kernel/patches/0012)
 _WANTS_RUN = 1 << 32  # UM_TIMETRAVEL_SCHEDSHM_FLAGS_REQ_RUN in the word of capabilities and flags
 _CAN_SHARE = 1  # UM_TIMETRAVEL_SCHEDSHM_CAP_TIME_SHARE
 NEVER = 1 << 62  # later than any event; a machine that sleeps without a timer requests 2**63 - 1
@@ -82,11 +82,11 @@ class TimeTravelClient:
         return max(words[_REQUESTED_TIME_WORD], self.earliest)
 
     def slow(self, slowness: float) -> None:
-        """Multiply the cost of all further work by ``slowness``."""
+        """Make all further work of the machine take ``slowness`` times the normal virtual time."""
         self.words[_SLOWNESS_WORD] = max(1, round(slowness * 1000))
 
     def interrupt(self, when: int, send_message: Job) -> None:
-        """Call ``send_message`` at ``when``, or at the machine's own time if that is later."""
+        """Set the machine's clock to ``when``, unless it is already past that, and call ``send_message``."""
         self.words[NOW_WORD] = max(when, self.local)
         send_message()
 

@@ -14,7 +14,10 @@ FENCE_LABEL_ROWS = 3
 def draw_node(
     frame: Frame, events: list[Event], node: str, resources: list[tuple[str, str, object, str]], is_member: bool
 ) -> None:
-    """Draw the lanes of ``node``. A machine that is not a cluster member has only power, fencing and cables."""
+    """Draw the lanes of ``node``. A machine that is not a cluster member has only power, fencing and cables.
+
+    ``resources`` is the result of ``lanes.resource_lanes``.
+    """
     end_ns = frame.window.log_end_ns
     frame.separator()
     frame.canvas.text(12, frame.y + 12, _short_name(node), 12, bold=True)

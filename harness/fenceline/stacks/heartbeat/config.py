@@ -57,7 +57,7 @@ def ha_cf(topology: Topology, node: str, bmc_password: str) -> str:
     if stack.ipfail:
         lines += [f"respawn hacluster {_IPFAIL}", "apiauth ipfail gid=haclient uid=hacluster"]
     if IPMI in topology.fencing.devices:
-        # Give each node exactly one device. If it has several, Heartbeat uses the last one, whichever node that fences.
+        # Give each node only its peer's BMC. Of several devices Heartbeat uses the last, even if it is the wrong BMC.
         lines += [
             f"stonith_host {fencing_node} external/ipmi {target} {bmc_address(topology, target)} {BMC_USER} "
             f"{bmc_password} lanplus"

@@ -12,7 +12,7 @@ from fenceline.stacks.keepalived.settings import Extra, KeepalivedSettings
 if TYPE_CHECKING:
     from fenceline.model.topology import Topology
 
-__all__ = ["Extra", "Keepalived"]  # pickle looks Extra up here
+__all__ = ["Extra", "Keepalived"]  # Extra.__module__ names this module, so pickle looks for it here
 
 
 class Keepalived(KeepalivedSettings):

@@ -1,4 +1,7 @@
-"""The topology settings of the keepalived stack. A director is a node that runs keepalived."""
+"""The topology settings of the keepalived stack. A director is a node that runs keepalived.
+
+"The domain" is a service's failover domain: the nodes that may run it, in order of preference.
+"""
 
 from collections.abc import Mapping
 from pathlib import Path

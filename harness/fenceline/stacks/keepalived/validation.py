@@ -1,4 +1,7 @@
-"""Validation of a topology for keepalived. Each problem starts with the path of its field."""
+"""Validation of a topology for keepalived. Each problem starts with the path of its field.
+
+A *director* is a node that runs keepalived.
+"""
 
 from __future__ import annotations
 
@@ -38,7 +41,7 @@ def problems(topology: Topology) -> list[str]:
     return messages
 
 
-#: {block: {keyword that ``extra`` must not set: what sets it instead}}
+#: ``stack.extra`` adds raw keywords to keepalived.conf. {block: {keyword that it must not set: what sets it instead}}
 _RESERVED_KEYWORDS = {
     "global_defs": {
         "router_id": "the director's name",

@@ -42,8 +42,8 @@ from fenceline.storage.mounting import mount_of
 
 SCHEMA = "pacemaker-3.9"
 PREPARE_TIMEOUT_S = 120.0  # for the one-time creation of an application's files on a new disk
-_PREFERENCE_STEP = 100  # score difference between consecutive nodes of an ordered domain
-_NO_FAILBACK_STICKINESS = 100_000  # outweighs every preference in a domain of 16 nodes
+_PREFERENCE_STEP = 100  # score difference between consecutive nodes in a service's ordered list of nodes
+_NO_FAILBACK_STICKINESS = 100_000  # outweighs every preference in such a list of 16 nodes
 
 
 def resource_name(service: str, resource: Resource, group: tuple[Resource, ...] = ()) -> str:

@@ -123,7 +123,7 @@ def _compound_changes(reader: _XdrReader) -> list[Change]:
 
 
 def _open_creates(reader: _XdrReader) -> bool:
-    """Return whether the arguments of OPEN create or truncate a file."""
+    """Return whether the arguments of OPEN ask to create the file, which may also truncate an existing one."""
     reader.skip(12)  # seqid, share_access, share_deny
     reader.skip(8)  # client
     reader.opaque()  # owner

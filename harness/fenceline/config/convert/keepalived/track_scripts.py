@@ -1,4 +1,7 @@
-"""Convert the track scripts of keepalived.conf. A check of a local proxy becomes HAProxy; others get a note."""
+"""Convert the track scripts of keepalived.conf. A check of a local proxy becomes HAProxy; others get a note.
+
+In the notes, "the source" is the user's configuration, and "not expressed" means that the topology has no equivalent.
+"""
 
 from __future__ import annotations
 
@@ -85,7 +88,7 @@ def _reason_address_is_kept(ranks: Sequence[tuple[int, bool]], weight: str) -> s
     if not re.fullmatch(r"[+-]?\d{1,3}", weight) or not int(weight):
         return ""
     change, first_priority = int(weight), ranks[0][0]
-    next_priority, has_nopreempt = ranks[:2][-1]  # with only one file, the first director itself
+    next_priority, has_nopreempt = ranks[:2][-1]  # the first director itself if no other is known
     if len(ranks) > 1 and first_priority + min(change, 0) >= next_priority + max(change, 0):
         return f"as {first_priority} and {next_priority} are too far apart"
     return "as the next one has nopreempt" if has_nopreempt else ""

@@ -69,6 +69,8 @@ _SECTIONS = ("crm_config", "nodes", "resources", "constraints", "fencing-topolog
 def import_cib(draft: Draft, source: Source, root: Element, corosync: tuple[Source, Directive] | None = None) -> Draft:
     """Convert the CIB ``root``, parsed from ``source``, into ``draft``.
 
+    A setting that the topology cannot represent is dropped, with a note that says "not expressed".
+
     Raises:
         FencelineError: If it has no nodes or no usable resources, or a value is invalid.
     """

@@ -50,7 +50,7 @@ def preceding_clones(clone: Element, configuration: Element) -> list[str]:
 
 
 def volume_group_primitives(clone: Element) -> list[Element]:
-    """Return the primitives in ``clone`` that manage a shared volume group, which a topology does not have."""
+    """Return the primitives in ``clone`` that manage a shared volume group, which the conversion leaves out."""
     return [
         primitive
         for primitive in _primitives(clone)

@@ -1,4 +1,7 @@
-"""Read the constraints of a CIB into a ``Constraints`` object."""
+"""Read the constraints of a CIB into a ``Constraints`` object.
+
+A note tells the user what the conversion changed. "Not expressed" means that the topology leaves the setting out.
+"""
 
 from __future__ import annotations
 
@@ -101,9 +104,7 @@ class ConstraintReader:
         return self._constraints
 
     def _location_resources(self, constraint: Element) -> list[str]:
-        """Return the resources of a location constraint: its ``rsc``, or those that match ``rsc-pattern`` (negated by
-        !).
-        """
+        """Return the constraint's ``rsc``, or the resources that match its ``rsc-pattern`` (a leading ! negates it)."""
         if pattern := constraint.get("rsc-pattern"):
             wanted = not pattern.startswith("!")
             with contextlib.suppress(re.error):

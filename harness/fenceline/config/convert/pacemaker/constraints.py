@@ -13,7 +13,7 @@ from fenceline.config.formats.xml_tree import Element
 
 @dataclass
 class Units:
-    """The top-level resources of a CIB, sorted by what they become."""
+    """The top-level resources (units) of a CIB, classified by what they become in the topology."""
 
     #: The primitives of each unit that can be part of a service, by the unit's id.
     primitives: dict[str, list[Element]] = field(default_factory=dict)
@@ -37,7 +37,7 @@ class Constraints:
     ordered: list[tuple[str, str]] = field(default_factory=list)
     #: Optional orders. They decide only the start order within one service.
     optionally_ordered: list[tuple[str, str]] = field(default_factory=list)
-    #: {(dependent, target): location}, for colocations and for orders.
+    #: {(dependent, target): the constraint's file:line}, for colocations and for orders.
     colocation_locations: dict[tuple[str, str], str] = field(default_factory=dict)
     order_locations: dict[tuple[str, str], str] = field(default_factory=dict)
     #: {resource: {node: score}}
@@ -54,7 +54,7 @@ class Constraints:
     promotion_scores: dict[str, list[tuple[str, int]]] = field(default_factory=dict)
     #: (clone, clone, True if they are promoted on the same node and False if on different nodes)
     promotion_pairs: list[tuple[str, str, bool]] = field(default_factory=list)
-    #: {"must" or "prefer": the resources with such a connectivity rule}
+    #: The resources with a location rule on the ping attribute, by whether they "must" have or "prefer" connectivity.
     pinged: dict[str, list[str]] = field(default_factory=dict)
 
     def merge_units(self, units: Sequence[str], kinds: Mapping[str, Collection[str]]) -> list[list[str]]:

@@ -1,7 +1,7 @@
 """Convert the resources of a CIB for ``fenceline import``: to a topology from which Fenceline generates its own CIB.
 
 Each resource becomes an address, a file system, an export or one of Fenceline's applications. Everything else gets a
-note.
+note for the user. A variable called ``location`` holds a ``file:line``, not a location constraint.
 """
 
 from __future__ import annotations
@@ -45,7 +45,7 @@ class StandaloneConverter(CibConverter):
         )
         self._units = Units()
         self._drbd = DrbdClones(draft, cib, self._units)
-        #: {service without stickiness or a preferred node: its location}
+        #: {service without stickiness or a preferred node: its file:line}
         self._without_stickiness: dict[str, str] = {}
         self._has_unsupported = False
         #: The clone of the ping resource.
@@ -110,7 +110,7 @@ class StandaloneConverter(CibConverter):
             self.draft.note(location, f"priority-fencing-delay={delay}: without effect: {reason}")
 
     def _classify(self, element: Element) -> None:
-        """Sort a top-level resource into the units, unless it has only fence devices."""
+        """Record in ``_units`` what a top-level resource becomes, unless it has only fence devices."""
         units, name = self._units, element.get("id")
         inner = [element] if element.tag == "primitive" else list(element.all("primitive"))
         if {primitive.get("class") for primitive in inner} == {"stonith"} or element.tag == "template":

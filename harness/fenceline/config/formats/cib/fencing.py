@@ -27,7 +27,7 @@ PDU_AGENTS = (
     "fence_tripplite_snmp",
 )
 _SBD_AGENTS = ("external/sbd", "fence_sbd")
-#: Connection parameters of a BMC. The virtual BMCs have their own.
+#: Parameters that say how to reach a real BMC. A converted configuration drops them: it uses Fenceline's virtual BMCs.
 CONNECTION_PARAMETERS = frozenset(
     {
         "hostname",

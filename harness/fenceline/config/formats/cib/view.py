@@ -1,4 +1,4 @@
-"""A read-only view of a CIB: resources with their operations and inherited settings, properties and constraints.
+"""A view of a CIB: resources with their operations and inherited settings, properties and constraints.
 
 Every item keeps its location in the input file.
 """

@@ -131,7 +131,11 @@ def add_node_statements(statements: list[tuple[int, str]], members: Sequence[str
 
 
 def merge_statements(statements: Sequence[tuple[int, str]]) -> list[tuple[int, str]]:
-    """Merge later additions into the first statement for each object, because crmsh loads each object only once."""
+    """Merge later additions into the first statement for each object, because crmsh loads each object only once.
+
+    An addition is a further statement of options, such as ``property``, or ``crm node|resource NAME KEY=VALUE``. That
+    is not crm syntax, but how this module records a command such as ``crm node standby NAME``.
+    """
     merged: list[tuple[int, str]] = []
     for number, text in statements:
         words = text.split()

@@ -36,7 +36,7 @@ _MIN_WORDS = {
 
 
 def is_truncated(statement: str) -> bool:
-    """Return whether the one-line ``statement`` is visibly truncated. A cut after a complete word is not detected."""
+    """Return whether the one-line ``statement`` is visibly truncated. A cut between two words may go unseen."""
     words = statement.split()
     if statement.count('"') % 2 or statement.count("'") % 2:
         return True

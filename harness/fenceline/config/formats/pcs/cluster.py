@@ -1,4 +1,8 @@
-"""The pcs commands for cluster setup, nodes, links, quorum and properties."""
+"""The pcs commands for cluster setup, nodes, links, quorum and properties.
+
+Each handler applies one command to the CIB and the corosync.conf being built. ``words`` are the command's arguments.
+A note that says "not expressed" tells the user that a setting was dropped.
+"""
 
 from __future__ import annotations
 
@@ -212,7 +216,7 @@ def set_quorum(state: PcsState, words: list[str]) -> None:
 
 
 def add_quorum_device(state: PcsState, words: list[str]) -> None:
-    """Handle ``add [votes=.. timeout=..] model net host=.. algorithm=.. [heuristics mode=..]``."""
+    """Handle ``add [votes=.. timeout=..] model net host=.. algorithm=.. [heuristics mode=..]``, or ``remove``."""
     if words[:1] in (["remove"], ["delete"]):
         quorum = state.section("quorum")
         quorum.body = [directive for directive in quorum.children if directive.name != "device"]

@@ -55,7 +55,7 @@ _TICKET = re.compile(r"(?:(\w+) )?resource '([^']+)' depends on ticket '([^']+)'
 _ALERT = re.compile(r"Alert: (\S+) \(path=(.*)\)$")
 #: An option such as ``(score:INFINITY)``.
 _IN_BRACKETS = re.compile(r"\(([\w-]+)[:=] ?([^()]+)\)")
-#: Sections that do not describe the CIB.
+#: Sections whose lines never get a "not read" note. Only the names under "Pacemaker Nodes" go into the CIB.
 _IGNORED_SECTIONS = ("Cluster Name", "Corosync Nodes", "Pacemaker Nodes")
 _CONSTRAINT_SECTIONS = {
     "Ordering Constraints": "rsc_order",

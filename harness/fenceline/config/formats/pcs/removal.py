@@ -13,7 +13,7 @@ _RESOURCE_ATTRIBUTES = ("rsc", "with-rsc", "first", "then")
 
 
 def unset_property(state: PcsState, words: list[str]) -> None:
-    """Handle ``NAME...``, restoring the defaults."""
+    """Handle ``property unset NAME...``, restoring the defaults."""
     remove_pairs(state.builder.section("crm_config"), "cluster_property_set", _positional(words))
 
 
@@ -32,7 +32,7 @@ def undo_node_state(state: PcsState, words: list[str]) -> None:
 
 
 def clear(state: PcsState, words: list[str]) -> None:
-    """Handle ``RESOURCE [NODE]``, removing the constraints that ``move`` and ``ban`` created."""
+    """Handle ``resource clear RESOURCE [NODE]``, removing the constraints that ``move`` and ``ban`` created."""
     resource, *node = [*_positional(words), ""]
     _drop_constraints(
         state,

@@ -61,7 +61,7 @@ class PcsState:
         return section
 
     def set_option(self, block: Directive, name: str, value: str) -> None:
-        """Set ``name`` to ``value`` in ``block``, replacing any earlier value."""
+        """Set ``name`` to ``value`` in ``block``, replacing any earlier value. Only ``interface`` may repeat."""
         block.body = [directive for directive in block.body or () if directive.name != name or name == "interface"]
         block.body.append(Directive((name, value), self.line))
 

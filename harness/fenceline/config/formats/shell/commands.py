@@ -1,4 +1,4 @@
-"""Emulate simple printing commands, filters and wrappers, as far as a script's values depend on them."""
+"""Emulate simple printing commands, filters and wrappers, to read a cluster's set-up script without running it."""
 
 from __future__ import annotations
 
@@ -189,7 +189,7 @@ def wrapped_commands(
     """Return the calls of ``commands`` that a wrapper runs, each with its standard input.
 
     The call may be the wrapper's last arguments (``timeout 60 pcs ...``), one argument (``ssh HOST "pcs ...; pcs
-    ..."``), or the wrapper's standard input ``text``.
+    ..."``), or the wrapper's standard input ``text``, which is a list of (line number, line).
     """
     start = next(
         (

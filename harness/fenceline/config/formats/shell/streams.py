@@ -1,4 +1,9 @@
-"""Input and output in the shell interpreter: here-documents, written files and pipes."""
+"""Input and output in the shell interpreter: here-documents, written files and pipes.
+
+The interpreter reads a setup script without running it. It passes the calls of programs such as pcs or crm to its
+handler (a ``CommandHandler``), which also keeps the files that the script would write. Text is passed around as
+(line number in the script, line) pairs.
+"""
 
 from __future__ import annotations
 
@@ -184,7 +189,10 @@ class Streams(ControlFlow):
         return status
 
     def _block_output(self, node: Node) -> list[tuple[int, str]] | None:
-        """Return the output of a block or function (``{ echo ...; cat <<EOF; } |``), or None if it does more."""
+        """Return the output of a block or function (``{ echo ...; cat <<EOF; } |``).
+
+        Return None if ``node`` is neither, or if it calls one of the handler's commands.
+        """
         words = self._words.text_of(node).split()
         if any(map(self._is_relevant, words)) or not (
             node.type in ("compound_statement", "subshell", *COMPOUND_STATEMENTS) or words[0] in self._functions

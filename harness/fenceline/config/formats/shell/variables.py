@@ -1,4 +1,8 @@
-"""Shell variables, arithmetic and tests; see bash(1), "Parameter Expansion"."""
+"""Shell variables, arithmetic and tests; see bash(1), "Parameter Expansion".
+
+The script is interpreted without running any program, so some values are *unknown*, such as its arguments or a variable
+that it never sets. A marker stands for such a value in the expanded text.
+"""
 
 from __future__ import annotations
 

@@ -15,7 +15,7 @@ if TYPE_CHECKING:
 
 #: {a,b}, {1..9}, {1..9..2} or {a..z}. The groups are the content, two numbers, the step and two letters.
 _BRACES = re.compile(r"\{([^{}\s]*,[^{}\s]*|(-?\d+)\.\.(-?\d+)(?:\.\.-?(\d+))?|([a-z])\.\.([a-z]))\}")
-#: The approximate memory overhead of one word, in bytes.
+#: The approximate memory overhead of one word, in bytes. ``spend`` counts it against the size limit for expansions.
 _WORD_COST = 64
 
 

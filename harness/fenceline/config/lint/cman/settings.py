@@ -139,6 +139,7 @@ def check_unfence_missing(config: SourceConfig, _budget: float) -> Iterator[Diag
         for element in elements
         if element.tag == "fencedevice" and element.get("agent") in RESERVATION_AGENTS
     }
+    # A device with which any node is unfenced is taken to be a fabric switch.
     unfence_devices = {
         element.get("name")
         for block in elements

@@ -43,7 +43,7 @@ def check_wait_for_all(config: SourceConfig, _budget: float) -> Iterator[Diagnos
     if corosync is None:
         return
     setting = corosync.last("quorum", "wait_for_all")
-    # A corosync.conf that was derived from cman's configuration does not contain this option in its text.
+    # Settings that were derived from cman's cluster.conf may have this option, although the user never wrote it.
     is_explicit = "wait_for_all" in corosync.source.text
     is_two_node = _integer(corosync.last("quorum", "two_node")) == 1
     if not is_explicit or not is_two_node:

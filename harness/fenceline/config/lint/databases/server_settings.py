@@ -136,7 +136,7 @@ def check_postgresql_replication(config: CibConfig, _budget: float) -> Iterator[
             if option == "synchronous_standby_names" and value:
                 names = set(re.findall(r"[A-Za-z_][\w.-]*", re.sub(r"\b(FIRST|ANY)\b", "", value)))
                 names_a_node = bool(names & set(config.members))
-                # The replicas of a promotable clone have node names. Without such a clone, no node runs a replica.
+                # A promotable clone's replicas connect under their nodes' names. Without one, no node runs a replica.
                 never_connects = not names_a_node if databases else names_a_node
                 runs_postgresql = any(
                     resource.type.startswith(("pgsql", "postgresql")) for resource in config.cib.resources

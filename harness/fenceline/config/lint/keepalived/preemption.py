@@ -20,7 +20,7 @@ def check_ineffective_nopreempt(config: SourceConfig, _budget: float) -> Iterato
         highest = max(peers, key=lambda instance: instance.priority)
         non_preempting = [instance for instance in peers if instance.block.last("nopreempt")]
         if any("weight" in instance.file.source.text for instance in peers):
-            continue  # another rule covers nopreempt together with weights
+            continue  # keepalived-ineffective-weight covers nopreempt together with weights
         only_lower_have_it = non_preempting and highest not in non_preempting
         priorities_differ = len({instance.priority for instance in peers}) == len(peers)
         if only_lower_have_it and priorities_differ and not highest.is_master:

@@ -157,7 +157,10 @@ def _weighted_checks(config: SourceConfig, instance: Instance) -> Iterator[tuple
 
 
 def proxy_weight(config: SourceConfig) -> int:
-    """Return the weight of the HAProxy check on the preferred director, or 0 if a failed check causes FAULT."""
+    """Return the weight of the proxy or web server check on the director with the highest priority.
+
+    Return 0 if there is no such check with a weight. A check without a weight causes FAULT when it fails.
+    """
     for peers in instances(config).values():
         best = max(peers, key=lambda instance: instance.priority)
         for name, check_weight, _ in _weighted_checks(config, best):

@@ -11,7 +11,7 @@ from fenceline.config.source.source_config import CibConfig
 
 @cib_rule("alert-path-not-found", "Pacemaker Explained, Alerts: path, the same file on every node", SHOWN_BY_POWER_LOSS)
 def check_alert_path(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
-    """An alert's path does not exist, but an input script has a similar path."""
+    """An alert's path matches none of the scripts given with the configuration, but one has a similar path."""
     scripts = {
         file.path_on_node: file.name
         for file in config.service_files

@@ -166,7 +166,7 @@ def check_live_migration_storage(config: CibConfig, _budget: float) -> Iterator[
     for resource in config.cib.resources:
         if resource.type not in GUEST_AGENTS or not is_true(resource.meta, "allow-migrate", False):
             continue
-        # Follow only its own colocations. Other guests may be colocated with it although all nodes have its disk.
+        # Look only at what this guest is colocated with. A resource that is colocated with the guest is not its disk.
         needed_units = {
             resource.top_level_id,
             *(

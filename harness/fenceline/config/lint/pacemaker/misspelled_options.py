@@ -89,7 +89,8 @@ _MISPLACED = (
 def intended_option(name: str, known: list[str]) -> str:
     """Return the known name that ``name`` is probably a typo of, or "" if it is valid or resembles none.
 
-    Agents accept a hyphen for an underscore. Pacemaker does not: 2.1.5 knows failure-timeout, but not failure_timeout.
+    In an agent's parameter, a hyphen for an underscore is not reported, because fence agents accept both. In
+    Pacemaker's own options it matters: 2.1.5 knows failure-timeout, but not failure_timeout.
     """
     is_agent_parameter = known not in (_KNOWN_NAMES["properties"], _KNOWN_NAMES["meta"])
     differs_only_in_separator = name.replace("_", "-") in known or name.replace("-", "_") in known

@@ -15,7 +15,7 @@ _LOCAL_DIRECTORY = re.compile(r"/(root|home|tmp|var/tmp|run)/")
 
 
 def _guests(config: SourceConfig) -> Iterator[tuple[str, str, str]]:
-    """Yield the name, the path of the definition file and the location of each virtual machine."""
+    """Yield (name, path of the definition file, file and line that set that path) for each virtual machine."""
     for resource in config.cib.resources if config.cib else ():
         definition = resource.parameters.get("config") or resource.parameters.get("xmfile")
         if resource.type in ("VirtualDomain", "Xen") and definition:

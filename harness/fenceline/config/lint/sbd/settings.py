@@ -198,8 +198,8 @@ def check_devices_and_pacemaker_integration(config: SourceConfig, _budget: float
     for line, values in sysconfig.all("sbd_device"):
         paths = [path for path in re.split(_DEVICE_SEPARATORS, " ".join(values)) if path]
         uninitialized = [path for path in paths if path not in initialized]
-        # The output of `sbd dump` may use other names for these disks. So report the unmatched names only if it has
-        # more disks than that.
+        # The output of `sbd dump` may use other names for these disks. So report the unmatched names only if they
+        # are fewer than the disks in that output.
         if uninitialized and len(uninitialized) < len(initialized):
             yield diagnostic_at(
                 sysconfig.at(line),

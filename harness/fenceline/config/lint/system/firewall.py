@@ -22,7 +22,7 @@ _PROTOCOL = re.compile(r"(?:-p|--protocol|ip protocol|meta l4proto)\s+\{?\s*(\w+
 
 
 def _accepts(file: InputFile, protocol: str, port: int) -> bool:
-    """Return whether a rule accepts traffic to ``port``. Addresses are ignored. Use 0 if there are no ports."""
+    """Return whether a rule accepts traffic to ``port`` (0 for a protocol without ports). Addresses are ignored."""
     for _, _, line in numbered_lines([file]):
         text = line.partition("#")[0]
         if (

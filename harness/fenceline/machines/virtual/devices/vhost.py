@@ -2,7 +2,8 @@
 
 A device listens on a socket. The kernel connects at boot, shares its memory, and then sends a "kick" message whenever a
 ring has new requests. The device acknowledges the kick at once, while the kernel runs. It schedules the work for later,
-as a job of the ``Calendar``, the simulation's scheduler. That job sends the interrupt (a "call").
+as a job of the ``Calendar``, the simulation's scheduler. That job sends the interrupt (a "call"). A machine's
+"turn" is a period in which the calendar lets its kernel run.
 
 See QEMU's docs/interop/vhost-user.rst, and the virtio specification 1.2, 2.7 "Split Virtqueues".
 """
@@ -22,7 +23,7 @@ from typing import ClassVar
 from fenceline.core.errors import MachineError
 from fenceline.machines.virtual.calendar import NO_MACHINE, Calendar
 
-# The values of VhostUserRequest that drivers/virtio/uml sends
+# The values of VhostUserRequest that the kernel's arch/um/drivers/virtio_uml.c sends
 (_GET_FEATURES, _SET_FEATURES, _SET_OWNER, _RESET_OWNER, _SET_MEM_TABLE) = range(1, 6)
 (_SET_VRING_NUM, _SET_VRING_ADDR, _SET_VRING_BASE, _GET_VRING_BASE) = range(8, 12)
 _SET_VRING_KICK, _SET_VRING_CALL, _SET_VRING_ERR, _GET_PROTOCOL_FEATURES, _SET_PROTOCOL_FEATURES = range(12, 17)
@@ -33,7 +34,7 @@ _CONFIG_CHANGED, _VRING_CALL = 2, 4
 _HEADER = struct.Struct("<III")  # request, flags, size of what follows
 _VERSION, _IS_REPLY, _NEEDS_REPLY = 1, 4, 8  # flags of the header
 _VERSION_1, _PROTOCOL = 1 << 32, 1 << 30  # VIRTIO_F_VERSION_1, VHOST_USER_F_PROTOCOL_FEATURES
-#: REPLY_ACK, BACKEND_REQ, CONFIG and INBAND_NOTIFICATIONS, all of which time-travel requires.
+#: REPLY_ACK, BACKEND_REQ, CONFIG and INBAND_NOTIFICATIONS, all of which the kernel needs for virtual time.
 _PROTOCOL_FEATURES = 1 << 3 | 1 << 5 | 1 << 9 | 1 << 14
 _DESCRIPTOR = struct.Struct("<QIHH")  # address, length, flags, next
 _NEXT, _WRITABLE, _INDIRECT = 1, 2, 4  # flags of a descriptor
@@ -238,7 +239,8 @@ class Device:
                 self._descriptors += descriptors
         except ConnectionError:
             data = b""
-        # The kernel has exited. The host's timing decides when this is seen, so the machine unplugs the device later.
+        # The kernel has exited. Do not unplug yet: this moment depends on the host's timing, and would not be
+        # reproducible. ``kernel_process.py`` calls ``unplug`` later.
         if not data:
             self.calendar.unwatch(self._connection)
             return

@@ -29,7 +29,7 @@ _ARP_REQUEST_HEADER = bytes.fromhex("0001 0800 06 04 0001")  # Ethernet, IPv4, t
 
 
 class VirtualFabric(SwitchRules):
-    """The networks of ``topology``. The methods are documented in ``Networks``."""
+    """The networks of ``topology``. ``fenceline.machines.network.protocols.Networks`` documents the methods."""
 
     is_on_host = False
     namespace = ""  # it has none

@@ -1,4 +1,4 @@
-"""Packet faults on simulated switches. The methods are documented in ``BridgeRules``."""
+"""Packet faults on simulated switches. The methods are documented in ``fenceline.machines.network.bridge_rules``."""
 
 from __future__ import annotations
 

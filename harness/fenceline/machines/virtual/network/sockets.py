@@ -93,7 +93,7 @@ class VirtualSocket:
 
 
 class TcpSocket(VirtualSocket):
-    """An outgoing TCP connection. ``host_of`` returns the local host that can reach an address."""
+    """An outgoing TCP connection. ``host_of`` returns the harness's simulated host that can reach an address."""
 
     def __init__(self, clock: VirtualClock, host_of: Callable[[str], Host]) -> None:
         super().__init__(clock)
@@ -218,10 +218,10 @@ class UdpSocket(VirtualSocket):
 
 
 class FrameSocket(VirtualSocket):
-    """Receives the frames that pass ``switch`` and ``match``.
+    """A raw socket on ``switch``. It receives the frames that ``match`` accepts, unless a fault drops them on entry.
 
-    With ``port_filter``, it receives the frames that enter through the accepted ports, before any rule. It sends from
-    ``sender``, and does not receive its own frames.
+    With ``port_filter``, it receives only frames that enter through the accepted ports, and sees them before any fault
+    can drop them. It sends from ``sender``, and does not receive its own frames.
     """
 
     def __init__(

@@ -15,7 +15,7 @@ from fenceline.config.lint.pacemaker.constraints.prerequisites import HELPER_AGE
 from fenceline.config.source.agent_catalog import ADDRESS_AGENTS, STORAGE_AGENTS, WEB_SERVER
 from fenceline.config.source.source_config import CibConfig, SourceConfig
 
-#: Roles that match any instance. A read-only address may follow the unpromoted instances on purpose.
+#: Roles that match any instance. "Unpromoted" is not one: a read-only address may follow those instances on purpose.
 ANY_ROLE = ("", "started")
 #: (promotable agent, agent that must wait for the promotion, consequence if it does not)
 _PROMOTED_FIRST = (
@@ -224,7 +224,7 @@ def check_unconstrained_address(config: CibConfig, _budget: float) -> Iterator[D
 def check_colocation_score(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     """A colocation has no score, or a score of 0, so Pacemaker ignores it.
 
-    The other rules treat such a colocation as if it had the intended score.
+    The other rules read a missing score as INFINITY, so that the mistake is reported only once.
     """
     cib = config.cib
     for constraint in cib.constraints("rsc_colocation"):
@@ -344,7 +344,7 @@ def check_address_on_replica(config: CibConfig, _budget: float) -> Iterator[Diag
                 colocations_by_clone.setdefault(clone, []).append((role, constraint))
             elif score < 0 and role in ("master", "promoted") and types <= {*ADDRESS_AGENTS, *HELPER_AGENTS}:
                 # An anti-colocation with the promoted instance places the address on a replica, if on any instance.
-                # Another rule reports resources that are kept from their disk.
+                # A unit with more than addresses and helper agents is left to another rule.
                 colocations_by_clone.setdefault(clone, []).append(("unpromoted", constraint))
     for clone, colocations in colocations_by_clone.items():
         if all(role in ("slave", "unpromoted") for role, _ in colocations):
@@ -432,4 +432,5 @@ def _anti_colocated_pairs(cib: Cib) -> set[frozenset[str]]:
 
 
 def _is_anonymous_clone(cib: Cib, unit: str) -> bool:
+    """Return whether ``unit`` is a clone that is not promotable. ``globally-unique`` is not considered."""
     return unit in cib.clones and not cib.is_promotable(unit)

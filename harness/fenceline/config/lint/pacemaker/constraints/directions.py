@@ -18,7 +18,8 @@ from fenceline.config.source.source_config import CibConfig
 def _unit_dependencies(config: CibConfig) -> set[tuple[str, str]]:
     """Return (unit, unit that it needs on the same node) pairs.
 
-    They follow from paths and devices, and from orders after storage, addresses and exports.
+    They follow from parameters, such as a path below another resource's mount point, and from mandatory orders whose
+    first resource is storage, an address or an export.
     """
     cib = config.cib
     pairs = {(resource.top_level_id, prerequisite.top_level_id) for resource, prerequisite in dependencies(cib)}

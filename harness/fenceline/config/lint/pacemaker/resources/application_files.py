@@ -56,12 +56,12 @@ _MATCHING_SETTINGS = (
 _UNRELATED_FILES = re.compile(r"booth|redis|rsync|proftpd|sshd|pgbouncer|zookeeper|kafka")
 #: Agent parameters that name the application's configuration file.
 _CONFIG_PARAMETERS = ("configfile", "config", "conffile", "conf", "config_file", "configuration")
-#: The files in which Apache lists its ports. A site may add more.
+#: The files in which Apache lists its ports. The files of virtual hosts may add more ports.
 _APACHE_MAIN_FILES = ("ports.conf", "httpd.conf", "apache2.conf", "listen.conf")
 #: {agent: pattern that only the application's main file contains}
 _MAIN_FILE_MARKERS = {"nginx": r"^\s*http\s*\{", "haproxy": r"^global\b"}
 _URL = re.compile(r"(https?)://([\w.-]+|\[[\da-f:]+\])(?::(\d{1,5}))?(/[^?\s]*)?", re.IGNORECASE)
-#: Access rules that admit the node itself, or everybody.
+#: Access rules that admit the node itself, or everybody. Also used to recognise a loopback host in a URL.
 _ALLOWS_LOCALHOST = re.compile(
     r"127\.|localhost|::1|\blocal\b|all granted|(from|allow) all|valid-user|env", re.IGNORECASE
 )

@@ -104,8 +104,8 @@ def check_promoted_monitor(config: CibConfig, _budget: float) -> Iterator[Diagno
             and advised_timeout_s(resource.agent, "monitor") is None
             and [(op.interval, op.timeout) for op in monitors] in ([(10, 20)], [(60, 20)])
         ):
-            # pcs adds this monitor for an agent that it does not know. On the real cluster it follows the agent's
-            # metadata.
+            # pcs adds this default monitor for an agent that is not installed here. On the real cluster it takes the
+            # monitors from the agent's metadata instead.
             continue
         if monitors and not promoted_monitors:
             yield diagnostic_at(
@@ -211,7 +211,7 @@ def check_short_timeout(config: CibConfig, _budget: float) -> Iterator[Diagnosti
             if op.name in ("meta-data", "validate-all") or (resource.kind, op.name) == ("systemd", "monitor"):
                 continue
             advised_s = minimum_timeout_s(config, resource, op.name)
-            # pcs copies the agent's advice, unless the script sets a timeout.
+            # pcs fills in the timeout that the agent advises, unless the pcs commands set one.
             is_timeout_known = op.has_explicit_timeout or not config.cib.by_pcs or "timeout" in config.cib.op_defaults
             if advised_s and op.timeout < advised_s and is_timeout_known:
                 short.append((op, advised_s))
@@ -337,7 +337,7 @@ def check_endless_start_retries(config: CibConfig, _budget: float) -> Iterator[D
     unlimited: dict[str, list[str]] = {}
     for resource in _resources(config):
         value, location = resource.meta.get("migration-threshold", ("", ""))
-        if value.strip() == "0":  # 0 disables the threshold, whereas a failed start does reach INFINITY
+        if value.strip() == "0":  # the default, INFINITY, is reached by one failed start; 0 never is
             unlimited.setdefault(location, []).append(resource.id)
     for location, names in unlimited.items():
         yield diagnostic_at(
