@@ -54,6 +54,7 @@ _MARKERS = (
     *(f"{former}: the former name of {current}" for former, current in TAGS.items()),
 )
 
+_ID_SUFFIX = "fenceline_id_suffix"
 _CONTEXT: pytest.StashKey[ScenarioContext] = pytest.StashKey()
 _POOL: pytest.StashKey[ClusterPool] = pytest.StashKey()
 _FAULT_ENVIRONMENT: pytest.StashKey[Environment] = pytest.StashKey()
@@ -427,7 +428,21 @@ def pytest_runtest_makereport(
         report.longrepr = f"BROKEN: {DiskFullError(_runs_dir(item.config))}"
         _stop_for_full_disk(item.session, _runs_dir(item.config))
     if (point := item.stash.get(_POINT, None)) is not None:
-        report.nodeid += f" at {point / 1e9:.9f} s"
+        suffix = f" at {point / 1e9:.9f} s"
+        if hasattr(item.config, "workerinput"):
+            # A pytest-xdist worker must report under the test's own id, so the controller appends the suffix.
+            setattr(report, _ID_SUFFIX, suffix)
+        else:
+            report.nodeid += suffix
+    return report
+
+
+@pytest.hookimpl(wrapper=True)
+def pytest_report_from_serializable(data: dict[str, Any]) -> Generator[None, Any, Any]:
+    """Add the injection point to the id of a report from a pytest-xdist worker."""
+    report = yield
+    if suffix := data.get(_ID_SUFFIX):
+        report.nodeid += suffix
     return report
 
 

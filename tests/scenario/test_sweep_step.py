@@ -62,8 +62,8 @@ STEPS = (
 from fenceline.machines.drivers import make_clock
 fenceline.scenario.pool.make_clock = make_clock  # the real driver's clock, which is deterministic
 
-@when("the course is taken")
-def course(fenceline_context):
+@when("a failover happens")
+def failover(fenceline_context):
     log, clock = fenceline_context.run.log, fenceline_context.clock
     for node, kind, data in (("rs-01", "bmc.request", {"action": "off"}), ("rs-01", "power.off", {"why": "fence"}),
                              ("rs-02", "address", {"ip": "192.168.98.244", "device": "eth1", "present": True}),
@@ -84,14 +84,14 @@ FEATURE = """
       Scenario: Everywhere
         Given the topology "web-iscsi" is up and "web" is answering
         When at 2 moments between fencing starts and node rs-02 has the VIP: more happens
-        And the course is taken
+        And a failover happens
 """
 
 
-def test_a_scenario_runs_without_the_step_and_then_at_each_point(tmp_path):
-    run = session(
-        tmp_path, FEATURE, options=("--fenceline-driver=virtual", "--fenceline-seed=7", "-rA"), conftest=STEPS
-    )
+@pytest.mark.parametrize("workers", ["-n0", "-n1"])
+def test_a_scenario_runs_without_the_step_and_then_at_each_point(tmp_path, workers):
+    options = ("--fenceline-driver=virtual", "--fenceline-seed=7", "-rA", workers)
+    run = session(tmp_path, FEATURE, options=options, conftest=STEPS)
     assert "3 passed" in run.output, run.output
     traces = [
         [

@@ -121,8 +121,9 @@ class BmcRack:
     machine that the BMC really controls.
 
     Each command is recorded as ``bmc.request`` on arrival, and as ``bmc.done`` when its result is known (for "on", when
-    the machine has started). In ``bmc.done``, ``ok`` is the result that the client gets, and ``mode`` is present if the
-    BMC misbehaves. A failure of the machine's driver is recorded as ``broken``.
+    the machine has started). In ``bmc.done``, ``ok`` is the result that the client gets, except that it is false if a
+    start fails after the reply. ``mode`` is present if the BMC misbehaves. A failure of the machine's driver is
+    recorded as ``broken``.
 
     Args:
         power: Maps a node's name to its machine.

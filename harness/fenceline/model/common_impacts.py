@@ -101,7 +101,7 @@ def machine_left(topology: Topology, node: str) -> Impact:
 def node_starved(topology: Topology, node: str) -> Impact:
     """Return the impact of ``node`` getting no CPU time for a while.
 
-    A node that runs services may be fenced or may carry on. The service is required in both cases.
+    A node that runs services may be fenced or may carry on. Its services must stay available in both cases.
     """
     if node not in topology.service_nodes:
         return machine_lost(topology, node)
@@ -144,8 +144,8 @@ def daemon_failed(topology: Topology, node: str, daemon: str) -> Impact:
 def node_paused(topology: Topology, node: str, seconds: float) -> Impact:
     """Return the impact of pausing ``node`` for ``seconds``.
 
-    The machine's own events show when it is paused. It may be fenced only if the pause comes close to the member
-    timeout.
+    The node is not listed as lost, because the judge sees the pause in the events ``power.paused`` and
+    ``power.resumed``. It may be fenced only if the pause comes close to the member timeout.
     """
     return (
         may_be_fenced(topology, node) if seconds >= MEMBER_TIMEOUT_FRACTION * member_timeout_s(topology) else Impact()
@@ -174,7 +174,7 @@ def links_of(topology: Topology, network: str, node: str | None = None) -> froze
 
 
 def links_lost(topology: Topology, links: Collection[Link]) -> Impact:
-    """Return the impact of ``links`` delivering nothing. The harness's own clients do not use these links."""
+    """Return the impact of ``links`` between machines delivering nothing. Probes from the host are unaffected."""
     members = set(topology.cluster_nodes)
     device = topology.stack.quorum.device
     heartbeats, management = heartbeat_networks(topology), topology.networks_with("management")
@@ -329,7 +329,7 @@ def storage_lost(topology: Topology, services: frozenset[str]) -> Impact:
 def sbd_disks_lost(topology: Topology, luns: Collection[str]) -> Impact:
     """Return the impact on SBD of all nodes losing ``luns``.
 
-    Without a majority of its disks, SBD cannot fence by poison pill, and nodes may reset themselves.
+    If more than half of its disks are lost, SBD cannot fence by poison pill, and nodes may reset themselves.
     """
     if SBD not in topology.fencing.devices or not (sbd := topology.fencing.required_sbd).luns:
         return Impact()

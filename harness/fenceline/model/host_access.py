@@ -66,8 +66,8 @@ def host_paths(topology: TopologyFields) -> Iterator[tuple[str, str]]:
 def named_folders(folder: Path | None, project_folders: Sequence[Path] = ()) -> list[Path]:
     """Return the folders that input may read from without ``--allow-path``, with symbolic links resolved.
 
-    These are the input file's folder, the project around it, and the user's project. The root, the home folder and
-    shared temporary folders never count: an input file saved there must not be able to read all their other files.
+    These are the input file's folder, the project around it, and the user's project. ``/``, the home folder and
+    shared temporary folders are left out: an input file saved there must not be able to read all their other files.
 
     Args:
         folder: The input file's folder, or None for a shipped file.

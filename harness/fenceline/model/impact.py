@@ -51,8 +51,8 @@ class Impact:
     unfenceable: frozenset[str] = frozenset()
     #: (node, device) for each fence device that does not work. A node with another fencing level can still be fenced.
     dead_devices: frozenset[tuple[str, str]] = frozenset()
-    #: SBD disks that all nodes have lost, while a majority of the disks remains. The judge combines all active faults
-    #: to see whether the majority is lost.
+    #: SBD disks that all nodes have lost, while at least half of the disks remain. The judge combines all active
+    #: faults to see whether more than half are lost.
     lost_sbd_disks: frozenset[str] = frozenset()
     #: Nodes that cannot fence others, because they reach no fence device.
     unable_to_fence: frozenset[str] = frozenset()

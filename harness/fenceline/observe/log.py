@@ -28,7 +28,8 @@ class EventLog:
     ``clock`` to that cluster's clock before calling ``switch``.
 
     Each of ``listeners`` is called with every event, in the recording thread, with no lock held. A listener that raises
-    makes the run BROKEN, but does not stop the observer that recorded the event.
+    does not stop the observer that recorded the event. It adds a ``broken`` event, which gives the run the verdict
+    BROKEN (a failure of the harness, not of the cluster).
 
     Raises:
         HostError: If the file cannot be created (also from ``switch``).
@@ -61,7 +62,7 @@ class EventLog:
     def emit(self, event: Event) -> None:
         """Add ``event``. This never raises.
 
-        A write error makes the run BROKEN and ends the file. Later events are kept in memory only.
+        A write error gives the run the verdict BROKEN and ends the file. Later events are kept in memory only.
         """
         with self._changed:
             for stored in self._events_to_store(event):

@@ -18,7 +18,12 @@ results of both.
 
 Some invariants cover more than their names say, which is why they appear for clusters without fencing. "fence before
 takeover" is violated by any takeover from a node that had neither released the resource nor been fenced. "healthy
-cluster fences nobody" is also violated if a service moves before the first fault. *Records* are numbered test writes.
+cluster fences nobody" is also violated if a service moves before the first fault. "liveness at the end" applies
+to the whole run: a service was down for longer than its failover budget. *Records* are numbered test writes.
+
+The topology is the one that the scenario starts from. The scenario may change it, for example to use NFS instead of
+iSCSI, or to have no fencing. `kvm-ocfs2` runs containers, despite its name. In "Synced records are lost when the
+storage host loses power", the defect is a volatile write cache that confirms writes before they are on disk.
 
 To regenerate this page in a checkout:
 

@@ -147,7 +147,7 @@ class Run:
         self.note(driver_used=cluster.driver.name, versions=cluster.versions())
 
     def collect_final_evidence(self, cluster: Any) -> None:
-        """Call ``read_back`` and stop the packet captures. A failure makes the run BROKEN, and is not raised."""
+        """Call ``read_back`` and stop the packet captures. A failure gives the verdict BROKEN, and is not raised."""
         try:
             self.read_back(cluster)
             cluster.capture.stop()

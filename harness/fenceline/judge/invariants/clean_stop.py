@@ -44,7 +44,10 @@ def stack_stops_on_request(history: History) -> CheckResult:
 
 
 def ignored_commands(history: History) -> list[FaultRecord]:
-    """Return the administrative commands that the cluster did not carry out, although no other fault hindered it."""
+    """Return the administrative commands that the cluster did not carry out, although no other fault hindered it.
+
+    The only command that is recorded as not carried out is a request to stop the stack.
+    """
     given_up = [(record, record.given_up_ns) for record in fault_records(history) if record.given_up_ns is not None]
     if not given_up or history.topology.stack.runs_own_configuration:
         return []

@@ -529,6 +529,7 @@ def _return_event(history: History, causes: Causes, interruption: Interruption) 
     def within(event: Event) -> bool:
         return interruption.moving_since_ns < event.t_ns <= interruption.begin_ns
 
+    # A "baseline" event only repeats the current state at the start of a log.
     events = [
         event
         for event in history.events_of("power.on", "power.resumed")

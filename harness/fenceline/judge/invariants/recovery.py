@@ -1,7 +1,8 @@
 """Invariant: the cluster recovers after the faults have been healed.
 
 At the end of a scenario the harness heals all faults (the event ``healing``), waits for a healthy cluster, and records
-the result as the event ``whole``.
+the result as the event ``whole``. The wait is limited by the sum of three topology settings: ``boot_time`` (the delay
+after power-on), ``boot_deadline`` (for a machine to boot) and ``form_deadline`` (for the cluster to form).
 """
 
 from __future__ import annotations

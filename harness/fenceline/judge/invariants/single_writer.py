@@ -151,6 +151,7 @@ def _restarted(history: History, node: str, done: Event, until_ns: int) -> bool:
 
     A power-on up to 10 s before ``done`` counts too, because the two are timestamped by different threads.
     """
+    # A "baseline" event only repeats the current state at the start of a log.
     return any(
         event.node == node and done.t_ns - 10 * SECOND <= event.t_ns <= until_ns
         for event in history.by_kind.get("power.on", ())

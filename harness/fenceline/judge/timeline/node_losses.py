@@ -187,6 +187,7 @@ def _stop_confirmations(history: History, node: str) -> list[Event]:
         if event.kind == "fault.injected":
             counts = str(event.data.get("id")) in declaring_fault_ids
         elif event.kind == "power.on":
+            # A "baseline" event only repeats the current state at the start of a log.
             counts = event.node == node and not event.data.get("baseline")
         else:
             counts = (

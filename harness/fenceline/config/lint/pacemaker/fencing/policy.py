@@ -160,7 +160,7 @@ def _swapped_device_locations(config: SourceConfig, budget: float) -> set[str]:
 
 @cib_rule(
     "fencing-delay-protects-standby",
-    "Pacemaker Explained, Fencing: pcmk_delay_base delays the fencing of the device's own node",
+    "Pacemaker Explained, Fencing: pcmk_delay_base delays the fencing of the device's target",
     SHOWN_BY_PARTITION,
 )
 def check_delay_direction(config: CibConfig, budget: float) -> Iterator[Diagnostic]:

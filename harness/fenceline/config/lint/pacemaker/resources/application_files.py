@@ -360,7 +360,7 @@ def check_monitor_url(config: CibConfig, _budget: float) -> Iterator[Diagnostic]
                 )
 
 
-@rule("apache-vhost-port-not-listening", "Apache HTTP Server, mod_core: Listen, VirtualHost", SHOWN_BY_MOVE)
+@rule("apache-vhost-port-not-listening", "Apache HTTP Server, directives: Listen, VirtualHost", SHOWN_BY_MOVE)
 def check_virtual_host_port(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """An Apache virtual host uses a port on which the server does not listen."""
     server = _read_apache(config)
