@@ -39,11 +39,11 @@ _WORKER = f"""
 import asyncio, sys
 sys.path.insert(0, {str(ROOT)!r})
 from distributed import Worker
-from fenceline.chaos.workers.fleet import CLUSTER, start_worker
+from fenceline.chaos.workers.fleet import CLUSTER_RESOURCE, start_worker
 start_worker({{"code": sys.argv[3], "guest image": "def"}},
           (sys.executable, "-m", "tests.chaos.fakeworker", sys.argv[2]), 1)
 async def go():
-    async with Worker(sys.argv[1], nthreads=1, resources={{CLUSTER: 1}}, name=sys.argv[4], dashboard=False,
+    async with Worker(sys.argv[1], nthreads=1, resources={{CLUSTER_RESOURCE: 1}}, name=sys.argv[4], dashboard=False,
                       death_timeout=300, local_directory=sys.argv[2] + ".dask") as worker:
         await worker.finished()
 asyncio.run(go())

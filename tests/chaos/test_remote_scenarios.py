@@ -21,11 +21,12 @@ from fenceline.chaos.workers.remote_scenarios import BATCH_SIZE, files_to_send  
 _WORKER = """
 import asyncio, sys
 from distributed import Worker
-from fenceline.chaos.workers.fleet import CLUSTER, start_worker
+from fenceline.chaos.workers.fleet import CLUSTER_RESOURCE, start_worker
 from fenceline.chaos.workers.identity import identity
 start_worker(identity(), ("false",), 1)
 async def go():
-    async with Worker(sys.argv[1], nthreads=1, resources={CLUSTER: 1}, dashboard=False, death_timeout=300) as worker:
+    async with Worker(sys.argv[1], nthreads=1, resources={CLUSTER_RESOURCE: 1}, dashboard=False,
+                      death_timeout=300) as worker:
         await worker.finished()
 asyncio.run(go())
 """

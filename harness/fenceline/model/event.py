@@ -85,14 +85,16 @@ settled            scenario  {seconds, waited_for: [...], after: steps | healing
 healing            scenario  {faults: [...]}: from here on, the remaining faults are healed
 whole              scenario  {seconds, within, problems: [...], switched_on: [node, ...], rebooted: [node, ...],
                              cleaned: [...]}: the cluster recovered, unless there are problems; or {skipped: why
-                             recovery was not required}
+                             recovery was not required}. ``within`` is the time allowed, and ``cleaned`` the failed
+                             actions that the harness cleaned up
 chaos              scenario  {schedule, seed, profile, ground: survivable | any | maintenance, actions: a count}: a list
                              of generated faults starts. ``ground`` limits how much of the cluster they may take down
 chaos.hit          scenario  {number, fault, when, state, doing, roles: {node: role}, in_force: [fault, ...]}: the
                              cluster's state just before action ``number`` is injected. ``when`` is its trigger,
                              ``doing`` the state in more detail, and ``in_force`` the active faults
 chaos.skipped      scenario  {number, fault, reason}: the action was not injected, because it had nothing to act on
-chaos.end          scenario  {course: [state, ...]}: all actions of the schedule have been injected and healed
+chaos.end          scenario  {course: [state, ...]}: all actions of the schedule have been injected and healed.
+                             ``course`` lists the states that the cluster went through, such as "taking over"
 scenario.end       scenario  {}
 broken             scenario  {reason}: the harness or its host failed
 =================  ========  ===============================================================================

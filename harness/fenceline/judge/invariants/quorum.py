@@ -30,7 +30,8 @@ from fenceline.model.verdict import CheckResult, Verdict
     violated_when=(
         "A node without quorum started a resource, or still ran one after `stop_within` seconds. A node that wrongly "
         "considers itself quorate counts as without quorum: it is in a minority, it ignored `wait_for_all`, or both "
-        "halves used the quorum device's vote. So does a remote node whose members have no quorum."
+        "halves used the quorum device's vote. So does a Pacemaker Remote node, if the member that holds its "
+        "connection has lost quorum and no other member is quorate."
     ),
 )
 def no_service_without_quorum(history: History) -> CheckResult:

@@ -116,7 +116,7 @@ class Shaping:
     Attributes:
         delay: The delay of each packet, plus or minus ``jitter``.
         reordered: The share of packets that skip the delay.
-        bursts: The probabilities per packet that a good line turns bad, and that a bad line recovers.
+        bursts: Loss in bursts: the probabilities per packet that a burst of lost packets begins, and that it ends.
         period: The interval at which queued packets are delivered together.
         rate: A limit in kbit/s, which excludes all other settings. A packet that would wait longer than 0.1 s is
             dropped.

@@ -54,7 +54,7 @@ def check_lvm_conf(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]
     SHOWN_BY_REJOIN,
 )
 def check_activation_at_boot(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
-    """Every node activates a clustered volume group at boot, or no node may activate it."""
+    """Every node activates a cluster-managed volume group at boot, or no node may activate it."""
     managed = [resource for resource in config.cib.resources if resource.type in ("LVM", "LVM-activate")]
     groups = {resource.value("vgname") or resource.value("volgrpname") for resource in managed} - {""}
     # rgmanager uses tags unless clvmd does the locking.
