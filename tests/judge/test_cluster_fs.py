@@ -89,12 +89,12 @@ def test_the_impact_names_the_node_that_was_declared_off():
     """The name of the fault does not matter."""
     log = (
         lost()
-        .fault(13, "told-by-a-script", impact=Impact(assumed_fenced=frozenset({B})))
+        .fault(13, "confirmed-by-a-script", impact=Impact(assumed_fenced=frozenset({B})))
         .append(17, 250, A, to=A)
         .end(30)
     )
     assert log.check(FREEZE).verdict is PASS
-    silent = lost().fault(13, "told-by-a-script", B, impact=Impact()).append(17, 250, A, to=A).end(30)
+    silent = lost().fault(13, "confirmed-by-a-script", B, impact=Impact()).append(17, 250, A, to=A).end(30)
     assert silent.check(FREEZE).verdict is FAIL
 
 

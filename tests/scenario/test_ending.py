@@ -358,8 +358,8 @@ def test_configurations_that_differ(healthy, monkeypatch):
 def test_a_failure_is_cleaned_up_once_all_the_rest_is_well(healthy, monkeypatch):
     healthy.stack.changes = {"failures": ("web-nginx_monitor_0 on rs-01: error",)}
     monkeypatch.setattr(healthy.stack, "cleanup", lambda: healthy.stack.changes.clear())
-    told = recovery_data(healthy)
-    assert (told["problems"], told["cleaned"]) == ([], ["web-nginx_monitor_0 on rs-01: error"])
+    recovery = recovery_data(healthy)
+    assert (recovery["problems"], recovery["cleaned"]) == ([], ["web-nginx_monitor_0 on rs-01: error"])
 
 
 def test_a_recurring_failure_is_logged(healthy):
@@ -438,25 +438,25 @@ def test_a_node_fenced_from_its_disks_is_rebooted_once(reserved):
 
 
 def test_a_locked_out_node_is_unhealthy_although_everything_answers(reserved):
-    told = {"lun": "www", "registered": False, "writes": False, "preempted": True}
-    reserved.log.record("storage", A, "scsi.key", told)
+    lockout = {"lun": "www", "registered": False, "writes": False, "preempted": True}
+    reserved.log.record("storage", A, "scsi.key", lockout)
     reserved.machines[A].reset = lambda why="reset": reserved.log.record("machine", A, "power.on", {})
     data = recovery_data(reserved)
     assert data["rebooted"] == [A] and data["problems"] == []
 
 
 def test_a_node_that_has_rebooted_since_is_left_alone(reserved):
-    told = {"lun": "www", "registered": False, "writes": False, "preempted": True}
-    reserved.log.record("storage", A, "scsi.key", told)
+    lockout = {"lun": "www", "registered": False, "writes": False, "preempted": True}
+    reserved.log.record("storage", A, "scsi.key", lockout)
     reserved.log.record("machine", A, "power.on", {})
     reserved.answering.update(web=False)
     assert recovery_data(reserved)["rebooted"] == []
 
 
 def test_a_readmitted_node_is_not_rebooted(reserved):
-    told = {"lun": "www", "registered": False, "writes": False, "preempted": True}
-    reserved.log.record("storage", A, "scsi.key", told)
-    reserved.log.record("storage", A, "scsi.key", told | {"registered": True, "writes": True, "preempted": False})
+    lockout = {"lun": "www", "registered": False, "writes": False, "preempted": True}
+    reserved.log.record("storage", A, "scsi.key", lockout)
+    reserved.log.record("storage", A, "scsi.key", lockout | {"registered": True, "writes": True, "preempted": False})
     reserved.answering.update(web=False)
     assert recovery_data(reserved)["rebooted"] == []
 

@@ -60,8 +60,8 @@ def test_a_notified_thread_continues_at_once_and_others_at_their_timeout(clock):
     flag, other = Flag(clock), Flag(clock)
     results = []
     threads = [
-        clock.thread(lambda: results.append((flag.wait(10), clock.now())), "told"),
-        clock.thread(lambda: results.append((other.wait(5), clock.now())), "not told"),
+        clock.thread(lambda: results.append((flag.wait(10), clock.now())), "signalled"),
+        clock.thread(lambda: results.append((other.wait(5), clock.now())), "not signalled"),
     ]
     clock.sleep(1)
     flag.set()
