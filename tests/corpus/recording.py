@@ -18,9 +18,15 @@ from tests.corpus import ROOT, runs
 #: pytest's arguments for each group of scenarios. features/known_bad has the controls too.
 SCENARIOS = {"tour": ("features", "-m", "tour"), "known-bad": ("features/known_bad",)}
 TOPOLOGIES = sorted(path.stem for path in (ROOT / "topologies").glob("*.yaml"))
-_USUAL_EPISODES = 13
-#: An episode of the two largest clusters takes many minutes.
-_EPISODES = {"web-16": 1, "web-remote-30": 1}
+_USUAL_EPISODES = 16
+#: An episode takes from a few seconds with keepalived to many minutes on the largest clusters.
+_EPISODES = {
+    **dict.fromkeys(("haproxy-keepalived", "lvs-keepalived"), 40),
+    **dict.fromkeys(("apache-iscsi", "gfs2-drbd", "gfs2-iscsi"), 13),
+    **dict.fromkeys(("ha-nfs", "web-remote", "web-upgrade"), 7),
+    **dict.fromkeys(("mysql-drbd", "mysql-drbd-heartbeat", "mysql-iscsi", "pgsql-iscsi", "podman-iscsi"), 3),
+    **dict.fromkeys(("kvm-machines", "kvm-ocfs2", "web-16", "web-remote-30"), 1),
+}
 _EPISODE_LENGTH_S = 20
 
 

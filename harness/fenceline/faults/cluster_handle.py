@@ -52,7 +52,7 @@ class Services(Protocol):
 
 
 class ClusterHandle(Protocol):
-    """The cluster as a fault sees it. ``fenceline.cluster.cluster.Cluster`` documents the members."""
+    """The cluster as a fault sees it. Implemented and documented in ``fenceline.cluster.cluster``."""
 
     topology: Topology
     log: EventLog

@@ -1,4 +1,4 @@
-"""Virtual IPMI BMCs (baseboard management controllers), one per cluster node.
+"""Virtual IPMI BMCs (baseboard management controllers), one per cluster node and Pacemaker Remote node.
 
 Each controls its machine's power, and can misbehave as real BMCs do.
 """
@@ -111,7 +111,7 @@ def bmc_settings(topology: Topology, password: str) -> dict[str, dict[str, Any]]
 
 
 class BmcRack:
-    """The BMCs of all cluster nodes, on UDP port 623 of their addresses in the management network.
+    """The BMCs of all cluster and remote nodes, on UDP port 623 of their addresses in the management network.
 
     One thread speaks IPMI for all of them. Each power action runs in its own thread, so a slow machine does not delay
     other BMCs.

@@ -1,8 +1,8 @@
 r"""The guest agent: reports changes on its node to the host, as JSON lines over a serial port.
 
-It runs under Debian 12's ``python3 -S`` with only the standard library. The seed adds these modules where the topology
-needs them: ``membership`` (from the stack), ``drbdwatch`` and ``machinewatch``. Each observation is one line {"kind",
-"data"} without a time; the host timestamps it on arrival.
+It runs under ``python3 -S``, with only the standard library and, if needed, ``membership``, ``drbdwatch`` and
+``machinewatch``. Each report is one line {"kind", "data"}, which the host timestamps. A ``tick`` is a sign of life.
+``unclean.watch`` says that from then on, fencing decisions are sent.
 
 Usage: agent.py [CONFIG], where CONFIG is a JSON file (default /etc/fenceline/agent.json):
 

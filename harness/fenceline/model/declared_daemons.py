@@ -75,7 +75,8 @@ ProbeInterval = Annotated[
 class AgentResource(Strict):
     """A resource that an OCF agent, a systemd unit or an LSB script starts and stops."""
 
-    kill_command: ClassVar[str] = ""  # it is an ordinary process, which signals reach
+    #: Empty, because a signal can kill this application. See ``model.daemon.DaemonKind.kill_command``.
+    kill_command: ClassVar[str] = ""
 
     kind: Literal["resource"]
     daemon: Name | None = Field(None, description="the name of a declared application, which supplies the defaults")

@@ -1,7 +1,7 @@
 """The view of a topology that stack, storage and application plug-ins get.
 
 A topology is built from the plug-ins' models, so they cannot import it. These protocols break that cycle.
-``fenceline.model.topology_fields`` documents the members.
+``fenceline.model.topology_fields`` documents the attributes and methods.
 """
 
 from __future__ import annotations

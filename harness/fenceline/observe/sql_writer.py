@@ -123,7 +123,7 @@ def open_connection(target: tuple[str, int], sock: socket.socket, within: float)
         defer_connect=True,
         read_timeout=within,
         write_timeout=within,
-        # MariaDB 11.4 and later offer TLS, which virtual sockets do not support
+        # MariaDB 11.4 and later offer TLS, which the simulation's sockets do not support
         ssl_disabled=True,
     )
     # PyMySQL would send its pid and version, whose lengths would make runs in virtual time differ

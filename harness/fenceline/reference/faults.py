@@ -33,14 +33,15 @@ Every fault goes through the same stages:
 4. It is healed, and the healing is confirmed too.
 
 Faults affect only the machines and network namespaces that the run created. `fenceline reap` removes those, together
-with any fault that a killed run left behind. "The fabric" below means the virtual switches and cables of the run.
+with any fault that a killed run left behind.
 
 The steps `When the fault "NAME" is healed` and `When all faults are healed` heal any fault. Any `When` step can be
 scheduled relative to an event: `200 ms after fencing starts: the power of the standby is cut`.
 In a step, NODE is the first node named and OTHER-NODE the second, so NODE is not always the parameter `node`.
 "The member with the connection to NODE" is the cluster node that runs the connection to that Pacemaker Remote node.
 
-"Confirmed on" quotes the observation from the latest recorded run with that driver. Most faults use the same code with
+"Confirmed on" quotes the observation from the latest recorded run with that driver, as `name value` pairs. Slashes
+separate the items of a list, and a name that ends in `_s` is in seconds. Most faults use the same code with
 every driver. Hardware faults need [virtual time](../explanation/virtual-time.md). For a BMC, `lamp` is the machine
 whose identification lamp lit up after `ipmitool chassis identify`, a harmless test of where the BMC's commands act.
 

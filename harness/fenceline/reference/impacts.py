@@ -55,6 +55,9 @@ The headings use roles too. `service`, `lun` and `drbd` are the topology's first
 
 The reason "no quorum" also appears for keepalived and Heartbeat, which have none. There it means that no node is left.
 
+A reset by the node's own watchdog counts as a fencing. So when the SBD disks fail, a node both "can't be fenced" (by
+its peers) and "may be fenced" (by itself).
+
 `failover_budget` and `form_deadline` (the time for a cluster to form) are fields of the [topology](topology.md).
 When an exemption ends, the members have `form_deadline` to regain quorum. The service must then return within its
 budget, plus the time for an action that was already under way (a monitor and a stop, or a fencing). If a storage host

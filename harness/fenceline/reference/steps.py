@@ -78,12 +78,17 @@ _TOPICS = {
     _SETUP: "The step that ends in `with` takes a YAML doc string, which is merged into the topology. An empty mapping "
     "removes a setting: `fencing: {delay: {}}`.",
     **dict.fromkeys(_FAULT_TOPICS.values(), ""),
+    _FAULT_TOPICS["network"]: "`every node hears a majority of its own` means that each node sees a "
+    "different, overlapping majority of the cluster.",
+    _FAULT_TOPICS["admin"]: "`near the quorum point` alternates between a bare majority of running nodes and "
+    "one node fewer. `which goes on meanwhile` means that the node stays in service during the upgrade.",
     _ANY_FAULT: "",
     _WAITING: "A scenario with `at every moment between` runs once without the inner step. It then runs once more for "
     "each event between the two moments, with the inner step right after that event. This needs "
     "[virtual time](../explanation/virtual-time.md) and the tag `@virtual`. `the fault is over` waits until all "
     "faults with a duration have ended.",
-    _SERVICES: "",
+    _SERVICES: "`saw no more than a pause` needs a client machine that mounts the service, as in the topology "
+    "`ha-nfs`. It checks that, since the scenario began, the client got no error and no pause above N seconds.",
     _CLUSTER: "",
     _INVARIANTS: "All [invariants](invariants.md) are checked in every scenario. These steps check one of them at a "
     "particular point. `where it belongs` is about placement and ordering constraints, `a history of its own` is a "

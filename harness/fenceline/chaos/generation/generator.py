@@ -384,7 +384,7 @@ class ScheduleGenerator:
     # Impact and compatibility.
 
     def footprint(self, action: Action, length_s: float) -> Footprint:
-        """Return the impact of ``action`` in a schedule of ``length_s`` seconds.
+        """Return when and how ``action`` affects the cluster, in a schedule of ``length_s`` seconds.
 
         An action that waits for a moment is assumed to be active throughout.
 

@@ -1,6 +1,7 @@
 """Packs a folder as text, to send it to or from a worker: an xz-compressed tar archive in Base85.
 
-An archive holds only folders and regular files. The receiver trusts nothing in it.
+A worker is a process, on this host or another, that runs episodes or scenarios. An archive holds only folders and
+regular files. The receiver trusts nothing in it.
 """
 
 from __future__ import annotations

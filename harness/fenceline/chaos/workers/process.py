@@ -85,9 +85,11 @@ def die_with_parent() -> None:
 
 
 def worker_command(driver: str, history: Path, reuse: bool = False) -> tuple[str, ...]:
-    """Return the command that starts a worker for ``driver``. With ``reuse``, it reuses even simulated clusters.
+    """Return the command that starts a worker for ``driver``.
 
-    ``history`` is the database in which the results of runs are recorded.
+    ``history`` is the database in which the results of runs are recorded. A worker normally keeps a cluster for the
+    next episode only in real time. With ``reuse`` it does so in virtual time too, but such runs cannot be replayed.
+
     The driver's kernel is built first if necessary, because a worker that compiles it would seem to hang.
 
     Raises:

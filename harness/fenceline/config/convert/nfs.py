@@ -1,6 +1,7 @@
-"""Convert an NFS server to a service.
+"""Convert an NFS server in an existing cluster's configuration (the source) to a service of a topology.
 
 A topology has the server, its export and its address in one group, even if the source starts some of them at boot.
+In a note, "not expressed" means that the topology leaves the setting out.
 """
 
 from __future__ import annotations

@@ -8,7 +8,7 @@ from fenceline.config.source.source_config import SourceConfig
 
 
 def mounted_devices(config: SourceConfig) -> Iterator[tuple[str, str, str]]:
-    """Yield (device, file system type, location) for each file system that Pacemaker or Heartbeat mounts."""
+    """Yield (device, file system type, ``file:line``) for each file system that Pacemaker or Heartbeat mounts."""
     for resource in config.cib.resources if config.cib else ():
         if resource.type == "Filesystem":
             yield (
@@ -41,7 +41,7 @@ def mount_points(config: SourceConfig) -> set[str]:
 
 
 def haresources_tokens(config: SourceConfig) -> Iterator[tuple[str, str]]:
-    """Return (location, token) for each token of each haresources file."""
+    """Return (``file:line``, token) for each token of each haresources file."""
     return (
         (file.at_word(line, token), token)
         for file in config.haresources

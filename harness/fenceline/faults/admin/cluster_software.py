@@ -388,7 +388,8 @@ def configuration_digests(cluster: ClusterHandle) -> dict[str, str]:
 @dataclass(frozen=True)
 class NearQuorum(OnCluster, _SoftwareFault):
     """Stops and starts the cluster software on random nodes for ``rounds`` rounds, so that the running nodes are
-    alternately just below and just at a majority. ``seed`` determines the nodes.
+    alternately just below and just at a majority. ``seed`` determines the nodes. In the confirmation, ``ran`` lists
+    the running nodes of each round, one round after the other.
     """
 
     seed: Annotated[int, Count(), "seed for the choice of nodes"] = 1

@@ -52,7 +52,8 @@ BUDGET_MARGIN_NS = SECOND // 2
         "A service was down for longer than its `failover_budget` (plus any delay that the active faults declare), "
         "although enough of the cluster was left to run it. Outages after the same fault share one budget. Outages "
         "that no fault explains may last only 2 s in total. A service also counts as down while it acknowledges no "
-        "writes, while no node runs all of its resources, and while it keeps failing a share of the requests."
+        "writes, while no node runs all of its resources, and while it keeps failing a share of the requests. "
+        "Despite the name, this applies to the whole run, not only to its end."
     ),
 )
 def liveness(history: History) -> CheckResult:

@@ -387,7 +387,7 @@ class _NodeTracker:
             interval, edge = self._unconfirmed[key]
             is_baseline = event.t_ns - edge.latest_ns <= BASELINE_NS
             if is_baseline and value is None:
-                return  # a starting agent reports everything as absent before it looks
+                return  # a starting agent may report a resource, such as DRBD, as absent before it has looked
             del self._unconfirmed[key]
             if is_baseline and interval.value == value:
                 self._open[key] = interval

@@ -211,6 +211,7 @@ class PacemakerSettings(StackModel):
         return self.notice_s
 
     def daemons(self, topology: TopologyView) -> dict[str, str]:
+        """Return the members' daemons, and the ``remote_daemons`` too if ``topology`` has remote nodes."""
         return {
             name: process
             for name, process in self.known_daemons.items()

@@ -1,9 +1,9 @@
 """Reports DRBD's state and its out-of-sync count to the guest agent.
 
-The seed installs this module next to agent.py if the topology has DRBD, so it may use only the standard library.
+This module is copied to guests, next to agent.py, if they have DRBD, so it should use only the standard library.
 
 The kernel pushes roles, connections, disk states and helper calls (``drbdsetup events2``). DRBD 8.4 does not push
-changes of the out-of-sync count, so that is read from /proc/drbd at each tick.
+changes of the out-of-sync count, so that is read from /proc/drbd every 250 ms.
 """
 
 import re
@@ -65,7 +65,7 @@ class DrbdState:
     def __init__(self, minors):
         self._minors = minors
         self._known = {}
-        self._blocks = {}
+        self._oos_kb = {}
         self.lost()
 
     def lost(self):
@@ -77,7 +77,7 @@ class DrbdState:
         events = [
             (kind, {"resource": name, **data}) for name, kinds in self._known.items() for kind, data in kinds.items()
         ]
-        return events + [("drbd.oos", {"resource": name, "kib": kib}) for name, kib in self._blocks.items()]
+        return events + [("drbd.oos", {"resource": name, "kib": kib}) for name, kib in self._oos_kb.items()]
 
     def feed(self, line):
         """Process a line of events2."""
@@ -110,8 +110,8 @@ class DrbdState:
         events = []
         for name, minor in self._minors.items():
             kib = now.get(minor)
-            if kib is not None and kib != self._blocks.get(name):
-                self._blocks[name] = kib
+            if kib is not None and kib != self._oos_kb.get(name):
+                self._oos_kb[name] = kib
                 events.append(("drbd.oos", {"resource": name, "kib": kib}))
         return events
 
