@@ -45,10 +45,11 @@ def split_brain_repaired(context: ScenarioContext, drbd: str, node: str) -> None
 @when(phrase(r"the replica is (?P<count>\d+) blocks behind within <seconds>"))
 @needs("DRBD")
 def is_behind(context: ScenarioContext, count: str, seconds: str) -> None:
+    # A block is 4 KiB.
     context.await_event(replica_behind(int(count)), float(seconds), f"a replica to be {count} blocks behind")
 
 
-#: Exit codes of crm-fence-peer.sh that mean that the peer cannot be promoted: 4 (outdated), 5 (down) and 7 (fenced).
+#: Exit codes of crm-fence-peer.sh after which the peer cannot be promoted: 4 (outdated), 5 (unreachable), 7 (fenced).
 _PEER_FENCED = (4, 5, 7)
 
 

@@ -32,7 +32,7 @@ class _Placeholder:
         pattern: The regular expression, with NAME in place of the group's name.
         convert: Converts the matched text to a value, given the scenario context.
         display: How documentation shows the placeholder.
-        is_literal: Whether the value is independent of the running cluster.
+        is_literal: Whether the value is a word from the step's text, which is known without a running cluster.
     """
 
     pattern: str
@@ -162,7 +162,11 @@ def _as_step(
     faults: tuple[str, ...],
     needs: Callable[[dict[str, str]], set[str]],
 ) -> Callable[..., None]:
-    """Give a generated step function the signature and attributes that pytest-bdd and scenario checks expect."""
+    """Give a generated step function the signature and attributes that pytest-bdd and scenario checks expect.
+
+    ``faults`` names the faults that the step injects, and is empty for a heal step. ``needs`` returns the step's
+    requirements on the topology, given the matched text of each placeholder.
+    """
     placeholder_parameters = [
         inspect.Parameter(name, inspect.Parameter.KEYWORD_ONLY) for name, _ in step_text.placeholders(keyword)
     ]

@@ -13,6 +13,7 @@ from fenceline.chaos.local_runner import episode_runner
 from fenceline.chaos.profile import load_profile
 from fenceline.core.project import current_project
 from fenceline.model.load import load_topology
+from fenceline.observe.client import ClientObserver
 from tests.corpus import ROOT, runs
 
 #: pytest's arguments for each group of scenarios. features/known_bad has the controls too.
@@ -27,7 +28,9 @@ _EPISODES = {
     **dict.fromkeys(("mysql-drbd", "mysql-drbd-heartbeat", "mysql-iscsi", "pgsql-iscsi", "podman-iscsi"), 3),
     **dict.fromkeys(("kvm-machines", "kvm-ocfs2", "web-16", "web-remote-30"), 1),
 }
-_EPISODE_LENGTH_S = 20
+_EPISODE_LENGTH_S = 15
+#: Probes are most of an episode's cost and of its log, so the corpus's episodes have a fifth of the usual number.
+_PROBE_INTERVAL_S = 0.04
 
 
 def run_scenarios(group: str, folder: Path) -> None:
@@ -55,6 +58,7 @@ def record_episodes(topology: str) -> None:
 
     The cluster is reused from one episode to the next, which takes a fraction of the time.
     """
+    ClientObserver.interval = _PROBE_INTERVAL_S  # each topology is recorded in a process of its own
     generator = ScheduleGenerator(load_topology(topology), load_profile("everything"), None, "everything")
     first_seed = 1000 * (TOPOLOGIES.index(topology) + 1)
     schedules = (generator.generate(seed, _EPISODE_LENGTH_S, "virtual") for seed in count(first_seed))

@@ -58,6 +58,7 @@ class Campaign:
         guide: Steers generation towards rare states, if given.
         reap: Removes the machines that a killed worker left.
         log_progress: Receives each line of progress.
+        origin: The command that started the campaign, for each run's records.
     """
 
     folder: Path
@@ -266,7 +267,11 @@ class Campaign:
             self.log_progress(f"  disk limit reached: removed the large files of episode {removed}")
 
     def _deletion_order(self) -> list[str]:
-        """Return the names of the episodes' folders: passes first, then repeated failures, then first failures."""
+        """Return the names of the episodes' folders: passes first, then repeated failures, then first failures.
+
+        A failure is repeated if an earlier one violated the same invariants (``Outcome.broken``, which is unrelated to
+        the verdict BROKEN).
+        """
         seen: set[tuple[str, ...]] = set()
         first, repeated, passed = [], [], []
         for episode in self.store.episodes():

@@ -29,7 +29,11 @@ from fenceline.scenario.run import Run, RunInfo
 
 
 def title_of(schedule: Schedule) -> str:
-    """Return the episode's title. All episodes of a profile share one, so that campaigns can be compared."""
+    """Return the episode's title.
+
+    A profile is a YAML file that says which faults to generate. Its episodes share one title, so that campaigns can be
+    compared.
+    """
     return f"chaos: {schedule.profile or 'by hand'}"
 
 

@@ -136,7 +136,7 @@ class ChaosHistory:
         for campaign, topology, saved_kind, count, folder in rows:
             invariant, separator, circumstances = saved_kind.partition(" | ")
             kind = current_invariant(invariant) + separator + circumstances
-            # A campaign that was resumed after the invariant's rename has a row for each name.
+            # A campaign that was resumed after its invariant was renamed has a row for each name.
             finding = (campaign, topology, kind, count, folder)
             findings[campaign, topology, kind] = max(finding, findings.get((campaign, topology, kind), finding))
         return sorted(findings.values())

@@ -105,6 +105,7 @@ class Plan(Strict):
     def key(self) -> str:
         """A hash that detects a resumption with a different plan."""
         content = self.model_dump(mode="json", exclude={"time", "clusters", "disk", "hang_timeout", "confirm"})
+        # Renamed keys are hashed under their old names, so that older campaigns can still be resumed.
         return hashlib.sha256(to_json(with_former_keys(content, CHAOS_KEYS, "plan"))).hexdigest()[:12]
 
     def episode_settings(self, number: int) -> tuple[str, str, int]:

@@ -77,7 +77,7 @@ class Profile(Strict):
         (4.0, 20.0), description="the range of the time from one injection to the next, in seconds"
     )
     share_during_failover: float = Field(
-        0.25, ge=0, le=1, description="the share of actions that wait for a moment of a failover"
+        0.25, ge=0, le=1, description="the share of faults that are triggered by a stage of a failover"
     )
     share_unhealed: float = Field(
         0.0, ge=0, le=1, description="the share of faults that stay active until the episode ends"
@@ -137,7 +137,7 @@ class Profile(Strict):
 
     @property
     def key(self) -> str:
-        """A hash of the profile."""
+        """A hash of the profile. It uses the former names of renamed keys, so that a rename does not change it."""
         content = with_former_keys(self.model_dump(mode="json"), CHAOS_KEYS, "profile")
         content["families"] = with_former_keys(content["families"], FAULT_FAMILIES)
         return hashlib.sha256(to_json(content)).hexdigest()[:12]

@@ -27,11 +27,12 @@ _MAX_RUNS = 12
 _MAX_UNDECIDED = 2
 #: The first action is not moved before this time.
 _EARLIEST_S = 2.0
-#: Gaps between actions are not made shorter than this.
+#: A gap between actions is halved only while it is longer than this.
 _MIN_GAP_S = 1.0
 
 RunSchedule = Callable[[Schedule], Outcome]
-#: Returns the moments shortly before the action with that number, as (text, seconds before the action).
+#: Given a run and the index of an action, returns the moments shortly before that action, as (the moment's text, such
+#: as "fencing starts", seconds before the action).
 Moments = Callable[[Outcome, int], Sequence[tuple[str, float]]]
 
 

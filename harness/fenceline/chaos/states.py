@@ -86,7 +86,7 @@ class StateTracker:
             self._fencing_since_ns[node] = event.t_ns
         elif kind == "bmc.done" and is_power_cut and node is not None and self._power.get(node) == "off":
             self._fencing_since_ns.pop(node, None)  # It was already off, so no power event will follow.
-        elif kind == "agent.start" and node is not None:
+        elif kind == "agent.start" and node is not None:  # Fenceline's guest agent has started, as it does at boot.
             self._drop_resources_of(node)
         elif kind in ("mount", "address", "listen", "drbd.role") and node is not None:
             self._add_resource_event(event, node)
@@ -98,10 +98,11 @@ class StateTracker:
                 self._last_good_replies[data["service"]] = event.t_ns, self._server(data)
             if event.t_ns - self._evaluated_ns < _EVALUATION_INTERVAL_NS:
                 return  # There are hundreds of replies a second.
-        elif kind == "state":
+        elif kind == "state":  # The status that the cluster software reports, not a ``State``.
             self._leader, self._has_leader = data.get("coordinator"), data.get("coordinator") is not None
         elif kind == "ready":
             self._ready = True
+        # These change no state: a guest agent's sign of life, a log line, and the time spent waiting for a host CPU.
         if kind not in ("tick", "log", "host.waited"):
             self._record_state()
 

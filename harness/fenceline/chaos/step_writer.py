@@ -149,7 +149,7 @@ class StepWriter:
         except (FencelineError, AttributeError, KeyError, ValueError, TypeError, IndexError):
             return False  # The step needs a running cluster, or does not describe this fault.
 
-    # Candidates for placeholders.
+    # Candidates for placeholders. ``fenceline.faults.step_text`` lists their kinds: "s", "quoted", "bare", ...
 
     def _candidates(
         self, cls: type[Fault], name: str, kind: str, action: Action, wanted: Sequence[Any]

@@ -1,7 +1,8 @@
 """A sweep injects a second fault just after each change in a base run, to find windows in which the cluster is unsafe.
 
 The base schedule is run once in virtual time. Each further run is identical to it, to the nanosecond, until its second
-fault. A moment is the name of an event, such as "fencing starts".
+fault. A schedule is a timed list of faults. A moment is the name of an event, such as "fencing starts". A point is an
+event of the base run after which the second fault can be injected.
 """
 
 from __future__ import annotations
@@ -52,8 +53,8 @@ class SweepPlan:
         second_fault: The name of the fault to add, with its ``parameters``.
         first_moment: Where the sweep starts. The default is the first fault.
         last_moment: Where it ends. The default is the end of the schedule.
-        max_runs: The maximum number of runs, or 0 for no limit.
-        duration_s: When the second fault is healed. By default it stays active.
+        max_runs: The maximum number of runs with a second fault, or 0 for no limit.
+        duration_s: The seconds after which the second fault is healed. By default it stays active.
         time: No run starts after this many seconds.
         episodes: The number of runs to perform, including the base run.
         disk: The space that the run folders may take, in bytes.
@@ -210,7 +211,7 @@ def features_of(
 ) -> Iterator[tuple[int, str]]:
     """Yield (episode number, feature text) for each failed episode.
 
-    If a moment shortly precedes the second fault, the fault is anchored to it, to the millisecond.
+    If a moment shortly precedes the second fault, the fault is timed from that moment, to the millisecond.
     """
     for number, outcome in sorted(outcomes.items()):
         if not number or not outcome.failed:

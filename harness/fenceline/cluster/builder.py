@@ -1,6 +1,7 @@
 """Preparations before a cluster's machines start: secrets, folder, sessions, and the machines' seeds and disks.
 
-A seed holds the files and boot commands of one machine. The fabric is the virtual network between the machines.
+A seed is a disk with the files and boot commands of one machine, as in cloud-init; it is not a random seed. The fabric
+is the virtual network between the machines. A session runs commands on one machine.
 """
 
 from __future__ import annotations
@@ -40,7 +41,7 @@ _FENCE_AGENT = Path(fence.__file__)
 
 @dataclass(frozen=True)
 class Secrets:
-    """The SSH keys and the device and storage passwords of one cluster, all derived from ``secret``."""
+    """The SSH keys and the BMC and storage passwords of one cluster, all derived from ``secret``."""
 
     secret: bytes = field(repr=False)
     key: KeyPair = field(init=False)
@@ -59,7 +60,10 @@ class Secrets:
 
 
 def run_folder(identity: str, journal: Journal, undo: ExitStack) -> Path:
-    """Create the temporary folder of the run ``identity``. ``undo`` removes it, or `fenceline reap` after a crash."""
+    """Create the temporary folder of the run ``identity``. It is not the run folder that holds the report.
+
+    ``undo`` removes it, or `fenceline reap` after a crash.
+    """
     # the path is short because socket paths are limited to 108 bytes
     folder = Path(tempfile.gettempdir()) / f"fl-{identity}"
     entry = journal.begin("folder", path=str(folder))
@@ -150,7 +154,7 @@ class MachinePlan:
             HostError: If a disk cannot be created.
         """
         if tables.has_database(self.topology):
-            # use the image from before any upgrade: a newer database can read older tables
+            # MariaDB's initial tables come from the image before any upgrade: a newer server can read older tables
             tables.extract(self.images[self.topology.cluster_nodes[0]].rootfs, self.folder)
         for node in self.topology.nodes:
             yield self._spec(node)

@@ -1,4 +1,4 @@
-"""The clock that all code of a cluster is given. That code must not read the host's time or sleep by itself.
+"""The clock for all code that drives or observes a cluster. That code must not read the host's time or sleep itself.
 
 For machines that run in real time, the clock is the host's ``CLOCK_MONOTONIC``. The virtual driver supplies its own
 clock, on which waiting advances the simulation. All waiting must therefore go through the clock: for a duration
@@ -24,7 +24,7 @@ class Clock(Protocol):
 
     #: The name that reports show beside measured times. The host's clock is "real".
     name: str
-    #: Whether the clock starts a new simulation whose events depend only on the seed. Runs never share such a clock.
+    #: Whether this is the clock of a simulation (virtual time), whose events depend only on the seed.
     is_repeatable: bool
 
     @property

@@ -1,8 +1,7 @@
 """Errors of the harness, its host and its input.
 
 None of them is an AssertionError, so test reports show them as errors and never as failures of the cluster. The
-verdicts that they lead to are described in ``fenceline.model.verdict``. The judge is the code that checks a run's
-event log against the invariants.
+verdicts that they lead to are described in ``fenceline.model.verdict``.
 """
 
 from __future__ import annotations

@@ -248,7 +248,7 @@ def masked_errors() -> Iterator[None]:
 
 
 def one_line(text: str) -> str:
-    """Return ``text`` with line breaks and other control characters escaped, so that it cannot end a comment."""
+    """Return ``text`` with line breaks and other control characters escaped, so that it stays on one line."""
     if text.isprintable():
         return text
     return "".join(char if char.isprintable() or char == "\t" else ascii(char)[1:-1] for char in text)
@@ -302,6 +302,7 @@ class Secrets:
         return _replace(text, {span: self._substitute_for(text[slice(*span)]) for span in sorted(spans)})
 
     def _substitute_for(self, value: str) -> str:
+        """Return the substitute. Secrets that VRRP takes for equal get substitutes that it also takes for equal."""
         value = html.unescape(value)
         if value not in self._substitutes:
             prefix = value[:_VRRP_LENGTH]
@@ -442,8 +443,9 @@ def _unnamed_spans(text: str, identifiers: Collection[str]) -> Iterator[Span]:
             continue
         rest = _LINE_REST.match(text, match.end()) if has_sign and not is_shell else None
         if rest and not match[0].lstrip().startswith(("#", "!", ";")):
-            is_list = match["sign"] == "=" and match[0][0] in " \t"  # a continued statement of crm
-            yield span if is_list else rest.span("bare")
+            # An indented name=value continues a crm shell statement, so more parameters may follow on the line.
+            is_continuation = match["sign"] == "=" and match[0][0] in " \t"
+            yield span if is_continuation else rest.span("bare")
         elif _LINE_END.match(text, span[1]):
             yield span
     guesses = [span for _, span in _values_after(_SHORT_OPTION, text)]

@@ -10,7 +10,10 @@ _PACKAGE = Path(__file__).resolve().parents[1]
 
 
 def shipped(name: str) -> Path:
-    """Return the shipped folder ``name``: steps, topologies, features or docs. A checkout has it at its top level."""
+    """Return the shipped folder ``name``: steps, topologies, features or docs.
+
+    In a checkout, the package has only a symbolic link to the folder, which is at the top level.
+    """
     return (_PACKAGE / name).resolve()
 
 

@@ -11,7 +11,9 @@ class HAProxy(DaemonKind):
     """The ``DaemonKind`` for HAProxy."""
 
     name = "haproxy"
-    agent = "ocf:heartbeat:nginx"  # never used, but it is part of the topology's hash in chaos campaigns
+    # A placeholder: keepalived uses no resource agents. Changing it would change the hash by which chaos campaigns
+    # identify a topology.
+    agent = "ocf:heartbeat:nginx"
     is_proxy = True
 
     def problems(self, topology: TopologyView) -> list[str]:

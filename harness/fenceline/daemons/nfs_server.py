@@ -154,6 +154,7 @@ def seed_client(topology: Topology, node: str, seed: SeedDisk) -> None:
         seed.late += [
             # The cluster is still forming, so retry.
             f"until mount -t nfs -o {options},retry=0 {source} {client.mountpoint}; do sleep 0.3; done",
+            # The arguments are: file, port, PID file, whether to sync, whether other nodes write to the file too.
             f"setsid python3 -S {PROGRAM} {client.mountpoint}/{FILE} {client.port} /run/ledger-{name}.pid "
             f"{int(client.sync)} 0 </dev/null >>/var/log/fenceline-ledger.log 2>&1 &",
         ]

@@ -17,7 +17,7 @@ def process_agent(
     Args:
         name: The agent's name.
         description: The long description in its metadata.
-        start: Shell code that starts the application, waits until it serves, and exits.
+        start: Shell code that starts the application, waits until it serves, and exits. It must end with ``;;``.
         parameters: {parameter name: its OCF type}.
         settings: Shell code that sets P to the path of the PID file.
         functions: Shell functions that ``start`` uses.

@@ -38,7 +38,7 @@ def confirm_silent(cluster: ClusterHandle, node: str, seconds: float = SILENCE_S
 
 
 def wait_for_tick(cluster: ClusterHandle, node: str, within: float) -> float:
-    """Wait for the next tick of a node's agent, and return the seconds waited.
+    """Wait for the next tick (a periodic sign of life) of a node's guest agent, and return the seconds waited.
 
     Raises:
         FaultError: If there is none in ``within`` seconds.

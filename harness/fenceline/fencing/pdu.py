@@ -41,6 +41,7 @@ class PduRack:
     ``broken``, the event for a failure of the harness itself.
 
     Args:
+        fabric: The cluster's virtual networks.
         community: The SNMP community, which serves as the password.
         power: Maps a node's name to its machine.
 

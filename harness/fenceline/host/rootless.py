@@ -58,7 +58,7 @@ exec {words} "$@"
 """
 _ENTER_FROM_OUTSIDE = """\
 #!/bin/sh
-# Runs a command inside the fabric, from inside and outside of its user's namespace: enter COMMAND ...
+# Runs a command inside the fabric, from inside and outside of the user namespace: enter COMMAND ...
 if [ "$(readlink /proc/self/ns/user)" = "$(readlink /proc/{pid}/ns/user)" ]; then exec {words} "$@"; fi
 exec nsenter --target {pid} --user --mount --net --preserve-credentials --wdns="$PWD" -- {words} "$@"
 """

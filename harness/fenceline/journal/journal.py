@@ -77,7 +77,7 @@ class Journal:
         return self._fd
 
     def begin(self, kind: str, **undo: Any) -> int:
-        """Record the undo action for the next step, flush it to disk, and return the entry's id."""
+        """Record the undo action for the next change, flush it to disk, and return the entry's id."""
         with self._lock:
             self._last_id += 1
             self._write({"op": "do", "id": self._last_id, "kind": kind, "undo": undo})
@@ -139,7 +139,7 @@ def _open_locked(path: Path) -> int:
 def open_entries(path: Path) -> list[Entry]:
     """Return the entries of the journal at ``path`` that have not been undone, newest first.
 
-    A line truncated by a crash is skipped, because its step never began.
+    A line truncated by a crash is skipped, because its change never began.
     """
     entries: dict[int, Entry] = {}
     for line in path.read_text(errors="replace").splitlines():

@@ -72,7 +72,7 @@ class StartupPipe:
             os.write(self._fd, (json.dumps(line) + "\n").encode())
         except BrokenPipeError:
             self.close()
-            # Signal the process, because its main thread may be blocked.
+            # The reader is gone, so shut down. Use a signal, because the main thread may be blocked.
             send(os.getpid(), signal.SIGTERM, lambda: True)
 
     def close(self) -> None:

@@ -1,6 +1,7 @@
 """Implements ``fenceline note``, which marks periods in which a person or another tool changes a running cluster.
 
-Such a period is logged as a fault that may do anything, so only the safety invariants are checked in it.
+Such a period is logged as a fault that may do anything, so only the safety invariants (such as no two mounts, and no
+two owners of an address) are checked in it.
 """
 
 from __future__ import annotations

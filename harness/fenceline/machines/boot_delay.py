@@ -1,4 +1,4 @@
-"""Delays a machine's start, like the firmware of a real server that takes minutes before the guest executes."""
+"""Delays a machine's start, to imitate a real server, whose firmware takes minutes before the kernel boots."""
 
 from __future__ import annotations
 

@@ -1,6 +1,6 @@
 """The reaper (``fenceline reap``): removes the processes, namespaces and folders that killed runs left on the host.
 
-It uses only the runs' undo journals (``fenceline.journal.journal``).
+It uses only the runs' undo journals, in which each run lists what it created (``fenceline.journal.journal``).
 """
 
 from __future__ import annotations
@@ -126,5 +126,7 @@ def _undo(entry: Entry) -> str:
     """Run one undo action and return its description. Raise KeyError if its kind is unknown."""
     if entry.kind in _UNDO:
         return _UNDO[entry.kind](entry)
-    drivers_by_entry_kind = {name: kind for kind in kinds_with(HasUndoActions).values() for name in kind.entry_kinds}
+    drivers_by_entry_kind = {
+        kind: driver for driver in kinds_with(HasUndoActions).values() for kind in driver.entry_kinds
+    }
     return drivers_by_entry_kind[entry.kind].remove(entry.undo)

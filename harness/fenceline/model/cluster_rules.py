@@ -43,6 +43,7 @@ def _service_problems(topology: TopologyFields, path: str, service: Service) -> 
                     f"{resource_path}: {fstype} on all nodes at once would be corrupted; use "
                     f"{' or '.join(sorted(CLUSTER_FILESYSTEMS))}"
                 )
+            # "The ledger" is the test application that appends numbered records to a file, under a file lock.
             if service.active == "all" and service.supports_appends and "localflocks" in resource.options.split(","):
                 problems.append(f"{resource_path}.options: localflocks: the ledger's locks would hold on one node only")
         if resource.kind == "vip" and service.active == "all":

@@ -85,6 +85,7 @@ def _agent_problems(topology: TopologyFields, path: str, service: Service, resou
 
 
 def _mentions(resource: AgentResource, marker: str) -> bool:
+    """Return whether ``resource`` uses a placeholder: the ``marker`` "port" stands for ``@port@``."""
     texts = [*resource.parameters.values(), *resource.files.values(), *resource.setup]
     if resource.prepare is not None:
         texts += [resource.prepare.creates, resource.prepare.run]

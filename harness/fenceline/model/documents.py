@@ -92,7 +92,8 @@ def _load(text: str, loader: type) -> Any:
     try:
         _check_extent(text, loader)
         return yaml.load(text, Loader=loader)
-    except (ValueError, LookupError, AttributeError, OverflowError) as error:  # PyYAML's answer to 2026-13-01, !!int x
+    except (ValueError, LookupError, AttributeError, OverflowError) as error:
+        # PyYAML raises these for values such as the date 2026-13-01, or `!!int x`.
         raise yaml.MarkedYAMLError(problem=f"a value does not fit its type ({error}): put it in quotes") from error
 
 

@@ -12,7 +12,10 @@ MIN_JOURNAL_BYTES = 8 * 2**20
 
 
 def journal_problems(path: str, size: int, journals: int) -> list[str]:
-    """Return a message if ``size`` bytes are too small for a cluster file system with this many ``journals``."""
+    """Return a message if ``size`` bytes are too small for a cluster file system with this many ``journals``.
+
+    ``path`` is the position of the disk's settings in the topology file, for the message.
+    """
     minimum = MIN_JOURNAL_BYTES * (journals + 4)
     return (
         []

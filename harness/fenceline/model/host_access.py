@@ -70,7 +70,7 @@ def named_folders(folder: Path | None, project_folders: Sequence[Path] = ()) -> 
     shared temporary folders are left out: an input file saved there must not be able to read all their other files.
 
     Args:
-        folder: The input file's folder, or None for a shipped file.
+        folder: The input file's folder, or None for a file that comes with Fenceline.
         project_folders: The topology folders of the user's project.
     """
     folders = [enclosing_project(start) for start in (Path.cwd(), *project_folders)]

@@ -130,8 +130,8 @@ def _declare_daemons(path: Path, folders: Sequence[Path]) -> None:
     Nothing is registered for a shipped topology, or from outside ``folders`` and the paths of ``--allow-path``.
     """
     daemons = path.absolute().parent.resolve().parent / "daemons"
-    is_named = is_inside(daemons.parent, folders) or is_inside(daemons, ALLOW_PATH.paths)
-    if path.parent == TOPOLOGY_DIR or not is_named:
+    is_allowed = is_inside(daemons.parent, folders) or is_inside(daemons, ALLOW_PATH.paths)
+    if path.parent == TOPOLOGY_DIR or not is_allowed:
         return
     check_paths([("daemons", str(file)) for file in daemons.glob("*.yaml")], folders, str(path))
     try:

@@ -1,4 +1,4 @@
-"""OCF resources that a kind of storage needs the cluster's resource manager to run."""
+"""Descriptions of the OCF resources that Pacemaker must run for a kind of storage, such as DRBD."""
 
 from __future__ import annotations
 

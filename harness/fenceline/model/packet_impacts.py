@@ -104,7 +104,7 @@ def links_unreliable(topology: Topology, links: Iterable[Link], percent: float =
     """Return the impact of heartbeats over ``links`` being lost or late from time to time.
 
     A remote node uses only the first heartbeat network. If ``percent`` of the packets are lost independently, the Totem
-    model gives the expected rate of membership losses.
+    model gives the expected rate of membership losses. A ``percent`` of 0 means that this rate is unknown.
     """
     members, remotes = set(topology.cluster_nodes), set(topology.nodes_with("remote"))
     heartbeat_links = frozenset(link for link in links if link[0] in heartbeat_networks(topology))

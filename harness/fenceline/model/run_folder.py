@@ -40,7 +40,7 @@ class _Facts(BaseModel):
     origin: str = ""  # the test id or the command that started the run
     topology: str = ""
     driver: str = ""
-    driver_used: str | None = None
+    driver_used: str | None = None  # the actual driver; ``driver`` is the requested one, which may be "auto"
     begun: str = ""  # the start time, in ISO format
     host: str = ""
     host_kernel: str = ""

@@ -37,7 +37,7 @@ def _children(node: Mapping[str, Any], key: str | int) -> Iterator[Mapping[str, 
 
 
 def sibling_fields(schema: Mapping[str, Any], path: Sequence[str | int]) -> tuple[str, ...]:
-    """Return the valid fields at the end of ``path``, or the closest matches if there are many. Empty if unknown."""
+    """Return the fields valid in place of ``path[-1]``, or the closest matches if there are many. Empty if unknown."""
     nodes = list(_alternatives(schema, schema))
     for key in path[:-1]:
         nodes = [option for node in nodes for child in _children(node, key) for option in _alternatives(schema, child)]

@@ -114,7 +114,7 @@ class StackModel(Strict):
     #: Whether it has a resource manager, which supports constraints between services, recovery policies, clones and
     #: remote nodes.
     manages_resources: ClassVar[bool] = False
-    #: Whether it only moves addresses, and its members keep no membership. This implies ``runs_everywhere``.
+    #: Whether it only moves addresses and tracks no membership, like keepalived. This implies ``runs_everywhere``.
     moves_addresses_only: ClassVar[bool] = False
     #: Whether a service's applications run on every member, so that only the address has an owner.
     runs_everywhere: ClassVar[bool] = False
@@ -135,8 +135,9 @@ class StackModel(Strict):
     action_timeout_s: ClassVar[float] = 40.0
     #: The daemons that a fault may kill, each with its process name for ``pgrep -x`` (at most 15 characters).
     known_daemons: ClassVar[Mapping[str, str]] = {}
-    #: Daemons whose loss does not affect a member, and daemons without which it stays a member but cannot run services.
+    #: Daemons whose loss does not affect a member.
     optional_daemons: ClassVar[frozenset[str]] = frozenset()
+    #: Daemons, such as HAProxy, without which a node stays a member but cannot run services.
     serving_daemons: ClassVar[frozenset[str]] = frozenset()
     #: The ``known_daemons`` that run on remote nodes and not on members.
     remote_daemons: ClassVar[frozenset[str]] = frozenset()
@@ -144,7 +145,7 @@ class StackModel(Strict):
     remote_units: ClassVar[tuple[str, ...]] = ()
     #: The systemd units of the cluster software on a member, in start order.
     base_units: ClassVar[tuple[str, ...]] = ()
-    #: The main process of the last unit, for ``pgrep -x``.
+    #: The main process of the last of ``base_units``, such as pacemakerd, for ``pgrep -x``.
     first_process: ClassVar[str] = ""
     #: A Python file for the guests that uses only the standard library. Its ``watch(config, report)`` creates the
     #: thread that reports membership and quorum to the guest agent. None if the stack has no such program.
@@ -182,7 +183,7 @@ class StackModel(Strict):
 
     @property
     def kept_stopped(self) -> frozenset[str]:
-        """Resources and members that the user's configuration keeps stopped or in standby. No wait includes them."""
+        """Resources and members that the user's configuration keeps stopped or in standby. They are not awaited."""
         return frozenset()
 
     @property

@@ -3,6 +3,8 @@
 Each kind has its own folder, ``fenceline/storage/<kind>``, with one ``StorageKind`` that is found through the registry.
 Other packages learn about the storage only through this interface. A topology configures it under ``storage.<kind>``,
 and a file system resource names one of its disks in the kind's ``disk_field``.
+
+A *member* is a cluster node. The *storage host* is the machine that serves the disks, such as an iSCSI target.
 """
 
 from __future__ import annotations
@@ -78,7 +80,7 @@ class StorageKind:
     #: The field that names the storage host, and the term for that host in messages ("the iSCSI target").
     host_field: ClassVar[str] = ""
     host_title: ClassVar[str] = ""
-    #: The kind of traffic (``fenceline.faults.network.traffic``) that it sends.
+    #: The name of its traffic, such as "iscsi", for the faults in ``fenceline.faults.network.traffic``.
     packets: ClassVar[str] = ""
     #: Whether its disks are block devices that several nodes share.
     is_block: ClassVar[bool] = False

@@ -39,6 +39,7 @@ def virtual_machine_problems(topology: TopologyView) -> list[str]:
                 "in it"
             )
         daemon = service.daemon
+        # The virtual machine has no operating system, so it can run only "ledger", Fenceline's own test application.
         if not daemon.daemon_kind.runs_bare or not daemon.document_root:
             problems.append(
                 f"{path}: a virtual machine can only run the daemon ledger; set document_root to the folder of its "

@@ -1,7 +1,7 @@
 """The client observer: probes each service from outside every few milliseconds.
 
 Each probe is a new TCP connection, because an existing connection would only test the node that it leads to. A web
-service is asked for a page, and a database for its host name. These probes are the only source of outage times.
+service is asked for a page, and a database for its host name. Outage times come from clients, never from nodes.
 """
 
 from __future__ import annotations
@@ -73,6 +73,7 @@ class ClientObserver(TimedObserver):
     """
 
     interval = INTERVAL_DOWN_S
+    # In virtual time only: (seconds without activity, seconds between probes from then on).
     idle_intervals = ((60.0, 1.0), (10.0, 0.200), (1.0, 0.050))
     kind = "reply"
 
@@ -284,7 +285,7 @@ class ClientObserver(TimedObserver):
 
 
 class RoutedClientObserver(ClientObserver):
-    """A client behind a router that keeps its ARP entries for minutes. Each result is one ``reply.routed`` event.
+    """A client behind a router whose ARP cache does not expire. Each result is one ``reply.routed`` event.
 
     It probes every service that has a VIP, and reaches a new owner only if that owner announced the address.
     """

@@ -24,7 +24,7 @@ class CommandDialogue:
     status 0 is success, and the first word of its output names the node that answered.
     """
 
-    opening = b""
+    opening = b""  # nothing is sent to the command; see ``fenceline.observe.dialogue.Dialogue``
 
     def __init__(self, service: str, request: str | None) -> None:
         self._service, self._request = service, request
@@ -60,7 +60,7 @@ class CommandDialogue:
         return reader
 
     def feed(self, chunk: bytes) -> Answer | bytes:
-        """See ``Dialogue``."""
+        """Collect the command's output. Return the answer at its end (an empty ``chunk``), and b"" until then."""
         self._output = (self._output + chunk)[:_MAX_BYTES]
         if chunk:
             return b""

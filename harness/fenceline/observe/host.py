@@ -18,6 +18,7 @@ from fenceline.observe.log import EventLog
 SAMPLE_INTERVAL_S = 1.0
 #: No event is recorded if every machine waited less than this in an interval.
 MIN_WAIT_S = 0.05
+#: Returns {machine: the pids of its processes on the host}.
 Tasks = Callable[[], dict[str, Iterable[int]]]
 
 

@@ -15,7 +15,7 @@ from fenceline.observe.log import EventLog
 from fenceline.observe.loop import READ, WRITE, ObserverLoop
 from fenceline.observe.timed import TimedObserver
 
-_MAX_BYTES = 64 << 20  # of all records together
+_MAX_BYTES = 64 << 20  # the largest ledger that is read back
 
 
 class _Append:

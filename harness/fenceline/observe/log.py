@@ -100,8 +100,8 @@ class EventLog:
     def seal(self) -> list[Event]:
         """Close the file and return exactly the events in it, or all events if there is no file.
 
-        A verdict on the result therefore equals a verdict on the file, even if the disk was full. Later events are kept
-        in memory only.
+        Judging the returned events therefore gives the same verdict as judging the file later, even if the disk was
+        full. Later events are kept in memory only.
         """
         with self._changed:
             self._close_file()

@@ -7,7 +7,7 @@ from fenceline.observe.log import EventLog
 from fenceline.observe.loop import ObserverLoop, Timer
 
 #: Event kinds that occur all the time and do not count as activity. The event "tick" is a guest's sign of life,
-#: and unrelated to ``_tick`` below.
+#: and unrelated to ``_tick`` below. ``fenceline.model.event`` describes the other kinds.
 ROUTINE_KINDS = frozenset({"reply", "reply.routed", "append", "arp", "write", "tick", "log", "state", "drbd.oos"})
 
 
@@ -16,9 +16,10 @@ class TimedObserver:
 
     A subclass acquires its resources in ``_open`` and releases them in ``_close``.
 
-    In virtual time each tick costs a few milliseconds of host time, which is half the cost of an idle cluster. Ticks
-    therefore slow down while nothing happens. A cause is logged before its effects are visible from outside, so those
-    are measured as exactly as ever. Only a change without a logged cause may be seen one slow tick late.
+    In virtual time each tick costs a few milliseconds of host time. At full rate, ticks would be half the cost of
+    simulating an idle cluster, so they slow down while nothing happens. Any event outside ``ROUTINE_KINDS``, such as a
+    fault, restores the full rate before its effects are visible. Only a change without such an event may be seen one
+    slow tick late.
     """
 
     interval: float  # s

@@ -31,7 +31,7 @@ from fenceline.observe.timed import TimedObserver
 
 REQUEST_INTERVAL_S = 0.200  # between two who-has requests
 RELOG_INTERVAL_S = 1.0  # an unchanged claim is logged again after this long
-_LATE_NS = 1_000_000  # from the guest's interface to the bridge, where the kernel timestamps the frame
+_LATE_NS = 1_000_000  # longest delay from the guest's interface to the bridge, where the kernel timestamps the frame
 _ETH_P_ARP = 0x0806
 _REQUEST, _REPLY = 1, 2
 
@@ -108,7 +108,7 @@ class WireObserver(TimedObserver):
     """
 
     interval = REQUEST_INTERVAL_S
-    idle_intervals = ((60.0, 1.0),)
+    idle_intervals = ((60.0, 1.0),)  # in virtual time: one request per second after 60 s without activity
 
     def __init__(self, fabric: Networks, topology: Topology, log: EventLog, loop: ObserverLoop) -> None:
         super().__init__(log, loop)

@@ -103,7 +103,7 @@ class Prompt:
             self._out(f"exit status {status}")
 
     def _shell(self, debugger: Debugger, node: str) -> None:
-        debugger.machines.machine(node)
+        debugger.machines.machine(node)  # raises unless the node exists and runs
         while (line := self._read(f"{node}# ").strip()) != "exit":
             if line:
                 self._exec(debugger, f"{node} {line}")

@@ -65,7 +65,7 @@ def load_saved(folder: Path) -> SavedRun:
             f"{folder}: it reused the cluster of other scenarios (--fenceline-reuse): run the scenario again without "
             "that option"
         )
-    if "code" not in facts:
+    if "code" not in facts:  # the hash of Fenceline's source code
         raise NotReplayableError(
             f"{folder}: it comes from an older version of Fenceline, which did not record its code: run the scenario "
             "again"

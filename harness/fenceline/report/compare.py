@@ -6,7 +6,7 @@ what an operator notices. So "after" counts as slower (or faster) only if all of
 1. The medians differ by more than the measurement error.
 2. The difference is unlikely to be chance: the p-value of the Mann-Whitney rank test is below ``alpha``.
 3. The difference holds for most pairs of runs: Cliff's delta is at least ``effect``. That is the share of (before,
-after) pairs in which "after" is slower, minus the share in which it is faster.
+   after) pairs in which "after" is slower, minus the share in which it is faster.
 """
 
 from __future__ import annotations
@@ -25,7 +25,7 @@ EFFECT = 0.33
 #: The smallest relevant change of a median under the virtual-time driver, whose simulated clock has no measurement
 #: error. A smaller change is only a few system calls, at 10 us each.
 VIRTUAL_RESOLUTION_S = 0.0005
-#: Fewer runs in a set cannot reach ALPHA: with 3 against 3, the most extreme order has p = 0.05.
+#: The minimum number of runs in each set. With 3 against 3, even the most extreme order has p = 0.05, not below ALPHA.
 MIN_RUNS = 4
 
 

@@ -1,7 +1,7 @@
 """Chaos coverage as text and as an SVG picture: which faults were injected in which cluster states.
 
 ``hits`` counts the injections by the cluster's state at that moment (such as "steady"), the fault's name, and the role
-of the targeted node.
+of the target (such as "serves" for an active node).
 """
 
 from __future__ import annotations

@@ -142,7 +142,7 @@ def opened(path: Path | str) -> Iterator[sqlite3.Connection]:
 
 
 def topology_series_key(content: bytes) -> str:
-    """Return the hash of the ``content`` of a run's topology.yaml. Former and current keys give the same hash."""
+    """Return the hash of the ``content`` of a run's topology.yaml. Renamed fields count by their old names."""
     with suppress(yaml.YAMLError, ValueError):
         document = parse_yaml(content.decode())
         if (former := with_former_keys(document, TOPOLOGY_KEYS)) != document:

@@ -17,7 +17,7 @@ from fenceline.model.run_folder import read_run_facts, reporting_bad_events
 from fenceline.model.verdict import Verdict
 
 TAG = "known_bad"
-#: The checks that can reveal a defect. The others are about the run itself.
+#: The checks that can reveal a defect: the invariants. The judge's other checks are about the run itself.
 CHECKS = tuple(invariant.name for invariant in all_invariants())
 
 

@@ -1,4 +1,4 @@
-"""The result of a run as sentences and plain-text tables, for the terminal and for the pages.
+"""The result of a run as sentences and plain-text tables, for the terminal and for the HTML reports.
 
 Figures are shown in hundredths of a second, rounded so that the phases still add up to the total shown.
 """
@@ -138,7 +138,7 @@ def _longest_routed(judgement: Judgement, limit: int) -> list[str]:
 
 
 def results_table_text(judgement: Judgement) -> str:
-    """Return the verdict and a table of all check results, wrapped to the width of the terminal."""
+    """Return the verdict and a table of all check results, wrapped to ``TEXT_WIDTH`` columns."""
     lines = [_plain(f"{judgement.verdict}: {judgement.reason}")]
     checks = [_plain(result.check) for result in judgement.results]
     width = max([0, *map(len, checks)])

@@ -117,7 +117,10 @@ def _draw_header(frame: Frame, events: list[Event], topology: Topology | None, j
 
 
 def _draw_results(frame: Frame, judgement: Judgement) -> None:
-    """Draw a flag at the deciding moment of each check that did not pass, and of each expected violation."""
+    """Draw a flag at the deciding moment of each check that did not pass, and of each expected violation.
+
+    A scenario with a seeded defect expects one.
+    """
     flagged = [
         (result, result.at_ns)
         for result in judgement.results

@@ -27,9 +27,10 @@ from fenceline.scenario.sweep_step import SweepRange
 from fenceline.scenario.timed_assertions import TimedAssertions
 from fenceline.stacks.state import ClusterState
 
-#: Seconds within which the clients must have probed a healthy cluster, and the one behind a router must have a reply.
+#: Seconds that set-up waits for the clients' first probes, and then for a reply to the client behind the router.
 _CLIENT_TIMEOUT_S = 10.0
-#: Seconds for which a silent cluster is queried beyond its allowed silence, so that the error bounds leave no doubt.
+#: A cluster is *silent* while no node answers status queries, which is allowed for ``status_timeout_s``. It is queried
+#: for this many seconds longer, so that the judge can be sure of a violation despite measurement errors.
 _SILENCE_MARGIN_S = 5.0
 
 
@@ -94,7 +95,7 @@ class ScenarioContext:
             "ready",
             {"service": service, "roles": self._roles, "slowdown": self._cluster.driver.slowdown},
         )
-        self.moments.mark_fault()
+        self.moments.mark_fault()  # until the first fault, deadlines count from here
 
     def _assign_roles(self, topology: Topology, service: str) -> None:
         self._service = service
@@ -143,7 +144,7 @@ class ScenarioContext:
         if isinstance(error, KeyboardInterrupt):
             self._interrupted(error)
             return None
-        # a failed assertion, an unconfirmed fault and a silent cluster already have their own events
+        # a failed assertion, an unconfirmed fault, an undecided step or a silent cluster does not make the run BROKEN
         if error is not None and not isinstance(error, (AssertionError, FaultError, Undecided)):
             if isinstance(error, ClusterSilent) and self._roles:
                 self._query_until_silence_is_decided()
@@ -166,7 +167,7 @@ class ScenarioContext:
         return judgement
 
     def _interrupted(self, error: KeyboardInterrupt) -> None:
-        """End the run without a verdict. Collecting the logs of sixteen members would take a minute."""
+        """End the run at once, without a verdict. Collecting the logs of a large cluster would take a minute."""
         self.run.broken(error)
         self.run.log.seal()
         self.progress(f"interrupted and not judged; the partial log is in {self.run.folder}")

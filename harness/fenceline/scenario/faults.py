@@ -92,10 +92,10 @@ class ScenarioFaults:
     def is_lost(self, node: str | None) -> bool:
         """Return whether ``node`` is lost: the active faults take it out of the cluster, so it must not run services.
 
-        If all nodes are lost, none counts as lost, because they cannot be told apart.
+        If the faults take out all nodes, none counts as lost: a step then accepts whichever node comes back.
         """
         log, topology = self._context.run.log, self._context.cluster.topology
-        if log.clock.now_ns() - self._lost_ns > _LOST_CACHE_NS:  # this is called for every reply
+        if log.clock.now_ns() - self._lost_ns > _LOST_CACHE_NS:  # a step may ask for each reply to a probe
             lost = impairment_timeline(build_history(log.events(), topology))[-1][1].impact.lost
             self._lost = lost if set(topology.cluster_nodes) - lost else frozenset()
             self._lost_ns = log.clock.now_ns()

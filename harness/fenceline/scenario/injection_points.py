@@ -20,7 +20,7 @@ POINT_KINDS = frozenset(
         "power.resumed",
         "link.down",
         "link.up",
-        "arp.sent",
+        "arp.sent",  # a gratuitous ARP
         "arp",
         "mount",
         "address",
@@ -29,11 +29,11 @@ POINT_KINDS = frozenset(
         "drbd.role",
         "drbd.connection",
         "drbd.disk",
-        "agent.start",
+        "agent.start",  # of Fenceline's guest agent, not of a resource agent
         "bmc.request",
         "bmc.done",
-        "outlet",
-        "write",
+        "outlet",  # a PDU outlet was switched
+        "write",  # a node wrote to shared storage
         "fault.injected",
         "fault.healed",
     }

@@ -38,7 +38,10 @@ _OPTIONS: dict[str, dict[str, Any]] = {
     "point": {
         "type": int,
         "metavar": "NS",
-        "help": 'for a scenario with a step "at every moment ...": run only this moment (point_ns in run.json)',
+        "help": (
+            'a scenario with a step "at every moment ..." is repeated with that step at different times; '
+            "run it only for this time, in nanoseconds (point_ns in a run folder's run.json)"
+        ),
     },
     "history": {
         "metavar": "FILE",
@@ -59,7 +62,7 @@ _OPTIONS: dict[str, dict[str, Any]] = {
     },
     "scheduler": {
         "metavar": "ADDRESS",
-        "help": "run the scenarios on the hypervisors of this scheduler: tls://HOST:8786 (fenceline worker)",
+        "help": "run the scenarios on the worker hosts of this scheduler: tls://HOST:8786 (see `fenceline worker`)",
     },
     "certificates": {
         "type": Path,

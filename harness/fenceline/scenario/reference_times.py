@@ -23,7 +23,7 @@ class ReferenceTimes:
     def mark_awaited(self) -> None:
         """Move the start of the When steps to now, because one of them has just waited for an event, such as a fencing.
 
-        If another fault follows, a later Then step that forbids such events does not count that one.
+        If another fault follows, a later Then step such as "nobody is fenced" then ignores the awaited event.
         """
         self._when_steps_start_ns = self._log.clock.now_ns()
 

@@ -163,7 +163,7 @@ class Run:
         """Record that the harness or its host failed, which normally gives the run the verdict BROKEN.
 
         The event has the key ``awaited`` if the error is a timeout or a ``ClusterError``, which the cluster may have
-        caused.
+        caused. The judge ignores such an event if the cluster was in a fencing loop, which explains it.
         """
         if is_caused_by_full_disk(error):
             error = DiskFullError(self.folder)

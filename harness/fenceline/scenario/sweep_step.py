@@ -64,6 +64,8 @@ def is_swept(text: str) -> bool:
 def arm_sweep(context: Any, first: str, last: str, max_points: int, action: Callable[[], Any], what: str) -> None:
     """Store the range of the sweep in ``context``. In a rerun, also schedule ``action`` for that run's point.
 
+    ``what`` describes the action in messages.
+
     Raises:
         ClusterError: If the machines are not deterministic, or the scenario already has a sweep step.
         FaultError: If ``first`` or ``last`` is not an event that a step can wait for.

@@ -234,7 +234,8 @@ class TimedAssertions:
     def _lateness_error(self, message: str, within: float, end_ns: int) -> FencelineError | AssertionError:
         """Return the exception for something that took until ``end_ns``, which is longer than ``within`` seconds.
 
-        The cluster has failed, unless waiting for host CPUs explains the excess.
+        The cluster has failed, unless waiting for host CPUs explains the excess. In the message, "the host took" is
+        the time spent waiting for them.
         """
         elapsed_s, cpu_wait_s = (end_ns - self.begin_ns) / 1e9, host_delay_s(self._log.events(), self.begin_ns, end_ns)
         if elapsed_s - cpu_wait_s <= within:

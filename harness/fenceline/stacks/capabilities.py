@@ -4,7 +4,8 @@ Capabilities follow from the topology alone, so a scenario that needs more is re
 starts.
 
 - ``DC``: the members elect one node that decides for all.
-- ``move``, ``standby``, ``quorum``, ``fencing``, ``quorum device``, ``PDU``.
+- ``move``, ``ban``, ``standby``, ``node maintenance``: an administrator has these commands.
+- ``quorum``, ``fencing``, ``quorum device``, ``PDU``: the cluster has these.
 - ``fencing by hand``: an administrator can confirm that a node is off.
 - ``restart``: a service that dies is restarted on the same node.
 - ``configuration``: the nodes share one configuration.

@@ -25,7 +25,7 @@ class ResourceState:
     Attributes:
         role: The role in the stack's own terms.
         nodes: The nodes on which the resource is active.
-        active: False while the resource is still starting.
+        active: Whether the resource is running. False while it is still starting.
         group: The group that contains the resource, if any.
     """
 
@@ -78,7 +78,10 @@ class ClusterState:
         return node if node in self.online() else None
 
     def owners(self, service: str) -> tuple[str, ...]:
-        """Return the nodes that run all resources of ``service``. Only a cloned service has more than one."""
+        """Return the nodes that run all resources of ``service``. A cloned service may have several.
+
+        Unlike ``owner``, this also counts resources that have failed or are still starting.
+        """
         nodes_by_resource: dict[str, set[str]] = {}
         for resource in self.resources_of(service):
             nodes_by_resource.setdefault(resource.name, set()).update(resource.nodes)

@@ -41,14 +41,15 @@ class Guide:
             self._count(situation, count)
         self._corpus: list[Schedule] = []
         self._sequence_counts: Counter[str] = Counter()
-        self._sequence_of: dict[str, str] = {}
+        self._sequence_of: dict[str, str] = {}  # {key of a schedule: key of its state sequence}
         for schedule, seen in corpus:
             self._corpus.append(schedule)
+            # The corpus does not include the sequences, so the schedule's key serves as the key of its sequence.
             self._sequence_of[schedule.key] = schedule.key
             self._sequence_counts[schedule.key] = seen
 
     def prefer(self, situation: Situation) -> float:
-        """Return the weight of ``situation``. It falls as it, its fault and its combinations become common."""
+        """Return the weight of ``situation``: the rarer it, its fault and its fault combinations, the higher."""
         # Count attempts too. A situation that cannot be reached would otherwise stay the rarest for ever.
         times_tried = max(
             counts[situation.state, situation.fault, situation.role] for counts in (self._triples, self._attempts)

@@ -40,6 +40,7 @@ def failover_moments(topology: Topology, service: str) -> tuple[Moment, ...]:
     if settings.active != "all":
         standbys = nodes[1:]
         if settings.filesystem is not None:
+            # The start of a mount can be seen only in the traffic to a shared disk.
             possible += [
                 Moment(f"node {node} starts to mount", State.TAKING_OVER, active_node)
                 for node in standbys

@@ -1,6 +1,7 @@
 """Writes a campaign as Allure results, with one test for each episode.
 
-``allure generate`` or ``fenceline report`` turns them into a report.
+``allure generate`` or ``fenceline report`` turns them into a report. A *finding* is one kind of failure on one
+topology. It is "new" if no earlier campaign had it, and "known" otherwise.
 """
 
 from __future__ import annotations

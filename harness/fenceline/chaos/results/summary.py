@@ -20,15 +20,16 @@ NOTHING_NEW, NEW_FINDING, INCONCLUSIVE = 0, 1, 3
 
 @dataclass(frozen=True)
 class Finding:
-    """The failures of one ``kind`` (invariant, state and faults) on one topology.
+    """The failures of one ``kind`` on one topology.
 
     Attributes:
+        kind: The violated invariant, with the cluster's state and the active faults at the time of the violation.
         count: How many episodes of the latest campaign failed in this way.
         folder: The run folder of the last of them.
         first: The name of the first campaign that had this finding.
         last: The name of the latest.
         campaign_count: How many campaigns had it.
-        confirmation: How often it was reproduced, as text such as "DRIVER: 1 of 2".
+        confirmation: How often it recurred when it was run again on a driver, such as "uml: 1 of 2".
     """
 
     topology: str

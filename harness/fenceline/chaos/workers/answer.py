@@ -20,7 +20,7 @@ _DATA_FILE = re.compile(r"[^.]*|.*\.(jsonl?|yaml|log|csv|png|pcap\d*)|(?!test).*
 
 def failure(job: Job, reason: str) -> WorkerMessage:
     """Return the message that ``job`` has no result. Unlike a crash of a local worker, it never ends a campaign."""
-    # ``hung`` keeps the campaign from counting this as a crash.
+    # ``hung`` keeps the campaign from counting this as a crash, although nothing need have hung.
     return WorkerMessage(0, job.number, text=printable(reason[:2000]), has_exited=True, hung=True)
 
 

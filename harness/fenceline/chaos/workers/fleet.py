@@ -2,6 +2,9 @@
 
 Each host runs ``fenceline worker SCHEDULER``, which announces its capacity, its code and its guest image. A worker that
 differs from the client is refused. If a worker is lost, another one repeats its job.
+
+A job is one episode. The client is the process that runs the campaign, and a session is its random id. In the
+interface of ``WorkerPool``, ``worker`` is the number of a child process, not a dask worker.
 """
 
 from __future__ import annotations

@@ -1,4 +1,7 @@
-"""Identifies this installation, so that a run can refuse workers that have other code or another guest image."""
+"""Identifies this installation, so that workers with other code or another guest image can be refused.
+
+A worker is another process or host to which episodes and scenarios are sent to run.
+"""
 
 from __future__ import annotations
 

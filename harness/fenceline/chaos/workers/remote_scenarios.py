@@ -129,7 +129,10 @@ def _wait_for(process: subprocess.Popen, timeout_s: float, session: str) -> str:
 
 @pytest.hookimpl(tryfirst=True)
 def pytest_configure(config: pytest.Config) -> None:
-    """On a worker: ignore ``--allow-path`` and the like in the project's ``addopts``. Only its environment counts."""
+    """On a worker: ignore ``--allow-path`` and the like in the project's ``addopts``.
+
+    Only the worker's own environment variables can grant these permissions.
+    """
     for permission in PERMISSIONS:
         setattr(config.option, permission.variable, None)
 
@@ -304,7 +307,7 @@ def run_remotely(
                         "allure": allure is not None,
                     }
                     fleet.submit(
-                        0,
+                        0,  # the worker's number, which a fleet and an SSH host ignore
                         Job(
                             number,
                             _feature_id(batch[0]),

@@ -138,7 +138,7 @@ def _add_run(chaos: Commands) -> None:
     run.add_argument(
         "--guided",
         action="store_true",
-        help="prefer the situations that earlier episodes have seldom hit",
+        help="prefer combinations of fault and cluster state that were rare in earlier episodes",
     )
     _add_machines(run)
 
@@ -155,7 +155,7 @@ def _add_shrink(chaos: Commands) -> None:
         "shrink",
         lazy("chaos", "shrink"),
         "reduce a failing schedule to a minimal one, and write it as a feature",
-        "Repeats the schedule to measure its failure rate. Then removes actions, simplifies parameters and shortens\n"
+        "Repeats the schedule to measure its failure rate. Then removes faults, simplifies parameters and shortens\n"
         "the times. A change is kept if the same invariant is still violated about as often.\n"
         "exit status: 1 it failed again; 2 it could not run; 3 it did not fail again.",
         is_check=True,
@@ -193,12 +193,13 @@ def _add_nightly(chaos: Commands) -> None:
         lazy("nightly", "nightly"),
         "run a campaign from a plan, and write its report",
         "To resume an interrupted campaign, even after kill -9, give the same --output.\n"
+        "A finding is a group of failed episodes with the same violated invariant, cluster state and active faults.\n"
         "exit status: 0 no new finding; 1 a finding that no earlier campaign had; 2 it could not run;\n"
         "3 inconclusive (the last lines say why); 130 interrupted.",
         is_check=True,
     )
     nightly.add_argument(
-        "plan", metavar="PLAN", help="a YAML file with topologies, profiles, time, length, seed, clusters and disk"
+        "plan", metavar="PLAN", help="a YAML file with the campaign's settings, such as topologies, profiles and time"
     )
     nightly.add_argument("--seed", type=natural, metavar="N", help="the seed (default: the plan's)")
     nightly.add_argument(
@@ -277,7 +278,7 @@ def _add_worker(commands: Commands) -> None:
         "worker",
         lazy("fleet", "worker"),
         "run the jobs of a fleet on this host",
-        "A worker whose code or guest image differs from the client's is refused.\n"
+        "A worker whose code or guest image differs from that of the host that submits the jobs is refused.\n"
         "It needs the extra pytest-fenceline[fleet].",
     )
     _add_certificates_option(worker, "worker")
@@ -285,7 +286,8 @@ def _add_worker(commands: Commands) -> None:
         "scheduler",
         metavar="SCHEDULER",
         help=(
-            "the scheduler's address, such as tls://host:8786; - reads jobs from standard input (used for qemu+ssh://)"
+            "the scheduler's address, such as tls://host:8786, or `-` to read jobs from standard input "
+            "(Fenceline does that itself for a qemu+ssh:// libvirt URI)"
         ),
     )
     worker.add_argument(

@@ -80,7 +80,7 @@ def add_history(commands: Commands) -> None:
         "check whether failover became slower between two sets of runs",
         "BEFORE and AFTER are history files or folders of runs. Slower means all of: a rank test with p < 0.05,\n"
         "a Cliff's delta of 0.33 or more, and a difference above the error bound. Only runs from the same host are\n"
-        "compared, and from each set only those with its newest software.\n"
+        "compared, and from each set only those with its newest package versions.\n"
         "exit status: 0 not slower; 1 slower; 2 unreadable input; 3 too few comparable runs.",
         is_check=True,
     )

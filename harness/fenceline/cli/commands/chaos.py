@@ -3,6 +3,9 @@
 A schedule is a list of faults with their times, generated from a seed and a profile (weights of faults). An episode is
 one run of a schedule on a cluster. A soak test runs many episodes on the same cluster, and samples figures such as
 memory use after each. Shrinking reduces a failing schedule to a smaller one that still violates the same invariant.
+
+The history is an SQLite database of earlier episodes. With ``--guided``, it steers new schedules towards combinations
+of fault and cluster state that were rarely tested. ``--keep`` selects a soak test.
 """
 
 from __future__ import annotations

@@ -27,7 +27,7 @@ def report(args: argparse.Namespace) -> int:
     from fenceline.report.history_page import history_page
 
     base = runs_dir(args.runs_dir)
-    # The folder may come from somebody else, so no link in it may lead a write out of it.
+    # The folder may come from somebody else, so a symlink in it must not redirect a write to outside it.
     path = Path(args.history) if args.history else confined(base.parent, history.NAME)
     target = Path(args.output) if args.output else confined(base.parent, "history.html")
     if not path.is_file() and not any(base.glob("*/verdict.json")):

@@ -112,10 +112,10 @@ def kernel_path(args: argparse.Namespace) -> int:
     """Print the path of the virtual driver's kernel."""
     from fenceline.machines.kinds import kernel_compiler
 
-    kind = kernel_compiler()
-    kernel = kind.compiled_kernel()
+    compiler = kernel_compiler()
+    kernel = compiler.compiled_kernel()
     if kernel is None:
-        raise HostError(f"the kernel {kind.kernel_key()} is not in the cache; build it: fenceline kernel build")
+        raise HostError(f"the kernel {compiler.kernel_key()} is not in the cache; build it: fenceline kernel build")
     print(kernel.binary)
     return 0
 

@@ -84,7 +84,7 @@ def _check(files: list[InputFile], ignored: set[str]) -> tuple[list[Diagnostic],
 def _undecidable_rules(config: SourceConfig) -> set[str]:
     """Return the rules that would mistake a file missing from the incomplete ``config`` for a missing setting."""
     if not config.ha_cf:
-        return {"dopd-missing"}
+        return {"dopd-missing"}  # ha.cf would start dopd, the DRBD outdate-peer daemon
     # If Pacemaker runs on top of Heartbeat, the fence devices are in the CIB.
     return {"heartbeat-not-fenced"} if runs_pacemaker(config.ha_cf[0].source) else set()
 

@@ -118,6 +118,7 @@ def _generators(plan: Plan, project: Project) -> Callable[[str, str], ScheduleGe
 
 
 def _guide(plan: Plan, history: Path, project: Project) -> Guide:
+    """Return the guide, which chooses schedules by what earlier campaigns in ``history`` have covered."""
     from fenceline.chaos.generation.guide import Guide
     from fenceline.chaos.history import open_chaos_history
     from fenceline.model.load import name_for_schedules
@@ -180,8 +181,8 @@ def confirm(
             schedules=schedules,
         ).run()
     finally:
-        for kind, summary in confirmation_summaries(findings, driver, confirm_store.episodes()).items():
-            confirmations[kind] = f"{confirmations[kind]}; {summary}" if kind in confirmations else summary
+        for key, summary in confirmation_summaries(findings, driver, confirm_store.episodes()).items():
+            confirmations[key] = f"{confirmations[key]}; {summary}" if key in confirmations else summary
         confirm_store.close()
 
 

@@ -9,6 +9,7 @@ from pathlib import Path
 from fenceline.cli.commands.cluster import log_progress, runs_dir
 from fenceline.core.project import current_project
 
+#: The exit status if the replay differs from the saved run, or ends before the requested moment.
 DIVERGED = 1
 
 

@@ -58,15 +58,14 @@ def sweep(args: argparse.Namespace) -> int:
             dataclasses.replace(plan, **overrides),
             store,
             workers,
-            None,
-            None,
-            reap_dead,
-            log_progress,
+            generator_for=None,
+            reap=reap_dead,
+            log_progress=log_progress,
             origin="fenceline sweep",
         )
 
     log_progress(f"{folder}: to resume, give this folder to --output")
-    cases: list = []
+    cases: list = []  # (point, parameters of the second fault) for runs 1, 2, ...; run 0 is the base run
     status = 0
     try:
         base_outcome = campaign(episodes=1, time=float("inf")).run()[0]

@@ -174,7 +174,7 @@ def _read_rows(folder: Path, adoption: dict[str, Any]) -> list[Row]:
     for path in sorted(runs.iterdir()) if runs.is_dir() else ():
         if not (path / "events.jsonl").is_file():
             continue
-        confined(runs, f"{path.name}/run.json")
+        confined(runs, f"{path.name}/run.json")  # raises if a symbolic link leads outside
         row = read_row(path, adoption["shows"])
         if row is not None:
             rows[row.scenario] = row  # The last run of a scenario counts.

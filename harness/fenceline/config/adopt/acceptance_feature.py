@@ -20,7 +20,8 @@ _CHAOS_S = 60
 #: Time for a node that starts alone to act: Pacemaker waits for dc-deadtime (20 s) and fences the others; Heartbeat
 #: waits for initdead.
 _ALONE_S = 45
-#: (phrase in a diagnostic's ``shown_by``, key of the scenario that demonstrates it).
+#: (phrase in a lint diagnostic's ``shown_by``, key of the scenario that demonstrates it). Among the keys, "dark" is a
+#: power loss of all nodes, and "stun" a brief pause of one.
 SCENARIO_BY_PHRASE = (
     ("loses its power", "power-active"),
     ("hangs", "hang-active"),
@@ -163,7 +164,7 @@ _FOR_ACTIVE_ACTIVE = (
 
 
 def _rejoin_scenario(topology: Topology, budget: float) -> Scenario:
-    """Return the rejoin scenario for a service on every node. Any outage while the node rejoins is unexplained."""
+    """Return the rejoin scenario for a service on every node. No fault excuses an outage during the rejoin."""
     return Scenario(
         "return",
         "The lost node rejoins",
@@ -436,13 +437,13 @@ def _storage_faults(topology: Topology, name: str, within: str) -> Iterator[Scen
                 f'When the replication link of "{drbd_resource.name}" is cut',
                 "When the power of the active node is cut",
                 "Then nothing was taken over before the fencing",
-                "Then no replica had a history of its own",
+                "Then no replica had a history of its own",  # no DRBD split brain
             ),
         )
 
 
 def _cluster_wide_faults(
-    topology: Topology, name: str, recovery_s: int, within: float, capabilities: frozenset[str]
+    topology: Topology, name: str, recovery_s: int, budget: float, capabilities: frozenset[str]
 ) -> Iterator[Scenario]:
     expected_outage = (f'an outage of "{name}" is expected: no node has power',)
     yield Scenario(
@@ -485,7 +486,7 @@ def _cluster_wide_faults(
             "Most nodes lose power, and the rest have no quorum",
             (
                 *(f"When the power of node {node} is cut" for node in lost),
-                f"When {math.ceil(topology.stack.notice_s + within)} seconds pass",
+                f"When {math.ceil(topology.stack.notice_s + budget)} seconds pass",
                 "Then no service ran without quorum",
             ),
             (f'an outage of "{name}" is expected: most nodes have no power',),

@@ -1,4 +1,4 @@
-"""adoption.md: the diagnostics, the failover budget, the assumptions, and the disposition of every input line."""
+"""adoption.md: the diagnostics, the failover budget, the assumptions, and what became of every input line."""
 
 from __future__ import annotations
 
@@ -47,6 +47,7 @@ def _diagnostics(project: Project) -> list[str]:
     lines = [f"## Problems: {len(problems)}", ""]
     if not problems:
         lines += ["The lint rules found no problem in the configuration.", ""]
+    # "Shown by" names the scenario that demonstrates the problem on a running cluster.
     for number, problem in enumerate(problems, 1):
         lines += [
             f"{number}. {', '.join(f'`{location}`' for location in problem.locations)}: {problem.message}.",

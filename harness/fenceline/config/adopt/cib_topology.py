@@ -46,7 +46,8 @@ class CibTopology(CibConverter):
         budget: The failover budget of every service.
         dispositions: Receives what happened to each line of the input.
         forced_stubs: Ids of resources that get a stub even though their software could run.
-        suspects: Ids of resources whose failure, by lint's findings, would go unhandled. Scenarios prefer these.
+        suspects: Ids of resources whose failure would go unhandled, according to lint. Their services are listed
+            first, so that the generated scenarios test them.
 
     Attributes:
         raw: The topology, as YAML will have it.
@@ -408,7 +409,10 @@ class CibTopology(CibConverter):
         return 0.0
 
     def _choose_probe(self, group: list[dict[str, Any]]) -> None:
-        """Leave one probe in ``group``: on a suspect resource, or else on the last that listens. None without a VIP."""
+        """Leave one probe in ``group``: on a suspect resource, or else on the last that listens.
+
+        If the group has no VIP, remove all probes.
+        """
         probed = sorted((part for part in group if part.get("probe")), key=lambda part: part["of"] in self._suspects)
         for part in probed[:-1]:
             del part["probe"]

@@ -337,6 +337,8 @@ class CibWriter:
             for pair in (pair for block in element.all("instance_attributes") for pair in block.all("nvpair")):
                 value = overrides.get(pair.get("name"))
                 if value is not None and value.startswith("@"):
+                    # "@device PATH@", "@group PATH@" or "@volume PATH@": the device that the test cluster mounts at
+                    # PATH, or its LVM volume group or logical volume.
                     field, path = value.strip("@").split(" ")
                     topology = topology or parse_topology(cib_topology.raw, "adopted")
                     device = _mounted_device(topology, cib_topology.volumes.mounts[path])

@@ -1,4 +1,7 @@
-"""The corosync.conf that the members run: the source file, with the test cluster's addresses where necessary."""
+"""The corosync.conf that the members run: the source file, with the test cluster's addresses where necessary.
+
+Each change is recorded in ``dispositions``, as "left out" or as "stood in" (replaced by a substitute).
+"""
 
 from __future__ import annotations
 
@@ -28,7 +31,7 @@ def corosync_text(corosync: BlockFile, layout: Layout, topology: Topology, dispo
     lines: list[str] = []
     for block in corosync.root.body or ():
         if block.name in ("service", "amf", "uidgid", "aisexec"):
-            dispositions.record(corosync.at(block), "left out", f"{block.name}: only Corosync 1 has this section")
+            dispositions.record(corosync.at(block), "left out", f"{block.name}: the test cluster does not need it")
         elif block.name == "logging":
             dispositions.record(corosync.at(block), "stood in", "the log goes to the file that the observers read")
         elif block.body is not None:

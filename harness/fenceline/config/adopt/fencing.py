@@ -81,7 +81,7 @@ class Fencing:
                     "or another fence device"
                 )
             return {"watchdog_timeout": format_duration(min(60.0, watchdog))}
-        if len(disks) == 2:
+        if len(disks) == 2:  # A topology takes one or three SBD disks.
             self._dispositions.record(
                 self._cib.source.name, "stood in", f"the SBD disks {' and '.join(disks)} become one disk"
             )

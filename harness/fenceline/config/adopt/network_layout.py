@@ -210,7 +210,7 @@ class Layout:
         }
         number = next(number for number in range(101, _FIRST_SPARE_HOST) if number not in taken)
         allocated = self.service.network_address + number
-        self._vips[f"own {number}"] = allocated
+        self._vips[f"own {number}"] = allocated  # reserve it, under a key that no resource id can equal
         return allocated
 
     def _name_interface(self, resource: Primitive) -> None:
@@ -222,6 +222,7 @@ class Layout:
             self.interfaces[resource.id] = ""
 
     def _use_second_interface(self, resource: Primitive, location: str) -> None:
+        """Give an address outside the clients' network a dummy interface named after its ``nic``, or drop ``nic``."""
         nic = resource.value("nic")
         if (
             re.fullmatch(r"[A-Za-z][A-Za-z0-9_.-]{0,14}", nic)
@@ -256,7 +257,10 @@ class Layout:
         return addresses
 
     def management(self, index: int) -> dict[str, str]:
-        """Return the management address of machine number ``index``, or {} if no BMC has a usual host number."""
+        """Return {"management": a spare address} for machine number ``index``, or {} if its default address will do.
+
+        The BMCs share the management network. If one has a host number in ``_MACHINE_HOSTS``, all machines move.
+        """
         return {"management": address} if (address := _spare_address(self.bmcs.values(), _MACHINE_HOSTS, index)) else {}
 
     @functools.cached_property
@@ -338,7 +342,7 @@ class Layout:
         return networks
 
     def timing(self) -> dict[str, str]:
-        """Return the effective token and consensus timeouts, calculated as Corosync does. The judge relies on them."""
+        """Return the token timeout as Corosync calculates it, and the consensus timeout if set, for the judge."""
         corosync = self._config.corosync
         token_setting = corosync.last("totem", "token") if corosync else None
         token = (

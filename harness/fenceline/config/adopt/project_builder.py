@@ -301,6 +301,7 @@ def _adopt_cib(
     forced_stubs: frozenset[str],
     suspects: frozenset[str],
 ) -> tuple[dict[str, Any], dict[str, tuple[str, int]], list[tuple[str, str, str]], Topology]:
+    """Return the topology as a dict, the ``files`` and ``questions`` of a ``Project``, and the validated topology."""
     cib = config.require_cib
     check_names(cib.source, cib.as_written)
     check_unique_ids(cib)

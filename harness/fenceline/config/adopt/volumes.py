@@ -89,7 +89,7 @@ class Volumes:
                 f"{resource.id}: {mountpoint or 'no directory'}: runs, but is not observed",
             )
             return
-        part = {
+        entry = {
             "kind": "filesystem",
             "mountpoint": mountpoint,
             "options": resource.value("options") or "defaults",
@@ -111,25 +111,25 @@ class Volumes:
                 "stood in",
                 f"{device}: replaced by the export {name} on the machine {NFS_HOST}",
             )
-            self.mounts[mountpoint] = {**part, "export": name}
+            self.mounts[mountpoint] = {**entry, "export": name}
             yield self.mounts[mountpoint]
             return
         if device.startswith("/dev/drbd"):
-            mirror = self.drbd.resource_under(resource)
-            if mirror is not None:
-                if device != (actual_device := f"/dev/drbd{self.drbd.raw.index(mirror)}"):
+            drbd_resource = self.drbd.resource_under(resource)
+            if drbd_resource is not None:
+                if device != (actual_device := f"/dev/drbd{self.drbd.raw.index(drbd_resource)}"):
                     self.links[device] = actual_device
                 if fstype in ("ext3", "ext4", *CLUSTER_FILESYSTEMS):
-                    mirror["filesystem"] = fstype
+                    drbd_resource["filesystem"] = fstype
                     if resource.clone is not None and fstype in CLUSTER_FILESYSTEMS:
-                        mirror["dual_primary"] = True
+                        drbd_resource["dual_primary"] = True
                 else:
                     self._use_ext4(resource, device, fstype)
-                self.mounts[mountpoint] = {**part, "drbd": mirror["name"]}
+                self.mounts[mountpoint] = {**entry, "drbd": drbd_resource["name"]}
                 yield self.mounts[mountpoint]
                 return
         if self.has_locks and fstype in CLUSTER_FILESYSTEMS:
-            self.mounts[mountpoint] = {**part, "lun": self._shared_lun(resource, device, mountpoint, fstype)}
+            self.mounts[mountpoint] = {**entry, "lun": self._shared_lun(resource, device, mountpoint, fstype)}
             yield self.mounts[mountpoint]
             return
         name = self._volume_name(device, PurePosixPath(device).name or mountpoint)
@@ -141,7 +141,7 @@ class Volumes:
         self.links[device] = f"/dev/fenceline/{name}"
         if fstype not in ("ext3", "ext4"):
             self._use_ext4(resource, device, fstype)
-        self.mounts[mountpoint] = {**part, "lun": name}
+        self.mounts[mountpoint] = {**entry, "lun": name}
         self.dispositions.record(
             resource.parameters.get("device", ("", resource.location))[1],
             "stood in",

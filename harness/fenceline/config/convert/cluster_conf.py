@@ -2,6 +2,7 @@
 
 The file is translated to a CIB and a corosync.conf, as for ``adopt``, and the CIB converter does the rest. This module
 reports what the translation drops, and passes on the few settings that a topology expresses better than that CIB.
+In a note, "not expressed" means that the topology leaves the setting out.
 """
 
 from __future__ import annotations
@@ -309,6 +310,7 @@ def _adapt_storage_resources(draft: Draft, source: Source, service: TranslatedSe
 
 def _add_drbd_resource(draft: Draft, source: Source, drbd: Element, resources: Sequence[Element]) -> None:
     """Add a DRBD resource. Unless drbd.conf names its device, assume the next /dev/drbd* used in ``resources``."""
+    # ``drbd_devices`` has the key "drbddisk::NAME" for each known resource, besides its device paths.
     is_in_drbd_conf = f"drbddisk::{drbd.get('resource')}" in draft.drbd_devices
     name = draft.drbd_resource(drbd.get("resource"), source.at(drbd.line))
     devices = [

@@ -1,7 +1,7 @@
 """Translate a cluster.conf to a CIB with the same failover domains, recovery, fencing levels and start order.
 
-Current distributions have neither cman nor rgmanager, so ``import``, ``adopt`` and the lint rules all work on this CIB.
-Every element keeps the number of the cluster.conf line that it came from.
+Current distributions have neither cman nor rgmanager, so ``fenceline import``, ``adopt`` and ``lint`` all work on this
+CIB. Every element keeps the number of the cluster.conf line that it came from.
 """
 
 from __future__ import annotations

@@ -179,6 +179,7 @@ class Draft(DraftResources):
         """Add what a topology requires but source files do not have: the networks and failover budgets."""
         raw = self.raw
         # The budget is 30 s for the failover itself, plus the time until a node is declared dead.
+        # For Corosync that is the token timeout plus the consensus timeout, which is 1.2 tokens.
         stack = raw["stack"]
         detection_s = {
             "pacemaker": 2.2 * parse_duration(stack.get("token", 1.0)),

@@ -60,7 +60,7 @@ class DraftResources(NoteCollector):
     """
 
     raw: dict[str, Any]
-    drbd_devices: dict[str, str]
+    drbd_devices: dict[str, str]  # {device path, or "drbddisk::" + DRBD resource name: its name in the topology}
     drbd_locations: dict[str, str]
     helper_node: Callable[[str, str], str]
     _unique_name: Callable[[str, Any], str]

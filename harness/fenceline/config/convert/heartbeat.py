@@ -1,4 +1,7 @@
-"""Convert ha.cf, haresources and authkeys to a topology; see ha.cf(5)."""
+"""Convert ha.cf, haresources and authkeys to a topology; see ha.cf(5).
+
+In a note, "not expressed" means that the topology leaves the setting out.
+"""
 
 from __future__ import annotations
 
@@ -141,7 +144,10 @@ def _resource_lines(source: Source) -> list[tuple[str, str, list[str]]]:
 
 
 def _count_links(draft: Draft, settings: dict[str, list[HaCfLine]], lines: list[tuple[str, str, list[str]]]) -> int:
-    """Return the number of heartbeat networks: one for each interface, whatever its medium."""
+    """Return the number of heartbeat networks: one for each interface, whatever its medium.
+
+    Also record the addresses that are in those networks, in ``draft.link_addresses``.
+    """
     devices: dict[str, str] = {}
     for medium in MEDIA:
         for line in settings.get(medium, ()):
@@ -244,15 +250,16 @@ def _import_respawns(draft: Draft, settings: dict[str, list[HaCfLine]], stack: d
 
 
 def _import_pings(draft: Draft, settings: dict[str, list[HaCfLine]], stack: dict[str, Any]) -> None:
+    """Replace all ping nodes with the probing client. The notes call the service network "the client network"."""
     for line in settings.get("ping", ()):
         stack["ping"] = [CLIENT_NAME]
-        draft.note(line.location, f"ping {line.text}: replaced by Fenceline's own address on the client network")
+        draft.note(line.location, f"ping {line.text}: replaced by Fenceline's own address on the service network")
     for line in settings.get("ping_group", ()):
         group, _, addresses = line.text.partition(" ")
         stack.setdefault("ping_group", {})[identifier(group, "group")] = [CLIENT_NAME]
         draft.note(
             line.location,
-            f"ping_group {group} ({addresses}): replaced by Fenceline's own address on the client network",
+            f"ping_group {group} ({addresses}): replaced by Fenceline's own address on the service network",
         )
 
 

@@ -60,7 +60,10 @@ def ext4_options(fstype: str, options: str) -> tuple[str, list[str]]:
 
 
 def nfs_options(options: str) -> tuple[str, dict[str, Any]]:
-    """Split NFS mount options into (the remaining options, the settings for ``storage.nfs``)."""
+    """Split NFS mount options into (the remaining options, the settings for ``storage.nfs``).
+
+    Versions other than 3 and 4.2 become 4.1. ``nolock`` is dropped, because Fenceline adds it itself for version 3.
+    """
     remaining = []
     settings: dict[str, Any] = {}
     for option in options.split(","):

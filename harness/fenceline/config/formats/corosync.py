@@ -159,7 +159,7 @@ def values_of(block: Directive) -> dict[str, Directive]:
 
 
 def note_unknown_options(notes: NoteCollector, source: Source, block: Directive, known: Collection[str]) -> None:
-    """Add a note for each option in ``block`` that is not in ``known``."""
+    """Note each option in ``block`` that is not in ``known`` as "not expressed": a topology has no equivalent."""
     for directive in block.body or ():
         if directive.name.rstrip(":") not in known:
             notes.note(source.at(directive.line), f"{block.name}: {' '.join(directive.words)}: not expressed")

@@ -56,7 +56,7 @@ def parse_ha_cf(source: Source) -> dict[str, list[HaCfLine]]:
 def as_corosync_conf(notes: NoteCollector, source: Source) -> Directive:
     """Return the corosync.conf equivalent of ha.cf with ``crm respawn``: the members, links and failure timeout.
 
-    Other directives get a note.
+    Other directives that matter get a note that they are "not expressed": the result has no equivalent.
 
     Raises:
         FencelineError: If a duration is invalid.

@@ -38,7 +38,7 @@ SHOWN_BY_REAL_SERVER_LOSS = "a real server dies"
 SHOWN_BY_REPLICATION_LOSS = "the replication link is cut, then the power of the node that writes"
 SHOWN_BY_COLD_START = "all nodes lose their power, and one starts alone"
 #: For problems that the test cluster cannot reproduce, such as a difference between two nodes' files.
-SHOWN_BY_NOTHING = "no scenario: all nodes of the test cluster use the first file"
+SHOWN_BY_NOTHING = "no scenario: the test cluster does not reproduce it"
 
 #: Rules that report only that two files differ.
 _DIFFERENCE_RULES = ("file-copies-differ", "corosync-differs", "haresources-differ")

@@ -50,7 +50,8 @@ class BudgetTerm:
 class Budget:
     """The longest acceptable outage, ``total``, in seconds.
 
-    If ``is_explicit``, the user gave it. Otherwise it is the sum of ``terms`` plus a margin.
+    If ``is_explicit``, the user gave it. Otherwise it is the sum of ``terms`` plus a margin, or ``restart`` if that is
+    longer.
     """
 
     terms: tuple[BudgetTerm, ...]

@@ -69,7 +69,10 @@ def msgwait_s(config: SourceConfig) -> float | None:
 
 
 def minimum_fencing_s(config: SourceConfig, device: Primitive) -> tuple[float, str]:
-    """Return the shortest time that a reboot by ``device`` takes, and an explanation of that figure."""
+    """Return the shortest time that a reboot by ``device`` takes, and an explanation of that figure.
+
+    For SBD, this is the time to allow: msgwait plus a margin of 20%.
+    """
     if is_sbd(device):
         wait = msgwait_s(config) or 10.0
         return round(1.2 * wait, 2), f"1.2 x msgwait {wait:g} s"

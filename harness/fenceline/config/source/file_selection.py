@@ -87,7 +87,10 @@ _PATH_COMMENT = re.compile(r"(#!.*\n)?\s*#\s*/\w\S*/\S")
 
 
 def _reclassify_helper_scripts(inputs: Sequence[InputFile]) -> list[InputFile]:
-    """Reclassify as SERVICE_FILE the scripts that only stop, move or start resources, as for a backup or an update."""
+    """Reclassify as SERVICE_FILE the scripts that only stop, move or start resources, as for a backup or an update.
+
+    That kind is for an application's own files, which are not read as cluster configuration.
+    """
     pacemaker_files = [file for file in inputs if file.kind in CIB_KINDS]
     candidates = [
         file
@@ -100,7 +103,7 @@ def _reclassify_helper_scripts(inputs: Sequence[InputFile]) -> list[InputFile]:
 
     def is_helper(file: InputFile) -> bool:
         # A script that uses the same tool (crm or pcs) as the setup scripts may be a part of the setup. It is not if it
-        # begins with a comment that gives its own path.
+        # begins with a comment that gives its own path, which suggests a script that is installed on the nodes.
         return file in candidates and (
             bool(_PATH_COMMENT.match(file.source.text))
             or any(

@@ -148,7 +148,7 @@ class SourceConfig:
 
     @property
     def node_files(self) -> list[tuple[str, InputFile]]:
-        """(node name, file) for each service file that belongs to a particular node."""
+        """(node name, file) for each of ``service_files`` that belongs to a particular node."""
         return [(file.node, file) for file in self.service_files if file.node]
 
     def option(self, name: str) -> LocatedValue | None:

@@ -41,7 +41,7 @@ _ENVIRONMENT = {"HOME": "/tmp", "LANG": "C.UTF-8", "CIB_file": "/tmp/cib.xml", "
 _TIMEOUT_S = 600.0  # they take a few seconds on an idle host
 _MAX_FILE_BYTES = 64 * 2**20
 #: The files arrive as a tar archive on standard input, and leave as one on standard output.
-_DRIVER = f"""\
+_WRAPPER_SCRIPT = f"""\
 set -e
 ulimit -f {_MAX_FILE_BYTES // 512}
 tar -x
@@ -85,7 +85,8 @@ class Tools:
                     environment=_ENVIRONMENT,
                     memory_bytes=GIB,
                 )
-                with sandbox.running(["sh", "-c", _DRIVER], stdin=request, stdout=response, stderr=errors) as child:
+                command = ["sh", "-c", _WRAPPER_SCRIPT]
+                with sandbox.running(command, stdin=request, stdout=response, stderr=errors) as child:
                     child.wait(_TIMEOUT_S)
             except subprocess.TimeoutExpired as error:
                 raise ToolsError(f"the tools did not finish within {_TIMEOUT_S:g} s") from error

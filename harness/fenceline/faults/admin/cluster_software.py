@@ -315,7 +315,7 @@ class StartInterrupted(OnNode, _SoftwareFault):
     (such as pacemakerd) has appeared.
     """
 
-    after: Annotated[float, Seconds(0, 60), "time from the first daemon to the stop"] = 0.5
+    after: Annotated[float, Seconds(0, 60), "time from the main daemon's start to the stop"] = 0.5
     name: ClassVar[str] = "start-interrupted"
     inject_steps: ClassVar[tuple[StepText, ...]] = (
         StepText("the start of the cluster software of <node> is interrupted after <after>"),
@@ -325,8 +325,8 @@ class StartInterrupted(OnNode, _SoftwareFault):
     def inject(self, cluster: ClusterHandle) -> None:
         _systemctl(cluster, self.targets, "stop")
         wait_stopped(cluster, self.targets)
-        units, first_daemon = _software_of(cluster.topology, self.node)
-        is_running_command = f"pgrep -x {shlex.quote(first_daemon)} >/dev/null"
+        units, main_daemon = _software_of(cluster.topology, self.node)
+        is_running_command = f"pgrep -x {shlex.quote(main_daemon)} >/dev/null"
         cluster.session(self.node).run(
             f"systemctl --no-block start {' '.join(units)}; "
             f"for i in $(seq 600); do {is_running_command} && break; sleep 0.05; done; "

@@ -1,4 +1,7 @@
-"""Administrative commands that disturb a cluster: move, ban, standby, maintenance, properties and manual fencing."""
+"""Administrative commands that disturb a cluster: move, ban, standby, maintenance, properties and manual fencing.
+
+``fenceline.faults.base.Fault`` explains the class attributes, such as ``samples`` and ``needs``.
+"""
 
 from __future__ import annotations
 

@@ -87,7 +87,7 @@ for part in preinst postinst prerm postrm triggers shlibs conffiles config templ
 done
 dpkg-query -s "$1" | awk '/^[^ ]/ { skip = /^(Status|Conffiles):/ } /^Version:/ { $0 = $0 "+fenceline" } !skip' \
     >"$new/DEBIAN/control"
-# not lib itself, which is a link where the package had a folder
+# skip top-level entries such as /lib
 dpkg-query -L "$1" | sed -n 's,^/\(.*/\),\1,p' | while read -r file; do
     if [ -h "$file" ] || [ -f "$file" ]; then cp -a --parents "$file" "$new"; fi
 done

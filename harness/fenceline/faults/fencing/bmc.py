@@ -244,7 +244,7 @@ class FenceDeviceEarly(_DeviceFault):
         return {"ipmitool": answer.text, "answered_s": round(answer.seconds, 3), "lamp_after_s": round(waited, 3)}
 
     def impact(self, topology: Topology) -> Impact:
-        """Return no impact: a premature takeover is a violation, and must not be exempt."""
+        """Return no impact, so that the judge does not excuse a takeover that comes before the power is cut."""
         return Impact()
 
 
@@ -313,7 +313,7 @@ class FenceDeviceOnNodeSupply(_LatentDeviceFault):
     mode: ClassVar[BmcMode] = BmcMode.ON_NODE_SUPPLY
 
     def impact(self, topology: Topology) -> Impact:
-        """Return no impact: such a cluster needs a second fencing level, and the service is still required."""
+        """Return no impact: such a cluster needs a second fencing level, so the judge excuses no outage."""
         return Impact()
 
 

@@ -267,7 +267,7 @@ class ProcessExhaustion(TimeLimited, GuestFault):
                 return True
 
         cluster.poll(is_refused, 5, f"{self.node} to refuse a new process", FaultError)
-        waited = wait_for_tick(cluster, self.node, 2)  # the node itself must still be running
+        waited = wait_for_tick(cluster, self.node, 2)  # the guest agent's sign of life: the node must still be running
         return {"ssh": "no new process", "tick_after_s": round(waited, 3)}
 
     def heal(self, cluster: ClusterHandle) -> None:

@@ -1,8 +1,8 @@
 """Packet faults through netem: delay, duplication, reordering, corruption, burst loss and batching.
 
 If the host kernel has netem, it runs in the fabric (the network between the machines) and affects what a node
-receives. The simulated switch does the same. Otherwise netem runs in the guest kernel and affects what the node
-sends. The evidence records which was used.
+receives. In virtual time, the simulated switch imitates that. On a host without netem, it runs in the guest kernel and
+affects what the node sends. The evidence (the measurements that confirm the fault) records which was used.
 """
 
 from __future__ import annotations

@@ -183,14 +183,14 @@ class _LostLinks(BridgeRule, OnCluster):
                 with contextlib.suppress(FencelineError):  # it is still booting
                     self._generate_traffic(cluster, sender, receiver)
             _, received = self._count_frames(cluster, links, _COUNT_WINDOW_S)
-            silent = [link for link, count in zip(links, received, strict=True) if not count]
-            if not silent:
+            dead_links = [link for link, count in zip(links, received, strict=True) if not count]
+            if not dead_links:
                 return {"rule": "gone", "links": len(links), "frames_heard": sum(received)}
             if deadline.has_passed:
                 raise FaultError(
                     ", ".join(
                         f"{receiver} receives nothing from {sender} on {network}"
-                        for network, sender, receiver in silent
+                        for network, sender, receiver in dead_links
                     )
                 )
 
@@ -329,7 +329,7 @@ class LinkLoss(OneWay):
         return {"frames_sent": sent, "frames_heard": received, "lost_percent": round(lost_percent, 2)}
 
     def impact(self, topology: Topology) -> Impact:
-        # A link that loses half its frames counts as cut. A lower loss may cause an occasional token timeout.
+        # A link that loses at least half its frames counts as cut. A lower loss may cause an occasional token timeout.
         if self.percent >= packet_impacts.CUT_PERCENT:
             return super().impact(topology)
         links = frozenset((network, self.sender, self.receiver) for network in self.networks)

@@ -260,6 +260,7 @@ class ServiceStop(_ProcessHang):
     connections, but nothing answers.
     """
 
+    # "Stop" means SIGSTOP. An orderly stop by the administrator is the fault "service-stopped".
     service: Service
     name: ClassVar[str] = "service-stop"
     on_serving_node: ClassVar[bool | None] = True

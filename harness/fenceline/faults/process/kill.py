@@ -67,6 +67,7 @@ class CpuOverload(TimeLimited, MachineFault):
         )
 
     def confirm(self, cluster: ClusterHandle, since_ns: int) -> dict[str, Any]:
+        # Fenceline's agent in the guest sends regular "ticks", which stop when it gets no CPU time.
         confirm_silent(cluster, self.node, 0.8)
         if cluster.machine(self.node).power() is Power.PAUSED:
             raise FaultError(f"not confirmed: {self.node} is paused, not overloaded")

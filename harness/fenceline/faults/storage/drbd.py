@@ -224,7 +224,7 @@ class DrbdSplitBrain(_ReplicaFault):
     """
 
     name: ClassVar[str] = "drbd-split-brain"
-    # Excluded from chaos: healing discards one side of the split brain, which may include acknowledged records.
+    # Excluded from chaos: healing discards one side of the split brain, which may include acknowledged writes.
     chaos_samples: ClassVar[tuple[str, ...]] = ()
     samples: ClassVar[tuple[str, ...]] = ("node={standby} resource={drbd}",)
     inject_steps: ClassVar[tuple[StepText, ...]] = (StepText("a split brain of <resource> is forced on <node>"),)

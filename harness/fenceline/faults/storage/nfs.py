@@ -229,6 +229,7 @@ class NfsStale(_ServerFault):
                     result = cluster.session(node).run(
                         f"timeout 10 touch -c {mountpoint}/{name}", within=20, check=False
                     )
+                    # The message begins with "Stale" or "stale".
                     error = "stale" if "tale file handle" in result.err else result.err.strip()
                     states[node] = "there" if result.ok else error
         return states

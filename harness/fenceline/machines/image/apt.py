@@ -1,6 +1,7 @@
 """Finds a Debian mirror in the host's apt sources.
 
-The host's apt configuration is only read. Neither the host's release nor its other sources reach a guest.
+The host's apt configuration is only read. A guest uses the host's Debian mirrors, but neither the host's release
+nor its third-party sources.
 """
 
 from __future__ import annotations

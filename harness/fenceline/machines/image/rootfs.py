@@ -1,4 +1,7 @@
-"""Builds the guest image's root file system and QEMU kernel from ``recipe/``, using mmdebstrap."""
+"""Builds the guest image's root file system and QEMU kernel with mmdebstrap.
+
+The recipe is the package list, files and scripts in ``recipe/``. A ``Guest`` is what a topology adds to it.
+"""
 
 from __future__ import annotations
 
@@ -248,7 +251,7 @@ def _prepare_layer(layer: Path, guest: Guest, packages: PackageList) -> tuple[st
         for path in debs:
             shutil.copy(path, layer / "debs")
         install.append(f'cp -r {quoted}/debs "$root/fenceline-layer"')
-        # These replace the packages that the recipe only unpacks; dpkg would refuse them beside the others.
+        # A .deb of a package that the recipe only unpacks replaces its download: installing it would cause a conflict.
         for name in packages.extract:
             if any(path.name.startswith(f"{name}_") for path in debs):
                 install += [
@@ -311,7 +314,7 @@ mkdir "$root/fenceline-tools"
 cp "$recipe/prune-modules" "$recipe/make-initrd" "$recipe/customize.sh" "$root/fenceline-tools/"
 chroot "$root" sh /fenceline-tools/customize.sh
 rm -rf "$root/fenceline-tools" "$root/fenceline-debs"
-# mmdebstrap removes its folder when it ends. What it has mounted in there stays behind.
+# mmdebstrap removes its folder when it ends. The copy leaves out what it has mounted in there.
 mkdir "$scratch/root"
 tar -C "$root" --xattrs --xattrs-include='*' --exclude='./dev/*' --exclude='./proc/*' --exclude='./sys/*' -c . |
     tar -C "$scratch/root" --xattrs --xattrs-include='*' --numeric-owner -xp
@@ -328,7 +331,7 @@ cat "$root/fenceline-out-vmlinuz" >vmlinuz
 cat "$root/fenceline-out-initrd" >initrd
 cat "$root/fenceline-out-packages" >packages.txt
 rm "$root"/fenceline-out-*
-# The newest date of the archive is the image's own: nothing in it is younger.
+# For reproducible builds, no timestamp in the image is later than the newest date in apt's InRelease files.
 when=$(cat "$root/../archive-date")
 find "$root" -newermt "@$when" -print0 | xargs -0r touch -h -d "@$when"
 truncate -s {ROOTFS_SIZE} rootfs.ext4

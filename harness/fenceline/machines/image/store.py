@@ -83,7 +83,8 @@ def _is_locked(path: Path) -> bool:
 def list_images(wanted: Collection[str]) -> list[CachedImage]:
     """Return the cached images, most recently used first.
 
-    An image gets a ``keep_reason`` if it is in use or its key is in ``wanted``.
+    An image gets a ``keep_reason`` if it is in use or its key is in ``wanted``, the images that the current
+    project's topologies need ("wanted here").
     """
     images = []
     for metadata_file in (cache_dir() / "images").glob("*/image.json"):

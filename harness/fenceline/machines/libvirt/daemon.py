@@ -137,7 +137,7 @@ class Libvirtd:
         qemu = shutil.which("qemu-system-x86_64", path=search_path())
         assert qemu is not None  # require_programs found it
         self.emulator = ensure_wrapper(Path(qemu), cache)
-        # Until a QEMU has been reaped, libvirt considers it alive and does not release its domain name.
+        # Until an exited QEMU has been waited for, libvirt considers it alive and does not release its domain name.
         process.adopt_orphans()
         with self._log.open("ab") as log:
             # `ip netns exec` and sh both exec, so the pid is libvirtd's. Its domains leave its session by themselves.

@@ -98,7 +98,7 @@ class LibvirtDriver:
         return "kvm" if kvm_usable(context.image)[0] else "qemu"
 
     def configure_guest(self, seed: SeedDisk) -> None:
-        """Do nothing: libvirt machines need no additions to their seed disk."""
+        """Do nothing: libvirt machines need no additions to their seed disk (files and boot commands)."""
 
     def session(self, node: str) -> None:
         """Return None: commands run over SSH."""

@@ -36,7 +36,7 @@ def kvm_usable(image: GuestImage) -> tuple[bool, str]:
     The first call on a host takes up to ``PROBE_TIMEOUT_S``. Later calls read the cached result.
     """
     if not DEVICE.exists():
-        return False, "there is no /dev/kvm: the CPU or the hypervisor above offers no virtualisation"
+        return False, "there is no /dev/kvm: the CPU or the underlying hypervisor offers no virtualisation"
     if not os.access(DEVICE, os.R_OK | os.W_OK):
         return False, "/dev/kvm can't be opened: add the user to the group kvm"
     if image.boots_itself:

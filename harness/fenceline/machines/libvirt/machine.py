@@ -1,6 +1,8 @@
 """A QEMU machine under libvirt. Its domain is transient, so nothing remains of it after it stops.
 
 The journal is the run's list of undo actions, with which ``fenceline reap`` cleans up after a killed run.
+The agent is Fenceline's observer in the guest, not QEMU's guest agent. The launcher is a script that starts QEMU in the
+sandbox. The hypervisor kind "test" is libvirt's mock driver, which runs no QEMU.
 """
 
 from __future__ import annotations
@@ -262,7 +264,7 @@ class LibvirtMachine(MachineBase):
     def panic(self) -> None:
         """Inject an NMI, which ``unknown_nmi_panic`` makes fatal.
 
-        The power is cut once the kernel has reported the panic, so the machine ends up off, as a UML machine does.
+        The power is cut once the kernel has reported the panic, so the machine ends up off, as in User-Mode Linux.
         """
         with self.lock:
             self._require_running()

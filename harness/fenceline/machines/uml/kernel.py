@@ -29,7 +29,7 @@ if TYPE_CHECKING:
     from fenceline.machines.image.guest_image import GuestImage
 
 PACKAGES = ("user-mode-linux", "libc6")
-FOLDER = "uml"  # inside a guest image
+FOLDER = "uml"  # in a guest image's folder on the host
 HOST_BINARY = Path("/usr/bin/linux.uml")
 HOST_MODULES = Path("/usr/lib/uml/modules")
 KERNEL_VARIABLE = "FENCELINE_UML_KERNEL"
@@ -44,7 +44,7 @@ class UmlKernel:
 
     binary: Path  # runs as is
     modules: Path  # holds kernel/, modules.dep, ...: goes to the guest's /usr/lib/modules
-    version: str  # the output of `uname -r` in the guest
+    version: str  # `uname -r` in the guest; for a compiled kernel, the source version and the build settings' key
     package: str  # Debian's version of user-mode-linux
     source: str  # "unstable", "kept" (an earlier download), "host" or "own" (compiled here)
     seccomp: bool  # True if it was seen to boot with seccomp=on

@@ -16,8 +16,9 @@ if TYPE_CHECKING:
 
 
 class Uml(RealTimeKind):
-    """The UML driver's ``DriverKind`` and ``BootsOwnKernel``. ``fenceline.machines.kinds`` documents their members.
+    """The UML driver's ``DriverKind`` and ``BootsOwnKernel``.
 
+    ``fenceline.machines.drivers`` documents the members of the first, and ``fenceline.machines.kinds`` of the second.
     UML runs on every supported host, and is faster than emulation.
     """
 

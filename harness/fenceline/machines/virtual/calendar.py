@@ -40,9 +40,9 @@ from fenceline.machines.virtual.time_travel import (
 _STEP = struct.Struct("<QI")  # a step in the digest: its time, and its machine's number plus 1, or 0 for a job
 # The host's clock is checked after this many messages, or this long without one.
 _MESSAGES_PER_CHECK, _POLL_TIMEOUT_S = 1000, 0.05
-# Every 50 ms, a guest kernel checks for a long computation. It adds the host time above 0.5 s to its virtual time
-# (kernel patch 0003), which makes the run irreproducible. This much CPU time in a turn, after the first 50 ms, may
-# have had that effect.
+# Computing normally takes no virtual time. But once a program has used 0.5 s of host CPU without a system call, its
+# kernel advances virtual time for it (kernel/patches/0003), which makes the run irreproducible. The calendar starts to
+# measure about 50 ms into a turn, so its threshold is that much lower, with a margin.
 _BURST_CPU_S = 0.44
 TURN_LIMIT_S = 60.0  # the CPU time that one turn may take; the limit in real time is ten times as long
 NO_MACHINE = 0  # a machine number that is never used
@@ -75,7 +75,7 @@ class Calendar:
         seed: A random seed for the order (rank) of machines that are due at the same instant.
 
     Attributes:
-        digest: A checksum of all steps. It is equal for two runs with the same trace.
+        digest: A checksum of all steps (turns and jobs). It is equal for two runs with the same trace.
         traffic: A checksum of all data passed to ``record_traffic``.
     """
 
@@ -86,8 +86,8 @@ class Calendar:
     ) -> None:
         self.epoch, self.turn_limit_s, self.path, self._seed = epoch, turn_limit_s, path, str(seed)
         self.steps, self.digest, self.traffic = 0, 0, 0
-        #: Called with a machine on which a program computed for so long that its kernel may have charged host time for
-        #: it. From then on, the trace may not be reproducible.
+        #: Called with a machine on which a program computed for so long that host CPU time may have become virtual time
+        #: (see ``_BURST_CPU_S``). From then on, the trace may not be reproducible.
         self.on_cpu_burst: Callable[[TimeTravelClient], None] = lambda machine: None
         self.machines: dict[int, TimeTravelClient] = {}  # by number
         self.is_between_turns = True  # time may be advanced only while no machine runs
@@ -215,7 +215,7 @@ class Calendar:
         Args:
             ended: Called when its connection ends, unless by ``drop``.
             is_alive: Returns whether its process still exists.
-            slowness: A factor on the cost of its work.
+            slowness: A factor on the virtual time that its work takes.
 
         Raises:
             RunawayError: If it does not connect or wait in time.

@@ -101,7 +101,7 @@ class SimulationEnded(MachineError):
 class VirtualClock:
     """A ``fenceline.core.clock.Clock`` driven by its own ``calendar``, with randomness from ``seed``.
 
-    Create it in the harness's main thread. If a calendar job raises an exception, all machines are dropped and the
+    Create it in the harness's main thread. If a calendar job raises an exception, all machines are removed and the
     exception is raised in the main thread when its current wait ends. After that, time still advances but no machine
     runs.
     """

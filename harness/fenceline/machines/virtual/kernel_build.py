@@ -42,8 +42,8 @@ TOOLS = {
 }
 SPACE_NEEDED = 4 * 2**30  # bytes: sources 1.7 GB unpacked, their package, and what is compiled
 _DRAFT_PREFIX = "building-"
-#: The time, host and user of the build feed the kernel's random numbers, so each build would simulate differently (the
-#: kernel's Documentation/kbuild/reproducible-builds.rst).
+#: A fixed build time, host and user. They feed the kernel's random numbers, so each build would otherwise simulate
+#: differently (the kernel's Documentation/kbuild/reproducible-builds.rst).
 _REPRODUCIBLE_BUILD = (
     "KBUILD_BUILD_TIMESTAMP=@0",
     "KBUILD_BUILD_USER=fenceline",

@@ -33,7 +33,7 @@ class WorkCosts:
     packet: int = 0
 
     def arguments(self) -> list[str]:
-        """Return the costs as kernel parameters."""
+        """Return the costs as kernel parameters. "tt" is time travel, User-Mode Linux's name for virtual time."""
         return [f"tt_{field.name}_cost={cost_ns}" for field in fields(self) if (cost_ns := getattr(self, field.name))]
 
 

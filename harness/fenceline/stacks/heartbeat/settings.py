@@ -49,7 +49,7 @@ class HeartbeatSettings(StackModel):
         (),
         description=(
             "ping nodes, which ipfail counts separately: machines, or 'client' for Fenceline's own address in the "
-            "client network"
+            "service network"
         ),
     )
     ping_group: dict[Name, tuple[Name, ...]] = Field(

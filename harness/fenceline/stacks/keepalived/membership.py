@@ -1,4 +1,4 @@
-"""Polls keepalived's state for the guest agent, because keepalived pushes no notifications.
+"""Polls keepalived's PID file and the state files of its notify script for the guest agent.
 
 This module runs in the guests next to agent.py, so it may use only the standard library.
 """

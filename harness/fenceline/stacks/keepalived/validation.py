@@ -16,7 +16,7 @@ if TYPE_CHECKING:
 
 
 def problems(topology: Topology) -> list[str]:
-    """Return one message for each setting that keepalived cannot implement."""
+    """Return one message for each setting that is invalid, or that keepalived cannot implement."""
     messages = []
     if topology.fencing.method != "none":
         messages.append("fencing.method: keepalived has no fencing; set it to none")

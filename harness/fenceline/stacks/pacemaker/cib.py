@@ -43,7 +43,7 @@ from fenceline.storage.mounting import mount_of
 SCHEMA = "pacemaker-3.9"
 PREPARE_TIMEOUT_S = 120.0  # for the one-time creation of an application's files on a new disk
 _PREFERENCE_STEP = 100  # score difference between consecutive nodes in a service's ordered list of nodes
-_NO_FAILBACK_STICKINESS = 100_000  # outweighs every preference in such a list of 16 nodes
+_NO_FAILBACK_STICKINESS = 100_000  # outweighs every preference in such a list, even of 100 nodes
 
 
 def resource_name(service: str, resource: Resource, group: tuple[Resource, ...] = ()) -> str:
@@ -296,6 +296,7 @@ def _parameters(topology: Topology, name: str, resource: Resource) -> dict[str, 
 
 
 def _add_domain_constraints(constraints: ET.Element, topology: Topology, name: str, service: Service) -> None:
+    """Add the location constraints for the service's failover domain: the nodes that it prefers or is limited to."""
     domain = service.domain
     for index, node in enumerate(domain.nodes):
         score = _PREFERENCE_STEP * (len(domain.nodes) - index) if domain.ordered else _PREFERENCE_STEP

@@ -92,7 +92,7 @@ def _device_ids(topology: Topology, node: str, device: str) -> Iterator[str]:
         yield _SCSI_DEVICE
     else:
         yield from (
-            f"fence-{node}-{unit}-{outlet}" for unit, outlet in topology.fencing.outlets_of(node) if unit == device
+            f"fence-{node}-{pdu}-{outlet}" for pdu, outlet in topology.fencing.outlets_of(node) if pdu == device
         )
 
 
@@ -114,19 +114,19 @@ def _per_node_devices(topology: Topology, node: str, password: str) -> Iterator[
                 **fencing.extra.get(IPMI, {}),
             },
         )
-    for unit, outlet in fencing.outlets_of(node):
-        if unit in fencing.devices:
+    for pdu, outlet in fencing.outlets_of(node):
+        if pdu in fencing.devices:
             yield (
-                f"fence-{node}-{unit}-{outlet}",
+                f"fence-{node}-{pdu}-{outlet}",
                 "fence_apc_snmp",
                 {
-                    "ip": str(pdu_address(topology, unit)),
+                    "ip": str(pdu_address(topology, pdu)),
                     "community": password,
                     "port": str(outlet),
                     "pcmk_monitor_timeout": f"{_PDU_STATUS_TIMEOUT_S:g}s",
                     **common,
-                    **_node_delay_parameters(topology, node, unit),
-                    **fencing.extra.get(unit, {}),
+                    **_node_delay_parameters(topology, node, pdu),
+                    **fencing.extra.get(pdu, {}),
                 },
             )
 
@@ -159,7 +159,7 @@ def _add_device(
     add_attributes(primitive, "instance_attributes", f"{name}-parameters", parameters)
     operations = ET.SubElement(primitive, "operations")
     if agent == "fence_apc_snmp":
-        # The agent's status query starts a terminal and three programs: 2 s on an idle host, 20 s on an overloaded one.
+        # The start runs the agent's status query, which takes 2 s on an idle host and 20 s on an overloaded one.
         add_operation(operations, name, "start", 0, _PDU_STATUS_TIMEOUT_S)
     if topology.fencing.monitor_interval:
         add_operation(operations, name, "monitor", topology.fencing.monitor_interval, 20)

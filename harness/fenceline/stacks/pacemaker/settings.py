@@ -30,7 +30,7 @@ class Ping(Strict):
     """A ping clone on all members, and a location rule that keeps services off poorly connected nodes."""
 
     hosts: tuple[Name, ...] = Field(
-        min_length=1, description="the machines to ping; 'client' is Fenceline's own address in the client network"
+        min_length=1, description="the machines to ping; 'client' is Fenceline's own address in the service network"
     )
     rule: Literal["must", "prefer"] = Field(
         "must",

@@ -1,8 +1,8 @@
 """Decoder that finds the SCSI commands in captured iSCSI traffic. It does no I/O.
 
-Each PDU has a 48-byte header, additional headers, and data padded to four bytes (RFC 7143, 11). Our target negotiates
-no digests. The decoder follows the TCP stream, so it sees commands in the middle of a segment and does not mistake data
-for a command.
+Each PDU has a 48-byte header, additional headers, and data padded to four bytes (RFC 7143, 11). Fenceline's target
+negotiates no digests. The decoder follows the TCP stream, so it sees commands in the middle of a segment and does not
+mistake data for a command.
 """
 
 from __future__ import annotations

@@ -76,7 +76,7 @@ def seed_server(topology: Topology, seed: SeedDisk) -> None:
     for number, export in enumerate(nfs.exports):
         letter = chr(ord(FIRST_DISK) + number)
         seed.setup += [
-            f"D=/dev/ubd{letter}; [ -b $D ] || D=/dev/vd{letter}",
+            f"D=/dev/ubd{letter}; [ -b $D ] || D=/dev/vd{letter}",  # User-Mode Linux's name, or else virtio's
             f"mkdir -p {path(export.name)}",
             f"mount -o noatime $D {path(export.name)}",
         ]

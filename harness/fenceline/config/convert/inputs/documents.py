@@ -46,7 +46,7 @@ def extract_code_blocks(sources: Sequence[Source]) -> list[Source]:
     pages = [source for source in sources if is_document(source)]
     others = [source for source in sources if source not in pages]
     given = [kind for source in others if (kind := _cluster_file_kind(source)) is not None]
-    if not pages or any(kind.read for kind in given):
+    if not pages or any(kind.read for kind in given):  # only a kind that defines a cluster has a ``read`` function
         return list(sources)
     return [
         expanded
@@ -149,7 +149,7 @@ def _count_item_code_lines(lines: Block, item_indent: int) -> int:
     """Return how many of ``lines`` are code inside a list item whose text is indented by ``item_indent``.
 
     Authors usually indent such code by four spaces, although Markdown requires four more than the item's text. The code
-    ends where a sentence, another item or a fence begins.
+    ends where a sentence, another item or a code fence begins.
     """
     size = 0
     for index, (_, line) in enumerate(lines):

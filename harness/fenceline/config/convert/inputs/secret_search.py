@@ -25,7 +25,7 @@ def without_secrets(sources: Sequence[Source]) -> list[Source]:
 
 
 def _expanded_tool_input(source: Source) -> str:
-    """Return what a script passes to pcs and crm. A password may get there as a function's argument, or from a list."""
+    """Return what a script passes to pcs and crm. A password may get there through a function or a ``for`` loop."""
     if "$" not in source.text or source.text.lstrip().startswith("<") or not _CALLS_A_TOOL.search(source.text):
         return ""
     recorder = _Recorder()

@@ -421,7 +421,7 @@ def _note_differences(draft: Draft, first: _Director, other: _Director) -> None:
 
 
 def _shared_directives(block: Directive, ancestors: tuple[Any, ...]) -> Iterator[tuple[tuple[Any, ...], Directive]]:
-    """Yield (path of enclosing directives, directive) below ``block``, except for per-director options."""
+    """Yield (words of the enclosing directives and its own, directive) below ``block``, except per-director options."""
     for directive in block.body or ():
         if directive.name not in _PER_DIRECTOR_OPTIONS:
             path = (*ancestors, directive.words)
@@ -432,7 +432,7 @@ def _shared_directives(block: Directive, ancestors: tuple[Any, ...]) -> Iterator
 def _note_unconverted(draft: Draft, director: _Director) -> None:
     """Add notes for the top-level directives that were not converted."""
     source = director.source
-    balanced = {
+    floating_addresses = {
         directive.name.split("/")[0]
         for instance in director.instances()
         for directive in instance.inside("virtual_ipaddress")
@@ -456,7 +456,7 @@ def _note_unconverted(draft: Draft, director: _Director) -> None:
             continue
         if directive.name == "virtual_server":
             servers = virtual_servers(Directive((), 1, [directive, *director.root.all("virtual_server_group")]))
-            if not any(server.words[1] in balanced for server in servers):
+            if not any(server.words[1] in floating_addresses for server in servers):
                 draft.note(location, f"{' '.join(directive.words)}: no instance has its address; left out")
         elif directive.name == "global_defs":
             draft.note_unknown(source, directive, _IRRELEVANT_GLOBALS)

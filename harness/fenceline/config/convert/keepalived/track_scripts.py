@@ -1,6 +1,7 @@
 """Convert the track scripts of keepalived.conf. A check of a local proxy becomes HAProxy; others get a note.
 
 In the notes, "the source" is the user's configuration, and "not expressed" means that the topology has no equivalent.
+A director is a node that runs keepalived.
 """
 
 from __future__ import annotations
@@ -105,7 +106,7 @@ def _checked_proxy(
     weight = script.last("weight")
     tracked_weight = tracked.words[tracked.words.index("weight") + 1] if "weight" in tracked.words[:-1] else ""
     effective_weight = tracked_weight or (weight.value if weight else "0")
-    if effective_weight != "0":
+    if effective_weight != "0":  # the topology has no weights: there, a failed check always releases the address
         draft.note(
             source.at((tracked if tracked_weight else weight or tracked).line),
             f"weight {effective_weight}: "

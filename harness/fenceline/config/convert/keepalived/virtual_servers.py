@@ -1,4 +1,7 @@
-"""Convert a ``virtual_server`` of keepalived.conf to a resource of a service."""
+"""Convert a ``virtual_server`` of keepalived.conf to a resource of a service.
+
+In the notes for the user, "not expressed" means that the topology has no equivalent of a setting, and leaves it out.
+"""
 
 from __future__ import annotations
 

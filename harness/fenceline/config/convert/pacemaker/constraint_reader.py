@@ -18,6 +18,7 @@ from fenceline.config.formats.cib.values import INFINITY, parse_score
 from fenceline.config.formats.cib.view import Cib
 from fenceline.config.formats.xml_tree import Element
 
+#: The attributes that name the two resources ("ends") of a constraint without sets.
 _ENDS = {"rsc_colocation": ("rsc", "with-rsc"), "rsc_order": ("first", "then")}
 _PROMOTED = ("master", "promoted")
 #: In a location constraint these roles cover every instance, since an instance is started before it is promoted.
@@ -72,6 +73,7 @@ class ConstraintReader:
             if constraint.tag == "rsc_location":
                 names = [self._unit(name) for name in self._location_resources(constraint)]
             names += [name for block in constraint.all("resource_set") for name, _ in self._members(block, "role")]
+            # {True, False} if only one of the two ends is given.
             has_ends = {bool(constraint.get(key)) for key in _ENDS.get(constraint.tag, ())}
             for key in sorted(set(constraint.attributes) & _UNSUPPORTED_ATTRIBUTES):
                 if constraint.get(key) and not booleans.PACEMAKER.is_true(constraint.get(key)):
@@ -187,17 +189,17 @@ class ConstraintReader:
             return
         # A ban on running is also a ban on promotion.
         is_ban = role in _ANY_ROLE and bool(scores) and all(score <= -INFINITY for _, score in scores)
-        is_of_promoted = clone is not None and (role in _PROMOTED or is_ban) and len(names) == 1
+        affects_promotion = clone is not None and (role in _PROMOTED or is_ban) and len(names) == 1
         if (
-            (clone and not is_of_promoted)
+            (clone and not affects_promotion)
             or rules
             or not any(nodes for nodes, _ in scores)
-            or (role not in _ANY_ROLE and not is_of_promoted)
+            or (role not in _ANY_ROLE and not affects_promotion)
         ):
             rule_text = "; ".join(map(format_rule, rules))
             reason = (
                 f"it is about {clone}"
-                if clone and not is_of_promoted
+                if clone and not affects_promotion
                 else f"it has rules: {rule_text}"
                 if rules
                 else f"it is for the role {role}"
@@ -217,6 +219,7 @@ class ConstraintReader:
         elif constraint.get("resource-discovery", "always") != "always":
             draft.note(location, f"{label}: resource-discovery {constraint.get('resource-discovery')}: not expressed")
         pairs = [(node, score) for nodes, score in scores for node in sorted(nodes)]
+        # The group in which the constraint's resource is a member other than the first, if any.
         group = next(
             (
                 outer
@@ -398,6 +401,8 @@ class ConstraintReader:
             else:
                 draft.note(location, f"{description}: not expressed")
                 continue
+            # then-action defaults to first-action. A resource that is not promotable is never promoted or demoted, so
+            # in Pacemaker such an order has no effect.
             if then_action.lower() in ("promote", "demote") and then not in self._promotable:
                 draft.note(
                     location,

@@ -37,7 +37,7 @@ class Constraints:
     ordered: list[tuple[str, str]] = field(default_factory=list)
     #: Optional orders. They decide only the start order within one service.
     optionally_ordered: list[tuple[str, str]] = field(default_factory=list)
-    #: {(dependent, target): the constraint's file:line}, for colocations and for orders.
+    #: {(dependent, target): the constraint's file:line}, for colocations, and {(then, first): the same} for orders.
     colocation_locations: dict[tuple[str, str], str] = field(default_factory=dict)
     order_locations: dict[tuple[str, str], str] = field(default_factory=dict)
     #: {resource: {node: score}}
@@ -83,7 +83,10 @@ class Constraints:
         return [self._sorted(members) for members in sets.values()]
 
     def link_services(self, draft: Draft, file: str, services: Mapping[str, str | None]) -> None:
-        """Add the constraints between different services to ``draft``. ``services`` is {unit: its service}."""
+        """Add the constraints between different services to ``draft``. ``services`` is {unit: its service}.
+
+        A constraint that a topology has no equivalent for is noted as "not expressed".
+        """
         pairs = [("colocated_with", dependent, target) for dependent, target in self.together]
         pairs += [("apart_from", dependent, target) for dependent, target in self.apart]
         pairs += [("after", then, first) for first, then in self.ordered]

@@ -48,7 +48,7 @@ class CibConverter(ABC):
         return fencing | levels.settings()
 
     def read_constraints(self, configuration: Element, units: Units, ping_attribute: str = "") -> Constraints:
-        """Return the constraints in ``configuration``, whose tags are already expanded."""
+        """Return the constraints in ``configuration``, in which references to ``<tag>`` ids are already expanded."""
         return ConstraintReader(self.draft, self.cib, configuration, units, ping_attribute).read()
 
     def convert_services(self, units: Units, constraints: Constraints) -> dict[str, str | None]:
@@ -81,7 +81,7 @@ class CibConverter(ABC):
         )
 
     def location_of(self, unit: str) -> str:
-        """Return the location of a unit's definition."""
+        """Return the ``file:line`` of a unit's definition."""
         return self.cib.at(self.cib.top_level[unit])
 
     @abstractmethod

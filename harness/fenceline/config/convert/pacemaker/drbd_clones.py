@@ -1,4 +1,7 @@
-"""Match the DRBD clones of a CIB to file systems, and convert the constraints on their promotion."""
+"""Match the DRBD clones of a CIB to file systems, and convert the constraints on their promotion.
+
+A *unit* is a top-level resource of the CIB. In a note, "not expressed" means that the topology leaves the setting out.
+"""
 
 from __future__ import annotations
 
@@ -21,7 +24,7 @@ class DrbdClones:
 
     def __init__(self, draft: Draft, cib: Cib, units: Units) -> None:
         self._draft, self._cib, self._source, self._units = draft, cib, cib.source, units.primitives
-        #: The devices and resources that drbd.conf defines.
+        #: The devices (by path) and resources (as "drbddisk::NAME") that drbd.conf defines.
         self._configured = set(draft.drbd_devices)
         #: {id of a clone: the name of its DRBD resource in the source}
         self._resources: dict[str, str] = {}
@@ -162,7 +165,7 @@ class DrbdClones:
                 )
 
     def _map_logical_volume(self, clone: str, drbd_name: str, constraints: Constraints) -> None:
-        """Put a file system on ``drbd_name`` if its volume group is activated where ``clone`` is promoted."""
+        """Map a mounted logical volume to ``drbd_name`` if its group is activated where ``clone`` is promoted."""
         colocated = [
             primitive for unit in constraints.colocated_with_promoted(clone) for primitive in self._units.get(unit, ())
         ]

@@ -1,4 +1,7 @@
-"""Convert the settings of a CIB's fence devices to a topology. A virtual BMC or PDU replaces each device."""
+"""Convert the settings of a CIB's fence devices to a topology. A virtual BMC or PDU replaces each device.
+
+A *note* tells the user about a setting that was replaced, or that is "not expressed": the topology has no equivalent.
+"""
 
 from __future__ import annotations
 

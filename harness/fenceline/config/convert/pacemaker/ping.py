@@ -64,7 +64,7 @@ def _ping_settings(draft: Draft, source: Source, ping: Element) -> dict[str, Any
     """Return the ping settings of the topology: targets, attempts and timing."""
     parameters = read_settings(draft, source, ping, "instance_attributes")
     hosts, location = parameters.get("host_list", ("its hosts", source.at(ping.line)))
-    draft.note(location, f"{ping.get('id')}: {hosts}: replaced by Fenceline's own address on the client network")
+    draft.note(location, f"{ping.get('id')}: {hosts}: replaced by Fenceline's own address on the service network")
     settings: dict[str, Any] = {"hosts": [CLIENT_NAME]}
     for key in ("multiplier", "attempts"):
         if key in parameters:

@@ -1,7 +1,8 @@
 """Convert the resources of a CIB for ``fenceline import``: to a topology from which Fenceline generates its own CIB.
 
 Each resource becomes an address, a file system, an export or one of Fenceline's applications. Everything else gets a
-note for the user. A variable called ``location`` holds a ``file:line``, not a location constraint.
+note for the user, in which "not expressed" means dropped. A *unit* is a top-level resource of the CIB, not a systemd
+unit. A variable called ``location`` holds a ``file:line``, not a location constraint.
 """
 
 from __future__ import annotations
@@ -143,8 +144,8 @@ class StandaloneConverter(CibConverter):
         )
 
     def _runs_everywhere(self, clone: Element) -> bool:
-        """Return whether ``clone`` can be an all-active service: a web server or cluster file system, without an
-        address.
+        """Return whether ``clone`` can be a service that is active on all nodes: a web server or cluster file system,
+        without an address.
         """
         meta = read_settings(self.draft, self.cib.source, clone, "meta_attributes")
         types = [element.get("type") for element in clone.walk() if element.tag == "primitive"]

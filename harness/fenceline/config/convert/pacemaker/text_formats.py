@@ -28,6 +28,7 @@ register_file_kind(
         read=_convert_crm,
         companions=COMPANION_KINDS,
         concatenates=True,
+        # A primitive, template or property statement: on its own, or after `crm configure` in a script or transcript.
         pattern=re.compile(
             rf"^\s*({HISTORY_PREFIX}(?=(sudo\s+)?crm\s)|"
             r"[^\n#]*?(\b(do|then|else)\s|[;{(&|])\s*(?=(sudo\s+)?(/\S*/)?crm\s))?"
@@ -42,9 +43,9 @@ register_file_kind(
 
 def _convert_pcs(draft: Draft, files: Files) -> None:
     source, corosync = files["pcs"][0], find_corosync_conf(draft, files)
-    root, setup = parse_pcs(draft, source, with_timeouts=False)
-    if setup is not None and corosync is None:
-        corosync = (source, setup)
+    root, setup_conf = parse_pcs(draft, source, with_timeouts=False)
+    if setup_conf is not None and corosync is None:  # the corosync.conf that `pcs cluster setup` would write
+        corosync = (source, setup_conf)
     import_cib(draft, source, root, corosync)
 
 
@@ -57,6 +58,7 @@ register_file_kind(
         read=_convert_pcs,
         companions=COMPANION_KINDS,
         concatenates=True,
+        # A pcs command, perhaps after a history number, a prompt, a wrapper such as ssh, or other shell syntax.
         pattern=re.compile(
             rf"^\s*({HISTORY_PREFIX}|"
             r"\[[^\]\n]*\][#$]\s*|[\w.@~:/-]*[#$]\s+|(ssh|docker|timeout)\s[^\n#]*?[\s'\"]|"

@@ -137,6 +137,7 @@ def add_rule(parent: Element, words: Sequence[str], score: str, role: str, line:
     """Add a rule in the syntax of crm shell and pcs: comparisons joined by ``and`` or ``or``.
 
     Anything more complex, such as parentheses, becomes an ``<other_expression>`` element, which cannot be converted.
+    A mixture of ``and`` and ``or`` is read as if all were ``and``.
     """
     is_attribute = re.fullmatch(r"[A-Za-z_#][\w#.-]*", score) and score.lower() not in ("inf", "infinity")
     rule = add_element(parent, "rule", line, **{"score-attribute" if is_attribute else "score": score}, role=role)

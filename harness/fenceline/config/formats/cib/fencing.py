@@ -27,7 +27,7 @@ PDU_AGENTS = (
     "fence_tripplite_snmp",
 )
 _SBD_AGENTS = ("external/sbd", "fence_sbd")
-#: Parameters that say how to reach a real BMC. A converted configuration drops them: it uses Fenceline's virtual BMCs.
+#: Parameters that say how to reach a real BMC. Conversion to a topology drops them: its BMCs are virtual.
 CONNECTION_PARAMETERS = frozenset(
     {
         "hostname",

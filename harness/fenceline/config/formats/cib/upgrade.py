@@ -31,7 +31,7 @@ _RESOURCE_ATTRIBUTES = ("id", "class", "provider", "type", "description")
 
 
 def upgrade_cib(root: Element) -> Element:
-    """Upgrade ``root`` in place if it uses the old schema, and return it. Elements keep their lines."""
+    """Upgrade ``root`` in place if it uses the old schema, and return it. Elements keep their line numbers."""
     elements = list(root.walk())
     if not any(
         element.tag in ("attributes", "master_slave")

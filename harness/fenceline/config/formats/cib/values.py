@@ -1,4 +1,7 @@
-"""Read the values in a CIB: name-value sets, scores, durations and references to other elements."""
+"""Read the values in a CIB: name-value sets, scores, durations and references to other elements.
+
+In a note, "not expressed" means that the topology cannot express the setting, so it is left out.
+"""
 
 from __future__ import annotations
 

@@ -1,6 +1,7 @@
 """Parse crm shell syntax (``crm configure show``) into a CIB; see crm(8).
 
-Only the common part of the grammar is supported. Anything else is skipped, with a note for the user.
+Only the common part of the grammar is supported. Anything else is skipped, with a note for the user that says
+"not expressed", which means that the setting was dropped.
 """
 
 from __future__ import annotations

@@ -170,8 +170,8 @@ def merge_statements(statements: Sequence[tuple[int, str]]) -> list[tuple[int, s
             merged.append((number, text))
             continue
         line, before = merged[position]
-        for pair in re.findall(r"(\S+?)=", text):
-            before = re.sub(rf"""\s{re.escape(pair)}=("[^"]*"|'[^']*'|\S*)""", "", before)
+        for key in re.findall(r"(\S+?)=", text):
+            before = re.sub(rf"""\s{re.escape(key)}=("[^"]*"|'[^']*'|\S*)""", "", before)
         merged[position] = line, f"{before}{clause} {text}"
     return merged
 
@@ -223,6 +223,7 @@ class _StatementCollector:
 
     def add_statement(self, number: int, text: str) -> None:
         """Record one ``crm configure`` statement."""
+        # $id and $role are crm's own syntax, so restore them where the interpreter took them for shell variables.
         text = UNKNOWN.sub(lambda match: f"${match[1]}" if match[1] in ("id", "role") else match[0], text)
         words = text.split()
         if not words or words[0].startswith("#"):
@@ -246,7 +247,10 @@ class _StatementCollector:
             self.statements.append((number, text))
 
     def skipped(self, line: int, text: str, reason: str) -> None:
-        """Add a note for a skipped command, unless it is only a query."""
+        """Add a note for a skipped command, unless it is only a query.
+
+        Its advice "write it out" asks the user to replace the shell construct with plain crm commands.
+        """
         words = text.split()
         if not _QUERY.match(" ".join(words[words.index("crm") + 1 :] if "crm" in words else words)):
             shown = itertools.takewhile(lambda word: "=" not in word and not word.startswith("-"), words[:6])

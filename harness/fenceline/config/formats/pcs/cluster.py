@@ -118,7 +118,7 @@ def _add_defaults(state: PcsState, is_old_syntax: bool) -> None:
 
 
 def _apply_setup_option(state: PcsState, keyword: str, word: str) -> bool:
-    """Apply a ``NAME=VALUE`` of the setup clause ``keyword``. Return False if corosync.conf has no such setting."""
+    """Apply a ``NAME=VALUE`` of the setup clause ``keyword``. Return False if the clause or word is unsupported."""
     name, sign, value = word.partition("=")
     if sign and keyword in ("totem", "quorum", "transport", "crypto"):
         section = state.section("quorum" if keyword == "quorum" else "totem")

@@ -32,7 +32,7 @@ from fenceline.core.masking import is_secret
 _OPTIONS_WITH_VALUE = ("-f", "--corosync_conf", "--booth-conf", "--request-timeout", "-u", "-p")
 #: Options that may be written as --option=value.
 _ASSIGNED = re.compile(r"(--(?:group|before|after|name))=(.+)")
-#: {command: subcommands that do not change the configuration}
+#: {command: subcommands that are skipped without a note}. ``_run`` also skips some commands as a whole.
 _IGNORED = {
     "cluster": (
         "auth",
@@ -188,7 +188,7 @@ class _PcsHandler:
         self.files: dict[str, list[tuple[int, str]]] = {}
 
     def skipped(self, line: int, text: str, reason: str) -> None:
-        """Add a note for a skipped pcs call."""
+        """Add a note for a skipped pcs call. "Write it out" asks the user to replace it with a literal command."""
         # Stop at the first value or option, which may be a password.
         shown = itertools.takewhile(lambda word: "=" not in word and not word.startswith("-"), text.split()[:6])
         self._notes.note(self._source.at(line), f"{' '.join(shown)} ...: not read: {reason}; write it out")

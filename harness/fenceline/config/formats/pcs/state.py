@@ -32,7 +32,7 @@ class PcsState:
         self._notes.note(self._source.at(self.line), text)
 
     def note_unsupported(self, reason: str) -> None:
-        """Note that the current command is not converted, with an optional ``reason``."""
+        """Note that the current command is left out of the result ("not expressed"), with an optional ``reason``."""
         self.note_here(f"pcs {self.command}: not expressed{f': {reason}' if reason else ''}")
 
     def note_missing_resource(self, name: str) -> None:

@@ -225,6 +225,7 @@ class Streams(ControlFlow):
             return next(
                 (self._heredoc_lines(child) for child in node.named_children if child.type == "heredoc_redirect"), None
             )
+        # While output is captured, an echo that is neither piped nor redirected is left to ``_command`` to capture.
         text = (
             command_output(words) if is_piped or self._output is None or node.type == "redirected_statement" else None
         )

@@ -194,11 +194,11 @@ class Variables:
     def _apply_modifier(self, name: str, values: list[str], modifier: str) -> list[str]:
         """Apply the operator that follows the name in a parameter expansion, such as ``:-default``, to ``values``."""
         if match := re.match(r"(:?)([-=+?])(.*)", modifier, re.DOTALL):
-            empty, sign, operand = match[1], match[2], _unmask_operators(match[3])
+            colon, sign, operand = match[1], match[2], _unmask_operators(match[3])
             is_set = name in self.by_name or bool(
                 re.fullmatch(r"\d+", name) and self.positional is not None and int(name) <= len(self.positional)
             )
-            is_set = is_set and not (empty and values == [""])
+            is_set = is_set and not (colon and values == [""])
             if sign == "+":
                 return [self.expand(operand).strip("\"'")] if is_set else [""]
             if not is_set and sign != "?":
@@ -214,12 +214,12 @@ class Variables:
             regex = self._compile_glob(match[2])
             sizes = range(len(text) + 1)
             for size in reversed(sizes) if len(match[1]) == 2 else sizes:
-                end, rest = (
+                affix, rest = (
                     (text[len(text) - size :], text[: len(text) - size])
                     if match[1][0] == "%"
                     else (text[:size], text[size:])
                 )
-                if regex.fullmatch(end):
+                if regex.fullmatch(affix):
                     return rest
             return text
         if match := re.match(r"/([/#%]?)((?:\\.|[^/\\])*)/?(.*)", modifier, re.DOTALL):

@@ -26,7 +26,7 @@ class WordExpander:
         self._text, self._variables, self._substitute = text, variables, substitute
 
     def text_of(self, node: Node) -> str:
-        """Return the source text of ``node``, which may belong to a function of the enclosing script."""
+        """Return the source text of ``node``, even if it is from another script than ``text``."""
         return (node.text or b"").decode(errors="replace")
 
     def between(self, first: Node, second: Node) -> str:

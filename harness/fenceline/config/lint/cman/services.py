@@ -33,6 +33,7 @@ def cman_services(config: SourceConfig, budget: float) -> Iterator[Diagnostic]:
     """
     if config.cluster_conf is not None and config.cib is None:
         translated = with_cluster_conf_cib(config)
+        # If cman-wrong-bmc reports a fence device, fence-targets-swapped is skipped to avoid a duplicate.
         wrong_bmc_locations = {
             location for diagnostic in RULES["cman-wrong-bmc"](config, budget) for location in diagnostic.locations
         }

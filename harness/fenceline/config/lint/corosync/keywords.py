@@ -46,6 +46,7 @@ _VALID_VALUES = {
 def check_keys_and_values(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A key in corosync.conf is misspelt, or has a value that Corosync rejects."""
     corosync = config.corosync
+    # Without "totem" in the file, the settings were derived from another format, such as ha.cf or a pcs script.
     if corosync is None or "totem" not in corosync.source.text:
         return
     blocks = [("totem", directive) for directive in corosync.root.all("totem")]

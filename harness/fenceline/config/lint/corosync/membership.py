@@ -37,6 +37,8 @@ def check_required_settings(config: SourceConfig, _budget: float) -> Iterator[Di
             ),
         )
     nodelists = list(corosync.root.all("nodelist"))
+    # The settings may also come from pcs commands or another format. Searching the text limits the next two checks
+    # to a real corosync.conf.
     if nodelists and "totem {" in corosync.source.text and not any(corosync.root.all("quorum", "service")):
         yield diagnostic_at(
             corosync.at(nodelists[0]),

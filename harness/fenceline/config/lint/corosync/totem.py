@@ -193,7 +193,7 @@ def _quorum_option_conflicts(
             yield diagnostic_at(
                 location,
                 message=f"{'expected_votes' if expected else 'a node with more or fewer votes than one'} with a "
-                "quorum device that has no votes: Corosync does not start",
+                "quorum device whose votes are not set: Corosync does not start",
             )
 
 

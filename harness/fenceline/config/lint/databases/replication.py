@@ -10,6 +10,7 @@ from fenceline.config.formats.cib.values import is_true
 from fenceline.config.formats.cib.view import Primitive
 from fenceline.config.lint.addresses import address_resources, network_24, node_addresses
 from fenceline.config.lint.diagnostic import (
+    SHOWN_BY_COLD_START,
     SHOWN_BY_POWER_LOSS,
     SHOWN_BY_REAL_SERVER_LOSS,
     Diagnostic,
@@ -312,7 +313,7 @@ def check_galera_cluster_name(config: SourceConfig, _budget: float) -> Iterator[
 @rule(
     "galera-cluster-address",
     "MariaDB, Galera Cluster: wsrep_cluster_address",
-    "all nodes lose their power, and one starts alone",
+    SHOWN_BY_COLD_START,
 )
 def check_galera_cluster_address(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """wsrep_cluster_address is empty or lists the wrong server, so a starting node may not join the others."""

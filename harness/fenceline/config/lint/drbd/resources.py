@@ -224,7 +224,7 @@ def check_host_addresses(config: SourceConfig, _budget: float) -> Iterator[Diagn
 def _inconsistent_addresses(
     addresses_by_resource: list[tuple[DrbdResource, list[tuple[Directive, Directive]]]],
 ) -> Iterator[Diagnostic]:
-    """Report resources that disagree about the nodes' addresses, for addresses that the nodelist does not have."""
+    """Report resources that disagree about the nodes' addresses, for addresses not in Corosync's nodelist."""
     seen: dict[str, tuple[str, str]] = {}
     networks: dict[tuple[str, str], tuple[str, str]] = {}
     for resource, host_addresses in addresses_by_resource:
@@ -395,7 +395,7 @@ def check_connections(config: SourceConfig, _budget: float) -> Iterator[Diagnost
         connections += [(connection, _connection_hosts(connection)) for connection in resource.block.all("connection")]
         for directive, names in connections:
             unknown = [name for name in names if name not in hosts]
-            # Another rule reports a host section whose name differs from the member's.
+            # The rule drbd-hosts reports a host section whose name differs from the member's.
             if unknown and not (set(unknown) <= set(config.members) and set(hosts) - set(config.members)):
                 yield diagnostic_at(
                     resource.file.at(directive),

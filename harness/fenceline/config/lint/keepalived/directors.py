@@ -214,7 +214,7 @@ def check_single_member_sync_group(config: SourceConfig, _budget: float) -> Iter
                 )
 
 
-#: Shell syntax that makes a command fail when no shell interprets it, and the command gets it as arguments. pidof is
+#: Shell syntax that makes a command fail: no shell interprets it, so the command gets it as arguments. pidof is
 #: not listed: `pidof a || exit 1` still finds a.
 _NEEDS_SHELL = re.compile(
     r"(?:\S*/)?(?!(?:ba|da|k|z)?sh\s)(?:\S+\s.*(`|\$\()|(?:ps|killall|pgrep|curl|wget|nc|ping|"

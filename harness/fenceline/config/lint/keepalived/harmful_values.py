@@ -78,7 +78,7 @@ def check_keepalived_harmful_values(config: SourceConfig, _budget: float) -> Ite
                 yield diagnostic_at(
                     file.at(directive),
                     message=(
-                        f"{directive.value}: this directory is emptied at boot, and any user can put a script there "
-                        "for keepalived to run"
+                        f"{directive.value}: this directory is cleaned automatically, and any user can put a script "
+                        "there for keepalived to run"
                     ),
                 )

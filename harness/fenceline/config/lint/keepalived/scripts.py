@@ -20,8 +20,8 @@ _TRACK_KEYWORDS = ("track_script", "track_process", "track_file")
 def _role(command: Directive) -> str:
     """Return the role that a notify command is written for: "master", "backup" or "".
 
-    The last argument, or the script's name, must be a role and nothing else. A script that stops a master or promotes a
-    slave does not count.
+    The last argument, or the script's name, must be a role, at most with a prefix such as "to_". A name such as
+    stop_master.sh or promote_slave.sh does not count.
     """
     last = (command.value.split() or [""])[-1]
     stem = re.sub(r"^(?:notify|to|become|state|vrrp|keepalived|on|enter)[-_]", "", PurePosixPath(last).stem)
@@ -122,6 +122,7 @@ def check_untracked_scripts(config: SourceConfig, _budget: float) -> Iterator[Di
         for name in _tracked(block, *_TRACK_KEYWORDS)
     }
     for instance in all_instances:
+        # Siblings are the instances in the same file and on the same interface.
         siblings = [
             other
             for other in all_instances

@@ -457,13 +457,13 @@ def _advert_mismatches(first: Instance, other: Instance) -> Iterator[tuple[tuple
         yield (other.file.at(other_directive), first.file.at(first_directive)), reason
     if first.version != other.version:
         return
-    peers = [{peer.name for peer in instance.block.inside("unicast_peer")} for instance in (first, other)]
-    if len(peers[0]) == 1 and peers[0] == peers[1]:
-        wrong, right = (first, other) if first.option("unicast_src_ip") in peers[0] else (other, first)
+    targets = [{peer.name for peer in instance.block.inside("unicast_peer")} for instance in (first, other)]
+    if len(targets[0]) == 1 and targets[0] == targets[1]:
+        wrong, right = (first, other) if first.option("unicast_src_ip") in targets[0] else (other, first)
         wrong_peer, right_peer = (next(instance.block.inside("unicast_peer")) for instance in (wrong, right))
         yield (
             (wrong.file.at(wrong_peer), right.file.at(right_peer)),
-            f"both send only to {next(iter(peers[0]))}, which is one of them",
+            f"both send only to {next(iter(targets[0]))}, which is one of them",
         )
     elif first.option("unicast_src_ip") and first.option("unicast_src_ip") == other.option("unicast_src_ip"):
         yield (

@@ -39,8 +39,8 @@ def check_agent_address(config: CibConfig, _budget: float) -> Iterator[Diagnosti
         colocated = colocated_units(cib, resource)
         colocated_addresses = [
             address
-            for address, providers in by_address.items()
-            if any(provider.top_level_id in colocated for provider in providers)
+            for address, vip_resources in by_address.items()
+            if any(vip.top_level_id in colocated for vip in vip_resources)
         ]
         for address in IPV4_ADDRESS.findall(resource.value(parameter)) if parameter and colocated_addresses else ():
             if address not in (*colocated_addresses, "0.0.0.0") and not (

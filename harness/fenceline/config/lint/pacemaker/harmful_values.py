@@ -27,8 +27,8 @@ _ZERO = r"0+(\.0+)?\s*[a-z]*"
 _PROPERTIES = {
     "cluster-recheck-interval": (
         _ZERO,
-        "the cluster is rechecked only after an event, so time-based rules never take effect, and before Pacemaker "
-        "2.0.3 failures never expire",
+        "the cluster is rechecked only after an event, so time-based rules and failure-timeout take no effect "
+        "until then",
     ),
     "shutdown-lock": (
         booleans.PACEMAKER.true_pattern,
@@ -167,7 +167,7 @@ def check_live_migration_storage(config: CibConfig, _budget: float) -> Iterator[
         if resource.type not in GUEST_AGENTS or not is_true(resource.meta, "allow-migrate", False):
             continue
         # Look only at what this guest is colocated with. A resource that is colocated with the guest is not its disk.
-        needed_units = {
+        needed_ids = {
             resource.top_level_id,
             *(
                 dependency
@@ -179,7 +179,7 @@ def check_live_migration_storage(config: CibConfig, _budget: float) -> Iterator[
         exclusive_storage = [
             other
             for other in config.cib.resources
-            if other.top_level_id in needed_units
+            if other.top_level_id in needed_ids
             and other.clone is None
             and other.type in ("Filesystem", "LVM", "LVM-activate", "ZFS", "mdraid")
         ]

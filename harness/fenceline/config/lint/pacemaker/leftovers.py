@@ -125,7 +125,7 @@ def check_automatic_failback(config: CibConfig, _budget: float) -> Iterator[Diag
         ]
         stickiness = sum(score_or_zero(resource.meta["resource-stickiness"][0]) for resource in sticky_resources)
         score = score_or_zero(constraint.get("score"))
-        # A stickiness of 1 per resource shows no intent: pcs sets it on every new cluster.
+        # A stickiness of 1 per resource shows no intent: on RHEL 9 every new cluster starts with it.
         outweighs = score >= INFINITY or score > stickiness > len(sticky_resources)
         prefers_node = constraint.get("node") and not constraint.get("id").startswith("cli-")
         if sticky_resources and outweighs and prefers_node:

@@ -17,7 +17,7 @@ from fenceline.config.source.agent_parameters import PARAMETERS
 from fenceline.config.source.source_config import CibConfig
 from fenceline.model.pacemaker_options import FIELD_BY_PROPERTY, META_ATTRIBUTES, PROPERTIES
 
-#: {kind of option, or agent: the names that it accepts}
+#: {kind of option, or agent: the names that it accepts}. "booleans" lists the options whose value is a boolean.
 _KNOWN_NAMES = {
     name: names.split()
     for name, names in {

@@ -15,7 +15,7 @@ from fenceline.config.source.source_config import CibConfig
     f"{SHOWN_BY_PARTITION}, or most nodes lose their power",
 )
 def check_no_quorum_policy(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
-    """no-quorum-policy is ignore with over two nodes or a quorum device, or is not freeze although DLM is used."""
+    """no-quorum-policy is ignore with over two nodes or a quorum device, or is stop, suicide or fence with DLM."""
     setting = config.option("no-quorum-policy")
     value = setting.value.lower() if setting else "stop"
     if setting and value == "ignore" and (len(config.members) > 2 or config.has_quorum_device):
@@ -29,7 +29,7 @@ def check_no_quorum_policy(config: CibConfig, _budget: float) -> Iterator[Diagno
     lock_managers = [resource for resource in config.cib.resources if resource.type in ("controld", "o2cb")]
     is_name_misspelled = setting is None and "no-quorum-policy" in misspelled_options(config)
     if is_name_misspelled or value not in VALID_VALUES["no-quorum-policy"]:
-        return  # option-misspelt reports the typo
+        return  # the rule option-misspelt reports the typo
     if value in ("stop", "suicide", "fence") and lock_managers:
         location = setting.location if setting else lock_managers[0].location
         yield diagnostic_at(

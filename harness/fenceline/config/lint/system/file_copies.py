@@ -30,7 +30,7 @@ def _shared_lines(file: InputFile) -> list[tuple[int, str]]:
     ]
     if file.kind == SBD_SETTINGS:
         return [(number, text) for number, text in entries if text and not _PER_NODE_SBD_SETTING.match(text)]
-    if file.basename == "haproxy.cfg":  # Each node may prefer a different server.
+    if file.basename == "haproxy.cfg":  # Ignore server options such as backup: each node may prefer another server.
         entries = [
             (number, " ".join(text.split()[:3]) if text.startswith("server ") else text) for number, text in entries
         ]
@@ -45,7 +45,7 @@ def _first_difference(
     other_lines: list[tuple[int, str]],
     other_counts: Counter[str],
 ) -> str:
-    """Return the location of the first line that the other copy lacks, or else of the first that this one lacks."""
+    """Return the location of the first line that the other copy lacks, or else the place where this one lacks one."""
     line_number = next((number for number, text in own_lines if other_counts[text] < own_counts[text]), None)
     if line_number is None:
         index = next(index for index, (_, text) in enumerate(other_lines) if own_counts[text] < other_counts[text])

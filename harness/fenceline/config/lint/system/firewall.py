@@ -63,7 +63,7 @@ def _cluster_traffic(config: SourceConfig) -> Iterator[tuple[str, str, int]]:
 @rule(
     "firewall-blocks-cluster-traffic",
     "corosync.conf(5), mcastport; drbd.conf(5), address; iptables(8), nft(8)",
-    "the nodes start",
+    shown_by="the nodes start",
 )
 def check_cluster_ports(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A firewall blocks Corosync, Heartbeat, VRRP or DRBD traffic between the nodes."""

@@ -77,7 +77,10 @@ def check_proxy_backend_address(config: CibConfig, _budget: float) -> Iterator[D
         resource for resource in config.cib.resources if _PROXY_AGENT.fullmatch(resource.type.removesuffix(".service"))
     ]
     colocated_with_proxy = {
-        unit for resource in proxies if resource.clone is None for unit in colocated_units(config.cib, resource)
+        top_level_id
+        for resource in proxies
+        if resource.clone is None
+        for top_level_id in colocated_units(config.cib, resource)
     }
     targets = [
         (match[1], source.at(number))

@@ -14,7 +14,7 @@ _LATENCY_NS = 10_000  # in either direction
 
 
 class Console(Device):
-    """Calls ``on_output`` with the data that the guest writes. The call is made by the simulation's scheduler."""
+    """Calls ``on_output`` with the data that the guest writes. ``calendar``, the scheduler, makes the call."""
 
     virtio_id: ClassVar[int] = 3
     ring_count: ClassVar[int] = 2

@@ -1,4 +1,7 @@
-"""A cluster's simulated networks (its fabric): switches, and the harness's hosts on them. They need no root."""
+"""A cluster's simulated networks (its fabric). They need no root.
+
+Each network has a switch and a ``Host``: the simulated IP stack through which the harness itself uses that network.
+"""
 
 from __future__ import annotations
 
@@ -136,7 +139,7 @@ class VirtualFabric(SwitchRules):
     def answers_arp(self, node: str, network: str, within: float) -> bool:
         node_address = address(self.topology, node, network)
         replies: list[bool] = []
-        changed = threading.Condition()
+        changed = threading.Condition()  # never notified: waiting on it only lets virtual time pass
 
         def on_arrival(port: Port, frame: Frame) -> None:
             data = frame.data

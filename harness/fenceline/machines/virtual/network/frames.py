@@ -26,8 +26,8 @@ def checksum(data: bytes) -> int:
 class Frame:
     """A frame in transit.
 
-    ``header`` is virtio-net's. A guest may offload the checksum and segmentation to its card; between two guests
-    neither is ever needed.
+    ``header`` is virtio-net's. A guest may offload the checksum and segmentation to its card. Between two guests
+    that work is skipped: the receiver accepts the frame as it is.
     """
 
     data: bytes
@@ -77,7 +77,7 @@ class Frame:
     def corrupted(self, bit: int) -> Frame:
         """Return the frame with one bit flipped after the Ethernet header. ``bit`` is taken modulo the length.
 
-        The virtio header does not mark the frame, so the receiver must detect the error by its checksum.
+        The virtio header's flags are cleared, so the receiver verifies the checksum itself and can detect the error.
         """
         data = bytearray(self.with_checksum().data)
         if len(data) <= ETHERNET_HEADER_BYTES:

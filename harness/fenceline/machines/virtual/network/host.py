@@ -1,6 +1,6 @@
 """A minimal IPv4 stack for the harness's end of a simulated network, where clients and BMCs live.
 
-It implements ARP, ICMP echo, UDP, and TCP through ``tcp``, without routing or fragments. Its ARP cache behaves like
+It implements ARP, ICMP echo, UDP, and TCP (with tcp.py), without routing or fragments. Its ARP cache behaves like
 the one that ``fenceline.machines.network.fabric`` configures in Linux for the other drivers. An entry that was not
 confirmed for 2 s is probed every 100 ms, and dropped after three unanswered probes. A gratuitous ARP takes effect at
 once.

@@ -29,7 +29,7 @@ def _matches(drop: Drop, frame: Frame) -> bool:
 class SwitchRules:
     """The mixin of ``VirtualFabric`` that manages rules.
 
-    The first word of a rule's name is the name of its rule set.
+    One call may add several rules. The ``name`` that the caller gives is the first word of each rule's name.
     """
 
     clock: VirtualClock
@@ -108,7 +108,7 @@ class SwitchRules:
     def shape(self, node: str, network: str, shaping: Shaping) -> None:
         if any(self.is_shaped(node, network, discipline) for discipline in ("netem", "tbf")):
             raise HostError(f"the traffic to {node} in {network} is shaped already")
-        fails, recovers = shaping.bursts or (0.0, 0.0)
+        burst_begins, burst_ends = shaping.bursts or (0.0, 0.0)
         self.switches[network].add(
             Rule(
                 _shape_name(node, shaping.discipline),
@@ -118,7 +118,7 @@ class SwitchRules:
                 duplicate=shaping.duplicated / 100,
                 corrupt=shaping.corrupted / 100,
                 reorder=shaping.reordered / 100,
-                bursts=(fails / 100, recovers / 100) if shaping.bursts else None,
+                bursts=(burst_begins / 100, burst_ends / 100) if shaping.bursts else None,
                 period=round(shaping.period * SECOND),
                 rate=round(shaping.rate * 1000 / 8) or None,
                 burst=Shaping.BURST,

@@ -34,15 +34,15 @@ def check_failover_targets(config: CibConfig, _budget: float) -> Iterator[Diagno
         return
     for name, clone in cib.clones.items():
         clone_max, clone_max_location = cib.meta_of(clone).get("clone-max", ("", ""))
-        # A stacked DRBD resource runs only where the lower one is promoted.
-        is_stacked = any(
+        # One instance is enough if the clone follows another resource: by colocation, or as a stacked DRBD resource.
+        follows_another = any(
             dependent == name for entry in cib.constraints("rsc_colocation") for dependent, _ in cib.dependencies(entry)
         ) or any(
             drbd.is_stacked
             and drbd.block.value in {member.value("drbd_resource") for member in cib.primitives_in.get(name, ())}
             for drbd in drbd_resources(config)
         )
-        needs_second_instance = cib.is_promotable(name) and len(config.members) > 1 and not is_stacked
+        needs_second_instance = cib.is_promotable(name) and len(config.members) > 1 and not follows_another
         if clone_max == "1" and needs_second_instance:
             yield diagnostic_at(
                 clone_max_location,

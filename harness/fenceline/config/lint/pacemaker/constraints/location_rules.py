@@ -43,8 +43,9 @@ def _is_set_elsewhere(config: CibConfig, name: str) -> bool:
         attribute = _attribute_set_by(resource) if resource.type in _ATTRIBUTE_AGENTS else ""
         if attribute and (name == attribute if resource.type == "ethmonitor" else name.startswith(attribute)):
             return True
-        is_known = resource.kind != "ocf" or resource.type in _ATTRIBUTE_AGENTS or name.startswith("ethmonitor-")
-        if not is_known and (
+        # Other OCF agents may set any attribute, except those of ethmonitor.
+        is_ruled_out = resource.kind != "ocf" or resource.type in _ATTRIBUTE_AGENTS or name.startswith("ethmonitor-")
+        if not is_ruled_out and (
             _AGENTS_WITH_UNKNOWN_ATTRIBUTES.search(resource.type) or resource.provider not in ("heartbeat", "pacemaker")
         ):
             return True

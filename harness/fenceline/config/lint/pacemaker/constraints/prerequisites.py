@@ -69,6 +69,7 @@ def mount_point(resource: Primitive) -> str:
 
 def dependencies(cib: Cib) -> Iterator[tuple[Primitive, Primitive]]:
     """Yield (resource, prerequisite) pairs. The prerequisite must run first, on the same node."""
+    # Mount points of one letter, such as /a, are ignored.
     mounts = [resource for resource in cib.resources if len(mount_point(resource)) > 2]
     for resource in cib.resources:
         if resource.type in ("Filesystem", "iSCSILogicalUnit", "crypt"):

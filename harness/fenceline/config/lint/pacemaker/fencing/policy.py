@@ -214,7 +214,7 @@ def check_device_on_target(config: CibConfig, _budget: float) -> Iterator[Diagno
     banned = {
         candidate.id: set(config.members) - set(allowed_nodes(config, {candidate.id})) for candidate in cib.devices
     }
-    # Another rule reports these nodes.
+    # The nodes that no device fences, which another rule reports.
     uncovered = set(config.members) - {host for candidate in cib.devices for host in fence_targets(candidate)}
     for device in cib.devices:
         targets = fence_targets(device)
@@ -233,7 +233,7 @@ def check_device_on_target(config: CibConfig, _budget: float) -> Iterator[Diagno
             continue  # The device is meant for a node that nothing fences, so its host list is what is wrong.
         may_run_on_target = len(targets) == 1 and targets[0] in config.members and targets[0] in allowed_on
         if may_run_on_target and len(allowed_on) > 1:
-            # Bans from other nodes do not help, and are probably meant for the target.
+            # Constraints that keep the device off other nodes were probably meant for the target.
             misplaced_bans = [
                 cib.at(constraint)
                 for constraint in cib.constraints("rsc_location")

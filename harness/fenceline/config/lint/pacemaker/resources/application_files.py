@@ -86,6 +86,7 @@ def check_agent_matches_application_config(config: CibConfig, _budget: float) ->
             for (section, name), setting in file.options.items()
             if name.replace("_", "-") == key and sections.fullmatch(section)
         ]
+        # With more resources than settings, the input may lack the file of one of them.
         for resource in resources if len(resources) <= len(settings) else ():
             value, location = resource.parameters.get(parameter, (default, resource.location))
             if value and _normalized_path(value) not in {

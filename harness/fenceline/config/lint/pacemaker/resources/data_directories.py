@@ -53,7 +53,7 @@ _DATA_KEYS = {
     "path.data": re.compile("elasticsearch|opensearch"),
     "virtual_mailbox_base": re.compile(r"postfix(@.*)?"),
     "appBase": re.compile(r"tomcat[\d.]*"),
-    # An archive is usually on another machine. Only these directories are certainly local to the node.
+    # PostgreSQL's WAL archive is usually on another machine. Only these directories are certainly local to the node.
     r"archive_command\s*=\s*'.*%p\s+(?:>\s*)?(?=[\"']?/(?:var/lib|var/tmp|tmp|home|opt|root)/)": DATABASES["pgsql"],
     **dict.fromkeys(("private dir", "state directory"), re.compile(r"smbd?|samba")),
 }
@@ -74,7 +74,7 @@ def _colocated_mount_points(cib: Cib, resource: Primitive) -> list[str]:
         for other in colocated
         if other.type == "Filesystem" and len(directory := other.value("directory")) > 1
     ]
-    # Another rule reports duplicates.
+    # The rule duplicate-mount-point-or-fsid reports duplicates.
     return mount_points if len(set(mount_points)) == len(mount_points) else []
 
 
@@ -120,7 +120,7 @@ def check_data_on_local_disk(config: CibConfig, _budget: float) -> Iterator[Diag
         mounts = _colocated_mount_points(config.cib, resource)
         if not mounts:
             disk = _uncolocated_disk(config.cib, resource, directory)
-            # storage-constraint-missing covers the agent's own parameters.
+            # The rule storage-constraint-missing covers the agent's own parameters.
             if disk is not None and location not in {
                 parameter_location for _, parameter_location in resource.parameters.values()
             }:

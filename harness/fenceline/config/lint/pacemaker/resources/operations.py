@@ -267,7 +267,7 @@ def check_missing_failure_timeout(config: CibConfig, _budget: float) -> Iterator
     ids_by_location: dict[str, list[str]] = {}
     for resource in _resources(config):
         value, location = resource.meta.get("migration-threshold", ("", ""))
-        # Empty if the timeout is zero, in any unit.
+        # Empty if the timeout is zero: 0, 0ms, 0s, 0min or 0h.
         expiry = resource.meta.get("failure-timeout", ("0", ""))[0].strip("0smhin ")
         if (
             0 < score_or_zero(value) < _UNREACHABLE_THRESHOLD

@@ -1,4 +1,7 @@
-"""Rules for resources that work together and need matching parameters: SAP, iSCSI, portblock and cloud addresses."""
+"""Rules for resources that work together and need matching parameters: SAP, iSCSI, portblock and cloud addresses.
+
+A *unit* is the id of a top-level resource: a group, a clone or a standalone primitive.
+"""
 
 from __future__ import annotations
 
