@@ -306,6 +306,7 @@ class Campaign:
         self._save_elapsed_time()
         outcomes = [episode.outcome for episode in self.store.episodes() if episode.outcome is not None]
         elapsed_s = self.store.elapsed_s
+        # Counts the distinct sets of violated invariants. The summary groups by topology and ``Outcome.kind`` instead.
         finding_count = len({outcome.broken for outcome in outcomes if outcome.failed})
         running = "; ".join(f"{job.number} on {job.topology}" for job in self.workers.busy.values()) or "nothing"
         remaining_minutes = max(0.0, self.plan.time - elapsed_s) / 60

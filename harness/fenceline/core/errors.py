@@ -12,7 +12,7 @@ class FencelineError(Exception):
 
     Attributes:
         detail: Optional further text, such as the tail of a console.
-        status: The exit status of the command that the error ends: 1, or 2 for invalid user input.
+        status: The exit status of the command that the error ends: usually 1, or 2 for invalid user input.
     """
 
     status: int = 1

@@ -30,7 +30,7 @@ _RC_FAILED = "/run/fenceline-rc-failed"
 #: Records each command of the topology's ``rc_local`` that fails with an unchecked exit status. These do not count as
 #: failures: a command ended by a signal (status above 128) or by shutdown; a command whose object already exists in the
 #: CIB (108, Pacemaker's CRM_EX_EXISTS), as happens at every boot but the first; and a test command (the pattern
-#: ``asks``) that is merely false, as in a loop that waits for something.
+#: ``asks``) that is merely false (status 1, or 32 from mountpoint), as in a loop that waits for something.
 _RC_LOCAL_HEADER = f"""\
 #!/bin/bash
 asks='^(\\[|test |\\(\\(|let |[a-z]*grep |pidof |mountpoint |fuser |p?kill |killall )'

@@ -215,20 +215,20 @@ def _possible_fence_loop(history: History, records: Iterable[FaultRecord]) -> It
         return
     impact = reduce(or_, (record.impact for record in records if record.healed_ns is None), Impact())
     victims = partition_victims(topology, impact)
-    cuts = [event for event in history.fencing_events() if event.node in victims]
-    if len(cuts) != 1 or not has_quorum(topology, impact, frozenset({str(cuts[0].node)})):
+    fencings = [event for event in history.fencing_events() if event.node in victims]
+    if len(fencings) != 1 or not has_quorum(topology, impact, frozenset({str(fencings[0].node)})):
         return
     booted_ns = next(
         (
             event.t_ns
             for event in history.by_kind.get("agent.start", ())
-            if event.node == cuts[0].node and event.t_ns > cuts[0].t_ns
+            if event.node == fencings[0].node and event.t_ns > fencings[0].t_ns
         ),
         None,
     )
-    since_ns = booted_ns or cuts[0].t_ns + round((topology.boot_time + _BOOT_S) * scale * SECOND)
+    since_ns = booted_ns or fencings[0].t_ns + round((topology.boot_time + _BOOT_S) * scale * SECOND)
     yield PendingItem(
-        f"what {cuts[0].node} does when it is back, alone",
+        f"what {fencings[0].node} does when it is back, alone",
         since_ns
         + round(_DC_DEADTIME_S * scale * SECOND)
         + max(_fencing_visible_ns(topology, node, scale) for node in topology.cluster_nodes),
@@ -236,7 +236,7 @@ def _possible_fence_loop(history: History, records: Iterable[FaultRecord]) -> It
 
 
 def _restarted_directors(history: History) -> Iterable[PendingItem]:
-    """Yield the keepalived nodes that restarted after a fault. Each may take the VIP after three advertisements."""
+    """Yield the keepalived nodes that restarted after a fault. Each takes the VIP if it misses three advertisements."""
     topology, first_ns = history.topology, history.first_fault_ns()
     if not topology.stack.moves_addresses_only or first_ns is None:
         return
@@ -249,7 +249,7 @@ def _restarted_directors(history: History) -> Iterable[PendingItem]:
 
 
 def _moving_connections(history: History, records: Iterable[FaultRecord], impact: Impact) -> Iterable[PendingItem]:
-    """Yield the remote nodes whose connection must move to a member that cannot reach them."""
+    """Yield the remote nodes, not fenced yet, that no eligible member can reach to take over their connection."""
     since_ns = max((record.injected_ns or 0 for record in records if record.ended_ns is None), default=0)
     for remote in sorted({remote for _, remote in impact.unreachable_remotes}):
         unable = (

@@ -41,8 +41,9 @@ In a step, NODE is the first node named and OTHER-NODE the second, so NODE is no
 "The member with the connection to NODE" is the cluster node that runs the connection to that Pacemaker Remote node.
 
 "Confirmed on" quotes the observation from the latest recorded run with that driver, as `name value` pairs. Slashes
-separate the items of a list, and a name that ends in `_s` is in seconds. Most faults use the same code with
-every driver. Hardware faults need [virtual time](../explanation/virtual-time.md). For a BMC, `lamp` is the machine
+separate the items of a list. A name that ends in `_bytes_s` is in bytes per second, and any other that ends in `_s`
+is in seconds. Most faults use the same code with every driver.
+Hardware faults need [virtual time](../explanation/virtual-time.md). For a BMC, `lamp` is the machine
 whose identification lamp lit up after `ipmitool chassis identify`, a harmless test of where the BMC's commands act.
 
 The part of a section's title before the comma, in lower case, is the name of that family of faults in

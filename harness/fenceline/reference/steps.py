@@ -78,8 +78,10 @@ _TOPICS = {
     _SETUP: "The step that ends in `with` takes a YAML doc string, which is merged into the topology. An empty mapping "
     "removes a setting: `fencing: {delay: {}}`.",
     **dict.fromkeys(_FAULT_TOPICS.values(), ""),
+    _FAULT_TOPICS["process"]: "`is left alone` ends `dies again and again`: the daemon is no longer killed.",
     _FAULT_TOPICS["network"]: "`every node hears a majority of its own` means that each node sees a "
-    "different, overlapping majority of the cluster.",
+    "different, overlapping majority of the cluster. `as the cluster tolerates` is the highest loss rate at which, "
+    "by calculation, Corosync has at most a 0.5 % chance of splitting within 15 seconds.",
     _FAULT_TOPICS["admin"]: "`near the quorum point` alternates between a bare majority of running nodes and "
     "one node fewer. `which goes on meanwhile` means that the node stays in service during the upgrade.",
     _ANY_FAULT: "",
@@ -95,7 +97,7 @@ _TOPICS = {
     "DRBD split brain, and `announced itself` means gratuitous ARP.",
     _DATA: "These steps need a service to which a client writes numbered records, as in the topology `ledger-iscsi`.",
     _DRBD: "`the cluster has been told that the peer ... is behind` waits until DRBD's `fence-peer` handler has "
-    "succeeded.",
+    "succeeded. In `blocks behind`, a block is 4 KiB.",
     _CLUSTER_FS: "A client appends numbered records to one file through every node. A service is *frozen* "
     "on a node that answers but acknowledges no record, and *written through* a node that acknowledges records. "
     "The steps about reading compare the file's content as each node returns it.",

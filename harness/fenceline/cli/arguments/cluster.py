@@ -42,6 +42,7 @@ def add_cluster(commands: Commands) -> None:
     add_deb(up)
     up.add_argument("--name", help="the cluster's name (default: the topology's)")
     add_runs_dir(up)
+    # makes_network restarts an ordinary user's command as root of a user namespace, where it can create networks.
     up.set_defaults(makes_network=True)
     status = commands.add(
         "status",

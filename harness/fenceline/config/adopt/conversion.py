@@ -78,8 +78,6 @@ def _copy_vrrp_settings(config: SourceConfig, raw: dict[str, Any]) -> None:
 
 def _sources(config: SourceConfig) -> list[Source]:
     """Return the files to convert: one of each kind, or one for each director."""
-    if config.cluster_conf is not None:
-        return [config.cluster_conf[0], *(file.source for file in config.drbd)]
     if config.ha_cf:
         sources = [files[0].source for files in (config.ha_cf, config.haresources, config.authkeys) if files]
         return [*sources, *(file.source for file in config.drbd)]

@@ -250,7 +250,7 @@ def _import_respawns(draft: Draft, settings: dict[str, list[HaCfLine]], stack: d
 
 
 def _import_pings(draft: Draft, settings: dict[str, list[HaCfLine]], stack: dict[str, Any]) -> None:
-    """Replace all ping nodes with the probing client. The notes call the service network "the client network"."""
+    """Replace all ping nodes with the probing client."""
     for line in settings.get("ping", ()):
         stack["ping"] = [CLIENT_NAME]
         draft.note(line.location, f"ping {line.text}: replaced by Fenceline's own address on the service network")

@@ -215,7 +215,9 @@ class CutOneByOne:
 @fault
 @dataclass(frozen=True)
 class PacketDrop(BridgeRule, OnCluster):
-    """Drops a random ``percent`` of the packets that machines send into ``network``."""
+    """Drops a random ``percent`` of the packets that machines send into ``network``. "As the cluster tolerates" is the
+    highest loss at which, by calculation, Corosync has at most a 0.5 % chance of splitting within 15 seconds.
+    """
 
     network: Network
     percent: Annotated[float, Percent(), "share of the packets"]

@@ -320,7 +320,7 @@ class DrbdDiskFailure(_ReplicaFault):
 @dataclass(frozen=True)
 class DrbdResync(OneShot, _ReplicaFault):
     """Invalidates the replica of the DRBD ``resource`` on ``node``, which forces a full resync while the service keeps
-    running.
+    running. In the confirmation, ``kib`` is the amount of data that is out of sync, in KiB.
     """
 
     name: ClassVar[str] = "drbd-resync"

@@ -30,7 +30,7 @@ def judge_partial_outages(
     """Check that the service does not fail a share of its requests for longer than its budget.
 
     The service is exempt while a fault affects its owner or slows the cluster, because replies may then be lost or
-    late.
+    late. ``slowdown`` is the factor by which the run's machines are slower than real ones.
     """
     budget_s = history.topology.services[name].failover_budget * slowdown
     for begin_ns, end_ns, failed, answered in _failure_periods(history, name):

@@ -41,6 +41,7 @@ def judge_unexplained_outages(
 
     The failover budget applies only to outages that a fault caused. Unexplained outages are limited to
     ``MAX_UNEXPLAINED_S``, both singly and in total. ``moved_only_for_cause`` checks services that stopped or moved.
+    ``slowdown`` is the factor by which the run's machines are slower than real ones.
     """
     allowed_s = MAX_UNEXPLAINED_S * slowdown
     short = []
@@ -120,7 +121,7 @@ def judge_each_node(history: History, tally: Tally, name: str, causes: Causes, s
 
     The other nodes answer for a node that does not. Still, that node must answer again within the budget, unless a
     fault affects the service or a resource stopped there. For a node that was off, the time starts when it is a member
-    again.
+    again. ``slowdown`` is the factor by which the run's machines are slower than real ones.
     """
     ready_ns, budget_s = history.ready_ns(), history.topology.services[name].failover_budget * slowdown
     if ready_ns is None:

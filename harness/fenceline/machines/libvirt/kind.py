@@ -25,7 +25,7 @@ class Libvirt(RealTimeKind):
 
     name = "libvirt"
     title = "libvirt machines"
-    panic_program = ""
+    panic_program = ""  # no extra host program is needed to make a guest panic
     entry_kinds = frozenset({"domain"})
     boots_disks = True
 

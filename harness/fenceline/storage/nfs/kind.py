@@ -1,6 +1,6 @@
 """The storage plug-in for NFS: its validation, its setup on the machines, and the impact of losing it."""
 
-# StorageKind cannot import Topology, so it declares protocols for the arguments that these methods name precisely.
+# These methods narrow their argument types: StorageKind cannot import Topology, and uses protocols in its place.
 # mypy: disable-error-code="override"
 
 from __future__ import annotations

@@ -18,6 +18,7 @@ from fenceline.config.source.source_config import SourceConfig
 )
 def database_not_durable(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A database or NFS export acknowledges writes before they are on disk."""
+    # Without full_page_writes or innodb_doublewrite, writes do reach the disk, but a power cut can corrupt a page.
     unsafe_values = {
         "fsync": booleans.POSTGRESQL.false,
         "full_page_writes": booleans.POSTGRESQL.false,
