@@ -578,7 +578,7 @@ class Agent:
 def default_device(cpuinfo, exists=os.path.exists):
     """Return the agent's serial line.
 
-    That is the first virtio console in virtual time, ssl0 under UML, and the second serial port under QEMU, whose first
+    That is the first virtio console in virtual time, ttyS0 with UML, and the second serial port under QEMU, whose first
     is the console.
     """
     if exists("/dev/hvc0"):

@@ -225,8 +225,8 @@ class StackModel(Strict):
 
     @property
     def detection_s(self) -> float:
-        """Seconds until the others agree that a silent member is gone. Unlike ``notice_s``, this ignores health
-        checks."""
+        """Seconds until the others agree that a silent member is gone. Unlike ``notice_s``, this need not cover
+        health checks."""
         return self.notice_s
 
     @property

@@ -30,7 +30,7 @@ SAMPLE_INTERVAL_NS = 60 * SECOND
 #: so that its last event has not been dropped yet.
 SILENT_NS = 4 * SECOND
 #: A reply that takes this long, or follows the previous one by this much, is a change. The judge treats a reply that
-#: takes over a second as missing, and a shorter gap is never an outage.
+#: takes over a second as missing. A shorter gap is an outage only if a request in it failed, which is a change too.
 _GAP_NS = SECOND * 9 // 10
 
 

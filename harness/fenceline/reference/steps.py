@@ -25,7 +25,8 @@ This page lists every step that a scenario can use, by topic. Words in capitals 
 [Faults](faults.md) describes what each fault does, and [Extend Fenceline](../how-to/extend.md) shows how to add a step.
 
 - **Deadlines** ("within N seconds") count from the last fault or heal before the step. A step that waits prints
-  how long it took.
+  how long it took. A `When` step that describes a state, such as `the replica is 10 blocks behind within 30 seconds`,
+  does not cause that state. It only waits for it.
 - **Negative assertions**, such as `nobody is fenced` and `was not interrupted`, cover the time since the start of the
   preceding group of `When` steps, even if faults were healed meanwhile.
 - **[Verdicts](../explanation/judging.md):** a `Then` step that does not hold gives FAIL. A fault without effect gives
@@ -76,14 +77,16 @@ _FUNCTION_TOPICS = {
 #: All topics in the order of the page, each with its introduction.
 _TOPICS = {
     _SETUP: "The step that ends in `with` takes a YAML doc string, which is merged into the topology. An empty mapping "
-    "removes a setting: `fencing: {delay: {}}`.",
+    "removes a setting: `fencing: {delay: {}}`. `may also be violated` allows a violation without requiring it, for "
+    "a seeded defect that causes it only in some runs.",
     **dict.fromkeys(_FAULT_TOPICS.values(), ""),
     _FAULT_TOPICS["process"]: "`is left alone` ends `dies again and again`: the daemon is no longer killed.",
     _FAULT_TOPICS["network"]: "`every node hears a majority of its own` means that each node sees a "
     "different, overlapping majority of the cluster. `as the cluster tolerates` is the highest loss rate at which, "
     "by calculation, Corosync has at most a 0.5 % chance of splitting within 15 seconds.",
     _FAULT_TOPICS["admin"]: "`near the quorum point` alternates between a bare majority of running nodes and "
-    "one node fewer. `which goes on meanwhile` means that the node stays in service during the upgrade.",
+    "one node fewer. `NODE is upgraded` shuts the node down and boots it with the system under `upgrade` in the "
+    "topology. `which goes on meanwhile` means that the node stays in service during the upgrade of a package.",
     _ANY_FAULT: "",
     _WAITING: "A scenario with `at every moment between` runs once without the inner step. It then runs once more for "
     "each event between the two moments, with the inner step right after that event. This needs "

@@ -89,6 +89,7 @@ def add_chaos(commands: Commands) -> None:
 def _add_machines(parser: argparse.ArgumentParser, *, by_schedule: bool = False) -> None:
     from fenceline.machines import drivers
 
+    # makes_network restarts an ordinary user's command as root of a user namespace, where it can create networks.
     parser.set_defaults(makes_network=True)
     parser.add_argument(
         "--driver",

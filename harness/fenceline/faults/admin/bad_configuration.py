@@ -32,6 +32,7 @@ class ConfigurationCorrupted(OnNode):
 
     service: Annotated[Service, "must run nginx"]
     name: ClassVar[str] = "configuration-spoilt"
+    # "?" introduces a requirement on the topology.
     samples: ClassVar[tuple[str, ...]] = ("node={standby} service={service} ?nginx",)
     inject_steps: ClassVar[tuple[StepText, ...]] = (StepText("the configuration of <service> is corrupted on <node>"),)
     heal_steps: ClassVar[tuple[StepText, ...]] = (StepText("the configuration of <service> on <node> is restored"),)

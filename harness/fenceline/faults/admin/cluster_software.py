@@ -230,7 +230,7 @@ class ComponentStop(OnNode, _SoftwareFault):
     name: ClassVar[str] = "component-stop"
     # Example parameters. The text after "?" is what a topology must have for the example to apply.
     samples: ClassVar[tuple[str, ...]] = (
-        "node={active} component=corosync how=kill ?daemon corosync",
+        "node={active} component=corosync how=kill ?daemon corosync",  # "?": only in a topology that runs this daemon
         "node={active} component=pacemaker how=stop ?daemon pacemakerd",
     )
     inject_steps: ClassVar[tuple[StepText, ...]] = (
@@ -395,6 +395,7 @@ class NearQuorum(OnCluster, _SoftwareFault):
     seed: Annotated[int, Count(), "seed for the choice of nodes"] = 1
     rounds: Annotated[int, Count(1, 50, "rounds")] = 4
     name: ClassVar[str] = "near-quorum"
+    # "?" introduces a requirement on the topology.
     samples: ClassVar[tuple[str, ...]] = ("seed=1 ?three votes",)
     inject_steps: ClassVar[tuple[StepText, ...]] = (
         StepText(

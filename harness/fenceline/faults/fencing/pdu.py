@@ -35,7 +35,7 @@ class PduDead(OnCluster):
     unit: Unit
     name: ClassVar[str] = "pdu-dead"
     needs: ClassVar[tuple[str, ...]] = ("PDU",)
-    samples: ClassVar[tuple[str, ...]] = ("unit=pdu-a ?PDU",)
+    samples: ClassVar[tuple[str, ...]] = ("unit=pdu-a ?PDU",)  # "?PDU": only for topologies with a PDU
     inject_steps: ClassVar[tuple[StepText, ...]] = (
         StepText(
             "the power distribution unit <unit> stops answering",

@@ -167,6 +167,7 @@ class DiskFull(GuestFault):
 
     disk: Annotated[str, Choice(("logs", "service")), "which file system is filled"] = "logs"
     name: ClassVar[str] = "disk-full"
+    # "?" introduces a requirement on the topology.
     samples: ClassVar[tuple[str, ...]] = ("node={standby} disk=logs", "node={active} disk=service ?filesystem")
     inject_steps: ClassVar[tuple[StepText, ...]] = (StepText("the <disk:log=logs|service> disk of <node> is full"),)
 

@@ -215,8 +215,9 @@ class CutOneByOne:
 @fault
 @dataclass(frozen=True)
 class PacketDrop(BridgeRule, OnCluster):
-    """Drops a random ``percent`` of the packets that machines send into ``network``. "As the cluster tolerates" is the
-    highest loss at which, by calculation, Corosync has at most a 0.5 % chance of splitting within 15 seconds.
+    """Drops a random ``percent`` of the packets that machines send into ``network``. The step that ends in "as the
+    cluster tolerates" uses the highest loss at which, by calculation, Corosync has at most a 0.5 % chance of splitting
+    within 15 seconds.
     """
 
     network: Network
@@ -236,6 +237,7 @@ class PacketDrop(BridgeRule, OnCluster):
         "network={management-net} percent=10",
         "network={management-net} percent=50",
     )
+    # The step that ends in "as the cluster tolerates" is defined in ``fenceline.steps.actions``.
     inject_steps: ClassVar[tuple[StepText, ...]] = (
         StepText("<percent> % of the packets on the <network> are dropped"),
     )

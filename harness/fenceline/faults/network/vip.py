@@ -151,6 +151,7 @@ class GratuitousArpDrop(BridgeRule, _VipFault):
     name: ClassVar[str] = "garp-drop"
     # Excluded from chaos: it always violates the invariant "new owner announces itself".
     chaos_samples: ClassVar[tuple[str, ...]] = ()
+    # "?" introduces a requirement on the topology.
     samples: ClassVar[tuple[str, ...]] = ("service={service} ?address",)
     inject_steps: ClassVar[tuple[StepText, ...]] = (StepText("gratuitous ARP for the VIP of <service> is dropped"),)
 

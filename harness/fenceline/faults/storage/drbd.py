@@ -31,7 +31,7 @@ if TYPE_CHECKING:
 #: This module's section of the fault reference: title, how the faults are injected, how they are healed.
 FAMILY = (
     "DRBD",
-    "with DRBD's own commands and fault injection; a link cut by a rule on the switch",
+    "with DRBD's own commands and fault injection, or with a rule on the switch that cuts the link",
     "the rule is deleted, the disk is reattached or the split brain is resolved; DRBD then resynchronises",
 )
 

@@ -64,7 +64,7 @@ def liveness(history: History) -> CheckResult:
     result then says so. An outage that the scenario expects is exempt from the first fault until the cluster has
     recovered.
 
-    When an exemption ends, the service gets the time that forming the cluster may take, plus the budget. All outages
+    When an exemption ends, the service gets time to recover (see ``_recovery_s``), plus the budget. All outages
     between one fault (or healing) and the next share one budget. A fault without impact does not start a new budget.
     """
     tally = Tally("liveness at the end")

@@ -135,6 +135,7 @@ class KeepalivedSettings(StackModel):
 
     @property
     def detection_s(self) -> float:
+        """Three missed adverts plus one check of the proxy, in seconds. Custom track scripts are not counted."""
         return 3 * self.advert_interval + self.check_interval
 
     def heartbeat_networks(self, topology: TopologyView) -> tuple[str, ...]:

@@ -126,7 +126,7 @@ class PcsCall:
 
     @property
     def is_setup_or_query(self) -> bool:
-        """Whether the call leaves the CIB alone: it sets up or starts the cluster, or only queries it."""
+        """Whether the call sets up, starts or only queries the cluster. Every ``pcs cluster`` call counts as such."""
         group, verb = self.words[0], self.words[1] if len(self.words) > 1 else ""
         if group in ("cluster", "host", "quorum", "booth", "pcsd", "status", "config", "client", "qdevice"):
             return True

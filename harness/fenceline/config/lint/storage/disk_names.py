@@ -54,6 +54,7 @@ def check_fstype_and_iscsi_target(config: SourceConfig, _budget: float) -> Itera
     mounted = list(mounted_devices(config))
     if config.cluster_conf is not None:
         source, root = config.cluster_conf
+        # The resource's name takes the place of its device, so only the spelling of the type is checked.
         mounted += [
             (element.get("name"), element.get("fstype"), source.at(element.line))
             for element in root.walk()
