@@ -71,3 +71,28 @@ Feature: Unsafe NFS exports
     When the client is reset
     Then "nfs" answers within 60 seconds
     And acknowledged records of "nfs" are lost
+
+  # A client reclaims its locks only from a server with the same scope. The default scope is the host name.
+  @known_bad @storage
+  Scenario: NFS servers with different scopes lose the client's locks in a move
+    Given the topology "ha-nfs" is up and "nfs" is answering, with
+      """
+      services:
+        nfs:
+          group:
+            - {kind: filesystem, lun: data, mountpoint: /srv/nfs}
+            - {kind: daemon, name: nfs-server, monitor: 5s, extra: {parameters: {nfs_server_scope: ""}}}
+            - {kind: export}
+            - {kind: vip, address: 192.168.72.244}
+      """
+    And the invariant "NFS locks survive" is expected to be violated
+    When "nfs" is moved to the standby
+    Then "nfs" relocates to the standby within 45 seconds
+    And the invariant "NFS locks survive" is violated within 45 seconds
+
+  @control @storage
+  Scenario: NFS servers with one scope keep the client's locks in a move
+    Given the topology "ha-nfs" is up and "nfs" is answering
+    When "nfs" is moved to the standby
+    Then "nfs" relocates to the standby within 45 seconds
+    And 20 more records are acknowledged by "nfs" within 30 seconds

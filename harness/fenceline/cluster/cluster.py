@@ -98,12 +98,12 @@ class Cluster:
         self.services = Services(self)
         self.waits = Waits(self)
         self.guest_logs = GuestLogs(self)
-        self.faults: FaultControl = FaultControl(self)
+        self.faults: FaultControl = FaultControl(self, lambda: self.client.prepare_for_change())
 
     # -- building ------------------------------------------------------------------------------------------
 
     def up(self) -> None:
-        """Build the cluster and wait until it is formed, healthy and answering.
+        """Build the cluster and wait until it is formed and healthy, and answers both probes and writes.
 
         Raises:
             FencelineError: If that fails. Everything that was created has then been removed.
@@ -117,6 +117,7 @@ class Cluster:
             self.waits.healthy(
                 self._scaled(self.topology.boot_deadline + self.topology.form_deadline), may_clean_up=True
             )
+            self.waits.workload()
         except FencelineError:
             if self._sessions:
                 self.progress("the cluster did not come up: saving the guests' logs before taking it down")

@@ -8,9 +8,9 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, cast
 
 from fenceline.core.errors import FencelineError
-from fenceline.judge.timeline.cluster_status import status_problems, unmanaged_problems
-from fenceline.judge.timeline.fault_records import serves_clients
+from fenceline.judge.timeline.resources import serves_clients
 from fenceline.machines.protocol import Power
+from fenceline.model.cluster_status import status_problems, unmanaged_problems
 from fenceline.model.storage import storage_kinds_in
 from fenceline.stacks.state import ClusterState
 
@@ -51,7 +51,11 @@ def health_problems(cluster: ClusterHandle) -> list[str]:
         for name, service in cluster.topology.services.items()
         if serves_clients(service) and not cluster.services.is_answering(name)
     ]
-    return problems
+    try:
+        # last, because it runs a command on every member
+        return problems or cluster.stack.redundancy_problems()
+    except FencelineError as error:
+        return [error.message]
 
 
 def _nodes_that_requested_fencing(cluster: ClusterHandle) -> set[str]:

@@ -2,15 +2,22 @@
 
 from __future__ import annotations
 
+import contextlib
 from typing import Any
 
 from fenceline.cluster.health import is_quorate_and_complete
 from fenceline.core.errors import ClusterError, Timeout
 from fenceline.core.wait import Deadline
-from fenceline.judge.exemptions.host_load import host_delay_s
-from fenceline.judge.timeline.cluster_status import FAILED_ACTION
+from fenceline.judge.timeline.host_load import host_delay_s
+from fenceline.judge.timeline.intervals import Span
 from fenceline.machines.console import last_lines
 from fenceline.machines.protocol import Power
+from fenceline.model.cluster_status import FAILED_ACTION
+from fenceline.model.event import is_event
+
+#: Seconds within which an NFS client tests its lock once the server's grace period is over. It retries with a backoff
+#: of up to 15 s (Linux's NFS4_POLL_RETRY_MAX).
+_LOCK_TEST_TIMEOUT_S = 20.0
 
 
 class Waits:
@@ -56,6 +63,43 @@ class Waits:
                 lambda event, service=service: event.kind == "reply" and event.data["service"] == service,
                 within,
                 f"a client to probe {service}",
+            )
+
+    def workload(self) -> None:
+        """Wait until every service that is written to acknowledges a write, and every NFS client has its lock.
+
+        A service can answer probes long before that, for example during the grace period of an NFS server.
+
+        Raises:
+            Timeout: If either takes longer than the topology's ``form_deadline``.
+        """
+        cluster = self._cluster
+        within, since_ns = cluster.topology.form_deadline * cluster.driver.slowdown, cluster.clock.now_ns()
+        cluster.append_client.wait_acknowledged(within)
+        for name, service in cluster.topology.services.items():
+            if service.client is not None:
+                is_held = is_event("nfs.lock", service.client.node, service=name, state="held")
+                cluster.log.wait_for(is_held, within, f"{service.client.node} to lock a file on {name}", since_ns)
+
+    def last_client_reports(self) -> None:
+        """Wait for what the clients have yet to report about the run so far: lost probes, and the state of NFS locks.
+
+        A report that does not come is no error here. The judge decides whether it was due.
+        """
+        cluster = self._cluster
+        for name, service in cluster.topology.services.items():
+            if service.client is not None and cluster.services.is_answering(name):
+                self._lock_test(name, service.builtin_daemon.grace + _LOCK_TEST_TIMEOUT_S * cluster.driver.slowdown)
+        cluster.client.wait_for_lost_probes()
+
+    def _lock_test(self, service: str, within: float) -> None:
+        since_ns, is_report = self._cluster.clock.now_ns(), is_event("nfs.lock", service=service)
+        with contextlib.suppress(Timeout):
+            self._cluster.log.wait_for(
+                lambda event: is_report(event) and event.t_ns - event.late_ns >= since_ns,
+                within,
+                f"a test of the lock on {service}",
+                since_ns,
             )
 
     def clean_up_failed_actions(self) -> None:
@@ -131,7 +175,7 @@ class Waits:
 
     def _host_overload_hint(self, deadline: Deadline) -> str:
         """Return a hint about host overload if machines waited for a CPU for over half of the time, otherwise ""."""
-        cpu_wait_s = host_delay_s(self._cluster.log.events(), deadline.start_ns, self._cluster.clock.now_ns())
+        cpu_wait_s = host_delay_s(self._cluster.log.events(), Span(deadline.start_ns, self._cluster.clock.now_ns()))
         if cpu_wait_s <= deadline.elapsed_s / 2:
             return ""
         return (

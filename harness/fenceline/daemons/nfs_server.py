@@ -6,9 +6,11 @@ their state on any node, and the grace period ends when the last client has done
 
 from __future__ import annotations
 
+from pathlib import Path
 from typing import cast
 
 from fenceline.daemons.ledger import FILE, PROGRAM, PROGRAM_SOURCE
+from fenceline.guest import lock_holder
 from fenceline.guest.seed import SeedDisk
 from fenceline.model.addressing import service_subnet
 from fenceline.model.daemon import DAEMON_KINDS, DaemonKind
@@ -20,6 +22,7 @@ from fenceline.model.topology_view import TopologyView
 CONF = "/etc/nfs.conf"
 AGENT = "ocf:heartbeat:exportfs"
 STATE_DIRECTORY = "nfsinfo"  # where the server keeps its client records on the group's file system
+_LOCK_HOLDER = "/usr/lib/fenceline/lock_holder.py"
 _VERSION = "4.2"
 
 
@@ -137,13 +140,15 @@ def export_path(service: Service) -> str:
 def seed_client(topology: Topology, node: str, seed: SeedDisk) -> None:
     """Make ``node`` the client of the services that name it.
 
-    It mounts the export and runs ``ledger.py``, which appends Fenceline's numbered test records to a file there.
+    It mounts the export and runs ``ledger.py``, which appends Fenceline's numbered test records to a file there. It
+    also runs ``lock_holder.py``, which holds a lock there.
     """
     for name, service in topology.services.items():
         client = service.client
         if client is None or client.node != node:
             continue
         seed.add(PROGRAM, PROGRAM_SOURCE.read_text(), 0o755)
+        seed.add(_LOCK_HOLDER, Path(lock_holder.__file__).read_text(), 0o755)
         options = (
             # timeo is in tenths of a second
             f"vers={_VERSION},{'hard' if client.hard else 'soft'},timeo={round(client.timeo * 10)},"
@@ -157,4 +162,7 @@ def seed_client(topology: Topology, node: str, seed: SeedDisk) -> None:
             # The arguments are: file, port, PID file, whether to sync, whether other nodes write to the file too.
             f"setsid python3 -S {PROGRAM} {client.mountpoint}/{FILE} {client.port} /run/ledger-{name}.pid "
             f"{int(client.sync)} 0 </dev/null >>/var/log/fenceline-ledger.log 2>&1 &",
+            # Restart it, because whoever remounts the export must first kill the processes that use it.
+            f"setsid sh -c 'while :; do python3 -S {_LOCK_HOLDER} {name} {client.mountpoint}; sleep 1; done' "
+            f"</dev/null >>{lock_holder.REPORT_FILE} 2>/dev/null &",
         ]

@@ -1,8 +1,11 @@
 r"""The guest agent: reports changes on its node to the host, as JSON lines over a serial port.
 
-It runs under ``python3 -S``, with only the standard library and, if needed, ``membership``, ``drbdwatch`` and
-``machinewatch``. Each report is one line {"kind", "data"}, which the host timestamps. A ``tick`` is a sign of life.
-``unclean.watch`` says that from then on, fencing decisions are sent.
+It runs under Debian 12's ``python3 -S`` with only the standard library. It is installed from the node's seed disk,
+which holds the files and boot commands of one node, as in cloud-init. The seed disk adds these modules where the
+topology needs them: ``membership`` (from the stack), ``drbdwatch`` and ``machinewatch``.
+
+Each observation is one line {"kind", "data"} without a time; the host timestamps it on arrival. Every 250 ms the agent
+also sends a tick, a line without data, which shows that the node is running and that the agent gets CPU time.
 
 Usage: agent.py [CONFIG], where CONFIG is a JSON file (default /etc/fenceline/agent.json):
 
@@ -330,7 +333,7 @@ class Agent:
         self.check_keys()
         for name, state in self.machines.items():
             self._report_machine(name, state["present"])
-        if "unclean" in self.lines:
+        if any("unclean" in patterns for _, patterns in self.lines.values()):
             self.out.put("unclean.watch", {})
         if self.quorum is not None:
             self.out.put("quorum", self.quorum)

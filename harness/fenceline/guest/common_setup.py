@@ -12,6 +12,7 @@ from pathlib import Path
 from types import MappingProxyType
 from typing import Any
 
+from fenceline.guest import lock_holder
 from fenceline.guest.seed import SeedDisk
 from fenceline.guest.ssh import KeyPair
 from fenceline.model.addressing import address, device, mac
@@ -156,12 +157,14 @@ def _log_patterns(topology: Topology, node: str) -> dict[str, tuple[str, str]]:
     patterns = {}
     if topology.nodes[node].rc_local:
         patterns["rc.failed"] = (_RC_FAILED, r"(?P<command>.*): exit status (?P<status>\d+)")
-    if topology.nodes[node].role == "cluster" and topology.stack.unclean_log:
-        patterns["unclean"] = topology.stack.unclean_log
+    if any(service.client and service.client.node == node for service in topology.services.values()):
+        patterns["nfs.lock"] = (lock_holder.REPORT_FILE, lock_holder.REPORT_PATTERN)
+    stack, stack_logs = topology.stack, {}
+    if topology.nodes[node].role == "cluster":
+        stack_logs = {"unclean": stack.unclean_log, "fenced": stack.fenced_log, "monitor.failed": stack.failure_log}
     if node in topology.service_nodes:
-        operation_logs = {"start.begin": topology.stack.start_log, "stop.begin": topology.stack.stop_log}
-        patterns |= {kind: pattern for kind, pattern in operation_logs.items() if pattern}
-    return patterns
+        stack_logs |= {"start.begin": stack.start_log, "stop.begin": stack.stop_log}
+    return patterns | {kind: pattern for kind, pattern in stack_logs.items() if pattern}
 
 
 def add_modprobe_stub(seed: SeedDisk) -> None:

@@ -8,7 +8,7 @@ from typing import Any
 
 from fenceline.core.errors import FencelineError
 from fenceline.fencing.bmc import bmc_settings
-from fenceline.judge import build_history, certain_outages, outages
+from fenceline.judge import History, certain_outages, outages
 from fenceline.lab.control import ClusterInfo
 from fenceline.machines.protocol import Power
 from fenceline.model.addressing import free_addresses, management_address
@@ -29,7 +29,7 @@ def cluster_status(cluster: Any, log: EventLog, info: ClusterInfo) -> dict[str, 
         state = _best_known_state(cluster)
     except FencelineError as error:
         problem = error.message
-    downtimes = certain_outages(outages(build_history(log.events(), cluster.topology)))
+    downtimes = certain_outages(outages(History(log.events(), cluster.topology)))
     return {
         **asdict(info),
         "quorate": state.quorate if state else None,

@@ -11,7 +11,10 @@ import socket
 from collections.abc import Callable
 from typing import Any, Protocol
 
+from fenceline.core.errors import Timeout
+from fenceline.core.wait import Deadline
 from fenceline.machines.network.protocols import Sockets
+from fenceline.model.event import Event, is_event
 from fenceline.model.topology import Topology
 from fenceline.observe.appends import AppendRecorder
 from fenceline.observe.http_writer import HttpWriter
@@ -79,6 +82,34 @@ class AppendClient:
         """Stop writing. Idempotent."""
         for writer in self._all_writers():
             writer.stop()
+
+    def wait_acknowledged(self, within: float) -> None:
+        """Wait until every service has acknowledged a record from now on, on each node if it is active on all.
+
+        Raises:
+            Timeout: If that takes longer than ``within`` seconds. The message has the last error.
+        """
+        deadline = Deadline(self._log.clock, within)
+        for writers in self._writers.values():
+            for target in writers:
+                self._wait_acknowledged(target, deadline)
+
+    def _wait_acknowledged(self, target: Target, deadline: Deadline) -> None:
+        is_result = is_event("append", service=target.service, to=target.node)
+        last_error = "no write was completed"
+
+        def is_acknowledged(event: Event) -> bool:
+            nonlocal last_error
+            if not is_result(event):
+                return False
+            last_error = event.data["error"]
+            return bool(event.data["ok"])
+
+        what = f'"{target.service}" to acknowledge a write' + (f" on {target.node}" if target.node else "")
+        try:
+            self._log.wait_for(is_acknowledged, deadline.remaining_s, what, deadline.start_ns)
+        except Timeout as timeout:
+            raise Timeout(f"{timeout.message}; last: {last_error}", timeout.waited) from None
 
     def _all_writers(self) -> list[Writer]:
         return [writer for writers in self._writers.values() for writer in writers.values()]

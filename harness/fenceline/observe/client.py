@@ -6,16 +6,18 @@ service is asked for a page, and a database for its host name. Outage times come
 
 from __future__ import annotations
 
+import contextlib
 import errno
 import os
 import socket
 import struct
-from collections.abc import Callable
+from collections.abc import Callable, Iterable
 from typing import cast
 
 from fenceline.core.errors import HostError, Timeout
+from fenceline.core.wait import Deadline
 from fenceline.machines.network.protocols import HostNetworks, Sockets
-from fenceline.model.event import Event
+from fenceline.model.event import Event, is_event
 from fenceline.model.topology import Topology
 from fenceline.observe.command import CommandDialogue
 from fenceline.observe.dialogue import Answer, Dialogue
@@ -41,6 +43,13 @@ SLOW_AFTER_S = 0.050  # a reply that takes longer marks the service as slow
 DOWN_AFTER_S = 0.030  # a connection that takes longer marks the service as down
 PROBE_TIMEOUT_S = 1.0  # the time that a reply may take
 MAX_OUTSTANDING = 320  # open probes per target: PROBE_TIMEOUT_S / INTERVAL_DOWN_S, plus a margin
+#: A good reply that is older than this many seconds is renewed before a fault, in virtual time.
+_STALE_AFTER_S = 0.010
+#: The longest delay of a fault by that renewal, in seconds.
+_RENEWAL_TIMEOUT_S = 0.050
+#: Events that may cut a service off in the same instant. In virtual time, a probe follows each at once.
+_SUDDEN_KINDS = frozenset({"fault.injected", "power.off", "power.paused", "link.down"})
+_SAME_INSTANT_NS = 100_000  # such events share one probe if they are this close together
 _RESET_ON_CLOSE = struct.pack("ii", 1, 0)  # SO_LINGER, 0 s: close sends RST and leaves nothing in TIME_WAIT
 
 SocketFactory = Callable[[], socket.socket]
@@ -53,6 +62,8 @@ class _Probe:
         self.target, self.socket, self.dialogue = target, sock, dialogue
         self.sent_ns = sent_ns
         self.connected = False
+        self.connect_ns: int | None = None  # how long the TCP handshake took
+        self.follows_good_reply = False  # whether it is the first probe since a good reply
 
     def close(self) -> None:
         """Close the connection, whether or not it was answered."""
@@ -69,12 +80,13 @@ class ClientObserver(TimedObserver):
 
     In the event, ``sent_ns`` is the start of the probe, and ``status`` is None without a reply. ``error`` names the
     stage that failed: the connection was refused, it timed out, or it was accepted but not answered. The last means a
-    slow node rather than an absent one.
+    slow node rather than an absent one. ``connect_ns`` is how long the TCP handshake took, or None without a
+    connection. A probe that runs a command has no ``connect_ns``.
     """
 
     interval = INTERVAL_DOWN_S
-    # In virtual time only: (seconds without activity, seconds between probes from then on).
-    idle_intervals = ((60.0, 1.0), (10.0, 0.200), (1.0, 0.050))
+    # A cluster often interrupts a service seconds after its last visible action: a watchdog expires, or a stop ends.
+    idle_intervals = ((60.0, 1.0), (10.0, 0.200))
     kind = "reply"
 
     def __init__(
@@ -100,6 +112,7 @@ class ClientObserver(TimedObserver):
             target: [] for targets in self._targets.values() for target in targets
         }
         self._last_ns = dict.fromkeys(self._open_probes, 0)  # when the latest probe was sent
+        self._good_ns = dict.fromkeys(self._open_probes, -1)  # when the latest good reply arrived
         self._refused: set[Target] = set()  # targets whose latest probe got no connection
         self._was_good = dict.fromkeys(self._open_probes, False)
         self._has_answered = False
@@ -155,15 +168,84 @@ class ClientObserver(TimedObserver):
             last_error = last_reply[0].data["error"] if last_reply else "no probe was sent"
             raise Timeout(f"{timeout.message}; last: {last_error}", timeout.waited) from None
 
+    def prepare_for_change(self) -> None:
+        """Return to the full rate, and renew the last good reply of each service if it is stale.
+
+        Call this just before a fault is injected or healed, because an outage counts from the last good reply. It takes
+        one response time, and at most ``_RENEWAL_TIMEOUT_S``. In real time it does nothing: probes never slow down.
+        """
+        if not self._log.clock.is_repeatable or self._timer is None:
+            return
+
+        def probe_stale_targets() -> list[_Probe]:
+            now_ns = self._log.clock.now_ns()
+            stale = [
+                target
+                for target, good_ns in self._good_ns.items()
+                if self._was_good[target] and now_ns - good_ns > _STALE_AFTER_S * 1e9
+            ]
+            self._probe_at_once(stale)
+            self._note_activity(now_ns)
+            return [probe for target in stale for probe in self._open_probes[target][-1:]]
+
+        self._wait_for_results(probe_stale_targets, _RENEWAL_TIMEOUT_S)
+
+    def wait_for_lost_probes(self) -> None:
+        """Wait until the first lost probe of each outage that has ended is in the log.
+
+        Call this before the log ends. A lost probe gets its event only when it times out, so an outage that is shorter
+        than ``PROBE_TIMEOUT_S`` would otherwise have an uncertain start, or be missed.
+        """
+
+        def overtaken_probes() -> list[_Probe]:
+            return [
+                probe
+                for target, probes in self._open_probes.items()
+                for probe in probes
+                if probe.follows_good_reply and probe.sent_ns < self._good_ns[target]
+            ]
+
+        self._wait_for_results(overtaken_probes, 2 * PROBE_TIMEOUT_S)
+
+    def _wait_for_results(self, select: Callable[[], list[_Probe]], within: float) -> None:
+        """Wait at most ``within`` seconds for the events of the probes that ``select`` returns in the loop's thread."""
+        deadline = Deadline(self._log.clock, within)
+        probes: list[_Probe] = []
+        self._loop.call(lambda: probes.extend(select()))
+        with contextlib.suppress(Timeout):
+            for probe in probes:
+                is_result = is_event(
+                    self.kind, service=probe.target.service, to=probe.target.node, sent_ns=probe.sent_ns
+                )
+                self._log.wait_for(is_result, deadline.remaining_s, "the result of a probe", deadline.start_ns)
+
+    def _on_event(self, event: Event) -> None:
+        if event.kind in _SUDDEN_KINDS:
+            self._loop.call_soon(lambda: self._probe_at_once(self._open_probes))
+        super()._on_event(event)
+
+    def _probe_at_once(self, targets: Iterable[Target]) -> None:
+        for target in targets:
+            if self._timer is not None and self._log.clock.now_ns() - self._last_ns[target] > _SAME_INSTANT_NS:
+                self._probe(target)
+
     def _tick(self) -> None:
         now = self._log.clock.now_ns()
         for target, probes in self._open_probes.items():
             self._expire_probes(probes)
             # allow half a tick early, so that a late tick does not delay the probe by a whole one
-            interval_s = self._interval_for(target)
-            if len(probes) < MAX_OUTSTANDING and now - self._last_ns[target] > (interval_s - self.interval / 2) * 1e9:
-                self._last_ns[target] = now
-                self._start_probe(target)
+            if now - self._last_ns[target] > (self._interval_for(target) - self.interval / 2) * 1e9:
+                self._probe(target)
+
+    def _probe(self, target: Target) -> None:
+        probes = self._open_probes[target]
+        count = len(probes)
+        if count < MAX_OUTSTANDING:
+            follows_good_reply = self._last_ns[target] <= self._good_ns[target]
+            self._last_ns[target] = self._log.clock.now_ns()
+            self._start_probe(target)
+            if len(probes) > count:  # it may have failed at once
+                probes[-1].follows_good_reply = follows_good_reply
 
     def _current_idle_interval_s(self) -> float:
         return super()._current_idle_interval_s() if self._has_answered else INTERVAL_STARTUP_S
@@ -238,6 +320,7 @@ class ClientObserver(TimedObserver):
         if code:
             raise OSError(code, os.strerror(code))
         probe.connected = True
+        probe.connect_ns = self._log.clock.now_ns() - probe.sent_ns
         self._refused.discard(probe.target)
         if probe.dialogue is None:  # a TCP probe only connects
             self._finish(probe, Answer(True))
@@ -261,6 +344,8 @@ class ClientObserver(TimedObserver):
             self._refused.add(probe.target)
         self._loop.remove(probe.socket)
         probe.close()
+        if answer.ok:
+            self._good_ns[probe.target] = self._log.clock.now_ns()
         if answer.ok != self._was_good[probe.target]:
             self._was_good[probe.target] = answer.ok
             self._has_answered = True  # the first change is always to a good reply
@@ -279,6 +364,7 @@ class ClientObserver(TimedObserver):
                 "status": answer.status,
                 "error": answer.error,
             }
+            | ({} if isinstance(probe.dialogue, CommandDialogue) else {"connect_ns": probe.connect_ns})
             | target_fields(probe.target),
             late_ns=late_ns,
         )

@@ -18,7 +18,8 @@ from fenceline.observe.loop import ObserverLoop
 #: How much later than a change its report may arrive, in nanoseconds, for the kinds that the agent polls every 100 or
 #: 250 ms. ``PUSHED_LATE_NS`` applies to all other kinds, of which the agent is notified at once.
 LATE_NS = dict.fromkeys(("listen", "scsi.key"), 120_000_000) | dict.fromkeys(
-    ("log", "unclean", "start.begin", "stop.begin", "rc.failed", "drbd.oos"), 270_000_000
+    ("log", "unclean", "fenced", "monitor.failed", "start.begin", "stop.begin", "rc.failed", "nfs.lock", "drbd.oos"),
+    270_000_000,
 )
 PUSHED_LATE_NS = 20_000_000
 _SILENCE_NS = 500_000_000  # two ticks: an agent that was silent for longer did not run, so it reports late
@@ -36,9 +37,12 @@ _REQUIRED_KEYS = {
     "log": ("file", "line"),
     "unclean.watch": (),
     "unclean": ("target", "why"),
+    "fenced": ("target",),
+    "monitor.failed": ("resource",),
     "start.begin": ("resource",),
     "stop.begin": ("resource",),
     "rc.failed": ("command", "status"),
+    "nfs.lock": ("service", "state", "error"),
     "drbd.role": ("resource", "role"),
     "drbd.connection": ("resource", "connection", "peer_role"),
     "drbd.disk": ("resource", "disk", "peer_disk", "replication"),

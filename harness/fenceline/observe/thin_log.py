@@ -53,6 +53,7 @@ _REPEATED: dict[str, tuple[Callable[[Event], Hashable], Callable[[Event], Hashab
     ),
     "write": (lambda event: (event.data.get("lun"), event.data.get("export")), lambda event: event.node),
     "append": _REPLY_KEYS,
+    "nfs.lock": (lambda event: event.data.get("service"), lambda event: event.data.get("state")),
     "host.waited": (lambda event: None, lambda event: None),  # how long the machines waited for a host CPU
 }
 _STEADY_KINDS = ("reply", "reply.routed", "tick")  # these never pause in a healthy cluster

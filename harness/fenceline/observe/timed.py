@@ -7,8 +7,10 @@ from fenceline.observe.log import EventLog
 from fenceline.observe.loop import ObserverLoop, Timer
 
 #: Event kinds that occur all the time and do not count as activity. The event "tick" is a guest's sign of life,
-#: and unrelated to ``_tick`` below. ``fenceline.model.event`` describes the other kinds.
-ROUTINE_KINDS = frozenset({"reply", "reply.routed", "append", "arp", "write", "tick", "log", "state", "drbd.oos"})
+#: and unrelated to ``_tick`` below.
+ROUTINE_KINDS = frozenset(
+    {"reply", "reply.routed", "append", "arp", "write", "tick", "log", "state", "drbd.oos", "nfs.lock"}
+)
 
 
 class TimedObserver:
@@ -16,9 +18,8 @@ class TimedObserver:
 
     A subclass acquires its resources in ``_open`` and releases them in ``_close``.
 
-    In virtual time each tick costs a few milliseconds of host time. At full rate, ticks would be half the cost of
-    simulating an idle cluster, so they slow down while nothing happens. Any event outside ``ROUTINE_KINDS``, such as a
-    fault, restores the full rate before its effects are visible. Only a change without such an event may be seen one
+    In virtual time each tick costs a few milliseconds of host time, which is half the cost of an idle cluster. Ticks
+    therefore slow down while nothing happens. A change that comes long after the last logged activity may be seen one
     slow tick late.
     """
 
@@ -59,7 +60,8 @@ class TimedObserver:
         return next((interval_s for threshold_s, interval_s in self.idle_intervals if idle_s > threshold_s), 0.0)
 
     def _on_event(self, event: Event) -> None:
-        if event.kind not in ROUTINE_KINDS:
+        is_fence_device_monitor = event.kind.startswith("bmc.") and event.data.get("action") == "status"
+        if event.kind not in ROUTINE_KINDS and not is_fence_device_monitor:
             self._note_activity(event.t_ns)
 
     def _note_activity(self, ns: int) -> None:

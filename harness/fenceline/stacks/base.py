@@ -53,6 +53,15 @@ class Stack(Protocol):
             ClusterSilent: If no member answers although some are reachable over SSH.
         """
 
+    def redundancy_problems(self) -> list[str]:
+        """Return a message for each redundant part that the topology declares, but that does not work.
+
+        These are the parts that ``state`` does not show, such as a quorum device. Call it when all members are up.
+
+        Raises:
+            FencelineError: If a member does not answer.
+        """
+
     def command(self, arguments: list[str], node: str | None = None, within: float = 60.0) -> str:
         """Run a command of the stack on ``node``, or on the first online member, and return its output.
 
@@ -177,6 +186,10 @@ class SessionStack(ABC):
     def members_seen_by(self, node: str) -> frozenset[str]:
         """Return all cluster nodes."""
         return frozenset(self.topology.cluster_nodes)
+
+    def redundancy_problems(self) -> list[str]:
+        """Return no problems: most stacks have no such parts."""
+        return []
 
     def command(self, arguments: list[str], node: str | None = None, within: float = 60.0) -> str:
         """Run ``arguments`` on ``node``, or on an online and reachable member, and return the output.

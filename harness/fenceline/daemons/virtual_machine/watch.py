@@ -1,8 +1,10 @@
 """Reports to the guest agent whether this node runs a virtual machine.
 
 A machine counts as running only while its CPUs run, not while QEMU waits for an incoming migration or has completed an
-outgoing one. QEMU pushes each change through its QMP socket in ``FOLDER``. This module goes into guests, next to
-agent.py, so it may use only the standard library.
+outgoing one. QEMU pushes each change through its QMP socket in ``FOLDER``.
+
+The node's seed disk (its files and boot commands, as in cloud-init) installs this module next to agent.py, so it may
+use only the standard library.
 """
 
 import json

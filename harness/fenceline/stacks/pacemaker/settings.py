@@ -4,15 +4,16 @@ from __future__ import annotations
 
 from collections.abc import Collection, Mapping
 from pathlib import Path
-from typing import ClassVar, Literal, cast
+from typing import Any, ClassVar, Literal, cast
 
 from pydantic import Field
 
+from fenceline.model.common_impacts import MONITOR_TIMEOUT_S
 from fenceline.model.declared_daemons import Options
 from fenceline.model.stack import Quorum, StackModel
 from fenceline.model.strict import Name, SingleLine, Strict
 from fenceline.model.topology_view import TopologyView
-from fenceline.model.units import Duration
+from fenceline.model.units import Duration, parse_duration
 
 
 class Dlm(Strict):
@@ -107,6 +108,19 @@ class PacemakerSettings(StackModel):
         r"executing - rsc:(?P<resource>\S+) action:(?:start|promote) ",
     )
     stop_log: ClassVar[tuple[str, str]] = (unclean_log[0], r"executing - rsc:(?P<resource>\S+) action:stop ")
+    #: The messages that the controller logs (log_executor_event in daemons/controld/controld_execd.c, and
+    #: handle_fence_notification in controld_fencing.c).
+    failure_log: ClassVar[tuple[str, str]] = (
+        unclean_log[0],
+        r"Result of monitor operation for (?P<resource>\S+) on \S+: (?:not running|error|Timed Out)",
+    )
+    fenced_log: ClassVar[tuple[str, str]] = (unclean_log[0], r"Peer (?P<target>\S+) was terminated \(")
+    #: The default of dc-deadtime.
+    election_s: ClassVar[float] = 20.0
+    #: Pacemaker tries to move, stop and start the connection, and then fences the node (measured: 107 s).
+    remote_timeout_s: ClassVar[float] = 120.0
+    #: Twice the ``reconnect_interval`` that Fenceline configures.
+    remote_reconnect_s: ClassVar[float] = 10.0
 
     kind: Literal["pacemaker"] = "pacemaker"
     token: Duration = Field(1.0, ge=0.1, description="corosync totem token")
@@ -181,6 +195,17 @@ class PacemakerSettings(StackModel):
     def runs_own_configuration(self) -> bool:
         return self.config is not None
 
+    def monitor_s(self, topology: TopologyView, service: str) -> float:
+        def interval_and_timeout_s(resource: Any) -> float:
+            options = {**self.operation_defaults, **resource.extra.operations.get("monitor", {})}
+            timeout_s = _seconds(options.get("timeout"), MONITOR_TIMEOUT_S)
+            return _seconds(options.get("interval"), resource.monitor) + timeout_s
+
+        monitored = (resource for resource in topology.services[service].group if hasattr(resource, "monitor"))
+        ping = self.ping
+        ping_s = 0.0 if ping is None else ping.monitor + ping.attempts * ping.timeout * len(ping.hosts) + ping.dampen
+        return max(self.notice_s, ping_s, *map(interval_and_timeout_s, monitored))
+
     def clears_failures(self, topology: TopologyView, service: str) -> bool:
         settings = topology.services[service]
         meta_sets = (settings.meta, self.resource_defaults, *(resource.extra.meta for resource in settings.group))
@@ -221,6 +246,14 @@ class PacemakerSettings(StackModel):
     def units(self, topology: TopologyView) -> tuple[str, ...]:
         first, *others = self.base_units
         return (first, *(["corosync-qdevice"] if self.quorum.policy == "qdevice" else []), *others)
+
+
+def _seconds(duration: object, default_s: float) -> float:
+    """Return the seconds of an operation's ``duration``, or ``default_s`` if it is absent or in another notation."""
+    try:
+        return parse_duration(str(duration))
+    except ValueError:
+        return default_s
 
 
 def settings_of(topology: TopologyView) -> PacemakerSettings:

@@ -16,7 +16,7 @@ from fenceline.model.fencing import SBD
 from fenceline.model.storage import scsi_storage_kind
 from fenceline.model.topology import Topology
 from fenceline.stacks.base import SessionStack
-from fenceline.stacks.pacemaker import crm_mon, custom_config, dlm, sbd
+from fenceline.stacks.pacemaker import crm_mon, custom_config, dlm, redundancy, sbd
 from fenceline.stacks.pacemaker.cib import cib_xml
 from fenceline.stacks.pacemaker.corosync import AUTHKEY_BYTES, corosync_conf
 from fenceline.stacks.pacemaker.remote import seed_authkey, seed_remote
@@ -174,6 +174,23 @@ class PacemakerStack(SessionStack):
             return next((state for state in states if state.seen_by in state.online()), states[0])
         raise self._no_answer_error("no member reports the cluster's state", failed)
 
+    def redundancy_problems(self) -> list[str]:
+        """Return the votes, Corosync links and SBD daemons that the topology declares but a member lacks.
+
+        A user's own configuration is not checked: it runs with its mistakes, and need not match the topology.
+
+        Raises:
+            FencelineError: If a member does not answer.
+        """
+        if self.topology.stack.runs_own_configuration:
+            return []
+        command = ["sh", "-c", redundancy.command(self.topology)]
+        return [
+            problem
+            for node in self.topology.cluster_nodes
+            for problem in redundancy.problems(self.topology, node, self._run_with_timeout(node, command, 10.0))
+        ]
+
     def move(self, service: str, target: str | None) -> None:
         """Move ``service`` with crm_resource, to ``target`` or away from its current node."""
         node_option = ["--node", target] if target else []
@@ -237,8 +254,9 @@ class PacemakerStack(SessionStack):
         )
 
     def start_daemon(self, node: str, daemon: str) -> None:
-        """Start Corosync and Pacemaker. All Pacemaker daemons are one unit, which stops when Corosync does."""
-        self._sessions[node].run(["systemctl", "start", "corosync.service", "pacemaker.service"], within=60)
+        """Start all units of the cluster software, because Pacemaker and corosync-qdevice stop when Corosync does."""
+        units = [f"{unit}.service" for unit in self.topology.stack.units(self.topology)]
+        self._sessions[node].run(["systemctl", "start", *units], within=60)
 
     def property(self, name: str, node: str | None = None) -> str | None:
         """Return the cluster property ``name``, or None if it is not set. With ``node``, read that node's local CIB."""

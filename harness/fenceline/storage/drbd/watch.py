@@ -1,6 +1,7 @@
 """Reports DRBD's state and its out-of-sync count to the guest agent.
 
-This module is copied to guests, next to agent.py, if they have DRBD, so it should use only the standard library.
+If the topology has DRBD, the node's seed disk (its files and boot commands, as in cloud-init) installs this module next
+to agent.py. It may therefore use only the standard library.
 
 The kernel pushes roles, connections, disk states and helper calls (``drbdsetup events2``). DRBD 8.4 does not push
 changes of the out-of-sync count, so that is read from /proc/drbd every 250 ms.

@@ -62,6 +62,10 @@ class IscsiKind(StorageKind):
     def offers(self, topology: Topology) -> Iterable[str]:
         return {"iscsi"}
 
+    def io_timeout_s(self, topology: Topology) -> float:
+        iscsi = self.settings(topology)
+        return float(iscsi.noop_interval + iscsi.noop_timeout + iscsi.replacement_timeout)
+
     def packets_lost(self, topology: Topology) -> Impact:
         services = services_of(topology, self.host(topology))
         luns = [disk.name for disk in self.disks(topology)]

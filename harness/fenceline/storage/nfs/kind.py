@@ -44,6 +44,11 @@ class NfsKind(StorageKind):
     def offers(self, topology: Topology) -> Iterable[str]:
         return {"nfs"}
 
+    def io_timeout_s(self, topology: Topology) -> float:
+        # Over TCP, each retransmission waits ``timeo`` longer than the one before (nfs(5)).
+        nfs = self.settings(topology)
+        return 0.0 if nfs.hard else float(nfs.timeo * sum(range(nfs.retrans + 2)))
+
     def packets_lost(self, topology: Topology) -> Impact:
         return storage_lost(topology, services_of(topology, self.host(topology)))
 
