@@ -14,7 +14,7 @@ from fenceline.judge.registry import INVARIANTS
 from fenceline.machines.protocol import Power
 from fenceline.model.event import Event, good_reply, is_event, is_fencing
 from fenceline.model.topology import Daemon
-from fenceline.model.verdict import Outage, Verdict
+from fenceline.model.verdict import Outage
 from fenceline.scenario.context import ScenarioContext
 from fenceline.scenario.step_requirements import needs
 from fenceline.scenario.timed_assertions import DeadlineMissed
@@ -376,7 +376,7 @@ def outage_at_most(context: ScenarioContext, service: str, seconds: str) -> None
 def assert_invariant(context: ScenarioContext, invariant: str) -> None:
     """Wait until the check of an invariant is decided, and raise ``AssertionError`` unless it passes."""
     result = context.judge.decided_check(invariant)
-    if result.verdict is not Verdict.PASS:
+    if not result.found_nothing:
         # Not `assert`, because pytest would add all the evidence to the message.
         raise AssertionError(f"{invariant}: {result.reason}")
 

@@ -8,8 +8,9 @@ from __future__ import annotations
 
 from fenceline.core.errors import Timeout
 from fenceline.faults.admin.commands import ManualFencing
-from fenceline.judge.invariants.cluster_fs import LOCK_MANAGER_DELAY_NS, cluster_fs_losses
-from fenceline.judge.timeline.history import build_history
+from fenceline.judge.invariants.cluster_fs_freeze import LOCK_MANAGER_DELAY_NS
+from fenceline.judge.timeline.history import History
+from fenceline.judge.timeline.membership import cluster_fs_losses, unknown_span
 from fenceline.model.event import Event, good_reply
 from fenceline.scenario.context import ScenarioContext
 from fenceline.steps.assertions import assert_invariant
@@ -67,7 +68,7 @@ def written_again(context: ScenarioContext, service: str, node: str, seconds: st
     written = context.since_fault.expect_event(
         written_through(service, name, loss_event.t_ns), float(seconds), f"{service} written through {name}"
     )
-    for _, loss in cluster_fs_losses(build_history(context.run.log.events(), topology)):
+    for _, loss in cluster_fs_losses(History(context.run.log.events(), topology)):
         if loss.survivor == name and loss.seen.t_ns == loss_event.t_ns:
             context.progress(
                 f"  {name} wrote again {(written.t_ns - loss_event.t_ns) / 1e9:.2f} s after it lost {loss.lost}"
@@ -115,7 +116,7 @@ def frozen(context: ScenarioContext, service: str, node: str, seconds: str) -> N
 @then("the cluster file system froze until the lost node was fenced")
 def froze(context: ScenarioContext) -> None:
     assert_invariant(context, "cluster file system freezes")
-    history = build_history(context.run.log.events(), context.cluster.topology)
+    history = History(context.run.log.events(), context.cluster.topology)
     losses = cluster_fs_losses(history)
     if not losses:
         raise AssertionError("no node was lost that had a cluster file system mounted: nothing had to freeze")
@@ -124,7 +125,7 @@ def froze(context: ScenarioContext) -> None:
         event.kind == "append"
         and event.data["service"] == service
         and event.data.get("to") == loss.survivor
-        and event.data["sent_ns"] < loss.until_ns(history)
+        and event.data["sent_ns"] < unknown_span(history, loss).end_ns
         and event.t_ns > loss.seen.t_ns
         for service, loss in losses
         for event in history.events

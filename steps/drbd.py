@@ -8,10 +8,11 @@ from __future__ import annotations
 from typing import cast
 
 from fenceline.faults.storage.drbd import DrbdSplitBrain, is_in_sync, repair_split_brain
-from fenceline.judge import build_history
-from fenceline.judge.invariants.drbd_replicas import SPLIT_BRAIN
-from fenceline.judge.invariants.durability import lost_records
-from fenceline.model.event import Event, is_event
+from fenceline.judge import History
+from fenceline.judge.invariants.split_brain import SPLIT_BRAIN
+from fenceline.judge.timeline.events import Request
+from fenceline.judge.timeline.records import lost_records
+from fenceline.model.event import is_event
 from fenceline.scenario.anchors import replica_behind
 from fenceline.scenario.context import ScenarioContext
 from fenceline.scenario.step_requirements import needs
@@ -129,9 +130,9 @@ def is_outdated(context: ScenarioContext, drbd: str, node: str, seconds: str) ->
     )
 
 
-def _read_lost_records(context: ScenarioContext, service: str) -> list[Event]:
+def _read_lost_records(context: ScenarioContext, service: str) -> list[Request]:
     assert context.cluster.append_client.read_back(service), f"the records of {service} could not be read"
-    lost = lost_records(build_history(context.run.log.events(), context.cluster.topology), service)
+    lost = lost_records(History(context.run.log.events(), context.cluster.topology), service)
     context.progress(f"{len(lost)} acknowledged records of {service} are lost")
     return lost
 

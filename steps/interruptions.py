@@ -5,7 +5,8 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from fenceline.core.errors import Undecided
-from fenceline.judge.exemptions.host_load import host_delay_s
+from fenceline.judge.timeline.host_load import host_delay_s
+from fenceline.judge.timeline.intervals import Span
 from fenceline.model.event import Event
 from fenceline.model.topology import Service
 from fenceline.scenario.context import ScenarioContext
@@ -27,7 +28,7 @@ def not_interrupted(context: ScenarioContext, service: str) -> None:
             f"{observation}"
         )
         waited_s = (at_ns - waiting_since_ns) / 1e9
-        host_delay = host_delay_s(events, waiting_since_ns, at_ns)
+        host_delay = host_delay_s(events, Span(waiting_since_ns, at_ns))
         is_caused_by_host = host_delay > waited_s / 2
         assert is_caused_by_host, message
         undecided_reason = undecided_reason or (

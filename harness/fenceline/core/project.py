@@ -38,6 +38,11 @@ class Project:
         """The default parent of run folders."""
         return self.root / "reports" / "runs"
 
+    @property
+    def campaigns(self) -> Path:
+        """The default parent of the output folders of chaos commands."""
+        return self.root / "reports" / "chaos"
+
     def check_outside(self, run_folder: Path) -> None:
         """Make sure that a saved run's folder was not taken for the project.
 

@@ -221,10 +221,13 @@ _MAX_HEAL_RETRIES = 2  # a node that is fenced more often than this during heali
 
 
 class FaultControl:
-    """Injects and heals the faults of one cluster, and records them in the journal and the event log."""
+    """Injects and heals the faults of one cluster, and records them in the journal and the event log.
 
-    def __init__(self, cluster: ClusterHandle) -> None:
-        self._cluster = cluster
+    ``before_change`` is called just before each injection and each healing.
+    """
+
+    def __init__(self, cluster: ClusterHandle, before_change: Callable[[], None] = lambda: None) -> None:
+        self._cluster, self._before_change = cluster, before_change
         self._ids = itertools.count(1)
         self.active: list[ActiveFault] = []
 
@@ -239,6 +242,7 @@ class FaultControl:
         Raises:
             FaultError: If the fault is refused, cannot be injected or has no effect. The run is then INVALID.
         """
+        self._before_change()
         # In the event log, "cost" is the fault's impact and "drawn" marks a generated fault. "undone" means that the
         # cluster accepted a command but did not carry it out.
         log = self._cluster.log
@@ -314,6 +318,7 @@ class FaultControl:
         Raises:
             FencelineError: If healing fails. The failure is logged, and the machines must not be reused.
         """
+        self._before_change()  # first, because another thread may heal the fault meanwhile
         if active.healed:
             return
         log = self._cluster.log

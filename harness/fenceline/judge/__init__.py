@@ -5,18 +5,17 @@ why an invariant may not be required. ``verdict`` combines the results. Everythi
 ``load_run`` and ``judge_folder``, which read a run folder.
 """
 
-from fenceline.judge.exemptions.survivability import is_survivable
 from fenceline.judge.expectations import check
 from fenceline.judge.registry import INVARIANTS, all_invariants
-from fenceline.judge.timeline.history import History, build_history
+from fenceline.judge.timeline.history import History
 from fenceline.judge.timeline.outages import certain_outages, outages
 from fenceline.judge.verdict import judge, judge_folder, judgement_to_json, load_run
+from fenceline.model.survivability import is_survivable
 
 __all__ = [
     "INVARIANTS",
     "History",
     "all_invariants",
-    "build_history",
     "certain_outages",
     "check",
     "is_survivable",

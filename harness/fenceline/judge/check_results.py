@@ -1,135 +1,168 @@
-"""Helpers that all checks use to order events and to build their results.
-
-The judge's evidence comes from an agent in each guest, whose reports arrive a little late. So each change (``Edge``)
-has an earliest and a latest possible time, and the order of two changes may be undecidable.
-"""
+"""How a check collects its problems and the exemptions that it used, and turns them into its result."""
 
 from __future__ import annotations
 
-from collections.abc import Iterable
-from dataclasses import dataclass, field
+from collections.abc import Collection, Iterable
+from dataclasses import dataclass, replace
+from itertools import islice
 from typing import Any
 
-from fenceline.core.clock import SECOND
-from fenceline.judge.timeline.history import Edge, Ended, Interval
+from fenceline.judge.exemptions.registry import Exemption
+from fenceline.judge.timeline.events import HostWait
+from fenceline.judge.timeline.history import History
+from fenceline.judge.timeline.host_load import NEGLIGIBLE_S, host_delay_s, starvation_remark
+from fenceline.judge.timeline.intervals import IntervalSet, Key, Span, to_ns
+from fenceline.judge.timeline.resources import describe_start
 from fenceline.model.event import Event
-from fenceline.model.verdict import CheckResult, Verdict
+from fenceline.model.verdict import CheckResult, ExemptionUse, Verdict
 
-#: An agent's report normally arrives within this time.
-TRUSTED_LATE_NS = SECOND // 2
-#: Two such reports with timestamps at least this far apart show the true order of the changes.
-CLEAN_GAP_NS = SECOND // 10
 MAX_EVIDENCE = 12
-
-
-def event_to_dict(event: Event) -> dict[str, Any]:
-    """Return ``event`` in the form that ``CheckResult.evidence`` holds."""
-    return {
-        "t_ns": event.t_ns,
-        "late_ns": event.late_ns,
-        "source": event.source,
-        "node": event.node,
-        "kind": event.kind,
-        "data": event.data,
-    }
+_SHOWN_PROBLEMS = 3
+_EVIDENCE_KEYS = ("t_ns", "late_ns", "source", "node", "kind", "data")
 
 
 def to_evidence(events: Iterable[Event | None]) -> tuple[dict[str, Any], ...]:
-    """Return the first ``MAX_EVIDENCE`` distinct events as evidence, skipping None."""
-    seen: list[Event] = []
-    for event in events:
-        if event is not None and event not in seen:
-            seen.append(event)
-        if len(seen) == MAX_EVIDENCE:
-            break
-    return tuple(event_to_dict(event) for event in seen)
+    """Return the first ``MAX_EVIDENCE`` distinct events in the form that ``CheckResult.evidence`` holds."""
+    distinct = {id(event.data): event for event in events if event is not None}
+    return tuple(
+        {key: getattr(event, key) for key in _EVIDENCE_KEYS} for event in islice(distinct.values(), MAX_EVIDENCE)
+    )
 
 
-def is_after(end: Edge, start: Edge) -> bool | None:
-    """Return whether ``start`` came after ``end``, or None if the error bounds leave the order open.
-
-    A late timestamp alone does not put a clean handover in doubt. Two timestamps in the right order and 100 ms apart
-    prove that order if the error bound of ``start`` is at most half a second, because the same kind of agent reports
-    both. A larger bound means that the agent was starved of CPU, and then the order is open.
-    """
-    if start.earliest_ns >= end.latest_ns or _reported_in_order(end.event, start.event):
-        return True
-    if start.latest_ns < end.earliest_ns:
-        return False
-    late_ns = start.latest_ns - start.earliest_ns
-    if start.latest_ns - end.latest_ns >= CLEAN_GAP_NS and late_ns <= TRUSTED_LATE_NS:
-        return True
-    return None
-
-
-def _reported_in_order(first: Event | None, second: Event | None) -> bool:
-    """Return whether one agent's reports prove that ``first``, a change of a listening port, preceded ``second``.
-
-    The agent polls for ports. Before it reports them, it reports all address and mount notifications received so far.
-    """
-    if first is None or second is None:
-        return False
-    is_same_agent = first.node == second.node and first.source == second.source == "guest"
-    is_port_then_notification = first.kind == "listen" and second.kind in ("address", "mount")
-    return is_same_agent and is_port_then_notification and first.t_ns < second.t_ns
-
-
-def check_overlap(left: Interval, right: Interval) -> tuple[Verdict, int]:
-    """Check whether two intervals overlapped.
+def judge_duration(history: History, spans: list[Span], allowed_s: float, error_s: float = 0.0) -> tuple[Verdict, str]:
+    """Compare the total length of ``spans``, whose error bound is ``error_s``, with ``allowed_s``.
 
     Returns:
-        PASS (they did not), FAIL (they certainly did) or UNKNOWN, and the moment at which the overlap began.
+        The verdict, and a clause to append to its reason. An excess is UNKNOWN if it is within the error bound, or if
+        the host delayed the machines for that long.
     """
-    begin_ns = max(left.start.latest_ns, right.start.latest_ns)
-    ends = [interval.end for interval in (left, right) if interval.end is not None]
-    if not ends or begin_ns < min(end.earliest_ns for end in ends):
-        return Verdict.FAIL, begin_ns
-    first, second = (left, right) if _stops_first(left, right) else (right, left)
-    earliest_begin_ns = max(left.start.earliest_ns, right.start.earliest_ns)
-    if earliest_begin_ns >= min(end.latest_ns for end in ends) or is_after(first.required_end, second.start):
-        return Verdict.PASS, begin_ns
-    return Verdict.UNKNOWN, begin_ns
+    excess_s = sum(span.seconds for span in spans) - allowed_s
+    if excess_s <= 0:
+        return Verdict.PASS, ""
+    if excess_s <= error_s:
+        return Verdict.UNKNOWN, f", which is within the error bound of {error_s:.3f} s"
+    delay_s = host_delay_s(history.of(HostWait), *spans)
+    if excess_s <= error_s + delay_s:
+        return Verdict.UNKNOWN, f"; but machines waited {delay_s:.1f} s for a host CPU"
+    return Verdict.FAIL, f"; the host caused {delay_s:.1f} s of delay" if delay_s >= NEGLIGIBLE_S else ""
 
 
-def _stops_first(left: Interval, right: Interval) -> bool:
-    if left.ended is Ended.OPEN or right.ended is Ended.OPEN:
-        return right.ended is Ended.OPEN
-    return left.required_end.latest_ns <= right.required_end.latest_ns
+@dataclass(frozen=True)
+class TimeLimit:
+    """A limit of ``seconds`` from ``start_ns`` on. ``extensions`` are the parts of it that exemptions have added."""
+
+    start_ns: int
+    seconds: float
+    extensions: tuple[ExemptionUse, ...] = ()
+
+    @property
+    def due_ns(self) -> int:
+        """When the time is up."""
+        return self.start_ns + to_ns(self.seconds)
+
+    def extended(self, history: History, exemption: Exemption, seconds: float, detail: str, **scope: Any) -> TimeLimit:
+        """Return the limit with ``seconds`` more, which ``exemption`` grants. See ``Exemption.over`` for the rest."""
+        span = Span(self.due_ns, self.due_ns + to_ns(seconds))
+        uses = exemption.over(history, span, f"up to {seconds:g} s {detail}", **scope) if seconds > 0 else []
+        return TimeLimit(self.start_ns, self.seconds + seconds, (*self.extensions, *uses)) if uses else self
+
+    def used_until(self, end_ns: int) -> list[ExemptionUse]:
+        """Return the parts of the extensions before ``end_ns``."""
+        return [replace(use, end_ns=min(use.end_ns, end_ns)) for use in self.extensions if use.start_ns < end_ns]
 
 
-@dataclass(slots=True)
 class Tally:
-    """Collects the problems that one check finds. The earliest of the most severe problems decides the result.
+    """Collects the problems that the check named ``check`` finds. The earliest of the most severe ones decides.
 
-    Problems within one of the ``exempt_spans`` (nanoseconds, both ends included) are ignored.
+    The ``standing`` exemptions cover every problem that occurs during them.
     """
 
-    check: str
-    exempt_spans: tuple[tuple[int, int], ...] = ()
     #: In order of increasing severity.
-    SEVERITY = (Verdict.PASS, Verdict.UNKNOWN, Verdict.FAIL, Verdict.INVALID, Verdict.BROKEN)
-    #: (index in SEVERITY, time, reason, evidence)
-    _problems: list[tuple[int, int, str, tuple[Event | None, ...]]] = field(default_factory=list)
+    SEVERITY = (Verdict.NOT_APPLICABLE, Verdict.PASS, Verdict.UNKNOWN, Verdict.FAIL, Verdict.INVALID, Verdict.BROKEN)
 
-    def add(self, verdict: Verdict, at_ns: int, reason: str, *events: Event | None) -> None:
-        """Record a problem at ``at_ns``, unless it falls in an exempt span."""
-        if any(begin_ns <= at_ns <= end_ns for begin_ns, end_ns in self.exempt_spans):
+    def __init__(self, check: str, standing: Iterable[ExemptionUse] = ()) -> None:
+        self.check, self._standing = check, tuple(standing)
+        self._problems: list[tuple[Verdict, int, str, tuple[Event | None, ...]]] = []
+        self._uses: dict[ExemptionUse, None] = {}
+
+    def use(self, uses: Iterable[ExemptionUse]) -> bool:
+        """Record that the check relied on ``uses``, and return whether there were any."""
+        new = dict.fromkeys(uses)
+        self._uses |= new
+        return bool(new)
+
+    def add(
+        self, verdict: Verdict, at_ns: int, reason: str, *events: Event | None, unless: Iterable[ExemptionUse] = ()
+    ) -> None:
+        """Record a problem at ``at_ns``. If there is an exemption in ``unless``, record the first one instead."""
+        if verdict is Verdict.PASS or self.use(islice(unless, 1)):
             return
-        self._problems.append((self.SEVERITY.index(verdict), at_ns, reason, events))
+        if not self.use(use for use in self._standing if use.start_ns <= at_ns <= use.end_ns):
+            self._problems.append((verdict, at_ns, reason, events))
 
-    def result(self, pass_reason: str) -> CheckResult:
-        """Return the check's result. If there was no problem, it is PASS with ``pass_reason``."""
-        if not self._problems:
-            return CheckResult(self.check, Verdict.PASS, pass_reason)
-        worst = max(problem[0] for problem in self._problems)
-        worst_problems = sorted(
-            (problem for problem in self._problems if problem[0] == worst), key=lambda problem: problem[1]
-        )
-        more = f" (and {len(worst_problems) - 3} more)" if len(worst_problems) > 3 else ""
-        return CheckResult(
-            self.check,
-            self.SEVERITY[worst],
-            "; ".join(problem[2] for problem in worst_problems[:3]) + more,
-            worst_problems[0][1],
-            to_evidence(event for problem in worst_problems for event in problem[3]),
-        )
+    def fail(self, at_ns: int, reason: str, *events: Event | None, unless: Iterable[ExemptionUse] = ()) -> None:
+        """Record a violation. See ``add``."""
+        self.add(Verdict.FAIL, at_ns, reason, *events, unless=unless)
+
+    def fail_unless_starved(
+        self, history: History, span: Span, reason: str, *events: Event | None, unless: Iterable[ExemptionUse] = ()
+    ) -> None:
+        """Record an action that the cluster decided on at the start of ``span`` and that took effect at its end.
+
+        It is a violation, or UNKNOWN if the host had just starved a member so that it looked lost.
+        """
+        doubt = starvation_remark(history, span.start_ns)
+        self.add(Verdict.UNKNOWN if doubt else Verdict.FAIL, span.end_ns, reason + doubt, *events, unless=unless)
+
+    def check_limit(
+        self, history: History, limit: TimeLimit, end_ns: int, reason: str, *events: Event | None, error_s: float = 0.0
+    ) -> Verdict:
+        """Record a problem if ``end_ns`` is past ``limit``, and the extensions that were used. Return the verdict."""
+        verdict, remark = judge_duration(history, [Span(limit.start_ns, end_ns)], limit.seconds, error_s)
+        self.use(limit.used_until(end_ns))
+        self.add(verdict, limit.start_ns, reason + remark, *events)
+        return verdict
+
+    def require_observed(self, history: History, keys: Collection[Key]) -> str:
+        """Return the names of the resources ``keys`` that some node was seen to hold.
+
+        Each of the others is UNKNOWN if the cluster was ready, because it was running then unless it is kept stopped.
+        """
+        if history.is_ready and not history.topology.stack.kept_stopped:
+            for key in (key for key in keys if not history.held(key)):
+                self.add(Verdict.UNKNOWN, history.ready_ns, f"no node reported that it {describe_start(key)}")
+        return ", ".join(str(key[1]) for key in keys if history.held(key))
+
+    def result(self, pass_reason: str, *, otherwise: str = "") -> CheckResult:
+        """Return the check's result.
+
+        If there was no problem, it is PASS with ``pass_reason``. An empty ``pass_reason`` means that the check had
+        nothing to look at, and the result is then N/A with the reason ``otherwise``.
+        """
+        uses = _merged(self._uses)
+        if self._problems:
+            worst = max((problem[0] for problem in self._problems), key=self.SEVERITY.index)
+            problems = sorted((problem for problem in self._problems if problem[0] is worst), key=lambda item: item[1])
+            more = len(problems) - _SHOWN_PROBLEMS
+            reason = "; ".join(problem[2] for problem in problems[:_SHOWN_PROBLEMS])
+            evidence = to_evidence(event for problem in problems for event in problem[3])
+            reason += f" (and {more} more)" if more > 0 else ""
+            each = tuple((at_ns, text) for _, at_ns, text, _ in problems)
+            return CheckResult(self.check, worst, reason, problems[0][1], evidence, uses, each)
+        if not (pass_reason or uses):
+            return CheckResult(self.check, Verdict.NOT_APPLICABLE, otherwise)
+        exempt = f"exempt: {', '.join(dict.fromkeys(use.name for use in uses))}" if uses else ""
+        return CheckResult(self.check, Verdict.PASS, "; ".join(filter(None, (pass_reason, exempt))), exemptions=uses)
+
+
+def _merged(uses: Iterable[ExemptionUse]) -> tuple[ExemptionUse, ...]:
+    """Return ``uses`` in time order. Those that touch each other and differ only in their times become one."""
+    spans: dict[ExemptionUse, list[Span]] = {}
+    for use in uses:
+        spans.setdefault(replace(use, start_ns=0, end_ns=0), []).append(Span(use.start_ns, use.end_ns + 1))
+    merged = (
+        replace(use, start_ns=span.start_ns, end_ns=span.end_ns - 1)
+        for use in spans
+        for span in IntervalSet(spans[use])
+    )
+    return tuple(sorted(merged, key=lambda use: use.start_ns))

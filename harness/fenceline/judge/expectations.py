@@ -1,6 +1,5 @@
 """Expected violations: a scenario that sets up a known defect must violate the invariant that it names.
 
-An ``expect`` event names that invariant under the key ``break``, or a service that may be down under ``outage``.
 The check "evidence" is not an invariant: it decides whether the event log is good enough to judge the run.
 """
 
@@ -9,10 +8,11 @@ from __future__ import annotations
 from dataclasses import replace
 
 from fenceline.core.aliases import current_invariant
-from fenceline.judge.check_results import Tally, event_to_dict
+from fenceline.judge.check_results import Tally
 from fenceline.judge.evidence import check_evidence
-from fenceline.judge.registry import INVARIANTS, all_invariants
-from fenceline.judge.timeline.history import History
+from fenceline.judge.registry import INVARIANTS
+from fenceline.judge.timeline.events import Expectation, Step
+from fenceline.judge.timeline.history import History, first
 from fenceline.model.verdict import VIOLATED_AS_EXPECTED, CheckResult, Verdict
 
 
@@ -27,66 +27,25 @@ def check(name: str, history: History) -> CheckResult:
 
 
 def apply_expectations(result: CheckResult, history: History) -> CheckResult:
-    """Return ``result`` adjusted by the scenario's ``expect`` events.
+    """Return ``result`` adjusted by the scenario's expectations.
 
     An expected violation that occurred gives PASS. If a required violation did not occur, the result is FAIL, or
-    UNKNOWN if a step that could neither pass nor fail ("undecided") ended the scenario early. A violation that was
-    merely allowed (``always`` is false) need not occur. An UNKNOWN result stays UNKNOWN, and the evidence check cannot
-    be expected to fail.
+    UNKNOWN if a step that could neither pass nor fail ended the scenario early. A violation that was merely allowed
+    need not occur. An UNKNOWN result stays UNKNOWN.
     """
-    if result.check == "evidence":
-        return _validate_expectations(result, history)
-    expectations = [
-        event for event in history.events_of("expect") if current_invariant(event.data.get("break")) == result.check
-    ]
-    if not expectations:
+    named = (expectation for expectation in history.of(Expectation) if expectation.invariant)
+    expectations = [expectation for expectation in named if current_invariant(expectation.invariant) == result.check]
+    if expectations and result.verdict is Verdict.FAIL:
+        return replace(result, verdict=Verdict.PASS, reason=f"{VIOLATED_AS_EXPECTED}: {result.reason}", problems=())
+    if not result.found_nothing or not any(expectation.always for expectation in expectations):
         return result
-    if result.verdict is Verdict.FAIL:
-        return replace(result, verdict=Verdict.PASS, reason=f"{VIOLATED_AS_EXPECTED}: {result.reason}")
-    if result.verdict is Verdict.PASS and any(event.data.get("always", True) for event in expectations):
-        for step in history.events_of("step"):
-            if step.data.get("status") == "undecided":
-                return replace(
-                    result,
-                    verdict=Verdict.UNKNOWN,
-                    at_ns=step.t_ns,
-                    evidence=(event_to_dict(step),),
-                    reason=(
-                        "a violation was expected, and had not occurred when a step was left undecided: "
-                        f"{result.reason}"
-                    ),
-                )
-        return replace(
-            result,
-            verdict=Verdict.FAIL,
-            at_ns=expectations[0].t_ns,
-            evidence=(event_to_dict(expectations[0]),),
-            reason=f"a violation was expected and did not occur: {result.reason}",
+    tally = Tally(result.check)
+    tally.use(result.exemptions)
+    if step := first(step for step in history.of(Step) if step.status == "undecided"):
+        reason = f"a violation was expected, and had not occurred when a step was left undecided: {result.reason}"
+        tally.add(Verdict.UNKNOWN, step.t_ns, reason, step)
+    else:
+        tally.fail(
+            expectations[0].t_ns, f"a violation was expected and did not occur: {result.reason}", expectations[0]
         )
-    return result
-
-
-def _validate_expectations(result: CheckResult, history: History) -> CheckResult:
-    """Make the evidence check INVALID if an expectation names an unknown invariant or service."""
-    tally = Tally("evidence")
-    for event in history.events_of("expect"):
-        if "break" in event.data and current_invariant(event.data["break"]) not in INVARIANTS:
-            tally.add(
-                Verdict.INVALID,
-                event.t_ns,
-                f"the scenario expects a violation of {event.data['break']!r}; the invariants are "
-                f"{', '.join(invariant.name for invariant in all_invariants())}",
-                event,
-            )
-        if "outage" in event.data and event.data["outage"] not in history.topology.services:
-            tally.add(
-                Verdict.INVALID,
-                event.t_ns,
-                f"the scenario expects an outage of {event.data['outage']!r}; the services are "
-                f"{', '.join(history.topology.services)}",
-                event,
-            )
-    validation = tally.result("")
-    if validation.verdict is Verdict.PASS or result.verdict in (Verdict.INVALID, Verdict.BROKEN):
-        return result
-    return validation
+    return tally.result("")

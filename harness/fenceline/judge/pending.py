@@ -1,71 +1,62 @@
 """What is still pending in a growing log: an outage, a fencing, or a fault whose effect cannot have shown yet.
 
 Each pending item has a deadline that follows from the topology. The scenario waits for pending items before it closes
-the log. An item past its deadline is dropped, because the checks then have all they need to decide. Times are
-nanoseconds on the run's clock.
+the log. An item past its deadline is dropped, because the checks then have all they need to decide.
 """
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterable
+from collections.abc import Collection, Iterator
 from dataclasses import dataclass
 from functools import reduce
+from itertools import product
 from operator import or_
+from typing import cast
 
 from fenceline.core.clock import SECOND
-from fenceline.judge.exemptions.expected_outages import expected_outages, unexpected_outages
-from fenceline.judge.exemptions.survivability import exemption_reason, has_quorum, partition_victims, unfenceable_nodes
+from fenceline.judge.check_results import TimeLimit
+from fenceline.judge.exemptions.availability import required_parts
+from fenceline.judge.exemptions.scenario import split_expected
 from fenceline.judge.invariants.arp_announcements import pending_announcements
 from fenceline.judge.invariants.failback import missing_failbacks
-from fenceline.judge.invariants.liveness import outage_deadline_ns, ownership_outages
 from fenceline.judge.invariants.lost_members import unfenced_losses
-from fenceline.judge.invariants.routed_clients import pending_routed_outages
-from fenceline.judge.timeline.fault_records import (
-    FaultRecord,
-    fault_records,
-    scheduled_end_ns,
-    serves_clients,
-    targets_were_powered_off,
-)
-from fenceline.judge.timeline.history import OFF, ON, POWER_CUT_ACTIONS, History, node_of, slowdown
-from fenceline.judge.timeline.impairment import Impairment, impairment_timeline
-from fenceline.judge.timeline.outages import outages, write_outages
-from fenceline.judge.timeline.remote_nodes import CONNECTION_TIMEOUT_S
-from fenceline.judge.timeline.requests import Request, availability_requests
+from fenceline.judge.invariants.routed_clients import routed_limit
+from fenceline.judge.timeline.events import AgentStart, Expectation, Paused, PowerOff, Request, Status, typed
+from fenceline.judge.timeline.fault_records import FaultRecord, fault_records, is_running_its_course
+from fenceline.judge.timeline.fencings import cut_replies, cut_requests, fencing_events
+from fenceline.judge.timeline.history import History, first
+from fenceline.judge.timeline.impairment import impact_at
+from fenceline.judge.timeline.intervals import FOREVER, Ended, Span, to_ns
+from fenceline.judge.timeline.node_states import OFF, ON
+from fenceline.judge.timeline.outages import client_outages, ownership_outages, routed_outages, write_outages
+from fenceline.judge.timeline.ownership import ownership_intervals
+from fenceline.judge.timeline.requests import DIRECT, ROUTED, WRITES, availability_requests, is_lost
+from fenceline.judge.timeline.resources import serves_clients, vip_key
 from fenceline.model.event import Event
 from fenceline.model.fencing import SBD
 from fenceline.model.impact import Impact
+from fenceline.model.survivability import (
+    affects_service,
+    exemption_reason,
+    has_quorum,
+    partition_victims,
+    unfenceable_nodes,
+)
 from fenceline.model.topology import Topology
+from fenceline.model.verdict import Outage
 
 #: A little more than the client's timeout: a hanging service is visible by then.
 VISIBLE_AFTER_NS = 3 * SECOND // 2
+#: The harness waits this much longer than a budget, so that no error bound leaves the result open.
+_BUDGET_MARGIN_NS = SECOND // 2
 #: The time that the cluster stack needs from losing a node to its first action, in addition to its own timers.
 _FIRST_ACTION_S = 2.0
 #: The time from a guest's first instruction until its cluster stack runs. It is longer on a busy host.
 _BOOT_S = 20.0
-#: How long a node that starts alone waits before it becomes DC: Pacemaker's dc-deadtime.
-_DC_DEADTIME_S = 20.0
-#: The events that may open or close a pending item, apart from successful replies to clients. "agent.start" marks a
-#: boot: it comes from Fenceline's agent in the guest, not from a resource agent.
-_RELEVANT_KINDS = frozenset(
-    {
-        "power.on",
-        "power.off",
-        "power.paused",
-        "power.resumed",
-        "bmc.request",
-        "bmc.done",
-        "quorum",
-        "mount",
-        "address",
-        "arp.sent",
-        "listen",
-        "agent.start",
-        "fault.healed",
-        "drbd.role",
-        "drbd.disk",
-        "scsi.key",
-    }
+#: The events that may open or close a pending item, apart from successful replies to clients.
+_RELEVANT_KINDS = (
+    *("power.", "bmc.", "scsi.key", "agent.start", "fault.healed"),
+    *("quorum", "mount", "address", "arp.sent", "listen", "drbd.role", "drbd.disk"),
 )
 
 
@@ -80,51 +71,23 @@ class PendingItem:
 
 def pending_items(history: History, now_ns: int) -> list[PendingItem]:
     """Return what is pending at ``now_ns``, the end of ``history``. The list is empty if everything has settled."""
-    impairment = impairment_timeline(history)[-1][1]
-    records = _injected_faults(history)
-    candidates = [
-        *pending_effects(history, now_ns),
-        *_timed_faults(history, records),
-        *_possible_fence_loop(history, records),
-        *_restarted_directors(history),
-        *_unanswered_services(history, records, impairment),
-        *_ongoing_outages(history),
-        *_moving_connections(history, records, impairment.impact),
-        *_missing_connections(history, records, impairment.impact),
-        *_overdue_fencings(history),
-        *(
-            PendingItem(f"the return of {failback.service} to {failback.preferred}", failback.due_ns)
-            for failback in missing_failbacks(history)
-        ),
-        *(
-            PendingItem(f"the announcement of {ip} by {node}", due_ns)
-            for ip, node, due_ns in pending_announcements(history)
-        ),
-    ]
-    return [item for item in candidates if item.due_ns > now_ns]
+    finders = _timed_faults, _unnoticed_faults, _fence_loop, _restarted_directors, _unanswered_services, _open_outages
+    items = (item for find in (*finders, _remote_connections, _open_checks) for item in find(history))
+    return [*pending_effects(history, now_ns), *(item for item in items if item.due_ns > now_ns)]
 
 
 def pending_effects(history: History, now_ns: int) -> list[PendingItem]:
     """Return the effects that past faults may still have at ``now_ns``. Until they show, the cluster looks healthy."""
-    candidates = [
-        *_recent_faults(history, _injected_faults(history)),
-        *_requested_fencings(history, impairment_timeline(history)[-1][1]),
-        *_recent_stops(history),
-    ]
-    return [item for item in candidates if item.due_ns > now_ns]
-
-
-def _injected_faults(history: History) -> list[FaultRecord]:
-    return [record for record in fault_records(history) if record.injected_ns is not None and not record.unconfirmed]
+    items = (*_recent_faults(history), *_requested_fencings(history), *_recent_stops(history))
+    return [item for item in items if item.due_ns > now_ns]
 
 
 def may_change_pending(event: Event, items: Collection[PendingItem]) -> bool:
     """Return whether ``event`` may have closed one of ``items`` or opened another."""
-    return event.kind in _RELEVANT_KINDS or (
-        event.kind in ("reply", "reply.routed", "append")
-        and bool(event.data["ok"])
-        and any(item.service == event.data["service"] for item in items)
-    )
+    if event.kind not in (DIRECT, ROUTED, WRITES):
+        return event.kind.startswith(_RELEVANT_KINDS)
+    request = cast(Request, typed(event))
+    return request.ok and any(item.service == request.service for item in items)
 
 
 def detection_s(topology: Topology) -> float:
@@ -132,246 +95,219 @@ def detection_s(topology: Topology) -> float:
     return topology.stack.detection_s + _FIRST_ACTION_S
 
 
-def _timed_faults(history: History, records: Iterable[FaultRecord]) -> Iterable[PendingItem]:
-    """Yield the faults with a fixed duration that have not ended yet."""
-    for record in records:
-        end_ns = scheduled_end_ns(record)
-        if end_ns is not None and record.healed_ns is None and not targets_were_powered_off(history, record):
-            yield PendingItem(f"{record.title}, which lasts {float(record.begin.data['lasts_s']):g} s", end_ns)
+def _injected_faults(history: History) -> list[tuple[int, FaultRecord]]:
+    """Return (time of injection, fault) for each fault that is not known to have had no effect."""
+    records = (record for record in fault_records(history) if not record.unconfirmed)
+    return [(record.injected_ns, record) for record in records if record.injected_ns is not None]
 
 
-def _recent_faults(history: History, records: Iterable[FaultRecord]) -> Iterable[PendingItem]:
+def _timed_faults(history: History) -> Iterator[PendingItem]:
+    for _, record in _injected_faults(history):
+        if is_running_its_course(history, record):
+            yield PendingItem(f"{record.title}, which lasts {record.begin.lasts_s:g} s", record.scheduled_end_ns)
+
+
+def _unnoticed_faults(history: History) -> Iterator[PendingItem]:
+    """Yield the lasting faults that affect a running service, until its interruption shows.
+
+    Healing such a fault before the cluster's monitors can have noticed it would prove nothing.
+    """
+    topology, impact_now = history.topology, impact_at(history, history.log_end_ns)
+    lasting = [
+        (ns, record)
+        for ns, record in _injected_faults(history)
+        if record.span.end_ns == record.scheduled_end_ns == FOREVER
+    ]
+    for (injected_ns, record), name, node in product(lasting, topology.services, topology.service_nodes):
+        # A fault that is tolerated so far has its impact once it has lasted long enough.
+        impact = record.begin.impact if record.begin.tolerated_s else record.impact
+        # A restart in place does not settle a fault that keeps the service from running there.
+        until_ns = FOREVER if impact.bars(name, node) else injected_ns
+        spans = (held.span for held in reversed(ownership_intervals(history, name, node)))
+        owned = first(span for span in spans if span.start_ns <= until_ns and span.end_ns > injected_ns)
+        if (
+            owned
+            and affects_service(topology, name, node, impact, in_place=True)
+            and not impact_now.is_unmanaged(name, node)
+        ):
+            seconds = impact.io_timeout_s + topology.stack.monitor_s(topology, name) + _FIRST_ACTION_S
+            due_ns = min(injected_ns + history.scaled_ns(seconds), owned.end_ns + VISIBLE_AFTER_NS)
+            yield PendingItem(f"the cluster to notice {record.title}", due_ns)
+
+
+def _recent_faults(history: History) -> Iterator[PendingItem]:
     """Yield the faults that are too recent for their effects to show: a lost node is not yet detected or fenced."""
     topology = history.topology
-    scale = slowdown(history)
-    for record in records:
-        since_ns, impact = record.injected_ns or 0, record.impact
-        fenced = {node for node in topology.cluster_nodes if _was_fenced(history, node, since_ns)}
-        to_fence = _still_to_fence(topology, impact, fenced)
-        must_move = impact.left | impact.ineligible | {node for _, node in impact.ineligible_for}
-        affects_services = impact.disturbed or impact.stopped
-        if not (to_fence or must_move or affects_services):
-            continue
-        waits = [VISIBLE_AFTER_NS] + [_fencing_visible_ns(topology, node, scale) for node in to_fence]
-        if must_move:
-            waits.append(round(detection_s(topology) * scale * SECOND))
-        yield PendingItem(f"{record.title}, which may not have shown yet", since_ns + max(waits))
+    faults = _injected_faults(history)
+    for injected_ns, record in faults:
+        # Links that several faults have cut, such as two heartbeat networks, may split the cluster only together.
+        earlier = (other.impact for _, other in faults if other.span.holds_at(injected_ns))
+        links = record.impact.dead_links and frozenset().union(*(other.dead_links for other in earlier))
+        impact, events = record.impact | Impact(dead_links=links), fencing_events(history, during=Span(injected_ns))
+        fenced = frozenset(event.node for event in events).intersection(topology.cluster_nodes)
+        # A fencing decides a split: of two nodes that cannot hear each other, the survivor need not be fenced.
+        victims = impact.lost | impact.victims | partition_victims(topology, impact | Impact(lost=fenced))
+        waits_ns = [_fencing_visible_ns(history, node) for node in topology.service_nodes if node in victims - fenced]
+        if impact.left or impact.ineligible or impact.ineligible_for:
+            waits_ns.append(history.scaled_ns(detection_s(topology)))
+        if waits_ns or impact.disturbed or impact.stopped:
+            due_ns = injected_ns + max([VISIBLE_AFTER_NS, *waits_ns])
+            yield PendingItem(f"{record.title}, which may not have shown yet", due_ns)
 
 
-def _still_to_fence(topology: Topology, impact: Impact, fenced: Collection[str]) -> frozenset[str]:
-    """Return the members that the cluster may still have to fence for ``impact``, after it has fenced ``fenced``.
-
-    A fencing decides a split: of two nodes that cannot hear each other, the survivor need not be fenced.
-    """
-    victims = partition_victims(topology, impact | Impact(lost=frozenset(fenced)))
-    return frozenset(topology.service_nodes) & (impact.lost | impact.victims | victims) - frozenset(fenced)
-
-
-def _fencing_visible_ns(topology: Topology, node: str, scale: float) -> int:
+def _fencing_visible_ns(history: History, node: str) -> int:
     """Return the time within which the fencing of ``node`` is observed, if it happens."""
-    seconds = detection_s(topology)
-    fencing = topology.fencing
+    seconds, fencing = detection_s(history.topology), history.topology.fencing
     if fencing.method != "none":
         seconds += fencing.delay.get(node, 0.0) + fencing.delay_max + fencing.priority_delay
-    if SBD in fencing.devices and fencing.sbd is not None:
-        # no request is visible: the node reads the poison pill, or its watchdog fires
-        seconds += fencing.sbd.message_wait
-    return round(seconds * scale * SECOND)
+    if SBD in fencing.devices:  # no request is visible: the node reads the poison pill, or its watchdog fires
+        seconds += fencing.required_sbd.message_wait
+    return history.scaled_ns(seconds)
 
 
-def _was_fenced(history: History, node: str, since_ns: int) -> bool:
-    return any(event.node == node and event.t_ns >= since_ns for event in history.fencing_events())
+def _requested_fencings(history: History) -> Iterator[PendingItem]:
+    """Yield the fencing requests whose target still has power. A failed device never answers, so it is left out."""
+    unfenceable = unfenceable_nodes(history.topology, impact_at(history, history.log_end_ns))
+    for node, request in {request.node: request for request in cut_requests(history)}.items():
+        since = Span(request.t_ns)
+        is_off = history.of(PowerOff, node, since) or history.power_at(node, history.log_end_ns) == OFF
+        if not (is_off or cut_replies(history, node, since) or node in unfenceable):
+            yield PendingItem(
+                f"the fencing of {node}", request.t_ns + history.scaled_ns(history.topology.fencing.timeout)
+            )
 
 
-def _requested_fencings(history: History, impairment: Impairment) -> Iterable[PendingItem]:
-    """Yield the fencing requests whose target still has power."""
-    timeout_ns = round(history.topology.fencing.timeout * slowdown(history) * SECOND)
-    last: dict[str, Event] = {}
-    for event in history.events_of("bmc.request", "bmc.done", "power.off"):
-        if event.kind == "bmc.request" and event.data.get("action") in POWER_CUT_ACTIONS:
-            last[str(event.node)] = event
-        elif event.kind == "power.off" or (event.data.get("action") in POWER_CUT_ACTIONS and event.data.get("ok")):
-            last.pop(str(event.node), None)
-    unfenceable = unfenceable_nodes(history.topology, impairment.impact)
-    for node, event in last.items():
-        # A failed device never answers, so do not wait for its node.
-        if node not in unfenceable and history.power_at(node, history.log_end_ns) != OFF:
-            yield PendingItem(f"the fencing of {node}", event.t_ns + timeout_ns)
+def _open_checks(history: History) -> Iterator[PendingItem]:
+    """Yield what invariants are waiting for: the fencing of a lost node, a failback, or an announcement."""
+    for loss, due_ns in unfenced_losses(history):
+        yield PendingItem(f"the fencing of {loss.lost}, which {loss.survivor} has lost", due_ns)
+    for failback in missing_failbacks(history):
+        yield PendingItem(f"the return of {failback.service} to {failback.preferred}", failback.limit.due_ns)
+    for held, due_ns in pending_announcements(history):
+        yield PendingItem(f"the announcement of {held.key[1]} by {held.node}", due_ns)
 
 
-def _overdue_fencings(history: History) -> Iterable[PendingItem]:
-    """Yield the lost members that a survivor is required to fence and has not fenced yet."""
-    for loss, _, until_ns in unfenced_losses(history):
-        yield PendingItem(f"the fencing of {loss.lost}, which {loss.survivor} has lost", until_ns)
-
-
-def _possible_fence_loop(history: History, records: Iterable[FaultRecord]) -> Iterable[PendingItem]:
+def _fence_loop(history: History) -> Iterator[PendingItem]:
     """Yield a member that was fenced in an ongoing split and will have quorum alone when it is back.
 
     It may fence the node that fenced it, in an endless loop. Once that has begun, there is nothing more to wait for.
     """
-    topology, scale = history.topology, slowdown(history)
+    topology = history.topology
     if not topology.stack.on_corosync or topology.stack.quorum.wait_for_all or topology.fencing.action != "reboot":
         return
-    impact = reduce(or_, (record.impact for record in records if record.healed_ns is None), Impact())
-    victims = partition_victims(topology, impact)
-    fencings = [event for event in history.fencing_events() if event.node in victims]
-    if len(fencings) != 1 or not has_quorum(topology, impact, frozenset({str(fencings[0].node)})):
-        return
-    booted_ns = next(
-        (
-            event.t_ns
-            for event in history.by_kind.get("agent.start", ())
-            if event.node == fencings[0].node and event.t_ns > fencings[0].t_ns
-        ),
-        None,
-    )
-    since_ns = booted_ns or fencings[0].t_ns + round((topology.boot_time + _BOOT_S) * scale * SECOND)
-    yield PendingItem(
-        f"what {fencings[0].node} does when it is back, alone",
-        since_ns
-        + round(_DC_DEADTIME_S * scale * SECOND)
-        + max(_fencing_visible_ns(topology, node, scale) for node in topology.cluster_nodes),
-    )
+    impact = reduce(or_, (record.impact for _, record in _injected_faults(history) if not record.healed_ns), Impact())
+    fenced = [event for event in fencing_events(history) if event.node in partition_victims(topology, impact)]
+    if len(fenced) == 1 and has_quorum(topology, impact, frozenset({fenced[0].node})):
+        start = first(history.of(AgentStart, fenced[0].node, Span(fenced[0].t_ns + 1)))
+        booted_ns = start.t_ns if start else fenced[0].t_ns + history.scaled_ns(topology.boot_time + _BOOT_S)
+        fencing_ns = max(_fencing_visible_ns(history, node) for node in topology.cluster_nodes)
+        due_ns = booted_ns + history.scaled_ns(topology.stack.election_s) + fencing_ns
+        yield PendingItem(f"what {fenced[0].node} does when it is back, alone", due_ns)
 
 
-def _restarted_directors(history: History) -> Iterable[PendingItem]:
-    """Yield the keepalived nodes that restarted after a fault. Each takes the VIP if it misses three advertisements."""
-    topology, first_ns = history.topology, history.first_fault_ns()
-    if not topology.stack.moves_addresses_only or first_ns is None:
-        return
-    for node, spans in history.quorum.items():  # with keepalived, quorate means running as MASTER or BACKUP
-        if len(spans) > 1 and spans[-1].value and (since_ns := spans[-1].start.latest_ns) > first_ns:
-            yield PendingItem(
-                f"what {node} does now that it is back",
-                since_ns + round(detection_s(topology) * slowdown(history) * SECOND),
-            )
+def _restarted_directors(history: History) -> Iterator[PendingItem]:
+    """Yield the VRRP nodes that have restarted. Each takes the VIP if it misses three advertisements."""
+    # With VRRP, quorate means running as MASTER or BACKUP.
+    for held in history.quorate() if history.topology.stack.moves_addresses_only else ():
+        if held.ended is Ended.OPEN and held.span.start_ns > history.first_fault_ns:
+            due_ns = held.span.start_ns + history.scaled_ns(detection_s(history.topology))
+            yield PendingItem(f"what {held.node} does now that it is back", due_ns)
 
 
-def _moving_connections(history: History, records: Iterable[FaultRecord], impact: Impact) -> Iterable[PendingItem]:
-    """Yield the remote nodes, not fenced yet, that no eligible member can reach to take over their connection."""
-    since_ns = max((record.injected_ns or 0 for record in records if record.ended_ns is None), default=0)
-    for remote in sorted({remote for _, remote in impact.unreachable_remotes}):
-        unable = (
-            impact.lost
-            | impact.left
-            | impact.ineligible
-            | {member for member, other in impact.unreachable_remotes if other == remote}
-        )
-        if unable.issuperset(history.topology.cluster_nodes) and not _was_fenced(history, remote, since_ns):
-            yield PendingItem(
-                f"the connection to {remote}, which has to move",
-                since_ns + round(CONNECTION_TIMEOUT_S * slowdown(history) * SECOND),
-            )
-
-
-def _missing_connections(history: History, records: Iterable[FaultRecord], impact: Impact) -> Iterable[PendingItem]:
-    """Yield the healthy remote nodes that no eligible member is connected to, according to the latest status.
-
-    No fault declares what prevents the reconnection, which may be a member's firewall, for example.
-    """
-    since_ns = max((record.injected_ns or 0 for record in records), default=0)
-    statuses = history.by_kind.get("state", ())
-    if not since_ns or not statuses or statuses[-1].t_ns <= since_ns:
-        return
-    for remote in history.topology.nodes_with("remote"):
-        was_disconnected = any(_is_connected(event, remote) for event in statuses) and not _is_connected(
-            statuses[-1], remote
-        )
+def _remote_connections(history: History) -> Iterator[PendingItem]:
+    """Yield the remote nodes whose connection has to move, or is missing according to the latest status."""
+    topology, impact = history.topology, impact_at(history, history.log_end_ns)
+    since_ns, statuses = max((ns for ns, _ in _injected_faults(history)), default=FOREVER), history.of(Status)
+    for remote in topology.nodes_with("remote") if since_ns < FOREVER else ():
+        if fencing_events(history, remote, Span(since_ns)):
+            continue
+        due_ns = since_ns + history.scaled_ns(topology.stack.remote_timeout_s)
+        cut_off = {member for member, other in impact.unreachable_remotes if other == remote}
+        if cut_off and (impact.unavailable | cut_off).issuperset(topology.cluster_nodes):
+            yield PendingItem(f"the connection to {remote}, which has to move", due_ns)
+        # No fault declares what prevents a reconnection, which may be a member's firewall, for example.
+        connected = [_is_connected(status, remote) for status in statuses]
         is_up = remote not in impact.lost | impact.left and history.power_at(remote, history.log_end_ns) == ON
-        if was_disconnected and is_up and not _was_fenced(history, remote, since_ns):
+        if is_up and any(connected) and not connected[-1] and statuses[-1].t_ns > since_ns:
+            yield PendingItem(f"the connection to {remote}, which no eligible member holds", due_ns)
+
+
+def _is_connected(status: Status, remote: str) -> bool:
+    """Return whether a member that is not in standby holds the connection to ``remote``."""
+    leaving = {member["name"] for member in status.members if member["standby"]}
+    connections = (resource for resource in status.resources if resource["name"] == remote and resource["active"])
+    return any(not leaving.issuperset(connection["nodes"]) for connection in connections)
+
+
+def _required_services(history: History) -> list[str]:
+    expected = {expectation.outage for expectation in history.of(Expectation)}
+    return [
+        name for name, service in history.topology.services.items() if serves_clients(service) and name not in expected
+    ]
+
+
+def _unanswered_services(history: History) -> Iterator[PendingItem]:
+    """Yield the services whose owner was lost to an active fault, and that no eligible node has answered for since."""
+    impact = impact_at(history, history.log_end_ns)
+    names = [name for name in _required_services(history) if not exemption_reason(history.topology, name, impact)]
+    for name, (injected_ns, record) in product(names, _injected_faults(history)):
+        owner = None if record.healed_ns else _owner(history, name, injected_ns)
+        if owner in record.impact.lost | record.impact.left and not _is_answered(
+            history, name, injected_ns, impact.unavailable
+        ):
+            seconds = history.topology.services[name].failover_budget + impact.delay_s([name])
+            yield PendingItem(f"an answer of {name}, which {owner} had", injected_ns + to_ns(seconds), name)
+
+
+def _recent_stops(history: History) -> Iterator[PendingItem]:
+    """Yield the machines that stopped so recently that a client may still be waiting for their reply."""
+    recently = Span(history.log_end_ns - VISIBLE_AFTER_NS)
+    stops = (*history.of(PowerOff, during=recently), *history.of(Paused, during=recently))
+    for stop, name in product(stops, _required_services(history)):
+        if _owner(history, name, stop.t_ns) == stop.node and not _is_answered(history, name, stop.t_ns, {stop.node}):
             yield PendingItem(
-                f"the connection to {remote}, which no eligible member holds",
-                since_ns + round(CONNECTION_TIMEOUT_S * slowdown(history) * SECOND),
+                f"the stop of {stop.node}, which may not have shown yet", stop.t_ns + VISIBLE_AFTER_NS, name
             )
 
 
-def _is_connected(state: Event, remote: str) -> bool:
-    """Return whether a member that is not in standby holds the connection to ``remote``."""
-    leaving = {member["name"] for member in state.data.get("members", ()) if member["standby"]}
-    return any(
-        resource["name"] == remote and resource["active"] and not leaving.issuperset(resource["nodes"])
-        for resource in state.data.get("resources", ())
-    )
-
-
-def _unanswered_services(
-    history: History, records: Iterable[FaultRecord], impairment: Impairment
-) -> Iterable[PendingItem]:
-    """Yield the services whose owner was lost to an active fault, and that no eligible node has answered for since."""
-    unavailable = impairment.impact.lost | impairment.impact.left | impairment.impact.ineligible
-    expected = expected_outages(history)
-    for name, service in history.topology.services.items():
-        if (
-            not serves_clients(service)
-            or name in expected
-            or exemption_reason(history.topology, name, impairment.impact)
-        ):
-            continue
-        requests: list[Request] | None = None
-        for record in records:
-            if record.healed_ns is not None or record.injected_ns is None:
-                continue
-            requests = availability_requests(history, name) if requests is None else requests
-            owner = _owner(history, name, requests, record.injected_ns)
-            if owner not in record.impact.lost | record.impact.left:
-                continue
-            if not _is_answered(history, name, requests, record.injected_ns, unavailable):
-                seconds = service.failover_budget + impairment.impact.slower_s
-                yield PendingItem(
-                    f"an answer of {name}, which {owner} had", record.injected_ns + round(seconds * SECOND), name
-                )
-
-
-def _recent_stops(history: History) -> Iterable[PendingItem]:
-    """Yield the machines that stopped so recently that a client may still be waiting for their reply."""
-    expected = expected_outages(history)
-    for event in history.events_of("power.off", "power.paused"):
-        due_ns = event.t_ns + VISIBLE_AFTER_NS
-        if due_ns <= history.log_end_ns:
-            continue
-        for name, service in history.topology.services.items():
-            if not serves_clients(service) or name in expected:
-                continue
-            requests, unavailable = availability_requests(history, name), frozenset({node_of(event)})
-            if _owner(history, name, requests, event.t_ns) == event.node and not _is_answered(
-                history, name, requests, event.t_ns, unavailable
-            ):
-                yield PendingItem(f"the stop of {event.node}, which may not have shown yet", due_ns, name)
-
-
-def _owner(history: History, name: str, requests: list[Request], ns: int) -> str | None:
+def _owner(history: History, name: str, ns: int) -> str | None:
     """Return the node that served ``name`` just before ``ns``."""
     service = history.topology.services[name]
-    if service.real_servers and service.vip is not None:
-        return history.holder(("address", str(service.vip.address)), ns)
-    return next(
-        (request.event.data.get("from") for request in reversed(requests) if request.ok and request.t_ns <= ns), None
+    if service.real_servers:
+        return history.holder(vip_key(service), ns)
+    return first(
+        reply.sender for reply in reversed(availability_requests(history, name)) if reply.ok and reply.t_ns <= ns
     )
 
 
-def _is_answered(
-    history: History, name: str, requests: list[Request], since_ns: int, unavailable: frozenset[str]
-) -> bool:
+def _is_answered(history: History, name: str, since_ns: int, unavailable: Collection[str]) -> bool:
     """Return whether an eligible node has answered a request that was sent after ``since_ns``."""
-    service = history.topology.services[name]
-    if service.real_servers and service.vip is not None:
-        director = history.holder(("address", str(service.vip.address)), history.log_end_ns)
-        if director is None or director in unavailable:
-            return False
-    good = (request for request in reversed(requests) if request.ok and not request.slow)
-    return any(request.sent_ns > since_ns and request.event.data.get("from") not in unavailable for request in good)
-
-
-def _ongoing_outages(history: History) -> Iterable[PendingItem]:
-    """Yield the ongoing outages, each until its budget is used up."""
-    timeline = impairment_timeline(history)
-    for outage in unexpected_outages(
-        history, (*outages(history), *write_outages(history), *ownership_outages(history))
+    if history.topology.services[name].real_servers and _owner(history, name, history.log_end_ns) in (
+        None,
+        *unavailable,
     ):
-        if outage.end_ns is None:
-            due_ns = outage_deadline_ns(history, outage, timeline)
-            if due_ns is not None:
-                yield PendingItem(f"{outage.service}, which does not answer", due_ns, outage.service)
-    for service, due_ns in pending_routed_outages(history):
-        yield PendingItem(f"{service}, which does not answer clients behind a router", due_ns, service)
+        return False
+    replies = (reply for reply in reversed(availability_requests(history, name)) if not is_lost(reply))
+    return any(reply.sent_ns > since_ns and reply.sender not in unavailable for reply in replies)
+
+
+def _open_outages(history: History) -> Iterator[PendingItem]:
+    """Yield the ongoing outages that are not exempt, each until its budget is certainly used up."""
+
+    def item(outage: Outage, limit: TimeLimit, whom: str = "") -> PendingItem:
+        due_ns = limit.due_ns + to_ns(outage.plus_minus) + _BUDGET_MARGIN_NS
+        return PendingItem(f"{outage.service}, which does not answer{whom}", due_ns, outage.service)
+
+    def ongoing(outages: list[Outage]) -> list[Outage]:
+        return split_expected(history, (outage for outage in outages if outage.end_ns is None))[0]
+
+    for name in history.topology.services:
+        for outage in ongoing(
+            [*client_outages(history, name), *write_outages(history, name), *ownership_outages(history, name)]
+        ):
+            yield from (
+                item(outage, limit) for span, limit in required_parts(history, outage) if span.end_ns == history.end_ns
+            )
+        for outage in ongoing(routed_outages(history, name)):
+            if routed := routed_limit(history, outage):
+                yield item(outage, routed, " clients behind a router")

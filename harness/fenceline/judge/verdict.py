@@ -3,27 +3,25 @@
 from __future__ import annotations
 
 import json
+import traceback
 from collections.abc import Iterable
 from dataclasses import asdict
 from pathlib import Path
-from typing import Any
 
-from fenceline.core.clock import SECOND
 from fenceline.judge.check_results import Tally
 from fenceline.judge.evidence import check_evidence
 from fenceline.judge.expectations import apply_expectations
-from fenceline.judge.invariants.durability import lost_records
-from fenceline.judge.registry import INVARIANTS, all_invariants
-from fenceline.judge.timeline.fault_records import FaultRecord, fault_records
-from fenceline.judge.timeline.history import History, build_history
-from fenceline.judge.timeline.outages import certain_outages, outages, routed_outages
-from fenceline.judge.timeline.redundancy import redundancy
-from fenceline.judge.timeline.requests import requests_of
+from fenceline.judge.figures import run_figures
+from fenceline.judge.registry import INVARIANTS, Check, all_invariants
+from fenceline.judge.timeline.events import Step
+from fenceline.judge.timeline.history import History
+from fenceline.judge.timeline.outages import certain_outages, outages
+from fenceline.judge.timeline.requests import degraded_periods
 from fenceline.model.event import Event
 from fenceline.model.load import load_run_topology
 from fenceline.model.run_folder import MAX_EVENT_LOG_BYTES, read_run_file, reporting_bad_events
 from fenceline.model.topology import Topology
-from fenceline.model.verdict import CheckResult, Judgement, Outage, Verdict
+from fenceline.model.verdict import CheckResult, Judgement, Verdict
 
 
 def judge(events: Iterable[Event], topology: Topology) -> Judgement:
@@ -39,129 +37,73 @@ def judge(events: Iterable[Event], topology: Topology) -> Judgement:
     4. UNKNOWN if the evidence leaves any check undecided.
     5. PASS.
     """
-    history = build_history(events, topology)
-    all_outages = outages(history)
-    raw_results = [check_evidence(history), *(invariant.check(history) for invariant in all_invariants())]
+    return judge_history(History(events, topology))
+
+
+def judge_history(history: History) -> Judgement:
+    """Judge ``history``, as ``judge`` describes."""
+    checks = {"evidence": check_evidence, **{invariant.name: invariant.check for invariant in all_invariants()}}
+    raw_results = [_isolated(name, check, history) for name, check in checks.items()]
     results = [apply_expectations(result, history) for result in raw_results] + [_check_steps(history)]
     # The result must be FAIL both before and after expectations are applied. An expected violation that did not occur
     # is also FAIL, but it is no safety violation.
-    violated = any(
-        _is_safety(result) and result.verdict is final.verdict is Verdict.FAIL
-        for result, final in zip(raw_results, results, strict=False)
-    )
-    verdict = Verdict.FAIL if violated else _worst_verdict(results)
+    pairs = zip(raw_results, results, strict=False)
+    is_unsafe = any(_is_safety(result) and result.verdict is final.verdict is Verdict.FAIL for result, final in pairs)
     # The first result with the run's verdict gives the reason, so put safety violations before their consequences.
     results.sort(key=lambda result: not _is_safety(result))
-    reported_outages = certain_outages(all_outages)
-    return Judgement(verdict, tuple(results), reported_outages, _figures(history, reported_outages))
+    try:
+        reported = certain_outages(outages(history))
+        degraded = tuple(period for name in history.topology.services for period in degraded_periods(history, name))
+        figures = run_figures(history, reported)
+    except Exception as error:  # noqa: BLE001 - a missing figure must not cost a proven violation
+        reported, degraded, figures = (), (), {}
+        results.append(_crashed("figures", error))
+    worst = max((Verdict.PASS, *(result.verdict for result in results)), key=Tally.SEVERITY.index)
+    return Judgement(Verdict.FAIL if is_unsafe else worst, tuple(results), reported, figures, degraded)
+
+
+def _isolated(name: str, check: Check, history: History) -> CheckResult:
+    """Run one check. If it raises an exception, only its own result is lost."""
+    try:
+        return check(history)
+    except Exception as error:  # noqa: BLE001 - a plug-in's check may raise anything
+        return _crashed(name, error)
+
+
+def _crashed(name: str, error: Exception) -> CheckResult:
+    frame = traceback.extract_tb(error.__traceback__)[-1]
+    where = f"{Path(frame.filename).name}:{frame.lineno}"
+    reason = f"the check raised {repr(error)[:200]} in {where}. Please report this, with the run folder"
+    # Without the evidence check, the run may be one that proves nothing.
+    return CheckResult(name, Verdict.BROKEN if name == "evidence" else Verdict.UNKNOWN, reason)
 
 
 def _is_safety(result: CheckResult) -> bool:
     return result.check in INVARIANTS and INVARIANTS[result.check].safety
 
 
-def _worst_verdict(results: Iterable[CheckResult]) -> Verdict:
-    seen = {result.verdict for result in results}
-    order = (Verdict.BROKEN, Verdict.INVALID, Verdict.FAIL, Verdict.UNKNOWN)
-    return next((verdict for verdict in order if verdict in seen), Verdict.PASS)
-
-
 def _check_steps(history: History) -> CheckResult:
     """Check the scenario's own steps. A failed step counts like a violated invariant."""
     tally = Tally("steps")
-    passed = 0
-    for event in history.events_of("step"):
-        if event.data.get("status") == "failed":
-            tally.add(
-                Verdict.FAIL,
-                event.t_ns,
-                f'"{event.data.get("text")}" failed at {history.at(event.t_ns)}: '
-                f"{event.data.get('error') or 'no error given'}",
-                event,
-            )
-        if event.data.get("status") == "undecided":
-            tally.add(Verdict.UNKNOWN, event.t_ns, f'"{event.data.get("text")}": {event.data.get("error")}', event)
-        passed += event.data.get("status") == "passed"
-    return tally.result(f"{passed} steps passed")
-
-
-def _figures(history: History, reported_outages: tuple[Outage, ...]) -> dict[str, Any]:
-    ready_ns = history.ready_ns() or history.start_ns  # failures while the cluster formed do not count
-    requests = [
-        request
-        for name in history.topology.services
-        for request in requests_of(history, name)
-        if request.sent_ns >= ready_ns
-    ]
-    # Every run ends by healing its remaining faults. An outage during that is not a failover time.
-    longest = max(
-        (outage for outage in reported_outages if not outage.healing), key=lambda outage: outage.seconds, default=None
-    )
-    return {
-        "seconds": (history.end_ns - history.start_ns) / SECOND,
-        "events": len(history.events),
-        "requests": len(requests),
-        "requests_failed": sum(not request.ok for request in requests),
-        "requests_slow": sum(request.slow for request in requests),
-        "outages": sum(not outage.healing for outage in reported_outages),
-        "longest_outage_s": longest.seconds if longest else 0.0,
-        "longest_outage_plus_minus_s": longest.plus_minus if longest else 0.0,
-        "total_outage_s": round(sum((outage.seconds for outage in reported_outages if not outage.healing), 0.0), 9),
-        "healing_outage_s": max((outage.seconds for outage in reported_outages if outage.healing), default=0.0),
-        # the time that the harness waited for the cluster to settle, before that healing
-        "settled_s": _reported_seconds(
-            event for event in history.events_of("settled") if event.data.get("after") != "healing"
-        ),
-        "whole_again_s": _reported_seconds(history.events_of("whole")),  # the time to recover after the healing
-        "redundancy": redundancy(history),
-        "routed_outages": [
-            {
-                "service": outage.service,
-                "start_s": (outage.start_ns - history.start_ns) / SECOND,
-                "seconds": outage.seconds,
-                "plus_minus": outage.plus_minus,
-                "is_over": outage.end_ns is not None,
-            }
-            for outage in routed_outages(history)
-        ],
-        "fenced": [
-            {"node": event.node, "at_s": (event.t_ns - history.start_ns) / SECOND} for event in history.fencing_events()
-        ],
-        "acknowledged_lost": {
-            name: len(lost_records(history, name))
-            for name in sorted({str(event.data.get("service")) for event in history.events_of("append")})
-        },
-        "faults": [_fault_figures(history, record) for record in fault_records(history)],
-    }
-
-
-def _reported_seconds(events: Iterable[Event]) -> float | None:
-    """Return the ``seconds`` of the last event, or None if it has none or lists problems."""
-    last = list(events)[-1:]
-    return last[0].data.get("seconds") if last and not last[0].data.get("problems") else None
-
-
-def _fault_figures(history: History, record: FaultRecord) -> dict[str, Any]:
-    def seconds(ns: int | None) -> float | None:
-        return None if ns is None else (ns - history.start_ns) / SECOND
-
-    return {
-        "id": record.id,
-        "fault": record.name,
-        "targets": list(record.targets),
-        "begin_s": seconds(record.begin.t_ns),
-        "confirmed_s": seconds(record.confirmed_ns),
-        "healed_s": seconds(record.healed_ns),
-    }
+    for step in history.of(Step):
+        if step.status == "failed":
+            tally.fail(step.t_ns, f'"{step.text}" failed at {history.at(step.t_ns)}: {step.error}', step)
+        elif step.status == "undecided":
+            tally.add(Verdict.UNKNOWN, step.t_ns, f'"{step.text}": {step.error}', step)
+    passed = sum(step.status == "passed" for step in history.of(Step))
+    return tally.result(f"{passed} steps passed" if passed else "", otherwise="the run had no steps")
 
 
 def judgement_to_json(judgement: Judgement) -> str:
     """Return ``judgement`` as JSON text. Equal judgements give identical text."""
+    keys = "check", "verdict", "reason", "at_ns", "evidence"
     raw = {
         "verdict": judgement.verdict,
         "reason": judgement.reason,
-        "findings": [asdict(result) for result in judgement.results],
+        "findings": [{key: getattr(result, key) for key in keys} for result in judgement.results],
+        "exemptions": [asdict(use) | {"check": check, "seconds": use.seconds} for check, use in judgement.exemptions],
         "outages": [asdict(outage) for outage in judgement.outages],
+        "degraded": [asdict(period) | {"seconds": period.seconds} for period in judgement.degraded],
         "figures": judgement.figures,
     }
     return json.dumps(raw, indent=2, sort_keys=True, ensure_ascii=False) + "\n"

@@ -14,7 +14,7 @@ from dataclasses import replace
 from typing import TYPE_CHECKING
 
 from fenceline.model.fencing import SBD, SCSI
-from fenceline.model.impact import Impact, Link
+from fenceline.model.impact import ANY_NODE, Impact, Link
 from fenceline.model.storage import StorageKind, storage_kinds, storage_kinds_in
 
 if TYPE_CHECKING:
@@ -70,6 +70,21 @@ def eligible_nodes(topology: Topology, services: Iterable[str]) -> frozenset[str
     return frozenset(node for service in services for node in topology.preferred_nodes(service))
 
 
+def services_slowed(services: Iterable[str], seconds: float, node: str = ANY_NODE) -> Impact:
+    """Return the impact of a failover of ``services`` taking ``seconds`` longer, if it involves ``node``."""
+    return Impact(slower_for=frozenset((name, node, round(seconds, 3)) for name in services if seconds))
+
+
+def action_slowed(service: str, node: str, action: str, seconds: float) -> Impact:
+    """Return the impact of the ``action`` ("start" or "stop") of ``service`` on ``node`` taking ``seconds`` longer."""
+    return Impact(slower_actions=frozenset({(service, node, action, seconds)}))
+
+
+def _io_blocked(topology: Topology) -> Impact:
+    """Return the impact of I/O that blocks until the storage's own timeout makes it fail."""
+    return Impact(io_timeout_s=max((kind.io_timeout_s(topology) for kind in storage_kinds_in(topology)), default=0.0))
+
+
 # -- machines ----------------------------------------------------------------------------------------------
 
 
@@ -85,6 +100,8 @@ def machine_lost(topology: Topology, node: str) -> Impact:
         quorum_device=node == topology.stack.quorum.device,
         victims=eligible_nodes(topology, services_of(topology, node)),
     )
+    if services_of(topology, node):
+        impact |= _io_blocked(topology)
     if any(kind.is_scsi for kind in _kinds_on(topology, node)) and topology.fencing.is_in_every_level(SCSI):
         # a key cannot be preempted on a disk that is gone
         impact |= Impact(unfenceable=frozenset(topology.service_nodes))
@@ -249,7 +266,7 @@ def _storage_host_unreachable(topology: Topology, host: str, machines: frozenset
 def path_lost(topology: Topology, host: str, nodes: frozenset[str]) -> Impact:
     """Return the impact of ``nodes``, but not all nodes, losing their path to the storage host ``host``."""
     services = services_of(topology, host)
-    impact = Impact(
+    impact = (_io_blocked(topology) if nodes else Impact()) | Impact(
         ineligible_for=frozenset((service, node) for service in services for node in nodes),
         victims=nodes & eligible_nodes(topology, services),
     )
@@ -308,14 +325,13 @@ def session_lost(topology: Topology, kind: StorageKind, node: str) -> Impact:
     return path_lost(topology, host, frozenset({node})) if host else Impact()
 
 
-def disk_delayed(topology: Topology, services: frozenset[str], seconds: float) -> Impact:
-    """Return the impact of adding ``seconds`` to each round trip to the disk of ``services``.
+def disk_delayed(topology: Topology, services: frozenset[str], seconds: float, node: str = ANY_NODE) -> Impact:
+    """Return the impact of adding ``seconds`` to each round trip from ``node`` to the disk of ``services``.
 
     If a monitor then times out, the service counts as failed, and its node may be fenced for failing to stop it.
     """
     monitors_fail = MONITOR_TRIPS * seconds >= MONITOR_TIMEOUT_S
-    return Impact(
-        slower_s=round(TAKEOVER_TRIPS * seconds, 3) if services else 0.0,
+    return services_slowed(services, TAKEOVER_TRIPS * seconds, node) | Impact(
         disturbed=services if monitors_fail else frozenset(),
         victims=eligible_nodes(topology, services) if monitors_fail else frozenset(),
     )
@@ -323,7 +339,8 @@ def disk_delayed(topology: Topology, services: frozenset[str], seconds: float) -
 
 def storage_lost(topology: Topology, services: frozenset[str]) -> Impact:
     """Return the impact of all nodes losing the disk or export of ``services``. A stop may fail where it is mounted."""
-    return Impact(stopped=services, victims=eligible_nodes(topology, services))
+    impact = Impact(stopped=services, victims=eligible_nodes(topology, services))
+    return impact | _io_blocked(topology) if services else impact
 
 
 def sbd_disks_lost(topology: Topology, luns: Collection[str]) -> Impact:

@@ -28,7 +28,8 @@ arp.sent           wire      {ip, mac}: node announced the address on its own ca
                              forwarded the announcement
 wire.watch         wire      {addresses: [ip, ...]}: from here on, every cable is watched for announcements
 reply              client    {service, ok, sent_ns, from: node name or None, status, error, to: the probed node, if
-                             each node has its own address}
+                             each node has its own address, connect_ns: how long the TCP handshake took, None if it
+                             failed, and missing if that is unknown}
 reply.routed       client    the same for a client behind a router, which learns of a new owner only from announcements
 append             client    {service, id, ok, sent_ns, from, error, to}: record id was acknowledged, or got no answer
 ledger.read        client    {service, sent_ns, from, to, records: [[id, node, sequence], ...]}: all stored records
@@ -50,8 +51,12 @@ tick               guest     {}: the guest agent was scheduled (4 per second)
 log                guest     {file, line}
 unclean.watch      guest     {}: from here on, node reports when its cluster software wants to fence a node
 unclean            guest     {target, why}: it wants to fence target, for the logged reason; repeated with each log line
+fenced             guest     {target}: node's cluster software logged that it considers target fenced
+monitor.failed     guest     {resource}: node's cluster software logged that the monitor of the resource failed
 start.begin        guest     {resource}: node's cluster software logged that it starts or promotes the resource
 stop.begin         guest     {resource}: node's cluster software logged that it stops the resource
+nfs.lock           guest     {service, state: held | lost, error}: node, the service's NFS client, tested its file lock
+                             on the export (once a second while that is usable). After a loss it takes a new lock
 rc.failed          guest     {command, status}: a command of the node's ``rc_local`` exited with a non-zero status
 agent.start        guest     {}: the guest agent (re)started, so its earlier reports no longer apply
 bmc.request        bmc       {action: on | off | cycle | reset | status, from: ip}
@@ -76,8 +81,9 @@ fault.unconfirmed  fault     {id, reason}; {undone: true} if it was a command th
 fault.healed       fault     {id}
 fault.unhealed     fault     {id, reason}
 scenario.begin     scenario  {name, feature, tags, seed}
-ready              scenario  {service, roles, slowdown}: the precondition held: the cluster is healthy and answers.
-                             ``slowdown`` is the factor by which the machines are slower than real ones
+ready              scenario  {service, roles, slowdown}: the precondition held: the cluster is healthy, answers and
+                             acknowledges writes. ``slowdown`` is the factor by which the machines are
+                             slower than real ones
 step               scenario  {text, status: begin | passed | failed | undecided | error, error, seconds}
 expect             scenario  {break: invariant name, always: false if the violation is optional} or
                              {outage: service, why}

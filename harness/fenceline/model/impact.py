@@ -7,12 +7,15 @@ and which services may be interrupted.
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping
-from dataclasses import dataclass, fields
+import math
+from collections.abc import Collection, Iterable, Mapping
+from dataclasses import dataclass, fields, replace
 from typing import Any
 
 #: (network, sender, receiver): one direction of the path between two machines.
 Link = tuple[str, str, str]
+#: Stands for all nodes in ``Impact.slower_for``.
+ANY_NODE = "*"
 #: The fields of ``Impact`` that have another name in the event log, whose format must not change.
 _LOG_KEYS = {
     "ineligible": "unfit",
@@ -89,8 +92,15 @@ class Impact:
     #: Whether the membership may change repeatedly although ``lossy_links`` is empty: for example, some
     #: ``dead_links`` still deliver a few packets, or a node is starved of CPU.
     unstable_membership: bool = False
-    #: Extra seconds that a failover may take.
+    #: Extra seconds that a failover of any service may take.
     slower_s: float = 0.0
+    #: (service, node, seconds): extra time for one service, in failovers that involve the node. ``ANY_NODE`` stands
+    #: for all nodes.
+    slower_for: frozenset[tuple[str, str, float]] = frozenset()
+    #: (service, node, "start" or "stop", seconds): extra time for one action of a service on one node.
+    slower_actions: frozenset[tuple[str, str, str, float]] = frozenset()
+    #: For how many seconds I/O may block before it fails. The cluster may not notice the fault any earlier.
+    io_timeout_s: float = 0.0
     #: (node, seconds): extra time that fencing the node takes. It applies only to failovers in which that node is
     #: fenced.
     fencing_slower: frozenset[tuple[str, float]] = frozenset()
@@ -104,6 +114,8 @@ class Impact:
             unreachable_remotes=self.unreachable_remotes,
             disturbed=self.disturbed,
             slower_s=self.slower_s,
+            slower_for=self.slower_for,
+            slower_actions=self.slower_actions,
             fencing_slower=self.fencing_slower,
         )
 
@@ -117,8 +129,67 @@ class Impact:
             fencing_slower=self.fencing_slower,
         )
 
+    @property
+    def unavailable(self) -> frozenset[str]:
+        """The machines that are lost, have left or are ineligible."""
+        return self.lost | self.left | self.ineligible
+
+    @property
+    def _slowed_services(self) -> set[str]:
+        return {entry[0] for entry in self.slower_for} | {entry[0] for entry in self.slower_actions}
+
+    @property
+    def longest_delay_s(self) -> float:
+        """The extra seconds that the failover of the most affected service may take."""
+        return self.delay_s(self._slowed_services)
+
+    def delay_s(
+        self,
+        services: Collection[str],
+        nodes: Collection[str] | None = None,
+        actions: Collection[tuple[str, str, str]] | None = None,
+    ) -> float:
+        """Return the extra seconds that a failover may take.
+
+        Args:
+            services: The services that take part. The one with the longest delay counts.
+            nodes: The nodes that take part, or None for all.
+            actions: (service, node, action) for each action that takes part, or None for all those of ``services`` on
+                ``nodes``.
+        """
+
+        def takes_part(node: str) -> bool:
+            return nodes is None or node == ANY_NODE or node in nodes
+
+        by_service = (
+            math.fsum(seconds for name, node, seconds in self.slower_for if name == service and takes_part(node))
+            for service in services
+        )
+        by_action = (
+            seconds
+            for name, node, action, seconds in self.slower_actions
+            if (name in services and takes_part(node) if actions is None else (name, node, action) in actions)
+        )
+        return self.slower_s + max(by_service, default=0.0) + math.fsum(by_action)
+
+    def concerns_only_others(self, services: Collection[str]) -> bool:
+        """Return whether the impact names some services, none of them among ``services``, and affects nothing else."""
+        named = {*self.disturbed, *self.stopped, *self.unmanaged}
+        named |= self._slowed_services | {service for service, _ in self.ineligible_for}
+        by_service = ("disturbed", "stopped", "unmanaged", "slower_for", "slower_actions", "ineligible_for")
+        rest = replace(self, **{name: getattr(Impact(), name) for name in by_service})
+        return bool(named) and named.isdisjoint(services) and rest == Impact()
+
+    def bars(self, service: str, node: str) -> bool:
+        """Return whether ``node`` cannot run ``service``."""
+        return node in self.unavailable or (service, node) in self.ineligible_for
+
+    def is_unmanaged(self, service: str, node: str) -> bool:
+        """Return whether ``service`` is unmanaged on ``node``."""
+        return service in self.unmanaged or (service, node) in self.unmanaged_on
+
     def __or__(self, other: Impact) -> Impact:
-        """Combine two impacts. Sets are united, numbers add up, and the larger ``votes`` wins."""
+        """Combine two impacts. Sets are united and numbers add up. The larger ``votes`` and ``io_timeout_s`` win."""
         return Impact(
             **{
                 field.name: _combine(field.name, getattr(self, field.name), getattr(other, field.name))
@@ -157,7 +228,7 @@ class Impact:
 
 
 def _combine(name: str, first: Any, second: Any) -> Any:
-    if name == "votes":
+    if name in ("votes", "io_timeout_s"):
         return max(first, second)
     return first | second if isinstance(first, frozenset | bool) else first + second
 

@@ -22,8 +22,9 @@ from fenceline.model.common_impacts import (
     links_of,
     member_timeout_s,
     services_of,
+    services_slowed,
 )
-from fenceline.model.impact import Impact, Link
+from fenceline.model.impact import ANY_NODE, Impact, Link
 from fenceline.model.stack import STACKS
 from fenceline.model.storage import storage_kinds_in
 from fenceline.model.totem import Totem
@@ -76,9 +77,8 @@ def packets_lost(
     # one burst can hit a token and all its retransmissions
     if percent <= TOLERATED_PERCENT and burst_length < 2:
         return Impact()
-    return links_unreliable(topology, links, percent if burst_length < 2 else 0) | Impact(
-        slower_s=_retransmission_delay_s(topology, network, percent)
-    )
+    unreliable = links_unreliable(topology, links, percent if burst_length < 2 else 0)
+    return unreliable | _retransmissions(topology, network, percent, node)
 
 
 def nodes_fenced_over(topology: Topology, network: str) -> frozenset[str]:
@@ -87,12 +87,22 @@ def nodes_fenced_over(topology: Topology, network: str) -> frozenset[str]:
     return frozenset(topology.service_nodes if is_needed else ())
 
 
-def _retransmission_delay_s(topology: Topology, network: str, percent: float) -> float:
-    """Return the seconds that retransmissions by TCP or ipmitool add to a failover."""
+def _retransmissions(topology: Topology, network: str, percent: float, node: str | None = None) -> Impact:
+    """Return the delay that retransmissions by TCP or ipmitool add to a failover."""
     trips = {"storage": TAKEOVER_TRIPS, "service": CLIENT_TRIPS}.get(topology.networks[network].role, 0)
-    return round(trips * TCP_RETRANSMIT_S * percent / 100, 3) + (
-        ipmi_retry_delay_s(topology, percent) if nodes_fenced_over(topology, network) else 0.0
-    )
+    ipmi_delay_s = ipmi_retry_delay_s(topology, percent) if nodes_fenced_over(topology, network) else 0.0
+    tcp_delay_s = trips * TCP_RETRANSMIT_S * percent / 100
+    return _users_slowed(topology, network, tcp_delay_s, node) | Impact(slower_s=ipmi_delay_s)
+
+
+def _users_slowed(topology: Topology, network: str, seconds: float, node: str | None) -> Impact:
+    """Return the impact of a delay of ``seconds`` for the services that use ``network``, at the link of ``node``."""
+    is_storage = topology.networks[network].role == "storage"
+    services = [name for name, service in topology.services.items() if service.filesystem or not is_storage]
+    # Only the link of a node that runs services can be irrelevant to a failover. A replica's link never is.
+    is_replicated = is_storage and any(kind.promotes for kind in storage_kinds_in(topology))
+    is_local = node is not None and node in topology.service_nodes and not is_replicated
+    return services_slowed(services, seconds, str(node) if is_local else ANY_NODE)
 
 
 def ipmi_retry_delay_s(topology: Topology, percent: float) -> float:
@@ -140,15 +150,13 @@ def packets_delayed(topology: Topology, network: str, node: str, seconds: float)
         impact |= links_unreliable(topology, heartbeat_links)
     role = topology.networks[network].role
     if role == "service" and node in topology.service_nodes:
-        impact |= Impact(
-            ineligible=frozenset({node} if 2 * seconds >= CLIENT_TIMEOUT_S else ()),
-            slower_s=round(CLIENT_TRIPS * seconds, 3),
-        )
+        impact |= Impact(ineligible=frozenset({node} if 2 * seconds >= CLIENT_TIMEOUT_S else ()))
+        impact |= _users_slowed(topology, network, CLIENT_TRIPS * seconds, node)
     elif role == "storage":
         services = services_of(topology, node) or frozenset(
             name for name, service in topology.services.items() if service.filesystem
         )
-        impact |= disk_delayed(topology, services, seconds)
+        impact |= disk_delayed(topology, services, seconds, node if node in topology.service_nodes else ANY_NODE)
     elif role == "management" and topology.fencing.needs_network and node in topology.service_nodes:
         # each packet of a command waits for the reply to the previous packet
         impact |= fencing_slower(
@@ -165,7 +173,7 @@ def rate_limited(topology: Topology, network: str, node: str, kbit: float) -> Im
     impact = links_unreliable(topology, links) if kbit < topology.stack.heartbeat_kbit else Impact()
     role = topology.networks[network].role
     if role == "storage":
-        impact |= Impact(slower_s=round(TAKEOVER_KBIT / kbit, 3))
+        impact |= _users_slowed(topology, network, TAKEOVER_KBIT / kbit, node)
     elif role == "service" and node in topology.service_nodes and kbit < CLIENTS_KBIT:
         impact |= Impact(ineligible=frozenset({node}))
     return impact
@@ -198,14 +206,14 @@ def traffic_lost(topology: Topology, network: str, kind: str, percent: float) ->
     if kind == "http":
         is_cut = network in topology.networks_with("service") and percent >= CUT_PERCENT
         is_delayed = topology.networks[network].role == "service" and TOLERATED_PERCENT < percent < CUT_PERCENT
-        return Impact(
-            stopped=frozenset(
-                name
-                for name, service in topology.services.items()
-                if is_cut and service.protocol == "http" and service.port == HTTP_PORT
-            ),
-            slower_s=_retransmission_delay_s(topology, network, percent) if is_delayed else 0.0,
+        services = frozenset(
+            name
+            for name, service in topology.services.items()
+            if service.protocol == "http" and service.port == HTTP_PORT
         )
+        if is_delayed:
+            return services_slowed(services, CLIENT_TRIPS * TCP_RETRANSMIT_S * percent / 100)
+        return Impact(stopped=services if is_cut else frozenset())
     if network not in topology.networks_with("storage"):
         return Impact()
     return _disk_packets_lost(topology, network, kind, percent)
@@ -213,9 +221,7 @@ def traffic_lost(topology: Topology, network: str, kind: str, percent: float) ->
 
 def _disk_packets_lost(topology: Topology, network: str, packets: str, percent: float) -> Impact:
     if percent < CUT_PERCENT:
-        return Impact(
-            slower_s=_retransmission_delay_s(topology, network, percent) if percent > TOLERATED_PERCENT else 0.0
-        )
+        return _retransmissions(topology, network, percent) if percent > TOLERATED_PERCENT else Impact()
     return reduce(
         or_, (kind.packets_lost(topology) for kind in storage_kinds_in(topology) if kind.packets == packets), Impact()
     )

@@ -160,6 +160,18 @@ class StackModel(Strict):
     #: (file, pattern with the group ``resource``) for the log lines in which a node begins to start or stop a resource.
     start_log: ClassVar[tuple[str, str] | None] = None
     stop_log: ClassVar[tuple[str, str] | None] = None
+    #: The same for the log lines in which a member reports that the monitor of a resource failed.
+    failure_log: ClassVar[tuple[str, str] | None] = None
+    #: (file, pattern with the group ``target``) for the log lines in which a member considers a node fenced.
+    fenced_log: ClassVar[tuple[str, str] | None] = None
+    #: The seconds for which a member that starts alone waits for the others, before it decides for itself.
+    election_s: ClassVar[float] = 0.0
+    #: The seconds that the stack takes to give up the connection to a remote node, and to connect to one that booted.
+    remote_timeout_s: ClassVar[float] = 0.0
+    remote_reconnect_s: ClassVar[float] = 0.0
+    #: The stack stops trying to fence a node after this many attempts, or after they have failed for this many seconds.
+    max_fencing_attempts: ClassVar[int] = 10
+    max_fencing_s: ClassVar[float] = 60.0
 
     if TYPE_CHECKING:  # at run time, these properties would conflict with the subclasses' fields
 
@@ -253,6 +265,10 @@ class StackModel(Strict):
     def resource_of(self, topology: TopologyView, service: str, resource: Any) -> str | None:
         """Return the name that ``start_log`` and ``stop_log`` use for a resource of ``service``, or None."""
         return None
+
+    def monitor_s(self, topology: TopologyView, service: str) -> float:
+        """Return the longest time in seconds that the stack's monitoring takes to notice a failure of ``service``."""
+        return self.notice_s
 
     def clears_failures(self, topology: TopologyView, service: str) -> bool:
         """Return whether a node on which ``service`` failed becomes eligible again without a manual cleanup."""

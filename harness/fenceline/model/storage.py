@@ -133,6 +133,10 @@ class StorageKind:
         """Return the impact of losing all of its traffic."""
         return Impact()
 
+    def io_timeout_s(self, topology: TopologyView) -> float:
+        """Return for how many seconds I/O blocks after the loss of the storage host. 0 if it never fails by itself."""
+        return 0.0
+
     # -- devices -----------------------------------------------------------------------------------------------
 
     def device(self, topology: TopologyView, name: str) -> str:

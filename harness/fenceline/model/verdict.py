@@ -6,6 +6,8 @@ from dataclasses import dataclass, field
 from enum import StrEnum
 from typing import Any
 
+from fenceline.core.clock import SECOND
+
 #: The prefix of a check result's reason when the scenario expected a violation and it occurred.
 VIOLATED_AS_EXPECTED = "violated as expected"
 
@@ -18,6 +20,27 @@ class Verdict(StrEnum):
     UNKNOWN = "UNKNOWN"  # the evidence does not decide
     INVALID = "INVALID"  # the precondition did not hold, or the fault never took effect
     BROKEN = "BROKEN"  # the harness or its host failed
+    NOT_APPLICABLE = "N/A"  # only for a single check: the topology or the run gave it nothing to look at
+
+
+@dataclass(frozen=True, slots=True)
+class ExemptionUse:
+    """A time in which the exemption ``name`` applied to a ``service``, to some ``nodes``, or to the whole cluster.
+
+    ``detail`` says what was observed.
+    """
+
+    name: str
+    start_ns: int
+    end_ns: int
+    detail: str = ""
+    service: str | None = None
+    nodes: tuple[str, ...] = ()
+
+    @property
+    def seconds(self) -> float:
+        """The time that the exemption covered."""
+        return (self.end_ns - self.start_ns) / SECOND
 
 
 @dataclass(frozen=True, slots=True)
@@ -30,6 +53,8 @@ class CheckResult:
         reason: One sentence with node names, and with times in seconds since the start of the log.
         at_ns: The moment that decided the verdict.
         evidence: The events that support the verdict.
+        exemptions: The exemptions that the check used.
+        problems: (time, description) of every problem with this verdict. ``reason`` shows only the first few.
     """
 
     check: str
@@ -37,6 +62,13 @@ class CheckResult:
     reason: str
     at_ns: int | None = None
     evidence: tuple[dict[str, Any], ...] = ()
+    exemptions: tuple[ExemptionUse, ...] = ()
+    problems: tuple[tuple[int, str], ...] = ()
+
+    @property
+    def found_nothing(self) -> bool:
+        """Whether the result is PASS or N/A."""
+        return self.verdict in (Verdict.PASS, Verdict.NOT_APPLICABLE)
 
 
 @dataclass(frozen=True, slots=True)
@@ -68,8 +100,35 @@ class Outage:
 
 
 @dataclass(frozen=True, slots=True)
+class DegradedPeriod:
+    """A time in which ``service`` kept answering, but ``failed`` out of its ``requests`` failed."""
+
+    service: str
+    start_ns: int
+    end_ns: int
+    failed: int
+    requests: int
+
+    @property
+    def seconds(self) -> float:
+        """The length of the period."""
+        return (self.end_ns - self.start_ns) / SECOND
+
+    def includes(self, outage: Outage) -> bool:
+        """Return whether ``outage`` is just one of this period's gaps between two good replies."""
+        is_within = self.start_ns - SECOND <= outage.start_ns <= self.end_ns + SECOND
+        return outage.service == self.service and outage.end_ns is not None and outage.seconds <= 1 and is_within
+
+    def __str__(self) -> str:
+        return (
+            f"{self.service} was degraded for {self.seconds:.1f} s: {100 * self.failed / self.requests:.0f} % of its "
+            f"requests failed ({self.failed} of {self.requests})"
+        )
+
+
+@dataclass(frozen=True, slots=True)
 class Judgement:
-    """The judge's complete answer: the verdict, every check result and every outage.
+    """The judge's complete answer: the verdict, every check result, every outage and every degraded period.
 
     ``figures`` holds the run's statistics for reports, such as its duration (see ``fenceline.judge.verdict``).
     """
@@ -78,6 +137,13 @@ class Judgement:
     results: tuple[CheckResult, ...] = ()
     outages: tuple[Outage, ...] = ()
     figures: dict[str, Any] = field(default_factory=dict)
+    degraded: tuple[DegradedPeriod, ...] = ()
+
+    @property
+    def exemptions(self) -> list[tuple[str, ExemptionUse]]:
+        """(check, use) for each use of an exemption, in time order."""
+        uses = [(result.check, use) for result in self.results for use in result.exemptions]
+        return sorted(uses, key=lambda entry: entry[1].start_ns)
 
     @property
     def failovers(self) -> tuple[Outage, ...]:
@@ -97,7 +163,8 @@ class Judgement:
     @property
     def _has_no_violation(self) -> bool:
         return all(
-            result.verdict in (Verdict.PASS, Verdict.INVALID) and not result.reason.startswith(VIOLATED_AS_EXPECTED)
+            (result.found_nothing or result.verdict is Verdict.INVALID)
+            and not result.reason.startswith(VIOLATED_AS_EXPECTED)
             for result in self.results
         )
 
@@ -108,6 +175,11 @@ class Judgement:
             if result.verdict is self.verdict and result.verdict is not Verdict.PASS:
                 return f"{result.check}: {result.reason}"
         violated = [result.check for result in self.results if result.reason.startswith(VIOLATED_AS_EXPECTED)]
-        if violated:
-            return f"violated as the scenario expected: {', '.join(violated)}; all other invariants hold"
-        return "all invariants hold"
+        skipped = sum(result.verdict is Verdict.NOT_APPLICABLE for result in self.results)
+        exemptions = ", ".join(dict.fromkeys(use.name for _, use in self.exemptions))
+        return (
+            (f"violated as the scenario expected: {', '.join(violated)}; " if violated else "")
+            + f"all {'other ' if violated else ''}applicable invariants hold"
+            + (f" ({skipped} of {len(self.results)} checks do not apply)" if skipped else "")
+            + (f"; exemptions used: {exemptions}" if exemptions else "")
+        )

@@ -15,10 +15,10 @@ from typing import Any
 
 from fenceline.faults import FAULTS
 from fenceline.faults.samples import RoleMap, fault_from_sample, samples
-from fenceline.judge.exemptions.survivability import affects_service, exemption_reason, legitimate_victims
 from fenceline.model import common_impacts
 from fenceline.model.impact import Impact
 from fenceline.model.load import TOPOLOGY_DIR, load_topology
+from fenceline.model.survivability import affects_service, exemption_reason, legitimate_victims
 from fenceline.model.topology import Topology
 
 _INTRODUCTION = """\
@@ -120,8 +120,12 @@ def describe_impact(roles: RoleMap, fault: Any) -> str:
 
 
 def _extra_times(roles: RoleMap, impact: Impact) -> Iterator[str]:
-    if impact.slower_s:
-        yield f"{impact.slower_s:g} s longer"
+    everywhere_s = impact.delay_s([roles.service], ())
+    if everywhere_s:
+        yield f"{everywhere_s:g} s longer"
+    for node in roles.topology.service_nodes:
+        if local_s := impact.delay_s([roles.service], [node]) - everywhere_s:
+            yield f"{local_s:g} s longer on {node}"
     for seconds in sorted({seconds for _, seconds in impact.fencing_slower}):
         nodes = frozenset(node for node, extra_s in impact.fencing_slower if extra_s == seconds)
         target = _node_list(roles, nodes) if nodes < frozenset(roles.topology.service_nodes) else "any node"

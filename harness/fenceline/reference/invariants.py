@@ -5,6 +5,7 @@ from __future__ import annotations
 import sys
 from collections.abc import Iterable
 
+from fenceline.judge.exemptions.registry import EXEMPTIONS
 from fenceline.judge.registry import Invariant, all_invariants
 
 _INTRODUCTION = """\
@@ -16,7 +17,8 @@ An invariant is a property that the cluster must have in every run. Fenceline ch
 log of every scenario, even if the scenario does not mention them. `fenceline judge RUN` checks a saved run again.
 
 A violation of a **safety** invariant is proved by the log alone, so the verdict is FAIL even if the harness or a fault
-failed in the same run. The other invariants may be exempt while a fault is active; see [Impacts](impacts.md).
+failed in the same run. A check that had nothing to look at is `N/A`. Some effects of faults are
+[exempt](#exemptions).
 
 [Judging](../explanation/judging.md) explains how check results become a verdict.
 [Extend Fenceline](../how-to/extend.md) shows how to add an invariant.
@@ -39,6 +41,14 @@ Settings such as `failover_budget`, `stop_within` and `boot_time` are fields of 
 | Invariant | Violated when | Then step |
 |---|---|---|
 """
+_EXEMPTIONS_INTRODUCTION = """
+## Exemptions
+
+An exemption is a reason why an invariant is not required, for one service, some nodes and a limited time. Its premise
+must be observed in the event log. `verdict.json` and the reports list each exemption that a run used.
+
+| Exemption | Allows | Premise |
+|---|---|---|"""
 
 
 def _row(invariant: Invariant) -> str:
@@ -50,7 +60,8 @@ def _row(invariant: Invariant) -> str:
 def page(invariants: Iterable[Invariant] | None = None) -> str:
     """Return the page as Markdown, for the given invariants or for all installed ones."""
     rows = [_row(invariant) for invariant in (all_invariants() if invariants is None else invariants)]
-    return _INTRODUCTION + "\n".join(rows) + "\n"
+    exemptions = [f"| {name} | {entry.reason} | {entry.premise} |" for name, entry in sorted(EXEMPTIONS.items())]
+    return _INTRODUCTION + "\n".join([*rows, _EXEMPTIONS_INTRODUCTION, *exemptions]) + "\n"
 
 
 if __name__ == "__main__":

@@ -19,8 +19,9 @@ from fenceline.report.untrusted import safe_svg
 class EpisodeRow:
     """One episode on the page.
 
-    ``states`` is the sequence of states that the cluster went through, ``href`` the run folder relative to the page,
-    and ``picture`` the timeline as SVG.
+    ``status`` is "passed", "failed", "broken" or "skipped", as in the campaign's JUnit file. ``states`` is the sequence
+    of states that the cluster went through, ``href`` the run folder relative to the page, and ``picture`` the timeline
+    as SVG.
     """
 
     number: int
@@ -28,6 +29,7 @@ class EpisodeRow:
     profile: str
     seed: int
     verdict: str
+    status: str
     reason: str
     states: str
     href: str
@@ -38,18 +40,21 @@ class EpisodeRow:
 class FindingRow:
     """One finding on the page.
 
-    ``state`` is "new", "known" or "gone" (only the previous campaign had it). ``count`` is the number of its episodes,
-    ``first`` and ``last`` name the campaigns that had it, and ``reruns`` says how often reruns reproduced it.
+    ``state`` is "new", "expired" or "accepted". ``count`` is the number of its episodes, and ``reruns`` says how often
+    reruns reproduced it. ``entry`` describes its entry in the baseline, and ``command`` adds one. Both may be empty.
     """
 
     state: str
+    id: str
     topology: str
-    kind: str
+    invariant: str
+    symptom: str
+    faults: str
     count: int
-    first: str
-    last: str
     href: str
-    reruns: str = ""
+    reruns: str
+    entry: str
+    command: str
 
 
 def chaos_page(

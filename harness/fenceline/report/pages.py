@@ -14,7 +14,7 @@ from jinja2 import Environment, FileSystemLoader, StrictUndefined
 
 from fenceline.model.verdict import Judgement, Outage, Phase, Verdict
 from fenceline.report.drawing import palette
-from fenceline.report.tables import gap_text, headline, outage_text, routed_texts, shown_seconds
+from fenceline.report.tables import exemption_rows, gap_text, headline, outage_text, routed_texts, shown_seconds
 
 
 def render(template: str, **values: Any) -> str:
@@ -42,8 +42,8 @@ def _table(name: str, judgement: Judgement) -> str:
 
 
 def _row_class(verdict: Verdict) -> str:
-    if verdict is Verdict.PASS:
-        return "good"
+    if verdict in (Verdict.PASS, Verdict.NOT_APPLICABLE):
+        return "good" if verdict is Verdict.PASS else "skipped"
     return "bad" if verdict in (Verdict.FAIL, Verdict.BROKEN) else "open"
 
 
@@ -66,6 +66,7 @@ _ENVIRONMENT = Environment(
 )
 _ENVIRONMENT.filters |= {
     "outage_text": outage_text,
+    "exemption_rows": exemption_rows,
     "gap_text": gap_text,
     "headline": headline,
     "routed_texts": routed_texts,

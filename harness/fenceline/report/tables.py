@@ -7,8 +7,9 @@ from __future__ import annotations
 
 import math
 import textwrap
+from collections import defaultdict
 
-from fenceline.model.verdict import Judgement, Outage
+from fenceline.model.verdict import ExemptionUse, Judgement, Outage
 
 TOLERANCE_S = 0.001  # the largest accepted difference between an outage and the sum of its phases
 TEXT_WIDTH = 110  # columns of the terminal's table
@@ -72,10 +73,33 @@ def headline(judgement: Judgement, has_client: bool = True) -> str:
     Pass ``has_client=False`` if no client probed, because "no outage" would then be misleading.
     """
     worst = worst_failover(judgement)
+    degraded = max(judgement.degraded, key=lambda period: period.seconds, default=None)
+    if degraded and (worst is None or (worst.end_ns is not None and worst.seconds < degraded.seconds)):
+        return str(degraded)
     if worst is None:
         return "no outage was seen by the client" if has_client else "no client probed: outages are unknown"
     more = len(judgement.failovers) - 1
     return outage_text(worst) + (f", and {more} more outage{'s' if more > 1 else ''}" if more else "")
+
+
+def exemption_rows(judgement: Judgement) -> list[tuple[str, str, str, str, str]]:
+    """Return (exemption, check, scope, seconds, what was observed) for each exemption that a check used.
+
+    Several uses with the same scope are added up.
+    """
+    uses: dict[tuple[str, str, str], list[ExemptionUse]] = defaultdict(list)
+    for check, use in judgement.exemptions:
+        scope = " on ".join(filter(None, (use.service, ", ".join(use.nodes)))) or "the cluster"
+        uses[use.name, check, scope].append(use)
+    return [(*key, f"{sum(use.seconds for use in same):.3f}", same[0].detail) for key, same in uses.items()]
+
+
+def exemptions_text(judgement: Judgement) -> str:
+    """Return one line for each exemption that a check used."""
+    return "\n".join(
+        _plain(f'exempt from "{check}" for {seconds} s: {scope}, {name}' + (f": {detail}" if detail else ""))
+        for name, check, scope, seconds, detail in exemption_rows(judgement)
+    )
 
 
 def closing_text(judgement: Judgement) -> str:
@@ -113,19 +137,20 @@ def gap_text(outage: Outage) -> str:
 
 def outages_text(judgement: Judgement, limit: int = 4) -> str:
     """Return one line for each of the ``limit`` longest outages, with its phases."""
-    if not judgement.outages:
+    if not judgement.outages and not judgement.degraded:
         return "\n".join([headline(judgement), *_longest_routed(judgement, limit)])
-    longest = sorted(judgement.outages, key=lambda outage: -outage.seconds)[:limit]
-    lines = []
-    for outage in (outage for outage in judgement.outages if outage in longest):
+    outages = [gap for gap in judgement.outages if not any(period.includes(gap) for period in judgement.degraded)]
+    longest = sorted(outages, key=lambda outage: -outage.seconds)[:limit]
+    lines = [_plain(str(period)) for period in judgement.degraded[:limit]]
+    for outage in (outage for outage in outages if outage in longest):
         parts = [
             f"{_plain(phase.name)} {seconds:.2f}"
             for phase, seconds in zip(outage.phases, shown_seconds(outage), strict=True)
             if seconds
         ]
         lines.append(_plain(outage_text(outage)) + (f": {' + '.join(parts)}" if parts else ""))
-    if len(judgement.outages) > limit:
-        lines.append(f"and {len(judgement.outages) - limit} shorter")
+    if len(outages) > limit:
+        lines.append(f"and {len(outages) - limit} shorter")
     return "\n".join([*lines, *_longest_routed(judgement, limit)])
 
 

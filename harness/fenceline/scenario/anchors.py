@@ -13,7 +13,7 @@ from typing import Any
 
 from fenceline.core.clock import Flag
 from fenceline.core.errors import FaultError, FencelineError
-from fenceline.judge.timeline.history import POWER_CUT_ACTIONS
+from fenceline.judge.timeline.events import POWER_CUT_ACTIONS
 from fenceline.model.event import Event, is_event, is_fencing
 from fenceline.observe.log import EventLog
 

@@ -10,7 +10,7 @@ from typing import Any, cast
 from fenceline.cluster.cluster import Cluster
 from fenceline.core.clock import Clock
 from fenceline.core.errors import ClusterError, ClusterSilent, FaultError, FencelineError, Timeout, Undecided
-from fenceline.judge.invariants.membership import status_timeout_s
+from fenceline.judge.invariants.cluster_answers import status_timeout_s
 from fenceline.model.event import Event
 from fenceline.model.load import load_with_overrides, stable_name
 from fenceline.model.topology import Topology
@@ -86,6 +86,7 @@ class ScenarioContext:
         self._cluster = self.pool.acquire(topology, begin, self.run.folder / "consoles", self.run.info.seed)
         self.run.note(reused=self.pool.reused > reused_before, given={"topology": self.given[0], "changes": changes})
         self._cluster.waits.first_probes(_CLIENT_TIMEOUT_S * self._cluster.driver.slowdown)
+        self._cluster.waits.workload()  # the cluster may be a reused one, or its services may just have been moved
         self._cluster.waits.routed_replies(_CLIENT_TIMEOUT_S * self._cluster.driver.slowdown)
         self.run.start_captures(self._cluster)
         self._assign_roles(topology, service)

@@ -19,13 +19,13 @@ from fenceline.core.errors import ClusterError, FencelineError, Timeout
 from fenceline.faults.admin.cluster_software import configuration_digests
 from fenceline.judge.pending import PendingItem, may_change_pending, pending_effects, pending_items
 from fenceline.judge.registry import all_invariants
-from fenceline.judge.timeline.cluster_status import FAILED_ACTION
-from fenceline.judge.timeline.history import History, build_history, slowdown
+from fenceline.judge.timeline.history import History
 from fenceline.judge.timeline.outages import outages
 from fenceline.judge.timeline.requests import SLOW_NS
 from fenceline.judge.timeline.scsi_reservations import locked_out_nodes
 from fenceline.judge.verdict import judge
 from fenceline.machines.protocol import Power
+from fenceline.model.cluster_status import FAILED_ACTION
 from fenceline.model.event import Event
 from fenceline.model.fencing import SCSI
 from fenceline.model.storage import storage_kinds_in
@@ -86,13 +86,13 @@ def settle(
         if query_state is not None:
             with contextlib.suppress(FencelineError):  # a failed query is recorded in the log
                 query_state()
-        history = build_history(log.events(), topology)
+        history = History(log.events(), topology)
         pending = pending_items(history, log.clock.now_ns() - _OVERDUE_NS)
         for item in pending:
             deadlines[item.description].add(item.due_ns // SECOND)
         pending = [item for item in pending if len(deadlines[item.description]) <= _MAX_EXTENSIONS]
         if has_failed:
-            last_ns = (start_s + _MAX_WAIT_AFTER_FAILURE_S * slowdown(history)) * 1e9
+            last_ns = (start_s + history.scaled_s(_MAX_WAIT_AFTER_FAILURE_S)) * 1e9
             pending = [item for item in pending if item.due_ns <= last_ns]
         if not pending:
             if extensions_left == 0 or not _stopped_answering_since(log, history):
@@ -124,7 +124,7 @@ def wait_for_fault_effects(log: EventLog, topology: Topology, progress: Callable
     waited_for: set[str] = set()
     while True:
         scan_start_s = log.clock.now()
-        pending = pending_effects(build_history(log.events(), topology), log.clock.now_ns())
+        pending = pending_effects(History(log.events(), topology), log.clock.now_ns())
         if not pending:
             return
         for what in sorted({item.description for item in pending} - waited_for):

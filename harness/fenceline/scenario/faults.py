@@ -7,8 +7,9 @@ from typing import Any
 
 from fenceline.core.errors import ClusterError
 from fenceline.faults import FAULTS, ActiveFault, duration_of, make_fault
-from fenceline.judge.timeline.history import build_history
-from fenceline.judge.timeline.impairment import impairment_timeline
+from fenceline.judge.timeline.history import History
+from fenceline.judge.timeline.impairment import impact_at
+from fenceline.judge.timeline.intervals import FOREVER
 
 #: Nanoseconds for which the set of lost nodes is cached.
 _LOST_CACHE_NS = 300_000_000
@@ -95,8 +96,8 @@ class ScenarioFaults:
         If the faults take out all nodes, none counts as lost: a step then accepts whichever node comes back.
         """
         log, topology = self._context.run.log, self._context.cluster.topology
-        if log.clock.now_ns() - self._lost_ns > _LOST_CACHE_NS:  # a step may ask for each reply to a probe
-            lost = impairment_timeline(build_history(log.events(), topology))[-1][1].impact.lost
+        if log.clock.now_ns() - self._lost_ns > _LOST_CACHE_NS:  # this is called for every reply
+            lost = impact_at(History(log.events(), topology), FOREVER).lost
             self._lost = lost if set(topology.cluster_nodes) - lost else frozenset()
             self._lost_ns = log.clock.now_ns()
         return node in self._lost

@@ -9,8 +9,8 @@ from fenceline.core.aliases import current_invariant
 from fenceline.core.errors import FencelineError
 from fenceline.judge.expectations import check
 from fenceline.judge.registry import INVARIANTS
-from fenceline.judge.timeline.history import build_history
-from fenceline.judge.verdict import judge
+from fenceline.judge.timeline.history import History
+from fenceline.judge.timeline.outages import certain_outages, client_outages
 from fenceline.model.verdict import CheckResult, Outage, Verdict
 from fenceline.scenario.timed_assertions import DeadlineMissed
 
@@ -25,7 +25,7 @@ class InterimJudge:
         """Return the check result for ``invariant``, ignoring whether the scenario expects a violation."""
         events = [event for event in self._context.run.log.events() if event.kind != "expect"]
         # run only this check: it may be called ten times per second, and the observers share the interpreter
-        return check(invariant, build_history(events, self._context.cluster.topology))
+        return check(invariant, History(events, self._context.cluster.topology))
 
     def check_with_state(self, invariant: str) -> CheckResult:
         """Like ``check``, but first query the cluster's status if ``invariant`` cannot be checked without it."""
@@ -53,5 +53,5 @@ class InterimJudge:
 
     def outages(self, service: str) -> list[Outage]:
         """Return the outages of ``service`` so far."""
-        all_outages = judge(self._context.run.log.events(), self._context.cluster.topology).outages
-        return [outage for outage in all_outages if outage.service == service]
+        history = History(self._context.run.log.events(), self._context.cluster.topology)
+        return list(certain_outages(client_outages(history, service)))

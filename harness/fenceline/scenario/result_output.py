@@ -61,10 +61,11 @@ def report_result(item: pytest.Function, context: ScenarioContext, judgement: Ju
     """Report the result of a scenario. If it ``failed``, show every check result and collect the guests' logs."""
     from fenceline.report.allure_bridge import attach_run
     from fenceline.report.run_page import write_run_page
-    from fenceline.report.tables import closing_text, outages_text, results_table_text
+    from fenceline.report.tables import closing_text, exemptions_text, outages_text, results_table_text
 
     verdict = results_table_text(judgement) if failed else f"verdict {judgement.verdict}: {judgement.reason}"
-    text = "\n".join([verdict, outages_text(judgement), closing_text(judgement), f"run folder: {context.run.folder}"])
+    parts = verdict, outages_text(judgement), exemptions_text(judgement), closing_text(judgement)
+    text = "\n".join([*filter(None, parts), f"run folder: {context.run.folder}"])
     item.add_report_section("call", "fenceline", text)
     _record_measurements(item, context, judgement)
     if failed and context.has_cluster:

@@ -155,7 +155,11 @@ class Run:
             self.broken(error)
 
     def read_back(self, cluster: Any) -> None:
-        """Read back the numbered records that the client wrote to each service, so that lost writes show in the log."""
+        """Wait for the clients' outstanding reports, and read back the numbered records of each service.
+
+        Lost writes then show in the log.
+        """
+        cluster.waits.last_client_reports()
         for service in cluster.append_client.services:
             cluster.append_client.read_back(service)
 

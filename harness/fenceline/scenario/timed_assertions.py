@@ -10,7 +10,8 @@ from collections.abc import Callable
 from typing import TYPE_CHECKING
 
 from fenceline.core.errors import ClusterError, FencelineError, Timeout, Undecided
-from fenceline.judge.exemptions.host_load import NEGLIGIBLE_S, host_delay_s
+from fenceline.judge.timeline.host_load import NEGLIGIBLE_S, host_delay_s
+from fenceline.judge.timeline.intervals import Span
 from fenceline.model.event import Event, good_reply
 from fenceline.model.verdict import CheckResult, Verdict
 from fenceline.observe.log import EventLog
@@ -237,7 +238,10 @@ class TimedAssertions:
         The cluster has failed, unless waiting for host CPUs explains the excess. In the message, "the host took" is
         the time spent waiting for them.
         """
-        elapsed_s, cpu_wait_s = (end_ns - self.begin_ns) / 1e9, host_delay_s(self._log.events(), self.begin_ns, end_ns)
+        elapsed_s, cpu_wait_s = (
+            (end_ns - self.begin_ns) / 1e9,
+            host_delay_s(self._log.events(), Span(self.begin_ns, end_ns)),
+        )
         if elapsed_s - cpu_wait_s <= within:
             return Undecided(
                 f"{message}; but for {cpu_wait_s:.1f} s of {elapsed_s:.1f} s the machines waited for a CPU of the host"

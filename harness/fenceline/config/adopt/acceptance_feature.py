@@ -10,7 +10,7 @@ from dataclasses import dataclass, replace
 from fenceline.config.lint.diagnostic import Diagnostic
 from fenceline.config.source.failover_budget import Budget
 from fenceline.core.masking import one_line
-from fenceline.judge.timeline.fault_records import serves_clients
+from fenceline.judge.timeline.resources import serves_clients
 from fenceline.model.fencing import SBD
 from fenceline.model.topology import Service, Topology
 from fenceline.stacks.capabilities import capabilities_of

@@ -20,6 +20,7 @@ from fenceline.faults.step_text import StepText
 from fenceline.machines.network.measurement import Watch
 from fenceline.machines.network.packets import Drop, Packets
 from fenceline.model.addressing import device
+from fenceline.model.common_impacts import services_slowed
 from fenceline.model.impact import Impact
 
 if TYPE_CHECKING:
@@ -162,7 +163,7 @@ class GratuitousArpDrop(BridgeRule, _VipFault):
 
     def impact(self, topology: Topology) -> Impact:
         # Clients find the new owner with their next ARP request, which they send when the old one stops answering.
-        return Impact(slower_s=_ARP_REFRESH_S)
+        return services_slowed([self.service], _ARP_REFRESH_S)
 
     def inject(self, cluster: ClusterHandle) -> None:
         vip, network = self._vip_and_network(cluster)

@@ -13,6 +13,7 @@ from fenceline.faults.claims import Claim, guest_claim
 from fenceline.faults.node import GuestFault
 from fenceline.faults.parameters import Choice, Seconds, Service
 from fenceline.faults.step_text import StepText
+from fenceline.model.common_impacts import action_slowed
 from fenceline.model.impact import Impact
 from fenceline.stacks.capabilities import agent_file
 
@@ -194,11 +195,12 @@ class AgentSlow(_AgentFault):
     def impact(self, topology: Topology) -> Impact:
         """Return the impact: a slower failover, or a failed action if the delay reaches the action's timeout."""
         timeout = topology.stack.action_timeout_s
+        delay = action_slowed(self.service, self.node, self.action, min(self.seconds, timeout))
         if self.seconds < timeout:
-            return Impact(slower_s=self.seconds)
+            return delay
         if self.action == "start":
-            return Impact(ineligible_for=frozenset({(self.service, self.node)}), slower_s=timeout)
-        return Impact(victims=frozenset({self.node}), disturbed=frozenset({self.service}), slower_s=timeout)
+            return delay | Impact(ineligible_for=frozenset({(self.service, self.node)}))
+        return delay | Impact(victims=frozenset({self.node}), disturbed=frozenset({self.service}))
 
 
 # A descriptor in an unreceived socket message belongs to no process, so a search of /proc does not find it. The kernel
@@ -314,9 +316,6 @@ class MountBusy(GuestFault):
         fenced.
         """
         if self.by == "process":
-            return Impact(slower_s=_KILL_HOLDER_S)
-        return Impact(
-            victims=frozenset({self.node}),
-            disturbed=frozenset({self.service}),
-            slower_s=topology.stack.action_timeout_s,
-        )
+            return action_slowed(self.service, self.node, "stop", _KILL_HOLDER_S)
+        delay = action_slowed(self.service, self.node, "stop", topology.stack.action_timeout_s)
+        return delay | Impact(victims=frozenset({self.node}), disturbed=frozenset({self.service}))

@@ -16,7 +16,7 @@ from fenceline.faults.network.bridge_rule import BridgeRule
 from fenceline.faults.node import is_up_after_boot
 from fenceline.faults.parameters import DrbdResource
 from fenceline.faults.step_text import StepText
-from fenceline.judge.invariants.drbd_replicas import SPLIT_BRAIN
+from fenceline.judge.invariants.split_brain import SPLIT_BRAIN
 from fenceline.machines.network.packets import Drop, Packets
 from fenceline.model import common_impacts
 from fenceline.model.impact import Impact

@@ -216,7 +216,7 @@ class SessionReset(OneShot, _SessionFault):
         # Pending requests are sent again after the login.
         iscsi = topology.storage.iscsi
         services = common_impacts.services_of(topology, iscsi.target) if iscsi else frozenset()
-        return Impact(disturbed=services, slower_s=_RELOGIN_S if services else 0.0)
+        return Impact(disturbed=services) | common_impacts.services_slowed(services, _RELOGIN_S, self.node)
 
     def _connections(self, cluster: ClusterHandle) -> list[str]:
         """Return the local address and port of each connection from the node to the target."""

@@ -105,9 +105,8 @@ class NfsRestart(TimeLimited, _ServerFault):
         settings = topology.storage.nfs
         if settings is None:
             return Impact()
-        return Impact(
-            slower_s=self.seconds + settings.grace, disturbed=common_impacts.services_of(topology, settings.server)
-        )
+        services = common_impacts.services_of(topology, settings.server)
+        return Impact(disturbed=services) | common_impacts.services_slowed(services, self.seconds + settings.grace)
 
     def claims(self, topology: Topology) -> frozenset[Claim]:
         return frozenset({Claim("the daemon of the NFS server")})

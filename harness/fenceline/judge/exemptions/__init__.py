@@ -1,1 +1,1 @@
-"""Reasons why an invariant is not required of the cluster, or why a violation is in doubt."""
+"""The named reasons why an invariant may not be required. Each function returns the uses that the log supports."""

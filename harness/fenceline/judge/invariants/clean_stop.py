@@ -2,13 +2,16 @@
 
 from __future__ import annotations
 
-from fenceline.core.clock import SECOND
-from fenceline.judge.check_results import Tally
-from fenceline.judge.exemptions.causes import Causes, manual_change_spans
-from fenceline.judge.exemptions.host_load import judge_overrun
+from collections.abc import Iterator
+
+from fenceline.judge.check_results import Tally, TimeLimit
+from fenceline.judge.exemptions.scenario import manual_changes
 from fenceline.judge.registry import invariant
+from fenceline.judge.timeline.causes import causes_of
+from fenceline.judge.timeline.events import FaultStage
 from fenceline.judge.timeline.fault_records import FaultRecord, fault_records
 from fenceline.judge.timeline.history import History
+from fenceline.judge.timeline.intervals import Span
 from fenceline.model.impact import Impact
 from fenceline.model.verdict import CheckResult
 
@@ -22,41 +25,30 @@ from fenceline.model.verdict import CheckResult
     ),
 )
 def stack_stops_on_request(history: History) -> CheckResult:
-    """Check that a healthy cluster's stack stops on request. A member on which a resource cannot stop must be fenced.
-
-    The cluster is exempt if another fault was active or had just ended. So is a cluster that runs the user's
-    configuration files instead of generated ones, because its resource agents may have longer timeouts.
-    """
-    tally = Tally("stack stops on request", manual_change_spans(history))
-    for record in ignored_commands(history):
-        begin_ns, end_ns = record.begin.t_ns, record.given_up_ns or history.log_end_ns
-        seconds = (end_ns - begin_ns) / SECOND
-        # ``seconds`` is how long the harness waited before it gave up. A healthy cluster needs at most half of that.
-        verdict, doubt = judge_overrun(history.events_of("host.waited"), begin_ns, end_ns, seconds, seconds / 2)
-        tally.add(
-            verdict,
-            begin_ns,
-            f"{record.title}: requested at {history.at(begin_ns)}, the cluster had not done it {seconds:.1f} s later "
-            f"({record.unconfirmed}){doubt}",
-            record.begin,
+    """Check that the stack stops on request. A member on which a resource cannot stop must be fenced."""
+    tally = Tally("stack stops on request", manual_changes(history))
+    for record, given_up in ignored_commands(history):
+        waited = Span(record.begin.t_ns, given_up.t_ns)
+        reason = (
+            f"{record.title}: requested at {history.at(waited.start_ns)}, the cluster had not done it "
+            f"{waited.seconds:.1f} s later ({given_up.reason})"
         )
-    return tally.result("the cluster carried out every command")
+        # A healthy cluster needs at most half of the time for which the harness waits.
+        tally.check_limit(history, TimeLimit(waited.start_ns, waited.seconds / 2), waited.end_ns, reason, record.begin)
+    was_requested = any(record.impact.left and record.confirmed_ns for record in fault_records(history))
+    return tally.result(
+        "every requested stop was carried out" if was_requested else "", otherwise="no stop was requested"
+    )
 
 
-def ignored_commands(history: History) -> list[FaultRecord]:
-    """Return the administrative commands that the cluster did not carry out, although no other fault hindered it.
+def ignored_commands(history: History) -> Iterator[tuple[FaultRecord, FaultStage]]:
+    """Yield each request to stop the stack that was not carried out, with the event in which the harness gave up.
 
-    The only command that is recorded as not carried out is a request to stop the stack.
+    If another fault was active or had just ended, or the user's own configuration may have longer timeouts, the cluster
+    is not to blame. The run is then INVALID, because the fault was never confirmed.
     """
-    given_up = [(record, record.given_up_ns) for record in fault_records(history) if record.given_up_ns is not None]
-    if not given_up or history.topology.stack.runs_own_configuration:
-        return []
-    others = [cause for cause in Causes(history).faults if cause.impact != Impact()]
-    return [
-        record
-        for record, given_up_ns in given_up
-        if not any(
-            cause.record.id != record.id and cause.begin_ns <= given_up_ns and cause.until_ns >= record.begin.t_ns
-            for cause in others
-        )
-    ]
+    for record in () if history.topology.stack.runs_own_configuration else fault_records(history):
+        if record.unconfirmed and record.unconfirmed.was_ignored:
+            causes = causes_of(history).during(Span(record.begin.t_ns, record.unconfirmed.t_ns))
+            if all(cause.record is record or cause.impact == Impact() for cause in causes):
+                yield record, record.unconfirmed

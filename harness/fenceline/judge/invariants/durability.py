@@ -1,21 +1,26 @@
-"""Invariant: every acknowledged write is durable. It is read back exactly once and in order.
-
-A client appends numbered records to a file or table, called the ledger, and logs an ``append`` event for each. Reading
-the ledger back gives a ``ledger.read`` event, or a ``ledger.unread`` event if it fails. Each entry of the event's
-``records`` starts with the record's number and the node that wrote it, or with None and the text of a malformed line.
-"""
+"""Invariant: every acknowledged write is durable. It is read back exactly once and in order."""
 
 from __future__ import annotations
 
-from collections import Counter, defaultdict
+from collections import Counter
 from itertools import pairwise
 from typing import Any
 
 from fenceline.core.clock import SECOND
 from fenceline.judge.check_results import Tally
-from fenceline.judge.invariants.drbd_replicas import allowed_loss
+from fenceline.judge.exemptions.replication import allowed_loss
 from fenceline.judge.registry import invariant
-from fenceline.judge.timeline.history import OFF, History
+from fenceline.judge.timeline.events import ReadBack, Request, Thinned
+from fenceline.judge.timeline.history import History
+from fenceline.judge.timeline.intervals import Span
+from fenceline.judge.timeline.records import (
+    acknowledged_before,
+    lost_records,
+    missing_from,
+    reads_of,
+    without_records,
+    writes_to,
+)
 from fenceline.model.event import Event
 from fenceline.model.verdict import CheckResult, Verdict
 
@@ -38,248 +43,128 @@ def durability(history: History) -> CheckResult:
     """Check that every record acknowledged before a read is in the ledger exactly once and in order.
 
     No record may appear twice, appear without having been sent, or carry the name of a node that was off at the time.
-
     An unacknowledged append may be present, missing or zero-filled. The result is UNKNOWN if acknowledged records were
-    never read back. With asynchronous replication, the last records before a power cut may be lost as the DRBD protocol
-    allows (``allowed_loss``). Such losses are counted but are no violation.
+    never read back.
     """
-    tally = Tally("durability")
-    appends: dict[str, list[Event]] = defaultdict(list)
-    for event in history.events_of("append"):
-        appends[str(event.data.get("service"))].append(event)
-    notes = []
-    for service, events in appends.items():
-        reads = [event for event in history.events_of("ledger.read") if event.data.get("service") == service]
-        acknowledged = [event for event in events if event.data.get("ok")]
+    tally, notes = Tally("durability"), []
+    for service in (name for name in history.topology.services if writes_to(history, name)):
+        reads = reads_of(history, service)
         for read in reads:
-            _judge_read(history, tally, service, events, read)
-        last_ns = max((event.data["sent_ns"] for event in reads), default=None)
-        if acknowledged and (last_ns is None or all(event.t_ns > last_ns for event in acknowledged)):
-            error = next(
-                (
-                    f": {event.data.get('error')}"
-                    for event in reversed(history.events_of("ledger.unread"))
-                    if event.data.get("service") == service
-                ),
-                "",
-            )
-            # This is also reached while a scenario is still running and its log is incomplete.
-            tally.add(
-                Verdict.UNKNOWN,
-                history.end_ns,
-                f"{len(acknowledged)} records of {service} were acknowledged and never read back{error}",
-            )
-        elif (failed_read := _last_failed_read(history, service, reads)) is not None:
-            later = [
-                event for event in acknowledged if last_ns is not None and last_ns < event.t_ns <= failed_read.t_ns
-            ]
-            if later:
-                tally.add(
-                    Verdict.UNKNOWN,
-                    failed_read.t_ns,
-                    f"{len(later)} records of {service} were acknowledged after it was read, and could not be read "
-                    f"at {history.at(failed_read.t_ns)}: {failed_read.data.get('error')}",
-                    failed_read,
-                )
-        checked = sum(event.t_ns <= (last_ns or 0) for event in acknowledged)
-        note = f"{service}: {checked} acknowledged records are there, once and in order"
-        lost = lost_records(history, service)
+            _Read(history, tally, read).judge()
+        _judge_unread(history, tally, service, reads)
+        checked, lost = len(acknowledged_before(history, reads[-1])) if reads else 0, lost_records(history, service)
         if lost:
-            allowance = allowed_loss(history, service, lost, acknowledged)
-            note = (
-                f"{service}: {len(lost)} of {checked} acknowledged records were lost ({_id_range(lost)}), which the "
-                f"topology allows: {allowance.reason if allowance else ''}"
+            notes.append(f"{service}: {len(lost)} of {checked} acknowledged records were lost ({_ids(lost)})")
+        elif checked:
+            notes.append(f"{service}: {checked} acknowledged records are there, once and in order")
+    return tally.result("; ".join(notes), otherwise="no write of a client was acknowledged")
+
+
+def _judge_unread(history: History, tally: Tally, service: str, reads: list[ReadBack]) -> None:
+    """Report acknowledged records that no read covers, if the attempt to read them failed or was never made."""
+    acknowledged = [write for write in writes_to(history, service) if write.ok]
+    failures = reads_of(history, service, "ledger.unread")
+    unread = [write for write in acknowledged if all(write.t_ns > read.sent_ns for read in reads)]
+    if unread and len(unread) == len(acknowledged):
+        reason = f"{len(unread)} records of {service} were acknowledged and never read back"
+        tally.add(Verdict.UNKNOWN, history.end_ns, reason + (f": {failures[-1].error}" if failures else ""))
+    elif reads and failures:
+        # If several nodes are read, one success is enough.
+        last, is_shared = failures[-1], history.topology.services[service].active == "all"
+        count = sum(write.t_ns <= last.t_ns for write in unread)
+        if count and last.t_ns > reads[-1].t_ns + (READ_ROUND_NS if is_shared else 0):
+            reason = f"{count} records of {service} were acknowledged after it was read, and could not be read"
+            tally.add(Verdict.UNKNOWN, last.t_ns, f"{reason} at {history.at(last.t_ns)}: {last.error}", last)
+
+
+def _ids(writes: list[Request]) -> str:
+    return _id_range([write.id for write in writes])
+
+
+def _id_range(ids: list[int]) -> str:
+    return f"{ids[0]} to {ids[-1]}" if len(ids) > 1 else str(ids[0])
+
+
+class _Read:
+    """Compares one read of a ledger with the appends."""
+
+    def __init__(self, history: History, tally: Tally, read: ReadBack) -> None:
+        self._history, self._tally, self._read = history, tally, read
+        self._service, self._read_at, self._evidence = read.service, history.at(read.t_ns), without_records(read)
+        self._sent = {write.id: write for write in writes_to(history, read.service)}
+        first_id = min(self._sent)  # earlier records are from an earlier scenario on the same cluster
+        self._written = [
+            (number, node) for number, node, _ in read.records if number is not None and number >= first_id
+        ]
+
+    def judge(self) -> None:
+        """Run all checks on the read."""
+        self._judge_malformed_lines()
+        newest_id = max(self._sent) + 1  # one append may be in flight, without an event yet
+        for number, count in Counter(number for number, _ in self._written).items():
+            subject = f"record {number} of {self._service} is there"
+            if count > 1:
+                self._fail(self._read.t_ns, f"{subject} {count} times, read at {self._read_at}", self._sent.get(number))
+            if number > newest_id:
+                self._fail(self._read.t_ns, f"{subject}, and nobody wrote it")
+        self._judge_missing()
+        self._judge_order()
+        for number, node in self._written:
+            if number in self._sent:
+                self._judge_author(self._sent[number], node)
+
+    def _fail(self, at_ns: int, reason: str, *events: Event | None) -> None:
+        self._tally.fail(at_ns, reason, *events, self._evidence)
+
+    def _judge_malformed_lines(self) -> None:
+        """Allow only zeros in place of an unacknowledged append: an NFS client writes the next record behind it."""
+        lines: list[Any] = [*self._read.records, [None, "", None]]
+        for (number, text, _), (following, _, _) in pairwise(lines):
+            is_gap = number is None and set(text) == {"\0"} and following is not None
+            if number is not None or (is_gap and following - 1 in self._sent and not self._sent[following - 1].ok):
+                continue
+            # This log cannot show whether an append of an earlier scenario on the same cluster failed.
+            verdict = Verdict.UNKNOWN if is_gap and following <= min(self._sent) else Verdict.FAIL
+            reason = f"the ledger of {self._service}, read at {self._read_at}, has a line that nobody wrote: {text!r}"
+            self._tally.add(verdict, self._read.t_ns, reason, self._evidence)
+
+    def _judge_missing(self) -> None:
+        history, service = self._history, self._service
+        if lost := missing_from(history, self._read):
+            uses, why_not = allowed_loss(history, service, lost, acknowledged_before(history, self._read))
+            nodes = ", ".join(sorted({str(write.sender) for write in lost}))
+            reason = (
+                f"{len(lost)} acknowledged records of {service} were lost ({_ids(lost)}), acknowledged by {nodes} "
+                f"{history.from_to(Span(lost[0].t_ns, lost[-1].t_ns))}, missing at {self._read_at}"
             )
-        notes.append(note)
-    return tally.result("; ".join(notes) or "not judged: no client wrote to a ledger")
+            if not self._tally.use(uses):
+                self._fail(lost[0].t_ns, f"{reason}; {why_not}" if why_not else reason, *lost[:5])
+        # The log of a long run keeps only the first and last number of the records of an uneventful period.
+        known = {*self._sent, *(number for number, _ in self._written)}
+        for thinned in history.of(Thinned, during=Span(end_ns=self._read.sent_ns - 1)):
+            first_id, last_id = thinned.records.get(service, (1, 0))
+            if ids := [number for number in range(first_id, last_id + 1) if number not in known]:
+                reason = f"{len(ids)} acknowledged records of {service} were lost ({_id_range(ids)})"
+                reason += f", acknowledged before {history.at(thinned.t_ns)}, missing at {self._read_at}"
+                self._fail(thinned.t_ns, reason, thinned)
 
+    def _judge_order(self) -> None:
+        """Check that a record precedes every record that was sent after its acknowledgement."""
+        newest: Request | None = None
+        for write in (self._sent[number] for number, _ in self._written if number in self._sent):
+            if newest is not None and write.ok and write.t_ns < min(newest.sent_ns, self._read.sent_ns):
+                reason = f"record {write.id} of {self._service} comes after record {newest.id}, read at {self._read_at}"
+                self._fail(self._read.t_ns, reason, write, newest)
+                return
+            if newest is None or write.sent_ns > newest.sent_ns:
+                newest = write
 
-def _last_failed_read(history: History, service: str, reads: list[Event]) -> Event | None:
-    """Return the last attempt to read the ledger of ``service``, if it failed.
-
-    A read in the middle of a scenario says nothing about later records. If several nodes are read, one success is
-    enough.
-    """
-    last_ns = max((event.t_ns for event in reads), default=history.start_ns)
-    if history.topology.services[service].active == "all":
-        last_ns += READ_ROUND_NS
-    return next(
-        (
-            event
-            for event in reversed(history.by_kind.get("ledger.unread", ()))
-            if event.data.get("service") == service and event.t_ns > last_ns
-        ),
-        None,
-    )
-
-
-def _judge_read(history: History, tally: Tally, service: str, appends: list[Event], read: Event) -> None:
-    sent = {event.data["id"]: event for event in appends}
-    first, newest = min(sent), max(sent) + 1  # one append may be in flight, without an event yet
-    records = read.data.get("records") or []
-    read_at = history.at(read.t_ns)
-    end_marker: list[Any] = [None, "", None]
-    for (number, text, _), (following, _, _) in pairwise([*records, end_marker]):
-        if number is None and (verdict := _judge_line(text, following, sent)) is not Verdict.PASS:
-            tally.add(
-                verdict,
-                read.t_ns,
-                f"the ledger of {service}, read at {read_at}, has a line that nobody wrote: {text!r}",
-                without_records(read),
-            )
-    written = [(number, node) for number, node, _ in records if number is not None and number >= first]
-    for number, count in Counter(number for number, _ in written).items():
-        if count > 1:
-            tally.add(
-                Verdict.FAIL,
-                read.t_ns,
-                f"record {number} of {service} is there {count} times, read at {read_at}",
-                sent.get(number),
-                without_records(read),
-            )
-        if number > newest:
-            tally.add(
-                Verdict.FAIL,
-                read.t_ns,
-                f"record {number} of {service} is there, and nobody wrote it",
-                without_records(read),
-            )
-    acknowledged = _acknowledged_before(appends, read)
-    lost = _missing(acknowledged, read)
-    allowance = allowed_loss(history, service, lost, acknowledged)
-    if lost and not (allowance and allowance.allowed):
-        nodes = ", ".join(sorted({str(event.data.get("from")) for event in lost}))
-        tally.add(
-            Verdict.FAIL,
-            lost[0].t_ns,
-            f"{len(lost)} acknowledged records of {service} were lost ({_id_range(lost)}), acknowledged by {nodes} "
-            f"from {history.at(lost[0].t_ns)} to {history.at(lost[-1].t_ns)}, missing at "
-            f"{read_at}{'; ' + allowance.reason if allowance else ''}",
-            *lost[:5],
-            without_records(read),
-        )
-    _judge_thinned(history, tally, service, set(sent) | {number for number, _ in written}, read)
-    _judge_order(
-        history,
-        tally,
-        service,
-        [sent[number] for number, _ in written if number in sent],
-        {event.data["id"] for event in acknowledged},
-        read,
-    )
-    for number, node in written:
-        if number in sent:
-            _judge_author(history, tally, service, sent[number], node, read)
-
-
-def _judge_line(text: str, following: int | None, sent: dict[int, Event]) -> Verdict:
-    """Judge a line that is not a record and precedes the record number ``following``.
-
-    Zeros may take the place of an unacknowledged append, because an NFS client writes the next record behind the failed
-    one. This log cannot show whether an append of an earlier scenario on the same cluster failed.
-    """
-    if set(text) != {"\0"} or following is None:
-        return Verdict.FAIL
-    if following <= min(sent):
-        return Verdict.UNKNOWN
-    return Verdict.PASS if following - 1 in sent and not sent[following - 1].data.get("ok") else Verdict.FAIL
-
-
-def _judge_thinned(history: History, tally: Tally, service: str, known: set[int], read: Event) -> None:
-    """Check the records that were acknowledged while the log dropped repetitive events, as it does in long runs.
-
-    A ``quiet`` event keeps only their first and last number (``fenceline.observe.thin_log``). ``known`` holds the
-    numbers that have an event or are in the ledger.
-    """
-    for quiet in history.by_kind.get("quiet", ()):
-        first, last = quiet.data.get("records", {}).get(service, (1, 0))
-        lost = [number for number in range(first, last + 1) if number not in known]
-        if lost and quiet.t_ns < read.data["sent_ns"]:
-            tally.add(
-                Verdict.FAIL,
-                quiet.t_ns,
-                f"{len(lost)} acknowledged records of {service} were lost "
-                f"({lost[0]}{f' to {lost[-1]}' if len(lost) > 1 else ''}), acknowledged before "
-                f"{history.at(quiet.t_ns)}, missing at {history.at(read.t_ns)}",
-                quiet,
-                without_records(read),
-            )
-
-
-def _judge_order(
-    history: History, tally: Tally, service: str, in_read_order: list[Event], acknowledged: set[int], read: Event
-) -> None:
-    """Check that a record precedes every record that was sent after its acknowledgement.
-
-    ``in_read_order`` holds the append events in the order of the ledger.
-    """
-    newest: Event | None = None
-    for append in in_read_order:
-        if newest is not None and append.data["id"] in acknowledged and append.t_ns < newest.data["sent_ns"]:
-            tally.add(
-                Verdict.FAIL,
-                read.t_ns,
-                f"record {append.data['id']} of {service} comes after record {newest.data['id']}, read at "
-                f"{history.at(read.t_ns)}",
-                append,
-                newest,
-                without_records(read),
-            )
-            return
-        if newest is None or append.data["sent_ns"] > newest.data["sent_ns"]:
-            newest = append
-
-
-def _acknowledged_before(appends: list[Event], read: Event) -> list[Event]:
-    """Return the appends that were acknowledged before ``read`` was requested."""
-    return [event for event in appends if event.data.get("ok") and event.t_ns < read.data["sent_ns"]]
-
-
-def _missing(acknowledged: list[Event], read: Event) -> list[Event]:
-    present = {number for number, _, _ in read.data.get("records") or ()}
-    return [event for event in acknowledged if event.data["id"] not in present]
-
-
-def _id_range(lost: list[Event]) -> str:
-    return f"{lost[0].data['id']}" + (f" to {lost[-1].data['id']}" if len(lost) > 1 else "")
-
-
-def lost_records(history: History, service: str) -> list[Event]:
-    """Return the acknowledged appends that were missing from the last read of the ledger of ``service``."""
-    reads = [event for event in history.events_of("ledger.read") if event.data.get("service") == service]
-    appends = [event for event in history.events_of("append") if event.data.get("service") == service]
-    return _missing(_acknowledged_before(appends, reads[-1]), reads[-1]) if reads else []
-
-
-def _judge_author(history: History, tally: Tally, service: str, append: Event, node: str, read: Event) -> None:
-    """Check that the node named in a record was not off when the record was sent."""
-    sent_ns = append.data["sent_ns"]
-    for interval in history.power.get(node, ()):
-        if interval.value != OFF or interval.start.event is None:
-            continue
-        if interval.start.latest_ns + SLACK_NS < sent_ns and (
-            interval.end is None or append.t_ns < interval.end.earliest_ns
-        ):
-            tally.add(
-                Verdict.FAIL,
-                append.t_ns,
-                f"record {append.data['id']} of {service}, sent at "
-                f"{history.at(sent_ns)}, bears the name of {node}, which was off since "
-                f"{history.at(interval.start.latest_ns)}",
-                interval.start.event,
-                append,
-                without_records(read),
-            )
-
-
-def without_records(read: Event) -> Event:
-    """Return ``read`` with a count in place of its records, which would bloat the verdict."""
-    data = {key: value for key, value in read.data.items() if key != "records"}
-    return Event(
-        read.t_ns,
-        read.source,
-        read.node,
-        read.kind,
-        data | {"records": len(read.data.get("records") or ())},
-        read.late_ns,
-    )
+    def _judge_author(self, write: Request, node: str) -> None:
+        """Check that the node named in a record was not off when the record was sent."""
+        for off in self._history.off(node):
+            if off.start.event and off.includes(Span(write.sent_ns, write.t_ns).widened(SLACK_NS + 1, 1)):
+                reason = (
+                    f"record {write.id} of {self._service}, sent at {self._history.at(write.sent_ns)}, bears the name "
+                    f"of {node}, which was off since {self._history.at(off.start.latest_ns)}"
+                )
+                self._fail(write.t_ns, reason, off.start.event, write)

@@ -1,44 +1,23 @@
-"""Invariant: a lost node is fenced, even if it ran no resources.
-
-Its state is unknown until then, and the next failover may need it.
-"""
+"""Invariant: a lost node is fenced, even if it ran no resources. Its state is unknown until then."""
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterator
 
-from fenceline.core.clock import SECOND
-from fenceline.judge.check_results import Tally
-from fenceline.judge.exemptions.causes import Causes, manual_change_spans
-from fenceline.judge.exemptions.host_load import judge_overrun
-from fenceline.judge.exemptions.survivability import unfenceable_nodes
+from fenceline.judge.check_results import Tally, TimeLimit
+from fenceline.judge.exemptions.availability import DECLARED_DELAY
+from fenceline.judge.exemptions.fencing import fencing_postponed, fencing_waived
+from fenceline.judge.exemptions.registry import exempt_times
+from fenceline.judge.exemptions.scenario import manual_changes
 from fenceline.judge.registry import invariant
-from fenceline.judge.timeline.fault_records import fault_records
-from fenceline.judge.timeline.history import OFF, ON, POWER_CUT_ACTIONS, History, resource_keys, slowdown
-from fenceline.judge.timeline.impairment import (
-    Impairment,
-    fencing_within_s,
-    impairment_spans,
-    impairment_timeline,
-    impairments_during,
-)
-from fenceline.judge.timeline.node_losses import (
-    CONFIRMATION_TOLERANCE_NS,
-    Loss,
-    earliest_confirmation_ns,
-    fencing_outcome,
-    member_losses,
-    remote_losses,
-    was_member,
-)
-from fenceline.judge.timeline.remote_nodes import CONNECTION_TIMEOUT_S
+from fenceline.judge.timeline.causes import causes_of
+from fenceline.judge.timeline.fencings import DEVICE_TOLERANCE_NS, fencing_outcome, fencing_within_s, poison_pills
+from fenceline.judge.timeline.history import History, first, times_of
+from fenceline.judge.timeline.impairment import impaired_times, impairments
+from fenceline.judge.timeline.intervals import Edge, IntervalSet, Span
+from fenceline.judge.timeline.membership import Loss, all_losses, stopped_since_ns, unknown_span
 from fenceline.model.fencing import SBD
-from fenceline.model.impact import Impact
-from fenceline.model.topology import Topology
-from fenceline.model.verdict import CheckResult
-
-#: Pacemaker stops retrying after this many failed attempts, which take at least this long if a device does not answer.
-_MAX_ATTEMPTS, _GIVEN_UP_S = 10, 60.0
+from fenceline.model.verdict import CheckResult, ExemptionUse
 
 
 @invariant(
@@ -52,231 +31,88 @@ _MAX_ATTEMPTS, _GIVEN_UP_S = 10, 60.0
     ),
 )
 def lost_member_is_fenced(history: History) -> CheckResult:
-    """Check that a node that a quorate member has lost is fenced or back within ``fencing_within_s``.
-
-    This includes a standby, whose loss no client notices.
-    """
-    tally = Tally("lost member is fenced", manual_change_spans(history))
-    if not _has_fencing(history.topology):
-        return tally.result("not judged: the topology has no fencing")
-    for loss, begin_ns, due_ns in unfenced_losses(history):
-        end_ns = history.log_end_ns
-        if end_ns <= due_ns:
-            continue
-        allowed_s = (due_ns - begin_ns) / SECOND
-        verdict, doubt = judge_overrun(
-            history.events_of("host.waited"), begin_ns, end_ns, (end_ns - begin_ns) / SECOND, allowed_s
-        )
-        _, refused = fencing_outcome(history, loss.lost, begin_ns, end_ns)
-        since = "" if begin_ns == loss.seen.t_ns else f" from {history.at(begin_ns)}, when fencing became possible"
-        tally.add(
-            verdict,
-            begin_ns,
-            f"{loss.survivor}, which had quorum, lost {loss.lost} at {history.at(loss.seen.t_ns)}, and nobody fenced "
-            f"it within {allowed_s:.1f} s{since}{refused}{doubt}",
-            loss.seen,
-        )
-    lost = sorted({loss.lost for loss in _all_losses(history)})
-    return tally.result(f"no lost member was left unfenced: {', '.join(lost)}" if lost else "no member was lost")
+    """Check that a node that a quorate member has lost is fenced or back within ``fencing_within_s``."""
+    tally = Tally("lost member is fenced", manual_changes(history))
+    if history.topology.fencing.method == "none":
+        return tally.result("", otherwise="the topology has no fencing")
+    for loss in all_losses(history):
+        limit, uses = _unfenced(history, loss)
+        tally.use(uses)
+        if limit is not None:
+            _, refused = fencing_outcome(history, loss.lost, Span(limit.start_ns))
+            since = f" from {history.at(limit.start_ns)}, when fencing became possible"
+            reason = (
+                f"{loss.survivor}, which had quorum, lost {loss.lost} at {history.at(loss.seen.t_ns)}, and nobody "
+                f"fenced it within {limit.seconds:.1f} s{since if limit.start_ns > loss.seen.t_ns else ''}{refused}"
+            )
+            tally.check_limit(history, limit, history.log_end_ns, reason, loss.seen)
+    lost = ", ".join(sorted({loss.lost for loss in all_losses(history)}))
+    return tally.result(lost and f"no lost member was left unfenced: {lost}", otherwise="no member was lost")
 
 
-def unfenced_losses(history: History) -> Iterator[tuple[Loss, int, int]]:
-    """Yield (loss, start, deadline) for each lost member that has not been fenced in time.
-
-    From the start to the deadline, the survivor was continuously required to fence. The log may end before the
-    deadline.
-    """
-    if not _has_fencing(history.topology):
-        return
-    causes, timeline, all_losses = Causes(history), impairment_timeline(history), _all_losses(history)
-    within_ns = round(fencing_within_s(history.topology) * SECOND)
-    for loss in all_losses:
-        if loss.back_ns is not None and loss.back_ns <= loss.seen.t_ns + within_ns:
-            continue  # a flapping link causes thousands of these
-        if not causes.is_legitimate_victim(loss.lost, loss.seen.t_ns) or _left_after_rejoining(history, causes, loss):
-            continue
-        if history.topology.stack.spares_idle and not _had_services(history, loss):
-            continue
-        for begin_ns, end_ns in _required_spans(history, loss, timeline):
-            due_ns = begin_ns + _allowed_ns(history, loss, begin_ns, all_losses, timeline)
-            until_ns = min(due_ns, history.log_end_ns)
-            if end_ns < until_ns:
-                continue
-            if not (_is_safe(history, loss, until_ns) or _is_given_up(history, loss, until_ns, timeline)):
-                yield loss, begin_ns, due_ns
-            break
+def unfenced_losses(history: History) -> Iterator[tuple[Loss, int]]:
+    """Yield (loss, deadline) for each lost node that has not been fenced in time. The log may end before that."""
+    for loss in all_losses(history) if history.topology.fencing.method != "none" else ():
+        if limit := _unfenced(history, loss)[0]:
+            yield loss, limit.due_ns
 
 
-def _all_losses(history: History) -> tuple[Loss, ...]:
-    return *member_losses(history), *remote_losses(history)
+def _unfenced(history: History, loss: Loss) -> tuple[TimeLimit | None, list[ExemptionUse]]:
+    """Return the limit by which the lost node was not fenced, if any, and the exemptions that its fencing needed."""
+    is_brief = loss.span.seconds <= fencing_within_s(history.topology)  # a flapping link causes thousands of these
+    if is_brief or not causes_of(history).is_legitimate_victim(loss.lost, loss.seen.t_ns):
+        return None, []
+    survivor = loss.survivor
+    able = times_of(history.running(survivor)) & times_of(history.quorate(survivor)) & [Span(loss.seen.t_ns)]
+    able -= impaired_times(history, lambda impact: survivor in impact.lost | impact.left | impact.victims)
+    if (limit := _missed_limit(history, loss, able)) is None:
+        return None, []
+    uses = list(fencing_postponed(history, loss))
+    is_overdue, limit = limit.due_ns < history.log_end_ns, _missed_limit(history, loss, able - exempt_times(uses))
+    if limit and (waiver := first(fencing_waived(history, loss, min(limit.due_ns, history.log_end_ns)))):
+        return None, [waiver] if is_overdue else []
+    return limit, uses if is_overdue else []
 
 
-def _has_fencing(topology: Topology) -> bool:
-    return topology.fencing.method != "none"
+def _missed_limit(history: History, loss: Loss, required: IntervalSet) -> TimeLimit | None:
+    """Return the limit of the first span of ``required`` that is long enough, unless the node was safe by then."""
+    for span in (span for span in required if span.start_ns < history.log_end_ns):
+        limit = _limit(history, loss, span.start_ns)
+        until_ns = min(limit.due_ns, history.log_end_ns)
+        if span.end_ns >= until_ns:
+            return None if _is_safe(history, loss, until_ns) else limit
+    return None
 
 
-def _had_services(history: History, loss: Loss) -> bool:
-    """Return whether the lost node held a resource of any service when it was last heard."""
-    since_ns = earliest_confirmation_ns(history, loss.lost, loss.seen)
-    keys = (key for service in history.topology.services.values() for key in resource_keys(service))
-    return any(
-        held.node == loss.lost
-        and held.start.latest_ns <= loss.seen.t_ns
-        and (held.end is None or held.end.latest_ns >= since_ns)
-        for key in keys
-        for held in history.facts.get(key, ())
-    )
-
-
-def _left_after_rejoining(history: History, causes: Causes, loss: Loss) -> bool:
-    """Return whether the lost node had been fenced and had rejoined, with no new fault since.
-
-    Then it left by itself, as a node does when it learns that it was fenced. The recovery invariant reports
-    that it is missing.
-    """
-    last_ns = max(
-        (
-            event.t_ns
-            for event in history.fencing_events()
-            if event.node == loss.lost
-            and event.t_ns < loss.seen.t_ns
-            and was_member(history, loss.lost, event.t_ns, loss.seen.t_ns)
-        ),
-        default=None,
-    )
-    return last_ns is not None and not any(
-        last_ns < ns <= loss.seen.t_ns
-        for ns in (*(cause.begin_ns for cause in causes.faults), *(split.cut_ns for split in causes.splits))
-    )
-
-
-def _allowed_ns(
-    history: History, loss: Loss, begin_ns: int, all_losses: Iterable[Loss], timeline: list[tuple[int, Impairment]]
-) -> int:
+def _limit(history: History, loss: Loss, start_ns: int) -> TimeLimit:
     """Return how long the fencing may take.
 
     Without ``concurrent-fencing``, whose default depends on the build, Pacemaker fences lost nodes one after the other.
     """
-    awaiting_fencing = {
-        other.lost
-        for other in all_losses
-        if other.survivor == loss.survivor and other.seen.t_ns <= begin_ns < other.until_ns(history)
-    } | {loss.lost}
-    impacts = [impairment.impact for _, impairment in impairments_during(timeline, begin_ns, history.log_end_ns)]
-    slower_s = max(
-        impact.slower_s + sum(seconds for node, seconds in impact.fencing_slower if node in awaiting_fencing)
-        for impact in impacts
+    topology = history.topology
+    others = (other for other in all_losses(history) if other.survivor == loss.survivor and start_ns in other.span)
+    queue = {loss.lost, *(other.lost for other in others if unknown_span(history, other).holds_at(start_ns))}
+    delay_s = max(
+        entry.impact.slower_s + sum(seconds for node, seconds in entry.impact.fencing_slower if node in queue)
+        for entry in impairments(history, Span(start_ns), confirmed_only=True)
     )
-    if loss.lost not in history.topology.cluster_nodes:
-        slower_s += CONNECTION_TIMEOUT_S
-    return round((len(awaiting_fencing) * fencing_within_s(history.topology) + slower_s) * slowdown(history) * SECOND)
-
-
-def _required_spans(history: History, loss: Loss, timeline: list[tuple[int, Impairment]]) -> Iterator[tuple[int, int]]:
-    """Yield the spans in which the survivor was required to fence: it was running and quorate, and no fault blocked it.
-
-    A survivor that gains quorum later, or is unblocked later, must fence then.
-    """
-    node, since_ns, last_ns = loss.survivor, loss.seen.t_ns, history.log_end_ns
-    breaks = [
-        (ns, until_ns)
-        for ns, until_ns, impairment in impairment_spans(timeline, since_ns, last_ns)
-        if _is_postponed(history.topology, loss, impairment.impact)
-    ]
-    for required_value, intervals in ((ON, history.running_intervals(node)), (True, history.quorum.get(node, ()))):
-        held = [interval for interval in intervals if interval.value == required_value]
-        breaks += zip(
-            [since_ns, *(interval.end.latest_ns if interval.end else last_ns for interval in held)],
-            [*(interval.start.latest_ns for interval in held), last_ns],
-            strict=True,
-        )
-    begin_ns = since_ns
-    for from_ns, until_ns in sorted(breaks):
-        if until_ns <= begin_ns:
-            continue
-        if from_ns > begin_ns:
-            yield begin_ns, from_ns
-        begin_ns = until_ns
-    if begin_ns < last_ns:
-        yield begin_ns, last_ns
+    connection_s = 0.0 if loss.lost in topology.cluster_nodes else topology.stack.remote_timeout_s
+    limit = TimeLimit(start_ns, history.scaled_s(len(queue) * fencing_within_s(topology) + connection_s))
+    return limit.extended(history, DECLARED_DELAY, history.scaled_s(delay_s), "for a slow fencing", nodes=[loss.lost])
 
 
 def _is_safe(history: History, loss: Loss, until_ns: int) -> bool:
     """Return whether the lost node was fenced, had rebooted or was back by ``until_ns``.
 
-    It also counts as fenced if a fault makes the cluster treat it so (``assumed_fenced``), as a manual confirmation
-    does. With SBD, no device confirms the fencing of a node that is not running. The poison pill is the only evidence.
+    With SBD, no device confirms the fencing of a node that is not running. The poison pill is the only evidence.
     """
-    begin_ns = earliest_confirmation_ns(history, loss.lost, loss.seen)
-    is_back = loss.back_ns is not None and loss.back_ns <= until_ns
-    is_fenced, _ = fencing_outcome(history, loss.lost, begin_ns, until_ns)
-    has_rebooted = any(
-        begin_ns <= off.start.latest_ns and off.end.latest_ns <= until_ns
-        for off in history.power.get(loss.lost, ())
-        if off.value == OFF and off.end is not None
-    )
-    if is_back or is_fenced or has_rebooted:
+    node, span, fencing = loss.lost, Span(stopped_since_ns(history, loss), until_ns), history.topology.fencing
+    has_rebooted = any(off.span.start_ns in span and off.span.end_ns in span for off in history.off(node))
+    if loss.back_ns <= until_ns or has_rebooted or fencing_outcome(history, node, span)[0]:
         return True
-    is_declared_off = any(
-        loss.lost in record.impact.assumed_fenced and begin_ns <= (record.injected_ns or 0) <= until_ns
-        for record in fault_records(history)
-    )
-    return is_declared_off or (
-        SBD in history.topology.fencing.devices
-        and not history.ran_throughout(loss.lost, loss.seen.t_ns, until_ns)
-        and _has_poison_pill(history, loss, until_ns)
-    )
-
-
-def _has_poison_pill(history: History, loss: Loss, until_ns: int) -> bool:
-    """Return whether another member has written to an SBD device since the loss.
-
-    Also return True if that cannot be seen: there is no such device, writes were not observed, or the log of a
-    long run omits repetitive events (a ``quiet`` event marks this), which may include a late poison pill.
-    """
-    luns = history.topology.fencing.required_sbd.luns
-    writes = history.by_kind.get("write", ())
-    if not luns or not writes or "quiet" in history.by_kind:
-        return True
-    since_ns = loss.seen.t_ns - loss.seen.late_ns - CONFIRMATION_TOLERANCE_NS
-    return any(
-        event.data.get("lun") in luns and event.node != loss.lost and since_ns <= event.t_ns <= until_ns
-        for event in writes
-    )
-
-
-def _is_postponed(topology: Topology, loss: Loss, impact: Impact) -> bool:
-    """Return whether ``impact`` exempts ``loss.survivor`` from fencing for now."""
-    survivor_is_affected = loss.survivor in impact.lost | impact.left | impact.victims
-    is_unmanaged = bool(impact.unmanaged or impact.unmanaged_on)
-    is_not_needed = loss.lost in impact.assumed_fenced or is_unmanaged
-    return survivor_is_affected or is_not_needed or _fencing_fails(topology, loss, impact)
-
-
-def _fencing_fails(topology: Topology, loss: Loss, impact: Impact) -> bool:
-    """Return whether ``impact`` makes this fencing fail, or that of another lost node, which may come first."""
-    return loss.survivor in impact.unable_to_fence or not unfenceable_nodes(topology, impact).isdisjoint(
-        {loss.lost, *impact.lost}
-    )
-
-
-def _is_given_up(history: History, loss: Loss, until_ns: int, timeline: list[tuple[int, Impairment]]) -> bool:
-    """Return whether the node left cleanly, or its fencing failed so often that Pacemaker gave up.
-
-    After ``stonith-max-attempts`` failures, Pacemaker waits for ``cluster-recheck-interval``: 15 minutes by default,
-    and 60 s in the CIB that Fenceline generates.
-    """
-    spans = list(impairment_spans(timeline, loss.seen.t_ns, until_ns))
-    failing_ns = sum(
-        end_ns - max(ns, loss.seen.t_ns)
-        for ns, end_ns, impairment in spans
-        if _fencing_fails(history.topology, loss, impairment.impact)
-    )
-    refusals = sum(
-        event.data.get("action") in POWER_CUT_ACTIONS and not event.data.get("ok")
-        for event in history.by_kind.get("bmc.done", ())
-        if event.node == loss.lost and loss.seen.t_ns <= event.t_ns <= until_ns
-    )
-    left_cleanly = any(loss.lost in impairment.impact.left for _, _, impairment in spans)
-    has_used_all_attempts = failing_ns > 0 and refusals >= _MAX_ATTEMPTS
-    return left_cleanly or failing_ns > _GIVEN_UP_S * SECOND or has_used_all_attempts
+    if SBD not in fencing.devices or history.ran_throughout(node, Span(loss.seen.t_ns, until_ns)):
+        return False
+    # The log of a long run omits repetitive events, which may include a late poison pill.
+    is_observable = fencing.required_sbd.luns and history.has("write") and not history.has("quiet")
+    since_loss = Span(Edge.of(loss.seen).earliest_ns - DEVICE_TOLERANCE_NS, until_ns)
+    return not is_observable or bool(poison_pills(history, node, since_loss))

@@ -2,11 +2,12 @@
 
 from __future__ import annotations
 
-from fenceline.judge.check_results import Tally, check_overlap
-from fenceline.judge.invariants.exclusive_access import exclusive_ports, overlap_candidates, running_pieces
+from fenceline.judge.check_results import Tally
 from fenceline.judge.registry import invariant
 from fenceline.judge.timeline.history import History
-from fenceline.judge.timeline.scsi_reservations import writable_pieces
+from fenceline.judge.timeline.intervals import overlaps
+from fenceline.judge.timeline.resources import exclusive_ports
+from fenceline.judge.timeline.scsi_reservations import held_with_access
 from fenceline.model.verdict import CheckResult, Verdict
 
 
@@ -23,30 +24,15 @@ from fenceline.model.verdict import CheckResult, Verdict
 def one_instance(history: History) -> CheckResult:
     """Check that the port of a service's application is open on at most one running cluster node.
 
-    This does not apply to a service that is active on all nodes, or to a stack that moves only the address. An
-    application on a paused node answers no client, and one that is locked out of its disk does no harm, so neither
+    An application on a paused node answers no client, and one that is locked out of its disk does no harm, so neither
     counts.
     """
-    tally = Tally("one instance")
-    ports = exclusive_ports(history.topology)
-    members = set(history.topology.service_nodes)
-    for key, intervals in history.intervals_by_key("listen"):
-        if key[1] not in ports:
-            continue
-        live = running_pieces(
-            history, (interval for interval in writable_pieces(history, key, intervals) if interval.node in members)
-        )
-        for first, second in overlap_candidates(live):
-            verdict, at_ns = check_overlap(first, second)
-            if verdict is not Verdict.PASS:
-                verb = "ran" if verdict is Verdict.FAIL else "may have run"
-                tally.add(
-                    verdict,
-                    at_ns,
-                    f"{ports[key[1]]} (port {key[1]}) {verb} on two nodes: "
-                    f"{history.describe(first)} and {history.describe(second)}",
-                    *first.events,
-                    *second.events,
-                )
-    names = ", ".join(ports.values()) or "no application is limited to one node"
-    return tally.result(f"never on two nodes at once: {names}" if ports else names)
+    tally, ports = Tally("one instance"), exclusive_ports(history.topology)
+    for key, label in ports.items():
+        intervals = (held for held in held_with_access(history, key) if held.node in history.topology.service_nodes)
+        for verdict, at_ns, earlier, later in overlaps(history.while_running(intervals)):
+            verb = "ran" if verdict is Verdict.FAIL else "may have run"
+            reason = f"{label} (port {key[1]}) {verb} on two nodes: {history.describe(earlier, later)}"
+            tally.add(verdict, at_ns, reason, *earlier.events, *later.events)
+    names = tally.require_observed(history, ports) and ", ".join(ports.values())
+    return tally.result(names and f"never on two nodes at once: {names}", otherwise="no single-node application")

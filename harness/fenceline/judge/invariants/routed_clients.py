@@ -5,16 +5,13 @@ A router caches the owner of an address for minutes, and learns of a new owner o
 
 from __future__ import annotations
 
-from collections.abc import Iterable
-
 from fenceline.core.clock import SECOND
-from fenceline.judge.check_results import Tally
-from fenceline.judge.exemptions.expected_outages import expected_outages, unexpected_outages
-from fenceline.judge.exemptions.host_load import host_delay_s
-from fenceline.judge.invariants.liveness import BUDGET_MARGIN_NS
+from fenceline.judge.check_results import Tally, TimeLimit
+from fenceline.judge.exemptions.scenario import split_expected
 from fenceline.judge.registry import invariant
 from fenceline.judge.timeline.history import History
-from fenceline.judge.timeline.outages import outages, routed_outages
+from fenceline.judge.timeline.intervals import Span, to_ns
+from fenceline.judge.timeline.outages import client_outages, routed_outages
 from fenceline.judge.timeline.requests import ROUTED, requests_of
 from fenceline.model.verdict import CheckResult, Outage, Verdict
 
@@ -38,85 +35,46 @@ def clients_behind_a_router(history: History) -> CheckResult:
     It may also last until ``_GRACE_NS`` after the end of the other clients' outage, which the liveness invariant
     checks. Dropped announcements are no exemption, because they are exactly what this check is meant to reveal.
     """
-    tally = Tally("clients behind a router")
-    direct, routed = outages(history), routed_outages(history)
-    expected = expected_outages(history)
-    notes = []
+    tally, notes = Tally("clients behind a router"), []
     for name, service in history.topology.services.items():
         if not requests_of(history, name, ROUTED):
-            # Only a run that captured network traffic (the event "wire.watch") has such a client.
-            if history.by_kind.get("wire.watch") and service.is_probed_at_vip:
+            # Only a run that captured network traffic has such a client.
+            if history.has("wire.watch") and service.is_probed_at_vip:
                 tally.add(Verdict.UNKNOWN, history.start_ns, f"no client behind a router probed {name}")
             continue
-        required = unexpected_outages(history, (outage for outage in routed if outage.service == name))
-        if name in expected:
-            notes.append(f"the outage of {name} is expected")
-            if not required:
-                continue
+        outages = routed_outages(history, name)
+        required, expected = split_expected(history, outages)
+        tally.use(expected)
         for outage in required:
-            _judge_outage(history, tally, outage, [other for other in direct if other.service == name])
-        longest = max((outage.seconds for outage in required), default=None)
-        if any(outage.end_ns is None for outage in required):
+            _judge_outage(history, tally, outage)
+        if any(outage.end_ns is None for outage in outages):
             notes.append(f"{name} was down to the end, for other clients too")
+        elif outages:
+            notes.append(f"{name} was back within {max(outage.seconds for outage in outages):.3f} s")
         else:
-            notes.append(f"{name} had no outage" if longest is None else f"{name} was back within {longest:.3f} s")
-    return tally.result("; ".join(notes) or "no client probed through a router")
+            notes.append(f"{name} had no outage")
+    return tally.result("; ".join(notes), otherwise="no client probed through a router")
 
 
-def pending_routed_outages(history: History) -> Iterable[tuple[str, int]]:
-    """Yield (service, deadline) for each service that is still down for the routed client but answers the others.
-
-    After the deadline, the outage is certainly too long.
-    """
-    direct = outages(history)
-    for outage in unexpected_outages(history, routed_outages(history)):
-        if outage.end_ns is None:
-            due_ns = _deadline_ns(history, outage, [other for other in direct if other.service == outage.service])
-            if due_ns is not None:
-                yield outage.service, due_ns + round(outage.plus_minus * SECOND) + BUDGET_MARGIN_NS
+def routed_limit(history: History, outage: Outage) -> TimeLimit | None:
+    """Return for how long ``outage`` may last, or None if the other clients are not served either."""
+    span = history.span_of(outage).widened(to_ns(outage.plus_minus))
+    others = [other for other in client_outages(history, outage.service) if history.span_of(other).overlaps(span)]
+    if any(other.end_ns is None for other in others):
+        return None
+    with_others_s = (Span(outage.start_ns, history.span_of(other).end_ns + _GRACE_NS).seconds for other in others)
+    return TimeLimit(outage.start_ns, max([history.topology.services[outage.service].failover_budget, *with_others_s]))
 
 
-def _deadline_ns(history: History, outage: Outage, direct: list[Outage]) -> int | None:
-    """Return until when ``outage`` may last, or None if the other clients are not served either."""
-    due_ns = outage.start_ns + round(history.topology.services[outage.service].failover_budget * SECOND)
-    end_ns = outage.end_ns or history.end_ns
-    begin_ns = outage.start_ns - round(outage.plus_minus * SECOND)
-    for other in direct:
-        if other.start_ns < end_ns and (other.end_ns is None or other.end_ns > begin_ns):
-            if other.end_ns is None:
-                return None
-            due_ns = max(due_ns, other.end_ns + _GRACE_NS)
-    return due_ns
-
-
-def _judge_outage(history: History, tally: Tally, outage: Outage, direct: list[Outage]) -> None:
-    end_ns = outage.end_ns or history.end_ns
-    error_ns = round(outage.plus_minus * SECOND)
-    due_ns = _deadline_ns(history, outage, direct)
-    if due_ns is None:
+def _judge_outage(history: History, tally: Tally, outage: Outage) -> None:
+    if (limit := routed_limit(history, outage)) is None:
         return
-    subject = f"{outage.service} did not answer a client behind a router from {history.at(outage.start_ns)}"
-    until = "to the end" if outage.end_ns is None else f"to {history.at(end_ns)}"
-    answered = f", though others were answered; the deadline was {history.at(due_ns)}"
-    delay_s = host_delay_s(history.events_of("host.waited"), outage.start_ns, end_ns)
-    if end_ns - error_ns > due_ns and end_ns - error_ns - delay_s * SECOND <= due_ns:
-        tally.add(
-            Verdict.UNKNOWN,
-            outage.start_ns,
-            f"{subject} {until}, {outage.seconds:.3f} s{answered}; but machines waited {delay_s:.1f} s for a host CPU",
-        )
-    elif end_ns - error_ns > due_ns:
-        tally.add(Verdict.FAIL, outage.start_ns, f"{subject} {until}, {outage.seconds:.3f} s{answered}")
-    elif outage.end_ns is None:
-        tally.add(
-            Verdict.UNKNOWN,
-            outage.start_ns,
-            f"{subject} to the end; the log ends before the deadline, {history.at(due_ns)}",
-        )
-    elif end_ns > due_ns:
-        tally.add(
-            Verdict.UNKNOWN,
-            outage.start_ns,
-            f"{subject} {until}, {outage.seconds:.3f} s, which is within the error bound of {outage.plus_minus:.3f} "
-            f"s{answered}",
-        )
+    end_ns, deadline = history.span_of(outage).end_ns, history.at(limit.due_ns)
+    subject = f"{outage.service} did not answer a client behind a router from {history.at(outage.start_ns)} to "
+    subject += "the end" if outage.end_ns is None else history.at(end_ns)
+    reason = f"{subject}, {outage.seconds:.3f} s, though others were answered; the deadline was {deadline}"
+    if (
+        tally.check_limit(history, limit, end_ns, reason, error_s=outage.plus_minus) is Verdict.PASS
+        and not outage.end_ns
+    ):
+        tally.add(Verdict.UNKNOWN, outage.start_ns, f"{subject}; the log ends before the deadline, {deadline}")

@@ -1,254 +1,150 @@
-"""The faults in a log, each with its timing and impact. Times are nanoseconds on the run's clock.
+"""The faults in a log, each with its timing and impact.
 
-The judge knows no fault by name. Each fault declares what it takes from the cluster (its ``Impact``), and the
-``fault.begin`` event carries that under the key ``cost``. The event may also have these keys:
-
-- ``borne_s``: the cluster tolerates the fault for this many seconds.
-- ``lasts_s``: the fault ends by itself after this many seconds.
-- ``once``: the fault is a one-off action.
-- ``gone_with``: the fault ends when these machines have rebooted.
+The judge knows no fault by name. Each fault declares what it takes from the cluster (its ``Impact``).
 """
 
 from __future__ import annotations
 
 from dataclasses import dataclass, replace
-from typing import Any, cast
-from weakref import WeakKeyDictionary
 
 from fenceline.core.clock import SECOND
-from fenceline.judge.exemptions.failure_detection import without_undetected_pauses
-from fenceline.judge.timeline.history import POWER_CUT_ACTIONS, History
-from fenceline.judge.timeline.remote_nodes import without_connected_remotes
-from fenceline.model.common_impacts import sbd_disks_lost
-from fenceline.model.event import Event, is_fencing
+from fenceline.judge.timeline.events import FaultBegin, FaultStage, Paused, PowerOff
+from fenceline.judge.timeline.fencings import cut_requests, fencing_events
+from fenceline.judge.timeline.history import History, once_per_run
+from fenceline.judge.timeline.intervals import FOREVER, Span, to_ns
+from fenceline.judge.timeline.remote_nodes import stayed_connected
+from fenceline.judge.timeline.views import returned_ns, was_loss_detected
+from fenceline.model.common_impacts import sbd_disks_lost, services_slowed
 from fenceline.model.impact import Impact
-from fenceline.model.topology import Service
+
+#: The cluster may learn of a healing this long before the log records it.
+_HEALING_NS = 2 * SECOND
 
 
 @dataclass(frozen=True, slots=True)
 class FaultRecord:
     """One fault as the log records it. A timestamp is None if the fault never reached that stage.
 
-    ``unconfirmed`` and ``unhealed`` hold the reason why the confirmation or the healing failed.
+    Attributes:
+        span: From its beginning until it was healed or ended by itself.
+        impact: The declared impact, without the parts that the log shows not to have happened.
+        unconfirmed: The event that says why it could not be confirmed.
+        unhealed: The event that says why it could not be healed.
     """
 
-    id: str
-    name: str
-    targets: tuple[str, ...]
-    params: dict[str, Any]
-    begin: Event
-    impact: Impact = Impact()
-    injected_ns: int | None = None
-    confirmed_ns: int | None = None
-    healed_ns: int | None = None
-    unconfirmed: str | None = None
-    #: For a fault that is an administrative command: when the harness gave up waiting for the cluster to carry it out.
-    given_up_ns: int | None = None
-    unhealed: str | None = None
-    #: When the fault was healed or ended by itself. None if it was active until the end of the log.
-    ended_ns: int | None = None
+    begin: FaultBegin
+    span: Span
+    impact: Impact
+    injected_ns: int | None
+    confirmed_ns: int | None
+    healed_ns: int | None
+    unconfirmed: FaultStage | None
+    unhealed: FaultStage | None
 
     @property
     def title(self) -> str:
         """The fault's name and targets, such as "hang on rs-01"."""
-        return f"{self.name} on {', '.join(self.targets)}" if self.targets else self.name
+        return f"{self.begin.fault} on {', '.join(self.begin.targets)}" if self.begin.targets else self.begin.fault
 
-    def is_active(self, ns: int) -> bool:
-        """Return whether the fault had begun and not yet ended at ``ns``."""
-        return self.begin.t_ns <= ns and (self.ended_ns is None or self.ended_ns > ns)
-
-
-#: The cluster may learn of a healing this long before the log records it.
-_HEALING_NS = 2 * SECOND
-#: Cached for as long as the history exists, because nearly every invariant needs the records.
-_CACHE: WeakKeyDictionary[History, tuple[FaultRecord, ...]] = WeakKeyDictionary()
+    @property
+    def scheduled_end_ns(self) -> int:
+        """When a fault with a fixed duration is due to end. FOREVER for any other fault."""
+        lasts_s = self.begin.lasts_s
+        return FOREVER if lasts_s is None or self.injected_ns is None else self.injected_ns + to_ns(lasts_s)
 
 
+@once_per_run
 def fault_records(history: History) -> tuple[FaultRecord, ...]:
     """Return all faults in the log, in the order in which they began."""
-    if history not in _CACHE:
-        _CACHE[history] = _build_records(history)
-    return _CACHE[history]
-
-
-def _build_records(history: History) -> tuple[FaultRecord, ...]:
-    by_id: dict[str, FaultRecord] = {}
-    for event in history.events_of("fault.begin"):
-        fault_id = str(event.data.get("id"))
-        by_id[fault_id] = FaultRecord(
-            fault_id,
-            str(event.data.get("fault")),
-            tuple(event.data.get("targets") or ()),
-            dict(event.data.get("params") or {}),
-            event,
-            Impact.from_dict(event.data.get("cost", {})),
+    stages = {(stage.id, stage.kind.removeprefix("fault.")): stage for stage in history.of(FaultStage)}
+    records = []
+    for begin in history.of(FaultBegin):
+        injected_ns, confirmed_ns, healed_ns = (
+            stages[begin.id, name].t_ns if (begin.id, name) in stages else None
+            for name in ("injected", "confirmed", "healed")
         )
-    for event in history.events_of(
-        "fault.injected", "fault.confirmed", "fault.unconfirmed", "fault.healed", "fault.unhealed"
-    ):
-        record = by_id.get(str(event.data.get("id")))
-        if record is None:
-            continue
-        changes: dict[str, dict[str, Any]] = {
-            "fault.injected": {"injected_ns": event.t_ns},
-            "fault.confirmed": {"confirmed_ns": event.t_ns},
-            "fault.unconfirmed": {
-                "unconfirmed": str(event.data.get("reason", "")),
-                # "undone": the cluster did not carry out the command.
-                "given_up_ns": event.t_ns if event.data.get("undone") else None,
-            },
-            "fault.healed": {"healed_ns": event.t_ns},
-            "fault.unhealed": {"unhealed": str(event.data.get("reason", ""))},
-        }
-        by_id[record.id] = replace(record, **changes[event.kind])
-    records = [_with_end(history, record) for record in by_id.values()]
-    return tuple(
-        replace(
-            record,
-            impact=record.impact
-            | _sbd_majority_impact(history, record, records)
-            | _unmanaged_departure_impact(history, record, records),
-        )
-        for record in records
-    )
+        failures = stages.get((begin.id, "unconfirmed")), stages.get((begin.id, "unhealed"))
+        record = FaultRecord(begin, Span(begin.t_ns), begin.impact, injected_ns, confirmed_ns, healed_ns, *failures)
+        record = replace(record, span=Span(begin.t_ns, _end_ns(history, record)))
+        records.append(replace(record, impact=_effective_impact(history, record)))
+    return tuple(replace(record, impact=_with_other_faults(history, record, records)) for record in records)
 
 
-def _sbd_majority_impact(history: History, record: FaultRecord, records: list[FaultRecord]) -> Impact:
-    """Return the impact of losing too many SBD devices (``lost_sbd_disks``), if ``record`` leaves too few of them."""
-    if not record.impact.lost_sbd_disks:
+def faults_during(history: History, span: Span) -> list[FaultRecord]:
+    """Return the faults that were active at some instant of ``span``."""
+    return [record for record in fault_records(history) if record.span.touches(span)]
+
+
+def is_running_its_course(history: History, record: FaultRecord) -> bool:
+    """Return whether the fault has a fixed duration, and neither a healing nor a power cut has ended it early."""
+    targets, since = record.begin.targets, Span(record.begin.t_ns)
+    was_cleared = bool(targets) and all(history.of(PowerOff, node, since) for node in targets)
+    return record.scheduled_end_ns < FOREVER and record.healed_ns is None and not was_cleared
+
+
+def _end_ns(history: History, record: FaultRecord) -> int:
+    """Return when the fault was healed, its duration expired, its one-off action was done or its machines were back."""
+    begin = record.begin
+    ends = [record.healed_ns, record.scheduled_end_ns]
+    if begin.once and record.impact.is_transient:
+        ends.append(record.injected_ns)
+    if begin.gone_with:
+        ends.append(max(returned_ns(history, node, begin.t_ns) for node in begin.gone_with))
+    return min((ns for ns in ends if ns is not None and ns <= history.log_end_ns), default=FOREVER)
+
+
+def _effective_impact(history: History, record: FaultRecord) -> Impact:
+    """Return the fault's impact, as far as it came about. A fault that is short enough to be tolerated has none."""
+    impact, span = record.impact, history.logged(record.span)
+    if span.seconds < record.begin.tolerated_s:
         return Impact()
-    lost_devices = record.impact.lost_sbd_disks.union(
-        *(other.impact.lost_sbd_disks for other in records if other.is_active(record.begin.t_ns))
-    )
-    return sbd_disks_lost(history.topology, lost_devices)
+    connected = {remote for _, remote in impact.unreachable_remotes if stayed_connected(history, remote, impact, span)}
+    unnoticed = _unnoticed_pauses(history, record)
+    impact = replace(impact, lost=impact.lost - unnoticed, victims=impact.victims - unnoticed - connected)
+    for node, seconds in impact.fencing_slower:
+        if _was_fencing_tried(history, node, span.widened(after_ns=to_ns(seconds))):
+            impact |= services_slowed(history.topology.services, seconds, node)
+    return impact
 
 
-def _unmanaged_departure_impact(history: History, record: FaultRecord, records: list[FaultRecord]) -> Impact:
-    """Return the fencing victims when ``record`` makes a member leave while its services are unmanaged.
+def _unnoticed_pauses(history: History, record: FaultRecord) -> set[str]:
+    """Return the members that the injection of this fault paused too briefly for any member to notice."""
+    if record.injected_ns is None or record.span.end_ns == FOREVER:
+        return set()
+    return {
+        node
+        for node in history.topology.cluster_nodes
+        if history.of(Paused, node, Span(record.begin.t_ns, record.injected_ns))
+        and not (history.of(PowerOff, node, record.span) or was_loss_detected(history, node, record.span))
+    }
+
+
+def _was_fencing_tried(history: History, node: str, span: Span) -> bool:
+    return bool(fencing_events(history, node, span) or cut_requests(history, node, span))
+
+
+def _with_other_faults(history: History, record: FaultRecord, records: list[FaultRecord]) -> Impact:
+    """Return the impact of ``record`` with what follows from it only together with the other active faults."""
+    impact, active = record.impact, [other for other in records if other.span.holds_at(record.begin.t_ns)]
+    if impact.lost_sbd_disks:
+        lost_disks = impact.lost_sbd_disks.union(*(other.impact.lost_sbd_disks for other in active))
+        impact |= sbd_disks_lost(history.topology, lost_disks)
+    departed = impact.left.intersection(history.topology.cluster_nodes)
+    victims = (node for node in departed for other in active if _leaves_resources(history, node, record, other))
+    return impact | Impact(victims=frozenset(victims))
+
+
+def _leaves_resources(history: History, node: str, departure: FaultRecord, other: FaultRecord) -> bool:
+    """Return whether ``node`` may be fenced because it left while the fault ``other`` made its services unmanaged.
 
     Such a member leaves its resources running. With a cluster file system, the lock manager on the other nodes fences
     it at once. Otherwise the cluster fences it if the services become managed again before the member is back
     (Pacemaker logs "is thought to be active there").
     """
-    topology, begin_ns = history.topology, record.begin.t_ns
-    victims = set()
-    for node in record.impact.left.intersection(topology.cluster_nodes):
-        for active in (other for other in records if other.is_active(begin_ns)):
-            unmanaged = [
-                topology.services[name]
-                for name in topology.services
-                if name in active.impact.unmanaged or (name, node) in active.impact.unmanaged_on
-            ]
-            has_locks = any(
-                service.filesystem and service.filesystem.mountpoint in topology.cluster_mountpoints
-                for service in unmanaged
-            )
-            if has_locks:
-                victims.add(node)
-                continue
-            if not unmanaged or active.ended_ns is None or not record.is_active(active.ended_ns):
-                continue
-            if not _is_fenced(history, node, begin_ns, active.ended_ns - _HEALING_NS):
-                victims.add(node)
-    return Impact(victims=frozenset(victims))
-
-
-def _with_end(history: History, record: FaultRecord) -> FaultRecord:
-    """Return ``record`` with its end and its effective impact. A fault short enough to be tolerated has no impact."""
-    ended_ns = _find_end_ns(history, record)
-    tolerated_ns = float(record.begin.data.get("borne_s", 0.0)) * SECOND
-    is_tolerated = (ended_ns or history.log_end_ns) - record.begin.t_ns < tolerated_ns
-    impact = (
-        Impact()
-        if is_tolerated
-        else without_connected_remotes(history, record.impact, record.begin.t_ns, ended_ns or history.log_end_ns)
-    )
-    impact = without_undetected_pauses(history, impact, record.begin.t_ns, record.injected_ns, ended_ns)
-    return replace(record, ended_ns=ended_ns, impact=_with_fencing_delay(history, impact, record.begin.t_ns, ended_ns))
-
-
-def _with_fencing_delay(history: History, impact: Impact, begin_ns: int, ended_ns: int | None) -> Impact:
-    """Add the delay of slow fence devices to ``impact``, if one of them was used while the fault was active."""
-    seconds = max(
-        (
-            seconds
-            for node, seconds in impact.fencing_slower
-            if _is_fenced(
-                history, node, begin_ns, history.log_end_ns if ended_ns is None else ended_ns + round(seconds * SECOND)
-            )
-        ),
-        default=0.0,
-    )
-    return replace(impact, slower_s=impact.slower_s + seconds) if seconds else impact
-
-
-def _is_fenced(history: History, node: str, begin_ns: int, until_ns: int) -> bool:
-    """Return whether ``node`` was fenced within the span, or its fence device was asked to cut the power."""
-    return any(
-        is_fencing(event) or (event.kind == "bmc.request" and event.data.get("action") in POWER_CUT_ACTIONS)
-        for event in history.events_of("bmc.request", "power.off", "scsi.key")
-        if event.node == node and begin_ns <= event.t_ns <= until_ns
-    )
-
-
-def _find_end_ns(history: History, record: FaultRecord) -> int | None:
-    """Return when the fault ended, or None if it lasted to the end of the log.
-
-    A fault also ends without being healed: its duration expires, it is a one-off action, or the affected machines have
-    rebooted and are back.
-    """
-    ends = [record.healed_ns, scheduled_end_ns(record)]
-    if record.begin.data.get("once") and record.impact.is_transient:
-        ends.append(record.injected_ns)
-    machines = record.begin.data.get("gone_with")
-    if machines:
-        return_times = [returned_ns(history, node, record.begin.t_ns) for node in machines]
-        ends.append(None if None in return_times else max(cast(list[int], return_times)))
-    ended_ns = min((ns for ns in ends if ns is not None), default=None)
-    return ended_ns if ended_ns is not None and ended_ns <= history.log_end_ns else None
-
-
-def returned_ns(history: History, node: str, since_ns: int) -> int | None:
-    """Return when ``node`` was working again after a power-on at or after ``since_ns``, or None.
-
-    A member is working when it is quorate. Any other machine is working when Fenceline's agent in it has started.
-    """
-    # A "baseline" event only repeats the current state at the start of a log.
-    on_ns = next(
-        (
-            event.t_ns
-            for event in history.by_kind.get("power.on", ())
-            if event.node == node and event.t_ns >= since_ns and not event.data.get("baseline")
-        ),
-        None,
-    )
-    if on_ns is None:
-        return None
-    is_member = node in history.topology.cluster_nodes
-    return next(
-        (
-            event.t_ns
-            for event in history.by_kind.get("quorum" if is_member else "agent.start", ())
-            if event.node == node and event.t_ns > on_ns and (not is_member or event.data["quorate"])
-        ),
-        None,
-    )
-
-
-def serves_clients(service: Service) -> bool:
-    """Return whether the client observer can probe ``service``: it has a port, and a VIP or runs on all nodes."""
-    return (service.vip is not None or service.active == "all") and service.port is not None
-
-
-def scheduled_end_ns(record: FaultRecord) -> int | None:
-    """Return when a fault with a fixed duration is due to end. Return None for any other fault."""
-    lasts_s = record.begin.data.get("lasts_s")
-    if lasts_s is None or record.injected_ns is None:
-        return None
-    return record.injected_ns + round(float(lasts_s) * SECOND)
-
-
-def targets_were_powered_off(history: History, record: FaultRecord) -> bool:
-    """Return whether all targets of the fault have lost power since it began, which clears the fault."""
-    off = {event.node for event in history.by_kind.get("power.off", ()) if event.t_ns >= record.begin.t_ns}
-    return bool(record.targets) and set(record.targets) <= off
+    topology, managed_ns = history.topology, other.span.end_ns
+    unmanaged = [service for name, service in topology.services.items() if other.impact.is_unmanaged(name, node)]
+    mountpoints = {service.filesystem.mountpoint for service in unmanaged if service.filesystem}
+    if not mountpoints.isdisjoint(topology.cluster_mountpoints):
+        return True
+    was_fenced = _was_fencing_tried(history, node, Span(departure.begin.t_ns, managed_ns - _HEALING_NS))
+    return bool(unmanaged) and departure.span.holds_at(managed_ns) and not was_fenced

@@ -3,286 +3,101 @@
 from __future__ import annotations
 
 from bisect import bisect_right
-from collections.abc import Iterator, Sequence
+from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field, replace
-from itertools import islice, takewhile
+from itertools import takewhile
 
-from fenceline.core.clock import SECOND
-from fenceline.judge.exemptions.survivability import legitimate_victims, partition_victims
+from fenceline.judge.timeline.events import (
+    AgentStart,
+    DeviceReply,
+    Drbd,
+    FaultBegin,
+    FaultStage,
+    NodeEvent,
+    Paused,
+    PowerOff,
+    PowerOn,
+    Resumed,
+    ScsiKey,
+    View,
+)
 from fenceline.judge.timeline.fault_records import FaultRecord, fault_records
-from fenceline.judge.timeline.history import POWER_CUT_ACTIONS, History, node_of
+from fenceline.judge.timeline.fencings import fencing_within_s
+from fenceline.judge.timeline.history import History, once_per_run
+from fenceline.judge.timeline.intervals import FOREVER, IntervalSet, Span, to_ns
 from fenceline.judge.timeline.replica_states import ReplicaStates
-from fenceline.model import common_impacts
+from fenceline.model.common_impacts import MEMBER_TIMEOUT_FRACTION, machine_lost
 from fenceline.model.event import Event, is_fencing
 from fenceline.model.impact import Impact
+from fenceline.model.survivability import legitimate_victims, partition_victims
 from fenceline.model.topology import Topology
+
+_KINDS = ("fault.begin", "fault.healed", "quorum", "agent.start", "drbd.disk", "scsi.key", "bmc.done")
+_POWER_KINDS = ("power.on", "power.off", "power.paused", "power.resumed")
 
 
 @dataclass(frozen=True, slots=True)
 class Impairment:
-    """The combined ``impact`` of all active faults and powered-off machines at one time.
+    """What the cluster lacks during ``span``.
 
-    ``faults`` holds the titles of the active faults.
+    Attributes:
+        impact: The combined impact of all active faults and powered-off machines.
+        damage: The same without the faults that make a service unmanaged, such as maintenance mode.
+        faults: The active faults.
+        down: The machines that were seen to stop and are not working again yet.
     """
 
+    span: Span
     impact: Impact = Impact()
-    #: The nodes that the cluster may legitimately fence.
-    victims: frozenset[str] = frozenset()
-    faults: tuple[str, ...] = ()
-    #: The impact without the faults that make a service unmanaged, such as maintenance mode.
-    damage_only: Impact = Impact()
+    damage: Impact = Impact()
+    faults: tuple[FaultRecord, ...] = ()
+    down: frozenset[str] = frozenset()
 
 
-def fencing_within_s(topology: Topology) -> float:
-    """Return how many seconds after its cause has ended a fencing may still occur.
+def impairments(history: History, span: Span, *, confirmed_only: bool = False) -> list[Impairment]:
+    """Return the impairment at the start of ``span`` and each later one that begins before its end, cut to the span.
 
-    The cluster may detect the cause at the last moment, and each fence device may use its full timeout.
+    With ``confirmed_only``, faults that an independent observation failed to confirm are left out.
     """
-    detection_s = 2 * common_impacts.member_timeout_s(topology)
-    fencing = topology.fencing
-    return detection_s + fencing.timeout * max(1, len(fencing.effective_levels)) + fencing.max_delay_s
+    timeline = _timeline(history, confirmed_only and history.has("fault.unconfirmed"))
+    index = max(bisect_right(timeline, span.start_ns, key=lambda entry: entry.span.start_ns) - 1, 0)
+    later = takewhile(lambda entry: entry.span.start_ns < span.end_ns, timeline[index + 1 :])
+    return [replace(entry, span=entry.span & span) for entry in (timeline[index], *later)]
 
 
-@dataclass(slots=True)
-class _ImpairmentTracker:
-    """Tracks the impairment while the log is read."""
-
-    topology: Topology
-    active: dict[str, FaultRecord] = field(default_factory=dict)
-    current: Impairment = Impairment()
-    off: set[str] = field(default_factory=set)  # powered off, or on again but not yet a quorate member
-    down_for_cause: set[str] = field(default_factory=set)  # those of ``off`` that the cluster did not fence by mistake
-    powered_on_ns: dict[str, int] = field(default_factory=dict)  # when each node in ``off`` was powered on again
-    paused: dict[str, int] = field(default_factory=dict)  # when each paused node was paused
-    briefly_paused: set[str] = field(default_factory=set)  # paused too briefly for the others to notice
-    recovered: set[tuple[str, str]] = field(default_factory=set)  # (fault, node): the node has rebooted and recovered
-    victim_until_ns: dict[str, int] = field(default_factory=dict)  # until when each node was a legitimate victim
-    partition_victims: frozenset[str] = frozenset()  # the current victims of a partition
-    former_partition_victims: frozenset[str] = frozenset()  # former victims of a partition
-    just_fenced: bool = False  # a node has just been fenced
-    # power cut by a fence device that has not confirmed it yet
-    awaiting_confirmation: set[str] = field(default_factory=set)
-    confirmed_off: set[str] = field(default_factory=set)  # those of ``off`` that the cluster knows to be fenced
-    # the members seen by each node whose stack a fault restarted
-    restarting: dict[str, frozenset[str]] = field(default_factory=dict)
-    replicas: ReplicaStates = field(default_factory=ReplicaStates)
-
-    def apply(self, event: Event) -> bool:
-        """Apply ``event``, and return whether it may have changed the impairment."""
-        node = node_of(event)
-        if event.kind == "power.off":
-            self._mark_off(event)
-        elif event.kind == "power.on":
-            self.powered_on_ns[node] = event.t_ns
-            self.paused.pop(node, None)
-        elif event.kind == "power.paused":
-            self.paused[node] = event.t_ns
-        elif event.kind == "power.resumed":
-            since_ns = self.paused.pop(node, event.t_ns)
-            if (
-                event.t_ns - since_ns
-                < common_impacts.MEMBER_TIMEOUT_FRACTION * common_impacts.member_timeout_s(self.topology) * SECOND
-            ):
-                self.briefly_paused.add(node)
-        elif event.kind == "bmc.done":
-            return self._confirm_fencing(event)
-        elif event.kind == "scsi.key":
-            return self._apply_scsi_key(event)
-        elif self._is_back(event):
-            self._mark_returned(node)
-        elif event.kind == "quorum":
-            return self._apply_quorum(event)
-        else:
-            return self.replicas.apply(event, self.topology)
-        return True
-
-    def _apply_quorum(self, event: Event) -> bool:
-        """Track a member with a stopped stack until it is quorate. Return whether the impairment may change."""
-        node, seen = node_of(event), frozenset(event.data.get("members") or ())
-        if event.data["quorate"]:
-            return self.restarting.pop(node, None) is not None
-        was_stopped_by_fault = not seen and node in self.current.impact.victims | self.current.impact.left
-        if node in self.restarting or was_stopped_by_fault:
-            self.restarting[node] = seen
-        return node in self.restarting
-
-    def _waiting_for_all(self, impact: Impact) -> frozenset[str]:
-        """Return the restarted members that ``wait_for_all`` blocks only for lack of nodes that ``impact`` removes."""
-        if not self.topology.stack.quorum.wait_for_all:
-            return frozenset()
-        members = frozenset(self.topology.cluster_nodes)
-        return frozenset(
-            node
-            for node, seen in self.restarting.items()
-            if seen and seen != members and members - seen <= impact.lost | impact.left
-        )
-
-    def _confirm_fencing(self, event: Event) -> bool:
-        """Return whether ``event`` is the status reply with which a fence device confirms that the power is off.
-
-        That completes the fencing, so later failures of the device no longer matter.
-        """
-        if (
-            event.node not in self.awaiting_confirmation
-            or event.data.get("action") in POWER_CUT_ACTIONS
-            or not event.data.get("ok")
-        ):
-            return False
-        self.awaiting_confirmation.discard(event.node)
-        self.confirmed_off.add(event.node)
-        return True
-
-    def _is_back(self, event: Event) -> bool:
-        """Return whether ``event`` shows that its node, which was off, is working again."""
-        if event.node not in self.off or event.node not in self.powered_on_ns:
-            return False
-        if event.node in self.topology.cluster_nodes:
-            return event.kind == "quorum" and event.data["quorate"]
-        return True  # any event from a machine that is not a member shows that it has booted
-
-    def _apply_scsi_key(self, event: Event) -> bool:
-        """Apply a SCSI key event. A node without a key is down until it registers again or is power-cycled."""
-        if is_fencing(event):
-            self._mark_off(event)
-        elif event.data["registered"] and event.node in self.off and event.node not in self.powered_on_ns:
-            self.powered_on_ns[event.node] = event.t_ns
-            self._mark_returned(event.node)
-        else:
-            return False
-        return True
-
-    def _mark_off(self, event: Event) -> None:
-        node = node_of(event)
-        # The loss of a node that the cluster fenced without cause excuses no outage.
-        if not is_fencing(event) or self._is_victim(node, event.t_ns):
-            self.down_for_cause.add(node)
-        self.just_fenced = is_fencing(event)
-        self.off.add(node)
-        self.confirmed_off.discard(node)
-        if event.data.get("why") == "fence":
-            self.awaiting_confirmation.add(node)
-        else:
-            self.awaiting_confirmation.discard(node)
-        for nodes in (self.paused, self.powered_on_ns, self.restarting):
-            nodes.pop(node, None)
-
-    def _is_victim(self, node: str, at_ns: int) -> bool:
-        if node in self.current.victims:
-            return True
-        until_ns = self.victim_until_ns.get(node)
-        return until_ns is not None and at_ns - until_ns <= fencing_within_s(self.topology) * SECOND
-
-    def _mark_returned(self, node: str) -> None:
-        since_ns = self.powered_on_ns.pop(node)
-        for nodes in (self.off, self.down_for_cause, self.awaiting_confirmation, self.confirmed_off):
-            nodes.discard(node)
-        # A reboot clears the faults that affected the machine itself.
-        self.recovered |= {(record.id, node) for record in self.active.values() if record.begin.t_ns <= since_ns}
-
-    def update(self, at_ns: int) -> Impairment:
-        """Compute, store and return the impairment that applies from ``at_ns`` on."""
-        impact = damage_only = Impact()
-        for record in self.active.values():
-            recovered = {node for fault, node in self.recovered if fault == record.id}
-            remaining = replace(record.impact, lost=record.impact.lost - recovered, left=record.impact.left - recovered)
-            impact |= remaining
-            damage_only |= Impact() if remaining.unmanaged or remaining.unmanaged_on else remaining
-        for node in sorted(self.down_for_cause | set(self.paused)):
-            impact |= common_impacts.machine_lost(self.topology, node)
-            damage_only |= common_impacts.machine_lost(self.topology, node)
-        consequences = self.replicas.ineligibility(self.topology, impact, at_ns) | Impact(
-            left=self._waiting_for_all(impact)
-        )
-        impact, damage_only = impact | consequences, damage_only | consequences
-        split, victims = partition_victims(self.topology, impact), legitimate_victims(self.topology, impact)
-        self._remember_former_victims(self.current.victims - victims, at_ns)
-        self.partition_victims = split
-        # A node that is known to be off need not be fenced again.
-        impact = replace(
-            impact,
-            lost=impact.lost - self.confirmed_off,
-            victims=impact.victims - self.confirmed_off,
-            left=impact.left | (impact.lost & self.confirmed_off),
-        )
-        self.current = Impairment(impact, victims, tuple(record.title for record in self.active.values()), damage_only)
-        return self.current
-
-    def _remember_former_victims(self, former_victims: frozenset[str], at_ns: int) -> None:
-        """Record nodes that are no longer victims but may still be fenced.
-
-        Once a fencing has decided a partition, the survivors are no longer its victims. So no fault justifies two nodes
-        fencing each other.
-        """
-        former_victims -= self.briefly_paused
-        self.briefly_paused.clear()
-        if self.just_fenced:
-            for node in sorted({*self.former_partition_victims, *self.partition_victims}):
-                self.victim_until_ns.pop(node, None)
-            self.victim_until_ns |= dict.fromkeys(sorted(former_victims - self.partition_victims), at_ns)
-            self.former_partition_victims, self.just_fenced = frozenset(), False
-        else:
-            self.victim_until_ns |= dict.fromkeys(sorted(former_victims), at_ns)
-            self.former_partition_victims |= former_victims & self.partition_victims
+def impact_at(history: History, ns: int) -> Impact:
+    """Return the combined impact at ``ns``."""
+    return impairments(history, Span(ns, ns))[0].impact
 
 
-def impairment_timeline(history: History) -> list[tuple[int, Impairment]]:
-    """Return (start, impairment) for each change of the impairment. The first entry is for the start of the log."""
-    tracker = _ImpairmentTracker(history.topology)
-    records = {record.id: record for record in fault_records(history)}
+def impaired_times(history: History, applies: Callable[..., object]) -> IntervalSet:
+    """Return the times at which ``applies`` is true of the combined impact."""
+    return IntervalSet(entry.span for entry in _timeline(history, False) if applies(entry.impact))
+
+
+@once_per_run
+def _timeline(history: History, confirmed_only: bool) -> list[Impairment]:
+    records = {
+        record.begin.id: record for record in fault_records(history) if not (confirmed_only and record.unconfirmed)
+    }
     # A temporary slowdown still affects operations that were started before it ended.
-    endings = sorted(
-        (record.ended_ns + round(record.impact.slower_s * SECOND), record.id)
-        for record in records.values()
-        if record.ended_ns is not None and record.ended_ns != record.healed_ns
-    )
-    timeline = [(history.start_ns, tracker.current)]
-
-    def update(at_ns: int) -> None:
-        impairment = tracker.update(at_ns)
-        if impairment != timeline[-1][1]:
-            timeline.append((at_ns, impairment))
-
-    def end(at_ns: int, fault_id: str) -> None:
-        if tracker.active.pop(fault_id, None) is not None:
-            update(at_ns)
-
-    for event in _apply_sbd_start_delay(
-        history.topology,
-        history.events_of(
-            "fault.begin",
-            "fault.healed",
-            "power.on",
-            "power.off",
-            "power.paused",
-            "power.resumed",
-            "quorum",
-            "agent.start",
-            "drbd.disk",
-            "scsi.key",
-            "bmc.done",
-        ),
-    ):
-        while endings and endings[0][0] < event.t_ns:
-            end(*endings.pop(0))
-        if event.kind.startswith("fault."):
-            fault_id = str(event.data.get("id"))
-            if event.kind == "fault.begin":
-                tracker.active[fault_id] = records[fault_id]
-            else:
-                tracker.active.pop(fault_id, None)
-        elif event.node is None or not tracker.apply(event):
-            continue
-        update(event.t_ns)
-    for at_ns, fault_id in endings:
-        if at_ns <= history.log_end_ns:
-            end(at_ns, fault_id)
+    endings = [
+        FaultStage(record.span.end_ns + to_ns(record.impact.longest_delay_s), "", None, "fault.healed", id=fault_id)
+        for fault_id, record in records.items()
+        if record.span.end_ns != record.healed_ns
+    ]
+    events = [*_with_sbd_start_delay(history.topology, history.events_of(*_KINDS, *_POWER_KINDS)), *endings]
+    tracker, timeline = _Tracker(history.topology, records), [Impairment(Span())]
+    for event in sorted((event for event in events if event.t_ns <= history.log_end_ns), key=lambda event: event.t_ns):
+        if tracker.apply(event) and replace(new := tracker.update(event.t_ns), span=timeline[-1].span) != timeline[-1]:
+            timeline[-1:] = replace(timeline[-1], span=Span(timeline[-1].span.start_ns, event.t_ns)), new
     return timeline
 
 
-def _apply_sbd_start_delay(topology: Topology, events: Sequence[Event]) -> Sequence[Event]:
-    """Return ``events``, with quorum events postponed while SBD_DELAY_START holds back a member's Pacemaker.
+def _with_sbd_start_delay(topology: Topology, events: Sequence[Event]) -> Sequence[Event]:
+    """Return ``events``, with views postponed while SBD_DELAY_START holds back a member's Pacemaker.
 
-    The member can run nothing before the delay is over. If it loses power first, the postponed events are dropped.
+    The member can run nothing before the delay is over. If it loses power first, the postponed views are dropped.
     """
     sbd = topology.fencing.sbd
     if sbd is None or not sbd.delay_start:
@@ -290,28 +105,147 @@ def _apply_sbd_start_delay(topology: Topology, events: Sequence[Event]) -> Seque
     adjusted: list[Event] = []
     delay_end_ns: dict[str, int] = {}
     for event in events:
-        # a baseline event only states that the node was already on when the log began
-        if event.kind == "power.on" and not event.data.get("baseline"):
-            delay_end_ns[node_of(event)] = event.t_ns + round(sbd.delay_start * SECOND)
-        elif event.kind == "power.off":
+        if isinstance(event, PowerOn) and not event.baseline:
+            delay_end_ns[event.node] = event.t_ns + to_ns(sbd.delay_start)
+        elif isinstance(event, PowerOff):
             adjusted = [earlier for earlier in adjusted if earlier.node != event.node or earlier.t_ns <= event.t_ns]
-        is_early = event.kind == "quorum" and event.t_ns < delay_end_ns.get(node_of(event), 0)
-        adjusted.append(replace(event, t_ns=delay_end_ns[node_of(event)]) if is_early else event)
-    return sorted(adjusted, key=lambda event: event.t_ns)
+        elif isinstance(event, View):
+            event = replace(event, t_ns=max(event.t_ns, delay_end_ns.get(event.node, 0)))
+        adjusted.append(event)
+    return adjusted
 
 
-def impairments_during(
-    timeline: list[tuple[int, Impairment]], begin_ns: int, end_ns: int
-) -> list[tuple[int, Impairment]]:
-    """Return the entry of ``timeline`` that applies at ``begin_ns``, and each later entry before ``end_ns``."""
-    first = max(bisect_right(timeline, begin_ns, key=lambda entry: entry[0]) - 1, 0)
-    return [timeline[first], *takewhile(lambda entry: entry[0] < end_ns, islice(timeline, first + 1, None))]
+@dataclass(slots=True)
+class _Absence:
+    """A machine that is off, or on again but not yet a quorate member."""
+
+    has_cause: bool  # the loss of a node that the cluster fenced by mistake exempts from nothing
+    awaits_confirmation: bool  # a fence device has cut the power and not confirmed it yet
+    is_confirmed: bool = False  # the cluster knows that it is fenced, so later failures of the device do not matter
+    powered_on_ns: int | None = None
 
 
-def impairment_spans(
-    timeline: list[tuple[int, Impairment]], begin_ns: int, end_ns: int
-) -> Iterator[tuple[int, int, Impairment]]:
-    """Yield (start, end, impairment) for each entry of ``impairments_during``. The last one ends at ``end_ns``."""
-    entries = impairments_during(timeline, begin_ns, end_ns)
-    for (from_ns, impairment), until_ns in zip(entries, [*(ns for ns, _ in entries[1:]), end_ns], strict=True):
-        yield from_ns, until_ns, impairment
+@dataclass(slots=True)
+class _Tracker:
+    """Tracks the impairment while the log is read."""
+
+    topology: Topology
+    records: dict[str, FaultRecord]
+    active: dict[str, FaultRecord] = field(default_factory=dict)
+    impact: Impact = Impact()
+    absent: dict[str, _Absence] = field(default_factory=dict)
+    paused_ns: dict[str, int] = field(default_factory=dict)
+    #: (fault, node) for each node that has rebooted and recovered from an active fault.
+    recovered: set[tuple[str, str]] = field(default_factory=set)
+    #: The members seen by each node whose stack a fault stopped, until it is quorate again.
+    restarting: dict[str, frozenset[str]] = field(default_factory=dict)
+    replicas: ReplicaStates = field(default_factory=ReplicaStates)
+    #: The nodes that the cluster may fence now, and until when each former victim was one.
+    victims: frozenset[str] = frozenset()
+    victim_until_ns: dict[str, int] = field(default_factory=dict)
+    #: The current victims of a partition, and those since the last fencing.
+    split_victims: frozenset[str] = frozenset()
+    former_split_victims: frozenset[str] = frozenset()
+
+    def apply(self, event: Event) -> bool:
+        """Apply ``event``, and return whether it may have changed the impairment."""
+        match event:
+            case FaultBegin() if event.id in self.records:
+                self.active[event.id] = self.records[event.id]
+            case FaultStage():
+                return self.active.pop(event.id, None) is not None
+            case PowerOff() | ScsiKey(preempted=True):
+                self._mark_absent(event)
+            case Paused():
+                self.paused_ns[event.node] = event.t_ns
+            case Resumed():
+                self._resume(event)
+            case Drbd() if self.replicas.apply(event, self.topology):
+                pass
+            case View() if not event.quorate:
+                return self._track_restart(event)
+            case NodeEvent():
+                return self._track_return(event)
+        return True
+
+    def _mark_absent(self, event: NodeEvent) -> None:
+        node = event.node
+        since_victim_ns = 0 if node in self.victims else event.t_ns - self.victim_until_ns.get(node, -FOREVER)
+        had_cause = node in self.absent and self.absent[node].has_cause
+        has_cause = had_cause or not is_fencing(event) or since_victim_ns <= to_ns(fencing_within_s(self.topology))
+        self.absent[node] = _Absence(has_cause, isinstance(event, PowerOff) and event.why == "fence")
+        self.paused_ns.pop(node, None)
+        self.restarting.pop(node, None)
+        if is_fencing(event):
+            # A fencing decides a partition: its survivors are no longer victims. So no fault justifies two nodes
+            # fencing each other.
+            for former in self.former_split_victims | self.split_victims:
+                self.victim_until_ns.pop(former, None)
+            self.victims, self.former_split_victims = self.victims - self.split_victims, frozenset()
+
+    def _resume(self, event: Resumed) -> None:
+        pause_ns = event.t_ns - self.paused_ns.pop(event.node, event.t_ns)
+        if pause_ns < to_ns(MEMBER_TIMEOUT_FRACTION * self.topology.stack.member_timeout_s):
+            self.victims -= {event.node}  # the others cannot have noticed
+
+    def _track_restart(self, view: View) -> bool:
+        was_stopped_by_fault = not view.members and view.node in self.impact.victims | self.impact.left
+        if view.node in self.restarting or was_stopped_by_fault:
+            self.restarting[view.node] = view.members
+        return view.node in self.restarting
+
+    def _track_return(self, event: NodeEvent) -> bool:
+        node, absence = event.node, self.absent.get(event.node)
+        has_restarted = isinstance(event, View) and self.restarting.pop(node, None) is not None
+        if absence is None:
+            return has_restarted
+        sign_of_return = View if node in self.topology.cluster_nodes else AgentStart
+        if isinstance(event, PowerOn):
+            absence.powered_on_ns = event.t_ns
+        elif isinstance(event, DeviceReply):
+            absence.is_confirmed |= absence.awaits_confirmation and event.ok and not event.cuts_power
+        elif isinstance(event, ScsiKey) and event.registered and absence.powered_on_ns is None:
+            self._mark_returned(node, event.t_ns)
+        elif isinstance(event, sign_of_return) and absence.powered_on_ns is not None:
+            self._mark_returned(node, absence.powered_on_ns)
+        return True
+
+    def _mark_returned(self, node: str, since_ns: int) -> None:
+        del self.absent[node]
+        # A reboot clears the faults that affected the machine itself.
+        self.recovered |= {(fault, node) for fault, record in self.active.items() if record.begin.t_ns <= since_ns}
+
+    def update(self, at_ns: int) -> Impairment:
+        """Return the impairment that applies from ``at_ns`` on."""
+        topology, impact, damage = self.topology, Impact(), Impact()
+        for fault_id, record in self.active.items():
+            recovered = {node for fault, node in self.recovered if fault == fault_id}
+            remaining = replace(record.impact, lost=record.impact.lost - recovered, left=record.impact.left - recovered)
+            impact |= remaining
+            damage |= Impact() if remaining.unmanaged or remaining.unmanaged_on else remaining
+        down = frozenset({*self.paused_ns, *(node for node, absence in self.absent.items() if absence.has_cause)})
+        for node in sorted(down):
+            impact, damage = impact | machine_lost(topology, node), damage | machine_lost(topology, node)
+        consequences = self.replicas.ineligibility(topology, impact, at_ns) | Impact(left=self._waiting_for_all(impact))
+        impact |= consequences
+        victims = legitimate_victims(topology, impact)
+        self.victim_until_ns |= dict.fromkeys(self.victims - victims, at_ns)
+        self.former_split_victims |= (self.victims - victims) & self.split_victims
+        self.victims, self.split_victims = victims, partition_victims(topology, impact)
+        # A node that is known to be off need not be fenced again.
+        fenced = {node for node, absence in self.absent.items() if absence.is_confirmed}
+        self.impact = replace(
+            impact,
+            lost=impact.lost - fenced,
+            victims=impact.victims - fenced,
+            left=impact.left | (impact.lost & fenced),
+        )
+        return Impairment(Span(at_ns), self.impact, damage | consequences, tuple(self.active.values()), down)
+
+    def _waiting_for_all(self, impact: Impact) -> frozenset[str]:
+        """Return the restarted members that ``wait_for_all`` blocks only for lack of nodes that ``impact`` removes."""
+        members, gone = frozenset(self.topology.cluster_nodes), impact.lost | impact.left
+        waiting = (
+            node for node, seen in self.restarting.items() if seen and seen != members and members - seen <= gone
+        )
+        return frozenset(waiting if self.topology.stack.quorum.wait_for_all else ())

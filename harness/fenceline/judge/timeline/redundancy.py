@@ -5,12 +5,15 @@ from __future__ import annotations
 from typing import Any
 
 from fenceline.core.clock import SECOND
-from fenceline.judge.exemptions.survivability import partition_victims
+from fenceline.judge.timeline.events import AgentStart, Drbd, FaultStage, NodeEvent, Paused, PowerOff, Resumed, View
 from fenceline.judge.timeline.fault_records import fault_records
 from fenceline.judge.timeline.history import History
+from fenceline.judge.timeline.intervals import Span
 from fenceline.model.event import Event
+from fenceline.model.survivability import partition_victims
 
-_POWER = ("power.on", "power.off", "power.paused", "power.resumed")
+_KINDS = ("fault.injected", "fault.healed", "quorum", "agent.start", "drbd.disk", "drbd.connection")
+_POWER_KINDS = ("power.off", "power.paused", "power.resumed")
 
 
 def redundancy(history: History) -> dict[str, Any] | None:
@@ -24,40 +27,24 @@ def redundancy(history: History) -> dict[str, Any] | None:
         ``lost_s`` and ``restored_s`` in seconds from the start of the log (``restored_s`` is None if the log ends
         first), ``seconds`` with its error bound ``plus_minus``, and ``after_heal_s``, the part after the last healing.
     """
-    ready_ns = history.ready_ns()
-    if ready_ns is None:
+    tracker, period = _RedundancyTracker(history), Span(history.ready_ns + 1, history.end_ns)
+    changes: list[Event] = []  # a loss, its end, the next loss, ...
+    for event in history.events_of(*_KINDS, *_POWER_KINDS) if history.is_ready else ():
+        if event.t_ns in period and tracker.is_degraded_after(event) != len(changes) % 2:
+            changes.append(event)
+    if not changes:
         return None
-    tracker = _RedundancyTracker(history)
-    spans: list[tuple[Event, Event | None]] = []
-    begun: Event | None = None
-    for event in history.between(ready_ns + 1, history.end_ns):
-        if not tracker.apply(event):
-            continue
-        if begun is None and not tracker.is_full():
-            begun = event
-        elif begun is not None and tracker.is_full():
-            spans.append((begun, event))
-            begun = None
-    if begun is not None:
-        spans.append((begun, None))
-    if not spans:
-        return None
-    first, last = max(spans, key=lambda span: (span[1].t_ns if span[1] else history.end_ns) - span[0].t_ns)
-    end_ns = last.t_ns if last else history.end_ns
-    healed_ns = max(
-        (
-            record.healed_ns
-            for record in fault_records(history)
-            if record.healed_ns is not None and first.t_ns <= record.healed_ns <= end_ns
-        ),
-        default=None,
-    )
+    end = Event(history.end_ns, "scenario", None, "scenario.end")
+    pairs = zip(changes[::2], [*changes[1::2], end], strict=False)
+    lost, restored = max(pairs, key=lambda pair: pair[1].t_ns - pair[0].t_ns)
+    span = Span(lost.t_ns, restored.t_ns)
+    healings = history.of(FaultStage, during=span, kind="fault.healed")
     return {
-        "lost_s": (first.t_ns - history.start_ns) / SECOND,
-        "restored_s": (last.t_ns - history.start_ns) / SECOND if last else None,
-        "seconds": (end_ns - first.t_ns) / SECOND,
-        "plus_minus": (first.late_ns + (last.late_ns if last else 0)) / SECOND,
-        "after_heal_s": None if healed_ns is None else (end_ns - healed_ns) / SECOND,
+        "lost_s": (lost.t_ns - history.start_ns) / SECOND,
+        "restored_s": None if restored is end else (restored.t_ns - history.start_ns) / SECOND,
+        "seconds": span.seconds,
+        "plus_minus": (lost.late_ns + restored.late_ns) / SECOND,
+        "after_heal_s": (span.end_ns - healings[-1].t_ns) / SECOND if healings else None,
     }
 
 
@@ -66,60 +53,39 @@ class _RedundancyTracker:
 
     def __init__(self, history: History) -> None:
         topology = self._topology = history.topology
-        self._members = frozenset(topology.cluster_nodes)
-        self._nodes = frozenset(topology.service_nodes)
         # VRRP has no membership: each director sees only itself.
-        self._sees_all = not topology.stack.moves_addresses_only
-        self._records = {record.id: record for record in fault_records(history)}
-        self._down: set[str] = set()  # off, paused, or on again and not yet a member
-        self._alone: set[str] = set()  # members that lack another member or quorum
-        self._behind: set[tuple[str, str, str]] = set()  # (node, DRBD resource, event kind) of replicas out of sync
-        self._degrading_faults: set[str] = set()  # active faults that keep a node from running services or cut it off
+        self._members = frozenset(() if topology.stack.moves_addresses_only else topology.cluster_nodes)
+        self._degrading_faults = {
+            record.begin.id
+            for record in fault_records(history)
+            if (record.impact.unavailable | partition_victims(topology, record.impact)) & set(topology.service_nodes)
+        }
+        #: (node or fault id, what it lacks)
+        self._missing: set[tuple[str, str]] = set()
 
-    def is_full(self) -> bool:
-        """Return whether nothing is missing."""
-        return not (self._down or self._alone or self._behind or self._degrading_faults)
+    def is_degraded_after(self, event: Event) -> bool:
+        """Apply ``event``, and return whether anything is missing."""
+        if isinstance(event, FaultStage) and event.id in self._degrading_faults:
+            self._set(event.id, "fault", event.kind == "fault.injected")
+        elif isinstance(event, NodeEvent) and event.node in self._topology.service_nodes:
+            self._apply(event)
+        return bool(self._missing)
 
-    def apply(self, event: Event) -> bool:
-        """Apply ``event``, and return whether it may have changed the redundancy."""
-        kind, node = event.kind, event.node
-        if kind in ("fault.injected", "fault.healed"):
-            return self._apply_fault(event)
-        if node not in self._nodes:
-            return False
-        if kind in _POWER:
-            # A node that is powered on counts as down until it is a member.
-            if kind in ("power.off", "power.paused"):
-                self._down.add(node)
-            elif kind == "power.resumed":
-                self._down.discard(node)
-            if kind == "power.off":
-                self._alone.discard(node)
-                self._behind = {replica for replica in self._behind if replica[0] != node}
-        elif kind == "quorum":
-            is_complete = event.data["quorate"] and (not self._sees_all or self._members <= set(event.data["members"]))
-            (self._alone.discard if is_complete else self._alone.add)(node)
-            if is_complete:
-                self._down.discard(node)
-        elif kind == "agent.start" and node not in self._members:
-            self._down.discard(node)  # a remote node has no quorum of its own
-        elif kind in ("drbd.disk", "drbd.connection"):
-            is_synced = event.data.get("disk") == "UpToDate" or event.data.get("connection") == "Connected"
-            key = (node, str(event.data["resource"]), kind)
-            (self._behind.discard if is_synced else self._behind.add)(key)
-        else:
-            return False
-        return True
+    def _apply(self, event: NodeEvent) -> None:
+        match event:
+            case PowerOff():  # it stays down until it is a member again
+                self._missing = {entry for entry in self._missing if entry[0] != event.node} | {(event.node, "power")}
+            case Paused() | Resumed():
+                self._set(event.node, "power", isinstance(event, Paused))
+            case View() if event.quorate and self._members <= event.members:
+                self._missing -= {(event.node, "members"), (event.node, "power")}
+            case View():
+                self._set(event.node, "members", True)
+            case AgentStart() if event.node not in self._topology.cluster_nodes:
+                self._set(event.node, "power", False)  # a remote node has no quorum of its own
+            case Drbd():
+                is_synced = event.disk == "UpToDate" or event.connection == "Connected"
+                self._set(event.node, f"{event.kind} {event.resource}", not is_synced)
 
-    def _apply_fault(self, event: Event) -> bool:
-        record = self._records.get(str(event.data.get("id")))
-        if record is None:
-            return False
-        impact = record.impact
-        if (
-            not (impact.lost | impact.left | impact.ineligible | partition_victims(self._topology, impact))
-            & self._nodes
-        ):
-            return False
-        (self._degrading_faults.add if event.kind == "fault.injected" else self._degrading_faults.discard)(record.id)
-        return True
+    def _set(self, subject: str, what: str, is_missing: bool) -> None:
+        (self._missing.add if is_missing else self._missing.discard)((subject, what))

@@ -1,60 +1,40 @@
-"""The connections to Pacemaker remote nodes.
+"""Remote nodes, which run services but have no vote. One member holds the connection to each.
 
 A remote node that some members cannot reach stays healthy as long as the member that holds its connection reaches it.
-There is then no reason to fence it.
 """
 
 from __future__ import annotations
 
-from dataclasses import replace
-
-from fenceline.core.clock import SECOND
-from fenceline.judge.timeline.history import History, resource_keys
-from fenceline.model.event import Event
+from fenceline.judge.timeline.events import AgentStart, FaultBegin, Paused, PowerOff, Status, View
+from fenceline.judge.timeline.fencings import fencing_events
+from fenceline.judge.timeline.history import History
+from fenceline.judge.timeline.intervals import Span, to_ns
+from fenceline.judge.timeline.resources import all_resource_keys
 from fenceline.model.impact import Impact
-
-#: The time that Pacemaker takes to give up a remote connection. It tries to move, stop and start the connection, and
-#: then fences the node (measured: 107 s).
-CONNECTION_TIMEOUT_S = 120.0
-#: The time to connect to a remote node that has booted: twice the ``reconnect_interval`` that Fenceline configures.
-_RECONNECT_S = 10.0
-
-
-def without_connected_remotes(history: History, impact: Impact, begin_ns: int, end_ns: int) -> Impact:
-    """Remove from ``impact.victims`` (nodes that may be fenced) the remote nodes whose connection was unaffected."""
-    remotes = {remote for _, remote in impact.unreachable_remotes}
-    connected = {remote for remote in remotes if _stayed_connected(history, remote, impact, begin_ns, end_ns)}
-    return replace(impact, victims=impact.victims - connected) if connected else impact
-
-
-def _stayed_connected(history: History, remote: str, impact: Impact, begin_ns: int, end_ns: int) -> bool:
-    """Return whether a member that reaches ``remote`` held the connection when the fault began, and stayed up.
-
-    If the connection may have had to move, return False: the cluster is not blamed for what the log does not show.
-    """
-    owner, since_ns = connection_holder(history, remote, begin_ns)
-    if owner is None or (owner, remote) in impact.unreachable_remotes:
-        return False
-    # "cost" is the key under which the event carries the fault's ``Impact``, and "unfit" is its ``ineligible``.
-    earlier_impacts = (
-        event.data.get("cost") or {} for event in history.events_of("fault.begin") if event.t_ns < begin_ns
-    )
-    if any(owner in earlier.get(key, ()) for earlier in earlier_impacts for key in ("lost", "left", "unfit")):
-        return False
-    return not any(
-        _is_gone(event, owner)
-        for event in history.events_of("power.off", "power.paused", "quorum")
-        if since_ns <= event.t_ns <= end_ns
-    )
 
 
 def connection_holder(history: History, remote: str, at_ns: int) -> tuple[str | None, int]:
     """Return the member that held the connection to ``remote`` in the last status before ``at_ns``, and that time."""
-    for event in reversed([event for event in history.events_of("state") if event.t_ns < at_ns]):
-        for resource in event.data.get("resources", ()):
+    for status in reversed(history.of(Status, during=Span(end_ns=at_ns - 1))):
+        for resource in status.resources:
             if resource["name"] == remote and resource["active"] and len(resource["nodes"]) == 1:
-                return resource["nodes"][0], event.t_ns
+                return resource["nodes"][0], status.t_ns
     return None, at_ns
+
+
+def stayed_connected(history: History, remote: str, impact: Impact, span: Span) -> bool:
+    """Return whether a member that reaches ``remote`` under ``impact`` held the connection throughout ``span``.
+
+    If the connection may have had to move, return False: the cluster is not blamed for what the log does not show.
+    """
+    holder, since_ns = connection_holder(history, remote, span.start_ns)
+    if holder is None or (holder, remote) in impact.unreachable_remotes:
+        return False
+    earlier_faults, held = history.of(FaultBegin, during=Span(end_ns=span.start_ns - 1)), Span(since_ns, span.end_ns)
+    was_unavailable = any(holder in fault.impact.unavailable for fault in earlier_faults)
+    has_stopped = any(history.of(cls, holder, held) for cls in (PowerOff, Paused))
+    has_left = any(holder not in view.members for view in history.of(View, holder, held))
+    return not (was_unavailable or has_stopped or has_left)
 
 
 def is_fenced_and_not_back(history: History, remote: str, at_ns: int) -> bool:
@@ -62,24 +42,12 @@ def is_fenced_and_not_back(history: History, remote: str, at_ns: int) -> bool:
 
     The cluster then knows that the node runs nothing, and has no reason to fence it again.
     """
-    fenced_ns = max(
-        (event.t_ns for event in history.fencing_events() if event.node == remote and event.t_ns < at_ns), default=None
-    )
-    if fenced_ns is None or any(
-        event.node == remote and fenced_ns < event.t_ns < at_ns - _RECONNECT_S * SECOND
-        for event in history.events_of("agent.start")  # Fenceline's agent in the guest starts at each boot
-    ):
+    earlier = fencing_events(history, remote, Span(end_ns=at_ns - 1))
+    if not earlier:
         return False
-    owner, status_ns = connection_holder(history, remote, at_ns)
-    is_reconnected = owner is not None and status_ns > fenced_ns
-    has_started_resource = any(
-        held.node == remote and held.start.latest_ns > fenced_ns
-        for service in history.topology.services.values()
-        for key in resource_keys(service)
-        for held in history.facts.get(key, ())
-    )
-    return not (is_reconnected or has_started_resource)
-
-
-def _is_gone(event: Event, node: str) -> bool:
-    return event.node == node and (event.kind != "quorum" or node not in event.data["members"])
+    fenced_ns, topology = earlier[-1].t_ns, history.topology
+    had_time = history.of(AgentStart, remote, Span(fenced_ns + 1, at_ns - to_ns(topology.stack.remote_reconnect_s) - 1))
+    holder, status_ns = connection_holder(history, remote, at_ns)
+    is_reconnected = holder is not None and status_ns > fenced_ns
+    resources = history.held_any(all_resource_keys(topology), remote)
+    return not (had_time or is_reconnected or any(held.start.latest_ns > fenced_ns for held in resources))

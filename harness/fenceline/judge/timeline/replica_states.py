@@ -9,8 +9,8 @@ from __future__ import annotations
 from dataclasses import dataclass, field
 
 from fenceline.core.clock import SECOND
+from fenceline.judge.timeline.events import Drbd
 from fenceline.model import common_impacts
-from fenceline.model.event import Event
 from fenceline.model.impact import Impact
 from fenceline.model.topology import Topology
 
@@ -33,14 +33,12 @@ class ReplicaStates:
     #: Since when each outdated replica has been able to catch up.
     can_sync_since_ns: dict[tuple[str, str], int] = field(default_factory=dict)
 
-    def apply(self, event: Event, topology: Topology) -> bool:
+    def apply(self, event: Drbd, topology: Topology) -> bool:
         """Apply ``event``, and return whether it changed a state."""
-        if event.kind != "drbd.disk" or event.node is None:
-            return False
         before = dict(self.disks), dict(self.peer_views)
-        resource, disk, peer_disk = (str(event.data.get(key, "")) for key in ("resource", "disk", "peer_disk"))
+        resource, disk, peer_disk = event.resource, event.disk, event.peer_disk
         self.disks[event.node, resource] = disk
-        if event.data.get("replication") != "Off":
+        if event.replication != "Off":
             self.peer_views.pop((event.node, resource), None)  # it is connected, so it knows its own state
         if peer_disk in (_INCONSISTENT, _OUTDATED):
             self.peer_views |= {(node, resource): peer_disk for node in topology.cluster_nodes if node != event.node}
@@ -49,7 +47,7 @@ class ReplicaStates:
     def ineligibility(self, topology: Topology, impact: Impact, at_ns: int) -> Impact:
         """Return the nodes that cannot run the services on their replica at ``at_ns``, under ``impact``.
 
-        A replica that is still outdated after it had time to catch up does not excuse an outage: that is the
+        A replica that is still outdated after it had time to catch up gives no exemption: that is the
         cluster's own failure.
         """
         ineligible = set()

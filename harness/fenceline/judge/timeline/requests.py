@@ -1,40 +1,30 @@
-"""The client's requests to each service, and the gaps between good replies. Times are nanoseconds."""
+"""The clients' requests to each service, and the gaps between good replies."""
 
 from __future__ import annotations
 
 from bisect import bisect_left, bisect_right
-from collections import defaultdict
+from collections.abc import Sequence
 from dataclasses import dataclass
 from itertools import pairwise
-from weakref import WeakKeyDictionary
 
 from fenceline.core.clock import SECOND
-from fenceline.judge.timeline.history import History
-from fenceline.model.event import Event
+from fenceline.judge.timeline.events import Request
+from fenceline.judge.timeline.history import History, once_per_run
+from fenceline.judge.timeline.intervals import IntervalSet, Span
+from fenceline.model.verdict import DegradedPeriod
 
-#: The event kinds for replies to the client on the service network and to the client behind a router.
-DIRECT, ROUTED = "reply", "reply.routed"
+#: The event kinds for probes on the service network, for probes from behind a router, and for writes.
+DIRECT, ROUTED, WRITES = "reply", "reply.routed", "append"
 #: The interval at which the client probes each service.
 PROBE_NS = SECOND // 100
 #: A gap between good replies up to this length is an outage only if a request in it failed.
-LONG_GAP_NS = max(5 * PROBE_NS, SECOND // 4)
-#: A reply that takes longer than this counts as lost.
+LONG_GAP_NS = SECOND // 4
+#: How long a client waits for the reply to a probe. A reply that takes longer counts as lost.
 SLOW_NS = SECOND
-
-
-@dataclass(frozen=True, slots=True)
-class Request:
-    """One request, sent at ``sent_ns`` and answered or timed out at ``t_ns``."""
-
-    sent_ns: int
-    t_ns: int
-    ok: bool
-    event: Event
-
-    @property
-    def slow(self) -> bool:
-        """Whether the reply was good but came too late to be useful."""
-        return self.ok and self.t_ns - self.sent_ns > SLOW_NS
+#: A degraded service has recovered when no request has failed for this long.
+_RECOVERED_AFTER_NS = 2 * SECOND
+#: A smaller share of failures does not count as degraded, because ordinary packet loss can cause it.
+_MIN_FAILED_SHARE = 0.05
 
 
 @dataclass(frozen=True, slots=True)
@@ -45,25 +35,24 @@ class Gap:
     until: Request | None
 
 
-#: {kind: {service: requests}}, cached for as long as the history exists because many invariants need it.
-_CACHE: WeakKeyDictionary[History, dict[str, dict[str | None, list[Request]]]] = WeakKeyDictionary()
+def is_lost(request: Request) -> bool:
+    """Return whether ``request`` failed, or its reply came too late to be useful."""
+    return not request.ok or request.t_ns - request.sent_ns > SLOW_NS
 
 
+@once_per_run
 def requests_of(history: History, service: str, kind: str = DIRECT) -> list[Request]:
     """Return the requests to ``service`` that were sent before the scenario ended, in order of their completion."""
-    cached = _CACHE.setdefault(history, {})
-    if kind not in cached:
-        cached[kind] = defaultdict(list)
-        for request in map(_request, history.by_kind.get(kind, ())):
-            if request.sent_ns <= history.end_ns:
-                cached[kind][request.event.data.get("service")].append(request)
-    return cached[kind].get(service, [])
+    requests = history.of(Request, kind=kind)
+    return [request for request in requests if request.service == service and request.sent_ns <= history.end_ns]
 
 
-def _request(event: Event) -> Request:
-    return Request(int(event.data.get("sent_ns", event.t_ns)), event.t_ns, bool(event.data["ok"]), event)
+def writes_or_probes(history: History, service: str) -> list[Request]:
+    """Return the client's writes to ``service``, or its probes if there were none."""
+    return requests_of(history, service, WRITES) or requests_of(history, service)
 
 
+@once_per_run
 def availability_requests(history: History, service: str) -> list[Request]:
     """Return the requests that show whether ``service`` was available to its clients.
 
@@ -73,20 +62,9 @@ def availability_requests(history: History, service: str) -> list[Request]:
     """
     if history.topology.services[service].active == "one":
         return requests_of(history, service)
-    requests = appends_or_probes(history, service)
-    replies = _GoodReplies(
-        [request.t_ns for request in requests if request.ok and not request.slow], history.end_ns, SLOW_NS
-    )
-    return [request for request in requests if (request.ok and not request.slow) or not replies.cover(request)]
-
-
-def appends_or_probes(history: History, service: str) -> list[Request]:
-    """Return the client's writes to ``service`` (each appends a numbered record), or its probes if there were none."""
-    return [
-        _request(event)
-        for event in history.by_kind.get("append", ())
-        if event.data.get("service") == service and event.data["sent_ns"] <= history.end_ns
-    ] or requests_of(history, service)
+    requests = writes_or_probes(history, service)
+    replies = _GoodReplies([request.t_ns for request in requests if not is_lost(request)], history.end_ns, SLOW_NS)
+    return [request for request in requests if not is_lost(request) or not replies.cover(request)]
 
 
 class _GoodReplies:
@@ -109,7 +87,7 @@ class _GoodReplies:
         return first >= 0 and not waited
 
 
-def outage_gaps(requests: list[Request], end_ns: int) -> list[Gap]:
+def outage_gaps(requests: Sequence[Request], end_ns: int) -> list[Gap]:
     """Return the gaps between good replies that are outages.
 
     A gap is an outage if a request in it failed, or if it is longer than 250 ms and a request in it took more than 1 s.
@@ -124,31 +102,48 @@ def outage_gaps(requests: list[Request], end_ns: int) -> list[Gap]:
         return [Gap(None, None)] if requests else []
     replies = _GoodReplies([request.t_ns for request in good], end_ns, LONG_GAP_NS)
     lost: set[int] = set()
-    for request in requests:
-        if request.ok and not request.slow:
-            continue
+    for request in filter(is_lost, requests):
         first, waited = replies.gaps_around(request)
         if waited:
             widest = max(waited, key=lambda index: (replies.widths[index], -index))
-            # Skip a request that ended before the very first good reply.
-            if request.t_ns > replies.timestamps[widest]:
+            if request.t_ns > replies.timestamps[widest]:  # otherwise it ended before the very first good reply
                 lost.add(widest)
         elif not request.ok and first >= 0:
             lost.add(first)
     return [Gap(good[index], good[index + 1] if index + 1 < len(good) else None) for index in sorted(lost)]
 
 
-def client_stalls(requests: list[Request], limit_ns: int) -> list[tuple[int, int]]:
-    """Return (start, length) of each time longer than ``limit_ns`` in which the client failed to send requests.
+@once_per_run
+def degraded_periods(history: History, service: str) -> list[DegradedPeriod]:
+    """Return the periods of at least a second in which a share of the requests kept failing between good replies.
+
+    For example, a director still sends clients to a dead real server. Failures during a full outage, without a good
+    reply for a second, are left out.
+    """
+    requests = [request for request in availability_requests(history, service) if request.sent_ns > history.ready_ns]
+    good = [request.t_ns for request in requests if not is_lost(request)]
+
+    def is_between_replies(ns: int) -> bool:
+        index = bisect_right(good, ns)
+        return 0 < index < len(good) and good[index] - good[index - 1] <= SLOW_NS
+
+    failed = sorted(filter(is_between_replies, (request.sent_ns for request in requests if is_lost(request))))
+    periods = []
+    for with_recovery in IntervalSet(Span(ns, ns + _RECOVERED_AFTER_NS) for ns in failed):
+        span = with_recovery.widened(after_ns=-_RECOVERED_AFTER_NS)
+        failures, replies = (bisect_right(ns, span.end_ns) - bisect_left(ns, span.start_ns) for ns in (failed, good))
+        if span.length_ns >= SECOND and failures >= _MIN_FAILED_SHARE * (failures + replies):
+            periods.append(DegradedPeriod(service, span.start_ns, span.end_ns, failures, failures + replies))
+    return periods
+
+
+def client_stalls(requests: Sequence[Request], limit_ns: int) -> list[Span]:
+    """Return the spans longer than ``limit_ns`` in which the client failed to send requests.
 
     A client that waits for each reply before it sends again is not stalled while it waits. That does not apply to a
     client that was ever seen to pipeline requests.
     """
-    ordered = sorted(requests, key=lambda request: request.sent_ns)
-    pipelined = any(after.sent_ns < before.t_ns for before, after in zip(ordered, ordered[1:], strict=False))
-    pauses = []
-    for before, after in zip(ordered, ordered[1:], strict=False):
-        begin_ns = before.sent_ns if pipelined else before.t_ns
-        if after.sent_ns - begin_ns > limit_ns:
-            pauses.append((begin_ns, after.sent_ns - begin_ns))
-    return pauses
+    pairs = list(pairwise(sorted(requests, key=lambda request: request.sent_ns)))
+    is_pipelined = any(after.sent_ns < before.t_ns for before, after in pairs)
+    pauses = ((before.sent_ns if is_pipelined else before.t_ns, after.sent_ns) for before, after in pairs)
+    return [Span(start_ns, end_ns) for start_ns, end_ns in pauses if end_ns - start_ns > limit_ns]

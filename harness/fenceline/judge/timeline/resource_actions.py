@@ -4,31 +4,39 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 
-from fenceline.core.clock import SECOND
+from fenceline.judge.timeline.events import ResourceAction
 from fenceline.judge.timeline.history import History
-from fenceline.model.event import Event
-from fenceline.model.topology import Resource
+from fenceline.judge.timeline.intervals import Edge, Key, Span, to_ns
+from fenceline.judge.timeline.resources import resource_key
+from fenceline.model.topology import Topology
 
 
-def action_begin_event(
-    history: History, kind: str, node: str, resources: Iterable[tuple[str, Resource]], since_ns: int, observed_ns: int
-) -> Event | None:
-    """Return the first event by which ``node`` began the action whose effect was observed at ``observed_ns``.
+def resource_names(topology: Topology, services: Iterable[str], key: Key | None = None) -> set[str | None]:
+    """Return the stack's names for the resources of ``services``, or those with ``key``. None is an unknown name."""
+    return {
+        topology.stack.resource_of(topology, name, resource)
+        for name in services
+        for resource in topology.services[name].group
+        if key in (None, resource_key(resource))
+    }
 
-    Args:
-        history: The log.
-        kind: "start.begin" or "stop.begin".
-        node: The node that ran the action.
-        resources: Pairs of service name and resource. Any resource matches if there are none (as for a replica), or if
-            the stack's name for one of them is unknown.
-        since_ns: The earliest time to consider. The search also goes back no further than the action timeout.
-        observed_ns: When the effect was observed.
+
+def resource_actions(
+    history: History, kind: str, node: str | None, names: set[str | None], span: Span
+) -> list[ResourceAction]:
+    """Return the events of ``kind``, such as "stop.begin", that may have happened on ``node`` within ``span``.
+
+    They concern the resources with these ``names``. Any resource matches if there are no names (as for a replica), or
+    if one is unknown.
     """
-    topology = history.topology
-    names = {topology.stack.resource_of(topology, service, resource) for service, resource in resources} or {None}
-    since_ns = max(since_ns, observed_ns - round(topology.stack.action_timeout_s * SECOND))
-    for event in history.events_of(kind):
-        is_in_span = since_ns <= event.t_ns and event.t_ns - event.late_ns <= observed_ns
-        if event.node == node and is_in_span and (None in names or event.data["resource"] in names):
-            return event
-    return None
+    return [
+        action
+        for action in history.of(ResourceAction, node, Span(span.start_ns), kind)
+        if Edge.of(action).span.touches(span) and (not names or None in names or action.resource in names)
+    ]
+
+
+def action_begun(history: History, kind: str, node: str, names: set[str | None], span: Span) -> Edge | None:
+    """Return the beginning of the action whose effect was observed at the end of ``span``, if the stack logged it."""
+    span &= Span(span.end_ns - to_ns(history.topology.stack.action_timeout_s))
+    return next(map(Edge.of, resource_actions(history, kind, node, names, span)), None)

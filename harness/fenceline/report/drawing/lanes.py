@@ -11,7 +11,7 @@ from dataclasses import dataclass
 from fenceline.core.clock import SECOND
 from fenceline.model.event import Event
 from fenceline.model.topology import Topology
-from fenceline.model.verdict import VIOLATED_AS_EXPECTED, CheckResult, Judgement, Verdict
+from fenceline.model.verdict import VIOLATED_AS_EXPECTED, CheckResult, Judgement
 
 LONG_LOG_S = 30.0  # a longer log is cropped to its interesting part
 WRITES_APART_S = 0.5  # writes at most this far apart are drawn as one bar
@@ -70,7 +70,7 @@ def in_order(events: Iterable[Event]) -> list[Event]:
 
 def is_flagged(result: CheckResult) -> bool:
     """Return whether the timeline marks ``result``: it did not pass, or is an expected violation."""
-    return result.verdict is not Verdict.PASS or result.reason.startswith(VIOLATED_AS_EXPECTED)
+    return not result.found_nothing or result.reason.startswith(VIOLATED_AS_EXPECTED)
 
 
 def window_of(events: Sequence[Event], judgement: Judgement) -> Window:

@@ -35,7 +35,9 @@ STATES: dict[tuple[str, str], tuple[str, str, str]] = {
 PHASES: dict[str, tuple[str, str]] = {
     "detect": ("#27364a", "#ffffff"),
     "quorum": ("#d5dfe9", INK),
-    "fence": ("#8f3524", "#ffffff"),
+    "stop": ("#5c4a1e", "#ffffff"),
+    "fence": ("#f0b3a6", INK),
+    "decide": ("#44566c", "#ffffff"),
     "storage": ("#f2d7a8", INK),
     "vip": ("#22635a", "#ffffff"),
     "service": ("#cfe6d2", INK),
@@ -46,6 +48,7 @@ PHASES: dict[str, tuple[str, str]] = {
 # {verdict: (fill, text colour)}
 VERDICTS: dict[Verdict, tuple[str, str]] = {
     Verdict.PASS: ("#dcefdc", INK),
+    Verdict.NOT_APPLICABLE: ("#eceef0", INK),
     Verdict.FAIL: ("#8f1320", "#ffffff"),
     Verdict.UNKNOWN: ("#f0e2b8", INK),
     Verdict.INVALID: ("#f0e2b8", INK),

@@ -8,10 +8,13 @@ services, and ``dead_links`` deliver nothing.
 from __future__ import annotations
 
 from collections.abc import Collection, Iterable, Mapping
+from enum import Enum
 from functools import lru_cache
 from itertools import combinations
+from typing import NamedTuple
 
 from fenceline.model import common_impacts
+from fenceline.model.fencing import SBD
 from fenceline.model.impact import Impact, Link
 from fenceline.model.storage import storage_kinds_in
 from fenceline.model.topology import Topology
@@ -29,27 +32,53 @@ def is_survivable(
     return all(exemption_reason(topology, name, impact) is None for name in topology.services)
 
 
-def exemption_reason(topology: Topology, service: str, impact: Impact, *, stays_in_place: bool = False) -> str | None:
-    """Return why ``service`` is not required to run under ``impact``, or None if it is required.
+class Lack(Enum):
+    """The kinds of thing without which a service cannot run."""
 
-    Set ``stays_in_place`` for a service that keeps running on its node, so that no fencing is needed first.
+    RESOURCE, STORAGE_HOST, BACKEND, QUORUM, FENCING, NODE = range(6)
+
+
+class Obstacle(NamedTuple):
+    """The reason why a service cannot run: its kind, and a description with the names of the machines."""
+
+    lack: Lack
+    text: str
+
+
+def exemption_reason(topology: Topology, service: str, impact: Impact, *, stays_in_place: bool = False) -> str | None:
+    """Return why ``service`` is not required to run under ``impact``, or None if it is required."""
+    obstacle = find_obstacle(topology, service, impact, stays_in_place)
+    return obstacle and obstacle.text
+
+
+def find_obstacle(
+    topology: Topology, service: str, impact: Impact, stays_in_place: bool, quorate: Collection[Partition] = ()
+) -> Obstacle | None:
+    """Return what keeps ``service`` from running under ``impact``, or None if nothing does.
+
+    Args:
+        topology: The cluster under test.
+        service: The name of a service.
+        impact: The combined impact of the active faults.
+        stays_in_place: Whether the service keeps running on its node, so that no fencing is needed first.
+        quorate: Partitions that were seen to have quorum. They count if ``impact`` predicts none.
     """
     if service in impact.stopped:
-        return "no node can run it: its disk, export or address is gone, or it was stopped by hand"
-    host = topology.storage_host(service)
-    if host is not None and host in impact.lost | impact.left | impact.ineligible:
-        return f"the storage host {host} is unavailable"
-    real_servers = topology.services[service].real_servers
-    if real_servers and all(node in impact.lost | impact.left | impact.ineligible for node in real_servers):
+        text = "no node can run it: its disk, export or address is gone, or it was stopped by hand"
+        return Obstacle(Lack.RESOURCE, text)
+    host, real_servers = topology.storage_host(service), topology.services[service].real_servers
+    if host in impact.unavailable:
+        return Obstacle(Lack.STORAGE_HOST, f"the storage host {host} is unavailable")
+    if real_servers and impact.unavailable.issuperset(real_servers):
         role = "client" if topology.services[service].client else "real server"
-        return f"no {role} ({', '.join(real_servers)}) is left"
-    reasons = [
-        _exemption_in(topology, service, impact, partition, stays_in_place)
-        for partition in surviving_partitions(topology, impact)
+        return Obstacle(Lack.BACKEND, f"no {role} ({', '.join(real_servers)}) is left")
+    obstacles = [
+        _obstacle_in(topology, service, impact, partition, stays_in_place, quorate)
+        for partition in surviving_partitions(topology, impact) or quorate
     ]
-    if not reasons:
-        return _no_quorum_reason(topology, impact)
-    return None if None in reasons else reasons[0]
+    if not obstacles:
+        return Obstacle(Lack.QUORUM, _no_quorum_reason(topology, impact))
+    return None if None in obstacles else obstacles[0]
 
 
 def _no_quorum_reason(topology: Topology, impact: Impact) -> str:
@@ -63,34 +92,35 @@ def _no_quorum_reason(topology: Topology, impact: Impact) -> str:
     return f"no quorum {' '.join(details)}"
 
 
-def _exemption_in(
-    topology: Topology, service: str, impact: Impact, partition: Partition, stays_in_place: bool
-) -> str | None:
-    """Return why the quorate ``partition`` is not required to run ``service``, or None if it is."""
+def _obstacle_in(
+    topology: Topology,
+    service: str,
+    impact: Impact,
+    partition: Partition,
+    stays_in_place: bool,
+    quorate: Collection[Partition],
+) -> Obstacle | None:
+    """Return why the quorate ``partition`` cannot run ``service``, or None if it can."""
     blocker = None if stays_in_place else _fencing_blocker(topology, impact, partition)
     if blocker:
-        return blocker
-    eligible = _eligible_nodes(topology, service, impact, partition)
+        return Obstacle(Lack.FENCING, blocker)
+    eligible, settings = _eligible_nodes(topology, service, impact, partition), topology.services[service]
     if not eligible:
-        return f"no node of its failover domain ({', '.join(topology.preferred_nodes(service))}) is eligible to run it"
-    settings = topology.services[service]
-    for other in settings.apart_from:
-        if (
-            other not in impact.stopped
-            and len(eligible) == 1
-            and eligible == _eligible_nodes(topology, other, impact, partition)
-        ):
-            return f"only {', '.join(eligible)} is left, and is needed for {other}, which must run on a different node"
+        domain = ", ".join(topology.preferred_nodes(service))
+        return Obstacle(Lack.NODE, f"no node of its failover domain ({domain}) is eligible to run it")
+    for other in (other for other in settings.apart_from if other not in impact.stopped):
+        if len(eligible) == 1 and eligible == _eligible_nodes(topology, other, impact, partition):
+            text = f"only {min(eligible)} is left, and is needed for {other}, which must run on a different node"
+            return Obstacle(Lack.NODE, text)
     for other in (*settings.after, *settings.colocated_with):
-        reason = exemption_reason(topology, other, impact, stays_in_place=stays_in_place)
-        if reason:
-            return f"it needs {other}, and {reason}"
+        if obstacle := find_obstacle(topology, other, impact, stays_in_place, quorate):
+            return Obstacle(obstacle.lack, f"it needs {other}, and {obstacle.text}")
     return None
 
 
 def _eligible_nodes(topology: Topology, service: str, impact: Impact, partition: Partition) -> frozenset[str]:
     """Return the nodes on which ``partition`` can run ``service``."""
-    serving = {*partition, *topology.nodes_with("remote")} - impact.lost - impact.left - impact.ineligible
+    serving = {*partition, *topology.nodes_with("remote")} - impact.unavailable
     return frozenset(
         node
         for node in topology.preferred_nodes(service)
@@ -151,6 +181,23 @@ def partition_victims(topology: Topology, impact: Impact) -> frozenset[str]:
     alive = _live_members(topology, impact)
     survivors = surviving_partitions(topology, impact) or tuple(connected)
     return frozenset(node for partition in survivors for node in alive - partition)
+
+
+def possible_survivors(topology: Topology, impact: Impact) -> tuple[Partition, ...]:
+    """Return the sides of a split that may survive it. Return nothing if the live members are all connected."""
+    victims = partition_victims(topology, impact)
+    if not victims:
+        return ()
+    if surviving := surviving_partitions(topology, impact):
+        return surviving
+    # No fully connected partition has quorum. But if some member reaches enough others for quorum, or members without
+    # quorum reset themselves, then any member that misses another may be fenced.
+    connected = connected_partitions(topology, impact)
+    reachable = (frozenset().union(*(side for side in connected if node in side)) for node in victims)
+    reset_themselves = SBD in topology.fencing.devices or topology.stack.quorum.without_quorum == "suicide"
+    if reset_themselves or any(has_quorum(topology, impact, reached) for reached in reachable):
+        return (frozenset().union(*connected) - victims,)
+    return ()
 
 
 def poorly_connected(topology: Topology, impact: Impact) -> frozenset[str]:
@@ -265,7 +312,7 @@ def affects_service(
     lost node, justifies a move but never such a restart.
     """
     host = topology.storage_host(service)
-    unavailable = impact.lost | impact.left | impact.ineligible
+    unavailable = impact.unavailable
     is_node_affected = node in unavailable | impact.victims | set(victims) or (service, node) in impact.ineligible_for
     may_be_displaced = (
         topology.stack.displaces_services and not in_place and not unavailable.isdisjoint(topology.service_nodes)
@@ -304,6 +351,20 @@ def coupled_services(topology: Topology, service: str) -> frozenset[str]:
             for name, settings in topology.services.items()
         },
     )
+
+
+def is_independent(topology: Topology, name: str) -> bool:
+    """Return whether the service ``name`` runs on one node, and no other service or ping affects its placement."""
+    stack, service = topology.stack, topology.services[name]
+    stack_may_move_it = stack.displaces_services or stack.ping_loss_timeout_s
+    is_tied = apart_services(topology, name) or coupled_services(topology, name) != {name}
+    return service.active == "one" and not stack_may_move_it and not is_tied
+
+
+def apart_services(topology: Topology, service: str) -> list[str]:
+    """Return the services that must not share a node with ``service``."""
+    apart_from = topology.services[service].apart_from
+    return [name for name, other in topology.services.items() if name in apart_from or service in other.apart_from]
 
 
 def required_services(topology: Topology, service: str) -> frozenset[str]:

@@ -1,0 +1,114 @@
+"""Exemptions for a fencing that no fault justifies by itself, and for a lost node that is not fenced."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from fenceline.judge.exemptions.availability import CANNOT_FENCE, UNMANAGED
+from fenceline.judge.exemptions.registry import Exemption, exempt_times
+from fenceline.judge.timeline.causes import causes_of
+from fenceline.judge.timeline.fault_records import fault_records
+from fenceline.judge.timeline.fencings import cut_replies, fencing_events
+from fenceline.judge.timeline.history import History
+from fenceline.judge.timeline.impairment import impairments
+from fenceline.judge.timeline.interruption_causes import monitor_timeout_ns
+from fenceline.judge.timeline.intervals import Span
+from fenceline.judge.timeline.membership import Loss, cluster_fs_losses, stopped_since_ns, unknown_span
+from fenceline.judge.timeline.resources import all_resource_keys
+from fenceline.judge.timeline.views import was_member
+from fenceline.model.survivability import unfenceable_nodes
+from fenceline.model.verdict import ExemptionUse
+
+FROZEN_FILE_SYSTEM = Exemption(
+    "frozen cluster file system",
+    "A cluster file system freezes until a lost node is fenced. If its monitor times out meanwhile, the service is "
+    "stopped, and the node is fenced when that stop times out too.",
+    "The node had lost a peer that had the file system mounted, and that peer stayed unfenced for the monitor timeout.",
+)
+LOSSY_LINKS = Exemption(
+    "unreliable links",
+    "While heartbeats are lost intermittently, the membership may change repeatedly. Each loss is a new cause for a "
+    "fencing, up to the number that the loss rate explains.",
+    "The fault was confirmed.",
+)
+FENCE_RACE = Exemption(
+    "fence race",
+    "Both sides of a split may be fenced, because neither had survived it yet.",
+    "Each side requested the fencing before the other was off.",
+)
+FENCING_NOT_NEEDED = Exemption(
+    "fencing not needed",
+    "A lost node need not be fenced if the cluster has reason to treat it as safe.",
+    "A confirmed fault stopped it cleanly, declared it fenced or disabled fencing. Or it had just been fenced and left "
+    "again by itself. With Heartbeat: it held no resource.",
+)
+FENCING_GIVEN_UP = Exemption(
+    "fencing given up",
+    "After `stonith-max-attempts` failures, Pacemaker does not try again until `cluster-recheck-interval` has passed.",
+    "A fault kept the node from being fenced for a minute, or its fence device refused ten times.",
+)
+
+
+def frozen_file_system(history: History, node: str, ns: int, service: str | None = None) -> Iterator[ExemptionUse]:
+    """Yield an exemption if a cluster file system on ``node``, or that of ``service``, had to fail by ``ns``."""
+    timeout_ns = monitor_timeout_ns(history.topology)
+    for name, loss in cluster_fs_losses(history):
+        if loss.survivor == node and service in (None, name):
+            frozen = unknown_span(history, loss)
+            if frozen.length_ns >= timeout_ns and ns - timeout_ns in frozen:
+                yield from FROZEN_FILE_SYSTEM.over(history, frozen, f"{loss.lost} was lost", service=name, nodes=[node])
+
+
+def fencing_postponed(history: History, loss: Loss) -> Iterator[ExemptionUse]:
+    """Yield the times after ``loss`` at which the survivor could not fence, or was not supposed to."""
+    for entry in impairments(history, Span(loss.seen.t_ns, history.log_end_ns), confirmed_only=True):
+        impact = entry.impact
+        # The fencing of another lost node may come first, and block this one.
+        is_blocked = unfenceable_nodes(history.topology, impact) & {loss.lost, *impact.lost}
+        for exemption, applies in (
+            (CANNOT_FENCE, is_blocked or loss.survivor in impact.unable_to_fence),
+            (UNMANAGED, impact.unmanaged or any(node == loss.lost for _, node in impact.unmanaged_on)),
+            (FENCING_NOT_NEEDED, loss.lost in impact.assumed_fenced),
+        ):
+            if applies:
+                titles = " and ".join(record.title for record in entry.faults)
+                yield from exemption.over(history, entry.span, titles, nodes=[loss.lost])
+
+
+def fencing_waived(history: History, loss: Loss, until_ns: int) -> Iterator[ExemptionUse]:
+    """Yield the exemptions by which the lost node need not have been fenced by ``until_ns``."""
+    node, stack, span = loss.lost, history.topology.stack, Span(loss.seen.t_ns, until_ns)
+    last_heard = Span(stopped_since_ns(history, loss), loss.seen.t_ns)
+    resources = history.held_any(all_resource_keys(history.topology), node)
+    declarations = (
+        record.injected_ns or 0 for record in fault_records(history) if node in record.impact.assumed_fenced
+    )
+    for detail, applies in (
+        ("it left cleanly", any(node in entry.impact.left for entry in impairments(history, span))),
+        ("it was declared fenced", any(ns in Span(last_heard.start_ns, until_ns) for ns in declarations)),
+        ("it ran no resources", stack.spares_idle and not any(held.span.touches(last_heard) for held in resources)),
+        ("it had been fenced, and left again by itself", _left_after_rejoining(history, loss)),
+    ):
+        if applies:
+            yield from FENCING_NOT_NEEDED.over(history, loss.span, detail, nodes=[node])
+    failing = exempt_times(use for use in fencing_postponed(history, loss) if use.name == CANNOT_FENCE.name) & [span]
+    has_used_all_attempts = len(cut_replies(history, node, span, ok=False)) >= stack.max_fencing_attempts
+    if failing.seconds > stack.max_fencing_s or (failing and has_used_all_attempts):
+        detail = f"fencing had failed for {failing.seconds:.1f} s"
+        yield from FENCING_GIVEN_UP.over(history, loss.span, detail, nodes=[node])
+
+
+def _left_after_rejoining(history: History, loss: Loss) -> bool:
+    """Return whether the lost node had been fenced and had rejoined, with no new fault since.
+
+    Then it left by itself, as a node does when it learns that it was fenced. The recovery invariant reports that.
+    """
+    causes = causes_of(history)
+    new_causes_ns = [*(cause.span.start_ns for cause in causes.faults), *(split.cut_ns for split in causes.splits)]
+    since = (
+        Span(event.t_ns, loss.seen.t_ns) for event in fencing_events(history, loss.lost, Span(end_ns=loss.seen.t_ns))
+    )
+    return any(
+        was_member(history, loss.lost, span) and not any(ns in span.widened(-1) for ns in new_causes_ns)
+        for span in since
+    )

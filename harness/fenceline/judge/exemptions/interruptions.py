@@ -1,0 +1,181 @@
+"""Exemptions for an interruption of a service that no fault on its own node explains."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from fenceline.judge.exemptions.availability import NO_QUORUM, cannot_run
+from fenceline.judge.exemptions.fencing import frozen_file_system
+from fenceline.judge.exemptions.registry import Exemption
+from fenceline.judge.timeline.causes import causes_of
+from fenceline.judge.timeline.events import Resumed, View
+from fenceline.judge.timeline.history import History
+from fenceline.judge.timeline.interruption_causes import faults_behind
+from fenceline.judge.timeline.intervals import Edge, Ended, Span, to_ns
+from fenceline.judge.timeline.membership import member_losses
+from fenceline.judge.timeline.ownership import (
+    Interruption,
+    interruptions,
+    interruptions_during,
+    resource_intervals,
+    stop_begun_ns,
+)
+from fenceline.model.survivability import apart_services, coupled_services, has_quorum, required_services
+from fenceline.model.verdict import ExemptionUse
+
+MACHINE_STOPPED = Exemption(
+    "stopped with its machine",
+    "A service is interrupted when its machine stops or is paused. Other invariants check whether that had a cause.",
+    "The machine went off or restarted its guest agent. Or it was paused, and then continued to run the service.",
+)
+DEPENDENCY = Exemption(
+    "dependency stopped",
+    "A service has to stop with a service that it depends on. The cause of that other interruption is checked.",
+    "The other service was interrupted within the action timeout.",
+)
+MADE_ROOM = Exemption(
+    "made room",
+    "A service gives way to one that it must be apart from.",
+    "The other service came to its node, because an administrator moved it there or it had no other node left.",
+)
+FAILBACK = Exemption(
+    "failback",
+    "With `failback: true`, a service moves to a preferred node once each time that node becomes eligible again.",
+    "The node booted, resumed or rejoined; a fault on it or a move was undone; or the cluster forgot a failure there.",
+)
+
+
+def interruption_exemptions(history: History, interruption: Interruption) -> Iterator[ExemptionUse]:
+    """Yield the exemptions that cover ``interruption``, except for failback."""
+    name, owner = interruption.service, interruption.old_owner
+    if interruption.how in (Ended.OFF, Ended.AGENT_RESTARTED):
+        yield from _over(history, MACHINE_STOPPED, interruption, f"{owner} stopped")
+    # An obstacle that began later does not count. Nor does one that had ended when the service arrived on that node.
+    since_ns = max(stop_begun_ns(history, interruption) - causes_of(history).reaction_ns, interruption.owned_since_ns)
+    yield from cannot_run(history, name, Span(since_ns, interruption.start_ns + 1))
+    if _lost_quorum(history, interruption):
+        yield from _over(history, NO_QUORUM, interruption, f"{owner} had lost quorum")
+    for other in _stopped_dependencies(history, interruption):
+        yield from _over(history, DEPENDENCY, interruption, f"it needs {other}")
+    for other in _displacing_services(history, interruption):
+        yield from _over(history, MADE_ROOM, interruption, f"{other} came to {owner}")
+    yield from frozen_file_system(history, owner, interruption.start_ns, name)
+
+
+def only_paused(history: History, interruption: Interruption) -> list[ExemptionUse]:
+    """Return the exemption for an interruption in which the node was paused, and then continued with all resources."""
+    resources = resource_intervals(history, interruption.service, interruption.old_owner)
+    ends = (held.end.latest_ns for held in resources if held.ended is Ended.RELEASED)
+    was_released = any(ns in interruption.span.widened(-1) for ns in ends)
+    if interruption.how is not Ended.PAUSED or not interruption.is_in_place or was_released:
+        return []
+    return _over(history, MACHINE_STOPPED, interruption, f"{interruption.old_owner} was paused")
+
+
+def _over(history: History, exemption: Exemption, interruption: Interruption, detail: str) -> list[ExemptionUse]:
+    return exemption.over(
+        history, interruption.span, detail, service=interruption.service, nodes=[interruption.old_owner]
+    )
+
+
+def _lost_quorum(history: History, interruption: Interruption) -> bool:
+    """Return whether the service had to stop because its node lost quorum, and faults explain every missing member.
+
+    The declared impacts cannot show this: a lossy network or a killed daemon may or may not remove a member. A remote
+    node follows whichever member holds its connection.
+    """
+    topology, causes, members = history.topology, causes_of(history), frozenset(history.topology.cluster_nodes)
+    if topology.stack.quorum.without_quorum != "stop":
+        return False
+    since_ns = max(interruption.moving_since_ns, stop_begun_ns(history, interruption) - causes.reaction_ns)
+    views = history.of(View, interruption.old_owner if interruption.old_owner in members else None, Span(since_ns))
+    return any(
+        not has_quorum(topology, causes.impact_at(view.t_ns), view.members)
+        and all(causes.explains_stop(node, view.t_ns) for node in members - view.members)
+        for view in views
+        if view.members and not view.quorate and Edge.of(view).earliest_ns <= interruption.start_ns
+    )
+
+
+def _stopped_dependencies(history: History, interruption: Interruption) -> Iterator[str]:
+    topology, at_ns = history.topology, interruption.start_ns
+    soon = Span(at_ns, at_ns + to_ns(topology.stack.action_timeout_s))
+    for name in sorted(required_services(topology, interruption.service)):
+        if interruption.service not in required_services(topology, name) and interruptions_during(history, name, soon):
+            yield name
+
+
+def _displacing_services(history: History, interruption: Interruption) -> Iterator[str]:
+    topology, node = history.topology, interruption.old_owner
+    for name in apart_services(topology, interruption.service):
+        for move in (move for move in interruptions_during(history, name, interruption.span) if move.new_owner == node):
+            faults = list(faults_behind(history, move))
+            others = set(topology.preferred_nodes(name)) - {move.old_owner}
+            eligible = {other for other in others if not any(cause.displaces(name, other) for cause in faults)}
+            if any(cause.is_move_to(name, node) for cause in faults) or (faults and eligible == {node}):
+                yield name
+
+
+def failback(history: History, interruption: Interruption, used_ns: set[int]) -> Iterator[ExemptionUse]:
+    """Yield the exemption for a failback, unless its occasion is among the times ``used_ns``, to which it is added.
+
+    A failback need not complete: the log may end first, or a fault may hit the preferred node during the move.
+    """
+    name, new_owner = interruption.service, interruption.new_owner
+    domain = history.topology.services[name].domain
+    faults = [cause for cause in causes_of(history).faults if cause.span.start_ns in interruption.span]
+    preferred = [
+        node for node in history.topology.preferred_nodes(name) if domain.prefers(node, interruption.old_owner)
+    ]
+    missed = (
+        node
+        for node in preferred
+        if node != new_owner
+        and (new_owner is None or any(cause.displaces(name, node) or cause.impact.dead_links for cause in faults))
+    )
+    target = next(missed, new_owner)
+    if not domain.failback or target is None or target not in preferred:
+        return
+    ns = (
+        return_ns(history, interruption, target)
+        or _move_undone_ns(history, interruption)
+        or _forgotten_failure_ns(history, interruption, target)
+    )
+    if ns and ns not in used_ns:
+        used_ns.add(ns)
+        yield from _over(history, FAILBACK, interruption, f"{target} became eligible after {history.at(ns)}")
+
+
+def return_ns(history: History, interruption: Interruption, node: str) -> int | None:
+    """Return when ``node`` last came back while the old owner ran or was acquiring the service, or None."""
+    times = [
+        *(event.t_ns for event in (*history.boots(node), *history.of(Resumed, node))),
+        *(cause.record.healed_ns for cause in causes_of(history).faults if node in cause.record.begin.targets),
+        *(
+            loss.back_ns
+            for loss in member_losses(history)
+            if (loss.survivor, loss.lost) == (interruption.old_owner, node)
+        ),
+    ]
+    owned = Span(interruption.moving_since_ns + 1, interruption.start_ns)
+    return max((ns for ns in times if ns is not None and ns in owned), default=None)
+
+
+def _move_undone_ns(history: History, interruption: Interruption) -> int | None:
+    related = coupled_services(history.topology, interruption.service)
+    times = (cause.record.healed_ns for cause in causes_of(history).faults if cause.impact.disturbed & related)
+    owned = Span(interruption.owned_since_ns + 1, interruption.start_ns)
+    return max((ns for ns in times if ns is not None and ns in owned), default=None)
+
+
+def _forgotten_failure_ns(history: History, interruption: Interruption, node: str) -> int | None:
+    """Return when the service last failed on ``node``, if the cluster forgets failures by itself."""
+    name, causes = interruption.service, causes_of(history)
+    failures = (
+        before.start_ns
+        for before in interruptions(history, name)
+        if (before.old_owner, before.how) == (node, Ended.RELEASED)
+        and before.start_ns < interruption.start_ns
+        and not any(cause.is_move_to(name, before.new_owner) for cause in causes.active_at(before.start_ns))
+    )
+    return max(failures, default=None) if history.topology.stack.clears_failures(history.topology, name) else None

@@ -1,0 +1,78 @@
+"""The statistics of a run for reports. docs/reference/run-folder.md describes the keys."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from typing import Any
+
+from fenceline.core.clock import SECOND
+from fenceline.judge.timeline.events import FinalWait
+from fenceline.judge.timeline.fault_records import fault_records
+from fenceline.judge.timeline.fencings import fencing_events
+from fenceline.judge.timeline.history import History
+from fenceline.judge.timeline.outages import routed_outages
+from fenceline.judge.timeline.records import lost_records, writes_to
+from fenceline.judge.timeline.redundancy import redundancy
+from fenceline.judge.timeline.requests import is_lost, requests_of
+from fenceline.model.verdict import Outage
+
+
+def run_figures(history: History, reported: tuple[Outage, ...]) -> dict[str, Any]:
+    """Return the figures of ``history``, whose outages are ``reported``. Times are seconds since the log's start."""
+
+    def since_start_s(ns: int | None) -> float | None:
+        return None if ns is None else (ns - history.start_ns) / SECOND
+
+    services = history.topology.services
+    # Failures while the cluster formed do not count.
+    requests = [
+        request for name in services for request in requests_of(history, name) if request.sent_ns >= history.ready_ns
+    ]
+    # Every run ends by healing its remaining faults. An outage during that is not a failover time.
+    failovers = [outage for outage in reported if not outage.healing]
+    longest = max(failovers, key=lambda outage: outage.seconds, default=None)
+    routed = sorted(
+        (outage for name in services for outage in routed_outages(history, name)), key=lambda outage: outage.start_ns
+    )
+    return {
+        "seconds": since_start_s(history.end_ns),
+        "events": len(history.events),
+        "requests": len(requests),
+        "requests_failed": sum(not request.ok for request in requests),
+        "requests_slow": sum(request.ok and is_lost(request) for request in requests),
+        "outages": len(failovers),
+        "longest_outage_s": longest.seconds if longest else 0.0,
+        "longest_outage_plus_minus_s": longest.plus_minus if longest else 0.0,
+        "total_outage_s": round(sum((outage.seconds for outage in failovers), 0.0), 9),
+        "healing_outage_s": max((outage.seconds for outage in reported if outage.healing), default=0.0),
+        "settled_s": _last_seconds([wait for wait in history.of(FinalWait, kind="settled") if wait.after != "healing"]),
+        "whole_again_s": _last_seconds(history.of(FinalWait, kind="whole")),
+        "redundancy": redundancy(history),
+        "routed_outages": [
+            {
+                "service": outage.service,
+                "start_s": since_start_s(outage.start_ns),
+                "seconds": outage.seconds,
+                "plus_minus": outage.plus_minus,
+                "is_over": outage.end_ns is not None,
+            }
+            for outage in routed
+        ],
+        "fenced": [{"node": event.node, "at_s": since_start_s(event.t_ns)} for event in fencing_events(history)],
+        "acknowledged_lost": {name: len(lost_records(history, name)) for name in services if writes_to(history, name)},
+        "faults": [
+            {
+                "id": record.begin.id,
+                "fault": record.begin.fault,
+                "targets": list(record.begin.targets),
+                "begin_s": since_start_s(record.begin.t_ns),
+                "confirmed_s": since_start_s(record.confirmed_ns),
+                "healed_s": since_start_s(record.healed_ns),
+            }
+            for record in fault_records(history)
+        ],
+    }
+
+
+def _last_seconds(waits: Sequence[FinalWait]) -> float | None:
+    return waits[-1].seconds if waits and not (waits[-1].problems or waits[-1].skipped) else None

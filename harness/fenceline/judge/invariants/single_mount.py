@@ -1,0 +1,37 @@
+"""Invariant: one node at a time has a file system mounted, unless it is a cluster file system."""
+
+from __future__ import annotations
+
+from fenceline.judge.check_results import Tally
+from fenceline.judge.registry import invariant
+from fenceline.judge.timeline.history import History
+from fenceline.judge.timeline.intervals import overlaps
+from fenceline.judge.timeline.resources import exclusive_mounts
+from fenceline.judge.timeline.scsi_reservations import held_with_access
+from fenceline.model.verdict import CheckResult, Verdict
+
+
+@invariant(
+    "single mount",
+    order=10,
+    safety=True,
+    step_text="the file system was never mounted on two nodes",
+    violated_when=(
+        "A file system that is not a cluster file system was mounted on two nodes at the same time. A paused node "
+        "still holds its mounts."
+    ),
+)
+def single_mount(history: History) -> CheckResult:
+    """Check that a file system that is not a cluster file system is mounted on at most one node at any instant.
+
+    A paused node keeps its mounts, because it continues to write when it resumes. A node whose SCSI key was removed
+    does not.
+    """
+    tally, keys = Tally("single mount"), exclusive_mounts(history.topology)
+    for key in keys:
+        for verdict, at_ns, earlier, later in overlaps(held_with_access(history, key)):
+            verb = "was" if verdict is Verdict.FAIL else "may have been"
+            reason = f"{key[1]} {verb} mounted on two nodes: {history.describe(earlier, later)}"
+            tally.add(verdict, at_ns, reason, *earlier.events, *later.events)
+    mounts = tally.require_observed(history, keys)
+    return tally.result(mounts and f"never on two nodes at once: {mounts}", otherwise="no single-node file system")

@@ -1,0 +1,47 @@
+"""Invariant: the resources of a group start in order."""
+
+from __future__ import annotations
+
+from itertools import combinations
+
+from fenceline.judge.check_results import Tally
+from fenceline.judge.exemptions.scenario import manual_changes
+from fenceline.judge.registry import invariant
+from fenceline.judge.timeline.history import History, first
+from fenceline.judge.timeline.intervals import TRUSTED_LATE_NS, Interval
+from fenceline.judge.timeline.resources import describe_start, resource_groups
+from fenceline.model.verdict import CheckResult, Verdict
+
+
+@invariant(
+    "start order",
+    order=90,
+    violated_when="A resource of a group started on a node before a resource that precedes it in the group.",
+)
+def start_order(history: History) -> CheckResult:
+    """Check that no resource starts on a node before an earlier resource of its group that starts there afterwards.
+
+    Restarting an earlier resource in place while later ones run is no violation: it was running when they started.
+    """
+    tally, count = Tally("start order", manual_changes(history)), 0
+    for name, keys in resource_groups(history.topology).items():
+        count += len(history.held_any(keys))
+        for earlier_key, key in combinations(keys, 2):
+            for started in history.held(key):
+                _judge_order(history, tally, name, started, history.held(earlier_key, started.node))
+    reason = f"{count} resource starts, each in the order of its group" if count else ""
+    return tally.result(reason, otherwise="no group that the cluster starts in order")
+
+
+def _judge_order(history: History, tally: Tally, name: str, started: Interval, needed: tuple[Interval, ...]) -> None:
+    at_ns = started.span.start_ns
+    present = [held.start for held in needed if held.possible.touches(started.start.span)]
+    late = first(held for held in needed if held.span.start_ns in started.span.widened(-1, -1))
+    if late is None or any(start.latest_ns <= at_ns or start.error_ns <= TRUSTED_LATE_NS for start in present):
+        return
+    doubt = "; within the error bounds it may have been the other way round" if present else ""
+    reason = (
+        f"{started.node} {describe_start(started.key)} at {history.at(at_ns)} and {describe_start(late.key)} only at "
+        f"{history.at(late.span.start_ns)}: in the group of {name} it is the other way round{doubt}"
+    )
+    tally.add(Verdict.UNKNOWN if present else Verdict.FAIL, at_ns, reason, started.start.event, late.start.event)

@@ -1,0 +1,232 @@
+"""The causes for which a cluster may fence a node or interrupt a service: faults and network partitions.
+
+A fault is a cause from its beginning until it has ended, plus the time that the cluster may need to detect it and react
+(``reaction_time_s``). A node that lost power is down until it is a quorate member again, and the fault remains a cause
+for that node until then.
+"""
+
+from __future__ import annotations
+
+from bisect import bisect_right
+from dataclasses import dataclass
+from functools import cached_property, reduce
+from itertools import pairwise
+from operator import or_
+
+from fenceline.judge.timeline.events import LinkChange, Paused, Unclean
+from fenceline.judge.timeline.fault_records import FaultRecord, fault_records, faults_during
+from fenceline.judge.timeline.history import History, once_per_run
+from fenceline.judge.timeline.intervals import FOREVER, Span, to_ns
+from fenceline.judge.timeline.views import returned_ns, was_loss_detected
+from fenceline.model.impact import Impact
+from fenceline.model.survivability import connected_partitions, has_quorum, poorly_connected, possible_survivors
+from fenceline.model.topology import Topology
+
+#: The time that a cluster on busy guests needs to decide after detecting a fault: an election, and resource probes.
+DECISION_S = 10.0
+
+
+def reaction_time_s(topology: Topology) -> float:
+    """Return how long after the end of a fault the cluster may still be detecting it, deciding and fencing."""
+    sbd = topology.fencing.sbd
+    sbd_s = sbd.watchdog_timeout + sbd.message_wait if sbd else 0.0
+    return topology.stack.notice_s + topology.fencing.max_delay_s + sbd_s + DECISION_S
+
+
+@dataclass(frozen=True, slots=True)
+class Cause:
+    """One fault as a cause during ``span``. Each occurrence of a repeating fault is a new cause with its own ``id``."""
+
+    id: str
+    title: str
+    span: Span
+    impact: Impact
+    record: FaultRecord
+
+    def displaces(self, service: str, node: str) -> bool:
+        """Return whether the fault gives ``service`` a reason to leave ``node``."""
+        return self.impact.bars(service, node) or node in self.impact.victims
+
+    def is_move_to(self, service: str, node: str | None) -> bool:
+        """Return whether this is an administrator's move of ``service`` to ``node``."""
+        return node in self.record.begin.targets and service in self.impact.disturbed
+
+
+@dataclass(frozen=True, slots=True)
+class Split:
+    """A network partition as a cause during ``span``.
+
+    ``sides`` are the partitions that may survive. For each of them, every member outside it is a legitimate victim.
+    ``id`` identifies the cut that created the split, which happened at ``cut_ns``.
+    """
+
+    id: str
+    title: str
+    span: Span
+    cut_ns: int
+    sides: tuple[frozenset[str], ...]
+    members: frozenset[str]
+
+    def may_exclude(self, node: str) -> bool:
+        """Return whether some side may survive without ``node``."""
+        return node in self.members and any(node not in side for side in self.sides)
+
+
+@once_per_run
+def causes_of(history: History) -> Causes:
+    """Return the causes in ``history``."""
+    return Causes(history)
+
+
+class Causes:
+    """All causes in a log.
+
+    Attributes:
+        reaction_ns: The cluster's reaction time on the run's machines.
+        downtime: For each machine, the spans from each power-off until it was working again.
+        faults: All faults in the order of their start. One that pauses a machine repeatedly appears once per pause.
+    """
+
+    def __init__(self, history: History) -> None:
+        self._history = history
+        self.reaction_ns = history.scaled_ns(reaction_time_s(history.topology))
+        self.downtime = {
+            node: [Span(off.span.start_ns, returned_ns(history, node, off.span.start_ns)) for off in history.off(node)]
+            for node in history.topology.nodes
+        }
+        faults = (cause for record in fault_records(history) for cause in self._occurrences(record))
+        self.faults = sorted(faults, key=lambda cause: cause.span.start_ns)
+
+    def _occurrences(self, record: FaultRecord) -> list[Cause]:
+        impact = record.impact
+        pauses = self._history.of(Paused, during=record.span)
+        starts = [
+            record.begin.t_ns,
+            *[pause.t_ns for pause in pauses if pause.node in impact.lost | impact.victims][1:],
+        ]
+        # A fault that slows the cluster down still delays operations that began before it was healed.
+        delay_s = sum(other.impact.longest_delay_s for other in faults_during(self._history, record.span))
+        until_ns = min(record.span.end_ns + self.reaction_ns + to_ns(delay_s), FOREVER)
+        return [
+            Cause(f"{record.begin.id}.{number}", record.title, Span(start_ns, until_ns), impact, record)
+            for number, start_ns in enumerate(starts)
+        ]
+
+    def during(self, span: Span) -> list[Cause]:
+        """Return the faults that are a cause at some instant of ``span``."""
+        return [cause for cause in self.faults if cause.span.touches(span)]
+
+    def active_at(self, ns: int) -> list[Cause]:
+        """Return the faults that are a cause at ``ns``, latest first."""
+        return self.during(Span(ns, ns))[::-1]
+
+    def impact_at(self, ns: int) -> Impact:
+        """Return the combined impact of the faults that are a cause at ``ns``."""
+        return reduce(or_, (cause.impact for cause in self.active_at(ns)), Impact())
+
+    def down_at(self, ns: int) -> frozenset[str]:
+        """Return the machines that are off at ``ns``, or not yet working again."""
+        return frozenset(node for node, spans in self.downtime.items() if any(span.holds_at(ns) for span in spans))
+
+    def applies_to(self, cause: Cause | Split, node: str, ns: int) -> bool:
+        """Return whether ``cause`` applies at ``ns``, or stopped ``node``, which was not back long before ``ns``."""
+        stops = (span for span in self.downtime.get(node, ()) if span.start_ns in cause.span)
+        return ns in cause.span or any(ns in span.widened(after_ns=self.reaction_ns) for span in stops)
+
+    def explains_stop(self, node: str, ns: int) -> bool:
+        """Return whether a fault explains that ``node`` stopped at ``ns``: it was lost, left, or could be fenced."""
+        has_left = any(node in cause.impact.left and self.applies_to(cause, node, ns) for cause in self.faults)
+        return has_left or self.is_legitimate_victim(node, ns)
+
+    def is_legitimate_victim(self, node: str, ns: int) -> bool:
+        """Return whether some fault made ``node`` a legitimate fencing victim at ``ns``."""
+        finders = self.targeting_faults, self.splits_against, self.link_degrading_faults, self.quorum_removing_faults
+        return any(find(node, ns) for find in finders)
+
+    def targeting_faults(self, node: str, ns: int) -> list[Cause]:
+        """Return the faults for which ``node`` may be fenced directly at ``ns``, latest first."""
+        faults = (cause for cause in reversed(self.faults) if node in cause.impact.lost | cause.impact.victims)
+        return [cause for cause in faults if self.applies_to(cause, node, ns) or self._waited_for_peer(cause, node, ns)]
+
+    def _waited_for_peer(self, cause: Cause, node: str, ns: int) -> bool:
+        """Return whether ``node`` became unclean for ``cause`` with no peer up to fence it, and one has just returned.
+
+        The cluster does not forget a failed stop.
+        """
+        peers = [other for other in self._history.topology.cluster_nodes if other != node]
+        for event in self._history.of(Unclean, during=cause.span & Span(end_ns=ns)):
+            if event.target != node or any(event.t_ns < span.start_ns < ns for span in self.downtime.get(node, ())):
+                continue
+            returns_ns = [span.end_ns for peer in peers for span in self.downtime[peer] if span.holds_at(event.t_ns)]
+            if peers and len(returns_ns) >= len(peers) and ns <= min(returns_ns) + self.reaction_ns:
+                return True
+        return False
+
+    def splits_against(self, node: str, ns: int) -> list[Split]:
+        """Return the detected splits in which ``node`` may be on the losing side, latest first."""
+        splits = (
+            split for split in reversed(self.splits) if split.may_exclude(node) and self.applies_to(split, node, ns)
+        )
+        return [split for split in splits if was_loss_detected(self._history, node, Span(split.cut_ns, ns))]
+
+    def link_degrading_faults(self, node: str, ns: int) -> list[Cause]:
+        """Return the faults whose packet loss or delay may get ``node`` or a peer declared dead, latest first."""
+        degrading = [cause for cause in self.active_at(ns) if cause.impact.lossy_links]
+        if not degrading:
+            return []
+        # Lost nodes are ignored here, because the cluster may still be reacting to a fault that has ended.
+        impact = self.impact_at(ns)
+        links = Impact(dead_links=impact.dead_links, lossy_links=impact.lossy_links)
+        return degrading if node in poorly_connected(self._history.topology, links) else []
+
+    def quorum_removing_faults(self, node: str, ns: int) -> list[Cause]:
+        """Return the faults that together leave ``node`` without quorum at ``ns``, if that makes it reset itself.
+
+        The node is not partitioned: the others left cleanly, or the quorum device is down.
+        """
+        topology, sbd = self._history.topology, self._history.topology.fencing.sbd
+        is_diskless_sbd = sbd is not None and not sbd.luns
+        if not (is_diskless_sbd or topology.stack.quorum.without_quorum == "suicide"):
+            return []
+        impact = self.impact_at(ns) | Impact(lost=self.down_at(ns).intersection(topology.cluster_nodes) - {node})
+        partitions = [partition for partition in connected_partitions(topology, impact) if node in partition]
+        is_stranded = partitions and not any(has_quorum(topology, impact, partition) for partition in partitions)
+        return self.active_at(ns) if is_stranded else []
+
+    @cached_property
+    def splits(self) -> list[Split]:
+        """All splits in order. A new split begins when a link is cut again, or another fault that cuts links begins."""
+        topology, cuts, splits = self._history.topology, self._cuts(), []
+        # The sides change whenever another node leaves, is lost or returns.
+        spans = [Span(cause.span.start_ns, cause.record.span.end_ns) for cause in self.faults]
+        spans += [span for node_spans in self.downtime.values() for span in node_spans]
+        changes = {FOREVER, *cuts, *(ns for span in spans for ns in (span.start_ns, span.end_ns))}
+        for start_ns, end_ns in pairwise(sorted(changes) if cuts else ()):
+            active = [cause for cause in self.active_at(start_ns) if cause.record.span.holds_at(start_ns)]
+            cutting = [cause for cause in active if cause.impact.dead_links]
+            if not cutting:
+                continue
+            impact = reduce(or_, (cause.impact for cause in active))
+            # A node that is down may be fenced again for the same split, because it is still cut off when it returns.
+            without_down = impact | Impact(lost=self.down_at(start_ns))
+            sides = possible_survivors(topology, without_down) or possible_survivors(topology, impact)
+            number, span = bisect_right(cuts, start_ns), Span(start_ns, min(end_ns + self.reaction_ns, FOREVER))
+            members = frozenset(topology.cluster_nodes)
+            splits.append(Split(f"cut {number}", cutting[0].title, span, cuts[number - 1], sides, members))
+        return splits
+
+    def _cuts(self) -> list[int]:
+        """Return when each fault that cuts links began, and when it cut a link again after its injection."""
+        cuts = set()
+        for cause in (cause for cause in self.faults if cause.impact.dead_links):
+            injected = Span(cause.record.injected_ns or cause.span.start_ns, cause.record.span.end_ns).widened(-1, -1)
+            cuts |= {
+                cause.span.start_ns,
+                *(cut.t_ns for cut in self._history.of(LinkChange, None, injected, "link.down")),
+            }
+        return sorted(cuts)
+
+
+def describe_causes(causes: list[Cause]) -> str:
+    """Return the distinct titles of ``causes`` for a message."""
+    return " and ".join(dict.fromkeys(cause.title for cause in causes))

@@ -1,0 +1,89 @@
+"""CPU time that a busy host withheld from the machines. The cluster is not blamed for it, but it never gives a PASS.
+
+A long total wait for a CPU does not prove that a machine was silent, because it may consist of many short waits. The
+ticks of its guest agent show whether it ran. A machine that is silent without waiting for a CPU is hanging.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Iterator
+from itertools import chain, pairwise
+
+from fenceline.core.clock import SECOND
+from fenceline.judge.timeline.events import AgentStart, HostWait, PowerOff, PowerOn, Tick, typed
+from fenceline.judge.timeline.history import History
+from fenceline.judge.timeline.intervals import Span, to_ns
+from fenceline.model.event import Event
+
+#: A shorter delay by the host is not mentioned in the reason for a verdict.
+NEGLIGIBLE_S = 0.05
+#: A member may be fenced or lose its services this long after it was silent: first a membership forms, then its fence
+#: device is called.
+_LOOKBACK_NS = 10 * SECOND
+
+
+def host_delay_s(events: Iterable[Event], *spans: Span) -> float:
+    """Return for how many seconds of ``spans`` the host kept runnable machines waiting for a CPU.
+
+    Each sampling period counts with the longest wait of any machine, capped at the part of the period that lies within
+    a span. That is an upper bound for the delay of a failover, whichever machine it was waiting for.
+    """
+    samples = (typed(event) for event in events if event.kind == "host.waited")
+    return sum(
+        min(max(sample.waits_s.values(), default=0.0), (_period(sample) & span).seconds)
+        for sample in samples
+        if isinstance(sample, HostWait)
+        for span in spans
+    )
+
+
+def longest_starvation_s(history: History, node: str, span: Span) -> float:
+    """Return the longest continuous wait of ``node`` for a CPU within ``span``, in seconds.
+
+    A wait is continuous over consecutive samples in which the machine waited for at least half of the period.
+    """
+    current_s = longest_s = 0.0
+    last_ns = span.start_ns
+    for sample in (sample for sample in history.of(HostWait) if sample.period_s and _period(sample).touches(span)):
+        wait_s = sample.waits_s.get(node, 0.0)
+        if _period(sample).start_ns - last_ns > SECOND // 2:  # samples without any wait are not recorded
+            current_s = 0.0
+        current_s = current_s + min(wait_s, sample.period_s) if wait_s >= sample.period_s / 2 else 0.0
+        longest_s, last_ns = max(longest_s, current_s), sample.t_ns
+    return longest_s
+
+
+def starvation_remark(history: History, at_ns: int) -> str:
+    """Return a clause for a message if the host starved a member just before ``at_ns``, or else "".
+
+    The member must have been both starved and silent for longer than the failure detection timeout. Otherwise the
+    cluster is responsible for what happened.
+    """
+    timeout_s = history.topology.stack.member_timeout_s
+    for node in history.topology.cluster_nodes if history.has("host.waited") else ():
+        for silence in (span for span in _silences(history, node, at_ns) if span.seconds >= timeout_s):
+            starved_s = longest_starvation_s(history, node, silence)
+            if starved_s > timeout_s:
+                return (
+                    f"; but the host had just kept {node} from running for {starved_s:.1f} s at a time, and a member "
+                    f"that is silent for {timeout_s:g} s is considered lost"
+                )
+    return ""
+
+
+def _period(sample: HostWait) -> Span:
+    return Span(sample.t_ns - to_ns(sample.period_s), sample.t_ns)
+
+
+def _silences(history: History, node: str, at_ns: int) -> Iterator[Span]:
+    """Yield the spans between the ticks of ``node`` just before ``at_ns``, or the whole period without ticks."""
+    period = Span(at_ns - _LOOKBACK_NS, at_ns)
+    if not history.has("tick"):
+        yield period
+        return
+    signs = (history.of(cls, node, period.widened(SECOND)) for cls in (PowerOff, PowerOn, AgentStart, Tick))
+    events = sorted(chain.from_iterable(signs), key=lambda event: event.t_ns)
+    for before, event in pairwise([*events, None]):
+        # A node that is off or booting is silent, but it is not a member that could be lost.
+        if before and not before.kind.startswith("power.") and (event is None or event.kind != "power.on"):
+            yield Span(before.t_ns, event.t_ns if event else at_ns)

@@ -1,0 +1,83 @@
+"""The faults and network partitions that may explain an interruption of a service."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from dataclasses import replace
+from itertools import pairwise
+
+from fenceline.judge.timeline.causes import Cause, Causes, Split, causes_of
+from fenceline.judge.timeline.events import DeviceEvent, DeviceReply, DeviceRequest
+from fenceline.judge.timeline.fencings import fencing_events
+from fenceline.judge.timeline.history import History
+from fenceline.judge.timeline.intervals import Span, to_ns
+from fenceline.judge.timeline.ownership import Interruption, stop_begun_ns
+from fenceline.model.common_impacts import MONITOR_TIMEOUT_S
+from fenceline.model.impact import Impact
+from fenceline.model.survivability import affects_service, coupled_services, required_services
+from fenceline.model.topology import Topology
+
+
+def monitor_timeout_ns(topology: Topology) -> int:
+    """Return how long after a fault has ended a monitor operation that began during it may still fail."""
+    return to_ns(MONITOR_TIMEOUT_S) if topology.stack.manages_resources else 0
+
+
+def faults_behind(history: History, interruption: Interruption) -> Iterator[Cause]:
+    """Yield the faults that may explain ``interruption``, latest first."""
+    topology, causes, owner, at_ns = history.topology, causes_of(history), interruption.old_owner, interruption.start_ns
+    related = (required_services if interruption.is_in_place else coupled_services)(topology, interruption.service)
+    machines = {owner, *filter(None, map(topology.storage_host, related))}
+    can_move = topology.services[interruption.service].active == "one"
+
+    def is_affected(impact: Impact) -> bool:
+        return any(
+            affects_service(topology, name, owner, impact, in_place=interruption.is_in_place) for name in related
+        )
+
+    for cause in (cause for cause in reversed(causes.faults) if cause.span.start_ns <= at_ns):
+        impact = cause.impact
+        if any((name, owner) in impact.unmanaged_on for name in related):
+            impact = replace(impact, ineligible=impact.ineligible - {owner})  # nothing is stopped on that node
+        # Monitors may hang under a fault, but not one that takes down the node itself or merely makes it ineligible.
+        elsewhere = {name: getattr(impact, name) - {owner} for name in ("lost", "left", "ineligible")}
+        hang_ns = monitor_timeout_ns(topology) if is_affected(replace(impact, **elsewhere)) else 0
+        since_ns = max(cause.span.start_ns, stop_begun_ns(history, interruption) - hang_ns)
+        ended_before_move = can_move and cause.record.span.end_ns <= interruption.moving_since_ns
+        is_recent = not ended_before_move and any(causes.applies_to(cause, node, since_ns) for node in machines)
+        if is_affected(impact) and (is_recent or _was_deferred(causes, related, cause, at_ns)):
+            yield cause
+
+
+def _was_deferred(causes: Causes, related: frozenset[str], cause: Cause, ns: int) -> bool:
+    """Return whether the service was unmanaged during ``cause``, and has only just become managed again."""
+    return any(
+        related & other.impact.unmanaged and ns in Span(other.record.span.end_ns, other.span.end_ns)
+        for other in causes.during(cause.span)
+    )
+
+
+def splits_behind(history: History, interruption: Interruption) -> Iterator[Split]:
+    """Yield the splits that may explain ``interruption``, latest first.
+
+    Once a node of the other side has been fenced, the split is decided and the service must keep running on this side,
+    unless its owner is being fenced too.
+    """
+    owner, at_ns = interruption.old_owner, interruption.start_ns
+    for split in causes_of(history).splits_against(owner, at_ns):
+        fenced = {event.node for event in fencing_events(history, during=Span(split.cut_ns, at_ns - 1))}
+        if _is_being_shut_down(history, owner, at_ns) or not any(
+            owner in side and fenced - side for side in split.sides
+        ):
+            yield split
+
+
+def _is_being_shut_down(history: History, node: str, ns: int) -> bool:
+    """Return whether the fence device of ``node`` had pressed its power button and was waiting for it at ``ns``."""
+    return any(
+        isinstance(request, DeviceRequest)
+        and isinstance(reply, DeviceReply)
+        and reply.mode == "gentle"
+        and ns in Span(request.t_ns, reply.t_ns)
+        for request, reply in pairwise(event for event in history.of(DeviceEvent, node) if event.cuts_power)
+    )

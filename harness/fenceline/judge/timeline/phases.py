@@ -1,0 +1,171 @@
+"""The phases of an outage. Each observed step of the failover ends a stretch of time, and names its phase."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Iterator
+from dataclasses import dataclass
+from itertools import pairwise
+
+from fenceline.core.clock import SECOND
+from fenceline.judge.timeline.events import Arp, ConsideredFenced, DeviceReply, Listen, ResourceAction, Unclean, View
+from fenceline.judge.timeline.fencings import cut_requests, fencing_events
+from fenceline.judge.timeline.history import History, first
+from fenceline.judge.timeline.intervals import Edge, Ended, Key, Span, to_ns
+from fenceline.judge.timeline.membership import member_losses
+from fenceline.judge.timeline.node_states import OFF
+from fenceline.judge.timeline.resource_actions import resource_actions, resource_names
+from fenceline.judge.timeline.resources import resource_keys
+from fenceline.judge.timeline.views import views_during
+from fenceline.model.event import Event
+from fenceline.model.verdict import Phase
+
+PHASES = ("detect", "quorum", "stop", "fence", "decide", "storage", "vip", "service", "first reply")
+#: The name of the last phase if the log ends before the outage does.
+NO_REPLY = "no reply"
+_START_PHASES = {"mount": "storage", "address": "vip", "listen": "service"}
+
+
+@dataclass
+class Failover:
+    """The recovery of the service ``name``, from the last good reply (``begin``) to the next (``end``)."""
+
+    history: History
+    name: str
+    begin: Edge
+    end: Edge
+    old_owner: str | None
+    new_owner: str | None
+
+    def __post_init__(self) -> None:
+        self._span = Span(self.begin.latest_ns, self.end.latest_ns)
+        self._keys = resource_keys(self.history.topology.services[self.name])
+        self._names = resource_names(self.history.topology, [self.name])
+        if self.history.topology.services[self.name].active == "all":
+            # Such a service has no takeover. Its phases refer to the node that was lost.
+            span = self._span.widened(self.begin.error_ns)
+            losses = (loss.lost for loss in member_losses(self.history) if loss.seen.t_ns in span)
+            self.old_owner = first(losses) or self.old_owner
+
+    def phases(self, is_over: bool) -> tuple[Phase, ...]:
+        """Return all ``PHASES``, which add up exactly to the outage. One whose step was not observed has length 0."""
+        names = (*PHASES[:-1], PHASES[-1] if is_over else NO_REPLY)
+        lengths_ns, errors_ns, last = dict.fromkeys(names, 0), dict.fromkeys(names, 0), self.begin
+        steps = sorted(((edge, name) for name, edge in self._steps() if edge), key=lambda step: step[0].latest_ns)
+        for edge, name in (*steps, (self.end, names[-1])):
+            # A guest's report may arrive after the reply that the change made possible.
+            edge = edge if edge.latest_ns <= self.end.latest_ns else self.end
+            if edge.latest_ns > last.latest_ns:
+                lengths_ns[name] += edge.latest_ns - last.latest_ns
+                errors_ns[name] += last.error_ns + edge.error_ns
+                last = edge
+        return tuple(Phase(name, lengths_ns[name] / SECOND, errors_ns[name] / SECOND) for name in names)
+
+    def _steps(self) -> Iterator[tuple[str, Edge | None]]:
+        """Yield each step with the phase that it ends, or None if it was not observed."""
+        starts = [(_START_PHASES[key[0]], self._resource_start(key)) for key in self._keys]
+        stop_begun, start_begun, dropped = self._stop_begun(), self._start_begun(), self._dropped()
+        resources = self.history.held_any(self._keys, self.old_owner or "")
+        releases = [held.end for held in resources if held.ended is Ended.RELEASED and held.span.end_ns in self._span]
+        # A port that closes may be the fault itself.
+        released = _earliest(edge for edge in releases if not isinstance(edge.event, Listen))
+        failed = self._first(resource_actions(self.history, "monitor.failed", None, self._names, self._span))
+        started, wanted_fenced = _earliest(edge for _, edge in starts), self._wanted_fenced()
+        yield "detect", _earliest([dropped, failed, stop_begun, released, wanted_fenced, start_begun, started])
+        yield "quorum", self._quorate(dropped)
+        yield "decide", stop_begun
+        yield from (("stop", edge) for edge in releases if stop_begun or released)
+        if stop_begun and _earliest([dropped, wanted_fenced]) is wanted_fenced:
+            yield "stop", wanted_fenced  # the stop failed
+        fencing_steps = list(filter(None, self._fencing_steps(started or self.end)))
+        yield from (("fence", edge) for edge in fencing_steps)
+        if start_begun and all(edge.latest_ns < start_begun.latest_ns for edge in fencing_steps):
+            yield "decide", start_begun
+        yield from starts
+
+    def _stop_begun(self) -> Edge | None:
+        """Return when the old owner began to stop the service, which may have been before the outage."""
+        node, timeout_ns = self.old_owner or "", to_ns(self.history.topology.stack.action_timeout_s)
+        starts_ns = (held.span.start_ns for held in self.history.held_any(self._keys, node))
+        since_ns = max([self._span.start_ns - timeout_ns, *(ns for ns in starts_ns if ns < self._span.start_ns)])
+        actions = resource_actions(self.history, "stop.begin", node, self._names, Span(since_ns, self._span.end_ns))
+        return self.begin if actions and actions[0].t_ns < self._span.start_ns else self._first(actions)
+
+    def _first(self, events: Iterable[Event]) -> Edge | None:
+        """Return the first of ``events`` that may have happened during the outage.
+
+        A line of the stack's log is found only at the next poll, possibly after the effects of the action. Its earliest
+        time is used, so that the preceding phase gets only the time that it certainly took.
+        """
+        edge = first(edge for edge in map(Edge.of, events) if edge.span.touches(self._span))
+        if edge and isinstance(edge.event, ResourceAction | Unclean | ConsideredFenced):
+            return Edge(edge.earliest_ns - edge.error_ns, edge.earliest_ns)
+        return edge
+
+    def _dropped(self) -> Edge | None:
+        """Return when a survivor dropped the old owner from its membership."""
+        survivor = self.new_owner if self.new_owner != self.old_owner else None
+        before = self.history.last(View, survivor, self.begin.latest_ns) if survivor else None
+        if before and self.old_owner and self.old_owner not in before.members and self._has_membership:
+            return self.begin
+        losses = (loss for loss in member_losses(self.history) if loss.lost == self.old_owner)
+        return self._first(loss.seen for loss in losses if survivor in (None, loss.survivor))
+
+    @property
+    def _has_membership(self) -> bool:
+        return not self.history.topology.stack.moves_addresses_only and (
+            self.old_owner in self.history.topology.cluster_nodes
+        )
+
+    def _quorate(self, dropped: Edge | None) -> Edge | None:
+        """Return when the new owner regained quorum, or was quorate without the old owner."""
+        views = views_during(self.history, self.new_owner or "", self._span)
+        regained = [view for before, view in pairwise(views) if view.quorate and not before.quorate]
+        if regained or dropped is None or self.new_owner == self.old_owner:
+            return self._first(regained[-1:])
+        views = [view for view in views if view.t_ns >= dropped.latest_ns]
+        return self._first(view for view in views if view.quorate and self.old_owner not in view.members)
+
+    def _wanted_fenced(self) -> Edge | None:
+        """Return the first sign that the cluster wants to fence the old owner."""
+        decisions = (event for event in self.history.of(Unclean) if event.target == self.old_owner)
+        return self._first(decisions) or self._first(cut_requests(self.history, self.old_owner or ""))
+
+    def _fencing_steps(self, started: Edge) -> Iterator[Edge | None]:
+        """Yield the steps of the fencing that the service waited for before it was ``started``.
+
+        A node that was already off has to be confirmed as off. The stack then waits until the device has switched it on
+        again, or until SBD's ``msgwait`` has passed.
+        """
+        history, span = self.history, Span(self._span.start_ns, started.latest_ns)
+        # A service that stays on its node may have to wait for the fencing of another, as a DRBD primary does.
+        others = (request.node for request in cut_requests(history, during=span) if self.old_owner == self.new_owner)
+        node = first(others) or self.old_owner or ""
+        replies = [reply for reply in history.of(DeviceReply, node, span) if reply.ok]
+        yield self._first(
+            reply for reply in replies if reply.action == "status" and history.power_at(node, reply.t_ns) == OFF
+        )
+        yield self._first(fencing_events(history, node, span))
+        yield from (Edge.of(reply) for reply in replies if reply.cuts_power or reply.action == "on")
+        yield self._first(event for event in history.of(ConsideredFenced) if event.target == node)
+
+    def _start_begun(self) -> Edge | None:
+        """Return when a node first began to start the service, or anything under it such as a replica."""
+        topology = self.history.topology
+        unrelated = resource_names(topology, topology.services) - self._names
+        actions = resource_actions(self.history, "start.begin", None, set(), self._span)
+        return self._first(action for action in actions if action.resource not in unrelated)
+
+    def _resource_start(self, key: Key) -> Edge | None:
+        """Return the last start of ``key`` on the new owner. Earlier, failed attempts did not restore the service.
+
+        For an address without an observed start, return its first gratuitous ARP.
+        """
+        starts = [held.start for held in self.history.held(key, self.new_owner) if held.start.span.touches(self._span)]
+        if starts or key[0] != "address":
+            return starts[-1] if starts else None
+        claims = self.history.of(Arp, self.new_owner, self._span, "arp")
+        return self._first(claim for claim in claims if claim.node and (claim.ip, claim.how) == (key[1], "gratuitous"))
+
+
+def _earliest(edges: Iterable[Edge | None]) -> Edge | None:
+    return min(filter(None, edges), key=lambda edge: edge.latest_ns, default=None)

@@ -1,0 +1,44 @@
+"""The numbered records that a client appends to a service, and reads back from it.
+
+The file or table that holds them is the ledger. Each entry of ``ReadBack.records`` starts with the record's number and
+the node that wrote it, or with None and the text of a malformed line.
+"""
+
+from __future__ import annotations
+
+from dataclasses import replace
+
+from fenceline.judge.timeline.events import ReadBack, Request
+from fenceline.judge.timeline.history import History
+from fenceline.judge.timeline.requests import WRITES
+
+
+def writes_to(history: History, service: str) -> list[Request]:
+    """Return all appends to ``service``."""
+    return [write for write in history.of(Request, kind=WRITES) if write.service == service]
+
+
+def reads_of(history: History, service: str, kind: str = "ledger.read") -> list[ReadBack]:
+    """Return the successful reads of the ledger of ``service``, or with the kind "ledger.unread" the failed ones."""
+    return [read for read in history.of(ReadBack, kind=kind) if read.service == service]
+
+
+def acknowledged_before(history: History, read: ReadBack) -> list[Request]:
+    """Return the appends that were acknowledged before ``read`` was requested."""
+    return [write for write in writes_to(history, read.service) if write.ok and write.t_ns < read.sent_ns]
+
+
+def missing_from(history: History, read: ReadBack) -> list[Request]:
+    """Return the acknowledged appends that ``read`` lacks."""
+    present = {number for number, _, _ in read.records}
+    return [write for write in acknowledged_before(history, read) if write.id not in present]
+
+
+def lost_records(history: History, service: str) -> list[Request]:
+    """Return the acknowledged appends that were missing from the last read of the ledger of ``service``."""
+    return [write for read in reads_of(history, service)[-1:] for write in missing_from(history, read)]
+
+
+def without_records(read: ReadBack) -> ReadBack:
+    """Return ``read`` as evidence, with a count in place of its records, which would bloat the verdict."""
+    return replace(read, data=read.data | {"records": len(read.records)})

@@ -1,0 +1,58 @@
+"""What the members reported about the membership and their quorum."""
+
+from __future__ import annotations
+
+from fenceline.judge.timeline.events import AgentStart, PowerOff, View
+from fenceline.judge.timeline.history import History, first_ns
+from fenceline.judge.timeline.intervals import FOREVER, Span, to_ns
+from fenceline.judge.timeline.node_states import ON
+
+
+def views_during(history: History, node: str, span: Span) -> list[View]:
+    """Return the view that ``node`` had at the start of ``span``, if any, and its later ones within the span."""
+    before = history.last(View, node, span.start_ns - 1)
+    return [*([before] if before else []), *history.of(View, node, span)]
+
+
+def current_views(history: History, ns: int) -> dict[str, View]:
+    """Return the view of each member that was running at ``ns`` and had reported since it booted."""
+    views = {}
+    for node in history.topology.cluster_nodes:
+        view = history.last(View, node, ns)
+        if view and history.power_at(node, ns) == ON and not history.of(PowerOff, node, Span(view.t_ns, ns)):
+            views[node] = view
+    return views
+
+
+def was_member(history: History, node: str, span: Span) -> bool:
+    """Return whether ``node`` saw itself in a membership after the start of ``span``. A remote node need only boot."""
+    span = span.widened(-1)
+    if node not in history.topology.cluster_nodes:
+        return bool(history.of(AgentStart, node, span))
+    return any(node in view.members for view in history.of(View, node, span))
+
+
+def returned_ns(history: History, node: str, since_ns: int) -> int:
+    """Return when ``node`` was working again after a power-on at or after ``since_ns``, or FOREVER.
+
+    A member is working when it is quorate. Any other machine is working when its guest agent has started.
+    """
+    booted = Span(min(first_ns(history.boots(node, Span(since_ns))) + 1, FOREVER))
+    if node in history.topology.cluster_nodes:
+        return first_ns(view for view in history.of(View, node, booted) if view.quorate)
+    return first_ns(history.of(AgentStart, node, booted))
+
+
+def was_loss_detected(history: History, node: str, span: Span) -> bool:
+    """Return whether, within ``span``, a member lacked ``node`` or ``node`` lacked another member.
+
+    Return True if a member never reported its membership. The span is extended by the failure detection timeout,
+    because a node that is fenced at its end is dropped only after that time.
+    """
+    members = frozenset(history.topology.cluster_nodes)
+    span = span.widened(after_ns=to_ns(history.topology.stack.member_timeout_s))
+    for member in history.topology.cluster_nodes:
+        views, expected = views_during(history, member, span), members if member == node else {node}
+        if not views or any(not expected <= view.members for view in views):
+            return True
+    return False
