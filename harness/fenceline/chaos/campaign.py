@@ -14,7 +14,7 @@ from datetime import UTC, datetime
 from pathlib import Path
 from typing import cast
 
-from fenceline.chaos.campaign_store import EPISODES, CampaignStore
+from fenceline.chaos.campaign_store import EPISODES, CampaignStore, episodes_by_finding
 from fenceline.chaos.disk_limit import enforce_limit, trim
 from fenceline.chaos.generation.generator import ScheduleGenerator
 from fenceline.chaos.generation.guide import Guide
@@ -267,25 +267,14 @@ class Campaign:
             self.log_progress(f"  disk limit reached: removed the large files of episode {removed}")
 
     def _deletion_order(self) -> list[str]:
-        """Return the names of the episodes' folders: passes first, then repeated failures, then first failures.
-
-        A failure is repeated if an earlier one violated the same invariants (``Outcome.broken``, which is unrelated to
-        the verdict BROKEN).
-        """
-        seen: set[tuple[str, ...]] = set()
-        first, repeated, passed = [], [], []
-        for episode in self.store.episodes():
-            if episode.outcome is None:
-                continue
-            name = f"{episode.number:05d}"
-            if not episode.outcome.failed:
-                passed.append(name)
-            elif episode.outcome.broken in seen:
-                repeated.append(name)
-            else:
-                seen.add(episode.outcome.broken)
-                first.append(name)
-        return [*passed, *repeated, *first]
+        """Return the names of the episodes' folders: passes first, then repeated failures, then first failures."""
+        finished = [episode for episode in self.store.episodes() if episode.outcome is not None]
+        groups = episodes_by_finding(finished).values()
+        failed, first = {episode.number for group in groups for episode in group}, {group[0].number for group in groups}
+        numbers = sorted(
+            (episode.number for episode in finished), key=lambda number: (number in failed, number in first)
+        )
+        return [f"{number:05d}" for number in numbers]
 
     def _learn(self, text: str, outcome: Outcome) -> bool:
         """Pass an episode, with its schedule as YAML ``text``, to the guide. Return whether its states are new."""
@@ -306,12 +295,11 @@ class Campaign:
         self._save_elapsed_time()
         outcomes = [episode.outcome for episode in self.store.episodes() if episode.outcome is not None]
         elapsed_s = self.store.elapsed_s
-        # Counts the distinct sets of violated invariants. The summary groups by topology and ``Outcome.kind`` instead.
-        finding_count = len({outcome.broken for outcome in outcomes if outcome.failed})
+        failed_count = sum(outcome.failed for outcome in outcomes)
         running = "; ".join(f"{job.number} on {job.topology}" for job in self.workers.busy.values()) or "nothing"
         remaining_minutes = max(0.0, self.plan.time - elapsed_s) / 60
         self.log_progress(
-            f"{len(outcomes)} episodes, {len(outcomes) * 3600 / max(elapsed_s, 1.0):.0f} an hour; {finding_count} "
-            f"findings; running: {running}"
+            f"{len(outcomes)} episodes, {len(outcomes) * 3600 / max(elapsed_s, 1.0):.0f} an hour; {failed_count} "
+            f"failed; running: {running}"
             + (f"; {remaining_minutes:.0f} min left" if math.isfinite(remaining_minutes) else "")
         )

@@ -7,13 +7,14 @@ from __future__ import annotations
 
 import os
 import sqlite3
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass, replace
 from datetime import datetime
 from pathlib import Path
 
 import yaml
 
+from fenceline.chaos.findings.finding import Finding
 from fenceline.chaos.outcome import Outcome, outcome_from_json, outcome_to_json
 from fenceline.chaos.plan import CampaignPlan
 from fenceline.chaos.schedule import check_topology_path, parse_schedule
@@ -48,6 +49,22 @@ class Episode:
     begun: str
     outcome: Outcome | None
     seconds: float
+
+    @property
+    def topology(self) -> str:
+        """The name of the topology. It comes from the campaign's own schedule, and never from a worker."""
+        return str(parse_yaml(self.schedule)["topology"])
+
+
+def episodes_by_finding(episodes: Iterable[Episode]) -> dict[Finding, list[Episode]]:
+    """Return each finding of ``episodes``, with the episodes that have it."""
+    groups: dict[Finding, list[Episode]] = {}
+    for episode in episodes:
+        if episode.outcome is not None and (violations := episode.outcome.all_violations):
+            topology = episode.topology
+            for violation in dict.fromkeys(violations):
+                groups.setdefault(Finding(topology, violation), []).append(episode)
+    return groups
 
 
 class CampaignStore:

@@ -1,7 +1,4 @@
-"""Confirms a campaign's findings by running their schedules again, on a new cluster and possibly another driver.
-
-A finding is one kind of failure on one topology.
-"""
+"""Confirms a campaign's findings by running their schedules again, on a new cluster and possibly another driver."""
 
 from __future__ import annotations
 
@@ -11,13 +8,12 @@ from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, field
 
 from fenceline.chaos.campaign import Campaign
-from fenceline.chaos.campaign_store import Episode
+from fenceline.chaos.campaign_store import Episode, episodes_by_finding
+from fenceline.chaos.findings.baseline import Baseline
+from fenceline.chaos.findings.finding import Finding
 from fenceline.chaos.outcome import Outcome
 from fenceline.chaos.schedule import Schedule, dump_schedule, parse_schedule
 from fenceline.model.documents import parse_yaml
-
-#: Identifies a finding: (topology name, ``Outcome.kind``).
-FindingKey = tuple[str, str]
 
 
 @dataclass(frozen=True)
@@ -50,14 +46,13 @@ class Confirmation(Campaign):
         return self.schedules[number]
 
 
-def first_episode_per_finding(episodes: Iterable[Episode]) -> dict[FindingKey, tuple[Schedule, Outcome]]:
-    """Return the schedule and outcome of the first episode of each finding."""
-    first_episodes: dict[FindingKey, tuple[Schedule, Outcome]] = {}
-    for episode in episodes:
-        if episode.outcome is not None and episode.outcome.failed:
-            schedule = parse_schedule(parse_yaml(episode.schedule), "campaign")
-            first_episodes.setdefault((schedule.topology, episode.outcome.kind), (schedule, episode.outcome))
-    return first_episodes
+def schedules_to_confirm(episodes: Iterable[Episode], baseline: Baseline) -> dict[Finding, Schedule]:
+    """Return the schedule of the first episode of each finding that ``baseline`` does not accept."""
+    return {
+        finding: parse_schedule(parse_yaml(group[0].schedule), "campaign")
+        for finding, group in episodes_by_finding(episodes).items()
+        if not baseline.accepts(finding)
+    }
 
 
 def confirmation_schedules(
@@ -74,12 +69,13 @@ def confirmation_schedules(
     for schedule in schedules:
         repetition = schedule.model_copy(update={"driver": driver})
         missing += [repetition] * max(0, times - run_counts[dump_schedule(repetition)])
+        run_counts[dump_schedule(repetition)] = times  # Several findings may have the same schedule.
     return earlier + missing
 
 
 def confirmation_summaries(
-    findings: Mapping[FindingKey, tuple[Schedule, Outcome]], driver: str, episodes: Iterable[Episode]
-) -> dict[FindingKey, str]:
+    findings: Mapping[Finding, Schedule], driver: str, episodes: Iterable[Episode]
+) -> dict[Finding, str]:
     """Return how often each finding was reproduced on ``driver``, as text such as "DRIVER: 1 of 2".
 
     A run reproduces a finding if it violates the same invariant (``Outcome.broken``).
@@ -89,9 +85,9 @@ def confirmation_summaries(
         if episode.outcome is not None:
             runs[episode.schedule].append(episode.outcome)
     summaries = {}
-    for finding_key, (schedule, outcome) in findings.items():
+    for finding, schedule in findings.items():
         reruns = runs[dump_schedule(schedule.model_copy(update={"driver": driver}))]
         if reruns:
-            reproduced = sum(outcome.broken[0] in rerun.broken for rerun in reruns)
-            summaries[finding_key] = f"{driver}: {reproduced} of {len(reruns)}"
+            reproduced = sum(finding.violation.invariant in rerun.broken for rerun in reruns)
+            summaries[finding] = f"{driver}: {reproduced} of {len(reruns)}"
     return summaries

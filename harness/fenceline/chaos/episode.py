@@ -11,17 +11,13 @@ from collections.abc import Callable, Sequence
 from pathlib import Path
 
 from fenceline.chaos.executor import ScheduleExecutor
+from fenceline.chaos.findings.violations import violations_of
 from fenceline.chaos.history import ChaosHistory
 from fenceline.chaos.outcome import InterruptedAfterVerdict, Outcome
 from fenceline.chaos.schedule import SCHEDULE_FILE, Schedule, check_schedule, dump_schedule, service_of, topology_of
-from fenceline.chaos.states import track_states
 from fenceline.core.disk_space import DiskFullError, is_full, reporting_full_disk, reports_full_disk, require_space
 from fenceline.core.errors import FencelineError
 from fenceline.core.interrupts import uninterrupted
-from fenceline.judge.timeline.fault_records import fault_records
-from fenceline.judge.timeline.history import build_history
-from fenceline.model.event import Event
-from fenceline.model.topology import Topology
 from fenceline.model.verdict import Judgement, Verdict
 from fenceline.scenario.context import ScenarioContext
 from fenceline.scenario.pool import ClusterPool
@@ -142,14 +138,14 @@ def outcome_of(judgement: Judgement, context: ScenarioContext) -> Outcome:
     # A "chaos.hit" event describes one injection, and its "in_force" lists the active faults. The "course" of
     # "chaos.end" is the sequence of cluster states.
     injections = [event.data for event in events if event.kind == "chaos.hit"]
-    state, faults = (
-        _situation_at_violation(judgement, events, context.cluster.topology) if context.has_cluster else ("", ())
-    )
-    violated = tuple(result.check for result in judgement.results if result.verdict is Verdict.FAIL)
+    # A safety violation gives FAIL even if the harness failed too. Accepting the violation must not hide that failure.
+    results = judgement.results if judgement.verdict is Verdict.FAIL else ()
+    violated = tuple(result.check for result in results if result.verdict is Verdict.FAIL)
+    topology = context.run.topology
     return Outcome(
         verdict=judgement.verdict,
         reason=judgement.reason,
-        broken=violated if judgement.verdict is Verdict.FAIL else (),
+        broken=violated,
         folder=str(context.run.folder),
         confirmed=sum(event.kind == "fault.confirmed" for event in events),
         hits=tuple(
@@ -161,28 +157,8 @@ def outcome_of(judgement: Judgement, context: ScenarioContext) -> Outcome:
         failovers_s=tuple(round(outage.seconds, 3) for outage in judgement.failovers if outage.end_ns is not None),
         redundancy_s=(judgement.figures.get("redundancy") or {}).get("seconds"),
         seconds=float(judgement.figures.get("seconds", 0.0)),
-        state=state,
-        faults=faults,
-    )
-
-
-def _situation_at_violation(
-    judgement: Judgement, events: list[Event], topology: Topology
-) -> tuple[str, tuple[str, ...]]:
-    """Return the cluster's state and the names of the active faults at the time of the first violation."""
-    violation = next(
-        (result for result in judgement.results if result.verdict is Verdict.FAIL and result.at_ns is not None), None
-    )
-    if violation is None or (at_ns := violation.at_ns) is None:
-        return "", ()
-    tracker = track_states((event for event in events if event.t_ns <= at_ns), topology)
-    records = fault_records(build_history(events, topology))
-    return str(tracker.state), tuple(
-        sorted(
-            {
-                record.name
-                for record in records
-                if record.begin.t_ns <= at_ns and (record.healed_ns is None or record.healed_ns >= at_ns)
-            }
-        )
+        violations=violations_of(judgement, events, topology) if violated and topology else (),
+        harness_error="; ".join(
+            f"{result.check}: {result.reason}" for result in results if result.verdict is Verdict.BROKEN
+        ),
     )

@@ -1,9 +1,8 @@
-"""The coverage and findings (kinds of failure) of all chaos campaigns so far.
+"""The coverage of all chaos campaigns so far.
 
-Coverage is how often each fault was injected in each cluster state, and on a node of which role. Both are stored in the
+Coverage is how often each fault was injected in each cluster state, and on a node of which role. It is stored in the
 SQLite file that holds the measurements of all runs. In the tables, ``course`` is an episode's sequence of cluster
-states (in ``chaos_course``, a hash of it), ``beside`` has the other active faults joined by "+", and ``night`` is a
-campaign's name.
+states (in ``chaos_course``, a hash of it), and ``beside`` has the other active faults joined by "+".
 """
 
 from __future__ import annotations
@@ -20,7 +19,6 @@ from fenceline.chaos.generation.generator import Situation
 from fenceline.chaos.outcome import Outcome
 from fenceline.chaos.schedule import Schedule, ScheduleError, dump_schedule, parse_schedule
 from fenceline.chaos.states import sequence_key
-from fenceline.core.aliases import current_invariant
 from fenceline.model.documents import parse_yaml
 from fenceline.report import history
 
@@ -34,9 +32,6 @@ CREATE TABLE IF NOT EXISTS chaos_injection (
 CREATE TABLE IF NOT EXISTS chaos_course (
     topology TEXT NOT NULL, course TEXT NOT NULL, schedule TEXT NOT NULL, seen INTEGER NOT NULL,
     PRIMARY KEY (topology, course));
-CREATE TABLE IF NOT EXISTS chaos_finding (
-    kind TEXT NOT NULL, night TEXT NOT NULL, topology TEXT NOT NULL, count INTEGER NOT NULL, folder TEXT NOT NULL,
-    PRIMARY KEY (kind, topology, night));
 CREATE INDEX IF NOT EXISTS chaos_injection_what ON chaos_injection (state, fault, role);
 """
 
@@ -120,26 +115,6 @@ class ChaosHistory:
             except (ScheduleError, yaml.YAMLError):
                 continue
         return schedules
-
-    def record_finding(self, campaign: str, topology: str, kind: str, count: int, folder: str) -> None:
-        """Record, or update, that ``campaign`` had ``count`` failures of ``kind``, the last in ``folder``."""
-        self._db.execute(
-            "INSERT OR REPLACE INTO chaos_finding VALUES (?, ?, ?, ?, ?)", (kind, campaign, topology, count, folder)
-        )
-
-    def findings(self) -> list[tuple[str, str, str, int, str]]:
-        """Return (campaign, topology, kind, count, folder) for every finding of every campaign, oldest first."""
-        rows = self._db.execute(
-            "SELECT night, topology, kind, count, folder FROM chaos_finding ORDER BY night, topology, kind"
-        )
-        findings: dict[tuple[str, str, str], tuple[str, str, str, int, str]] = {}
-        for campaign, topology, saved_kind, count, folder in rows:
-            invariant, separator, circumstances = saved_kind.partition(" | ")
-            kind = current_invariant(invariant) + separator + circumstances
-            # A campaign that was resumed after its invariant was renamed has a row for each name.
-            finding = (campaign, topology, kind, count, folder)
-            findings[campaign, topology, kind] = max(finding, findings.get((campaign, topology, kind), finding))
-        return sorted(findings.values())
 
     def failovers(self, topology: str, before: str) -> list[float]:
         """Return the failover times in seconds of the episodes on ``topology`` before the ISO time ``before``."""

@@ -3,11 +3,12 @@
 from __future__ import annotations
 
 import json
-from dataclasses import dataclass, replace
+from dataclasses import asdict, dataclass, replace
 from pathlib import Path
 
 from pydantic import TypeAdapter, ValidationError
 
+from fenceline.chaos.findings.finding import Violation
 from fenceline.core.aliases import current_invariant
 from fenceline.model.verdict import Verdict
 from fenceline.report.untrusted import printable
@@ -16,6 +17,7 @@ from fenceline.report.untrusted import printable
 _MAX_JSON_BYTES = 2**20
 _MAX_SECONDS = 1e9
 _MAX_FAILOVERS = 10_000
+_MAX_VIOLATIONS = 1000
 
 
 @dataclass(frozen=True)
@@ -31,8 +33,8 @@ class Outcome:
         course: The sequence of states that the cluster went through.
         redundancy_s: The time until redundancy was restored, if it was lost.
         seconds: The episode's duration, including the cluster's start.
-        state: The cluster's state at the first violation.
-        faults: The faults that were active then.
+        violations: The symptoms and suspected faults of the violated invariants.
+        harness_error: Why the harness or its host failed, in an episode that is FAIL all the same.
     """
 
     verdict: Verdict
@@ -45,13 +47,23 @@ class Outcome:
     failovers_s: tuple[float, ...] = ()
     redundancy_s: float | None = None
     seconds: float = 0.0
-    state: str = ""
-    faults: tuple[str, ...] = ()
+    violations: tuple[Violation, ...] = ()
+    harness_error: str = ""
 
     @property
-    def kind(self) -> str:
-        """The invariant, state and faults of a failure. Failures of the same kind are one finding."""
-        return " | ".join(filter(None, (self.broken[0] if self.broken else "", self.state, " + ".join(self.faults))))
+    def all_violations(self) -> tuple[Violation, ...]:
+        """The ``violations``, and one without a symptom for each violated invariant that they leave out.
+
+        A failed episode has at least one. A baseline never accepts a violation without a symptom.
+        """
+        described = {violation.invariant for violation in self.violations}
+        names = self.broken or (("unknown invariant",) if self.failed else ())
+        return *self.violations, *(Violation(name) for name in names if name not in described)
+
+    @property
+    def is_broken(self) -> bool:
+        """Whether the harness or its host failed, whatever the verdict."""
+        return self.verdict is Verdict.BROKEN or bool(self.harness_error)
 
     @property
     def failed(self) -> bool:
@@ -69,7 +81,7 @@ class InterruptedAfterVerdict(KeyboardInterrupt):
 
 def outcome_to_json(outcome: Outcome) -> str:
     """Return ``outcome`` as one line of JSON."""
-    return json.dumps(outcome.__dict__ | {"verdict": str(outcome.verdict)})
+    return json.dumps(asdict(outcome))
 
 
 def outcome_from_json(text: str) -> Outcome:
@@ -78,21 +90,11 @@ def outcome_from_json(text: str) -> Outcome:
     Raises:
         ValueError: If ``text`` is not an outcome.
     """
-    raw = json.loads(text)
     try:
-        return Outcome(
-            **{
-                **raw,
-                "verdict": Verdict(raw["verdict"]),
-                "broken": tuple(map(current_invariant, raw["broken"])),
-                "hits": tuple(tuple(injection) for injection in raw["hits"]),
-                "course": tuple(raw["course"]),
-                "failovers_s": tuple(raw["failovers_s"]),
-                "faults": tuple(raw["faults"]),
-            }
-        )
-    except (KeyError, TypeError) as error:
-        raise ValueError(f"not an outcome: {error!r}") from error
+        outcome = _OUTCOME.validate_json(text, strict=True)  # Keys of earlier versions are ignored.
+    except ValidationError as error:
+        raise ValueError(f"not an outcome: {error.errors()[0]['msg']}") from error
+    return replace(outcome, broken=tuple(map(current_invariant, outcome.broken)))
 
 
 def checked_outcome(text: str, episode_folder: Path) -> Outcome:
@@ -106,26 +108,27 @@ def checked_outcome(text: str, episode_folder: Path) -> Outcome:
     if len(text) > _MAX_JSON_BYTES:
         return malformed
     try:
-        outcome = _OUTCOME.validate_json(text, strict=True)
-    except ValidationError:
+        outcome = outcome_from_json(text)
+    except ValueError:
         return malformed
     times_s = (outcome.seconds, outcome.redundancy_s or 0.0, *outcome.failovers_s)
-    names = (
-        *outcome.broken,
-        *outcome.course,
-        *outcome.faults,
-        outcome.state,
-        *(name for injection in outcome.hits for name in injection),
-    )
+    names = (*outcome.broken, *outcome.course, *(name for injection in outcome.hits for name in injection))
     if not all(abs(time_s) <= _MAX_SECONDS for time_s in times_s) or not all(map(str.isprintable, names)):
         return malformed
-    if (outcome.failed and not outcome.broken) or len(outcome.failovers_s) > _MAX_FAILOVERS:
+    if outcome.failed != bool(outcome.broken) or any(
+        item.invariant not in outcome.broken for item in outcome.violations
+    ):
+        return malformed
+    if len(outcome.failovers_s) > _MAX_FAILOVERS or len(outcome.all_violations) > _MAX_VIOLATIONS:
         return malformed
     run_folders = (
         path for path in episode_folder.glob("*") if path.name == Path(outcome.folder).name and path.is_dir()
     )
     return replace(
-        outcome, reason=printable(outcome.reason), folder=outcome.folder and str(next(run_folders, episode_folder))
+        outcome,
+        reason=printable(outcome.reason),
+        harness_error=printable(outcome.harness_error),
+        folder=outcome.folder and str(next(run_folders, episode_folder)),
     )
 
 

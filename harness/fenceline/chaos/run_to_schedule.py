@@ -13,7 +13,7 @@ from fenceline.chaos.schedule import Schedule, ScheduleError, parse_schedule
 from fenceline.core.clock import SECOND
 from fenceline.faults import FAULTS
 from fenceline.judge.timeline.fault_records import FaultRecord, fault_records
-from fenceline.judge.timeline.history import build_history
+from fenceline.judge.timeline.history import History
 from fenceline.judge.verdict import load_run
 from fenceline.model.run_folder import read_run_facts, reporting_bad_events
 
@@ -42,11 +42,15 @@ def schedule_of_run(folder: Path) -> Schedule:
         raise ScheduleError(f"{folder}: its cluster never became ready, so there is nothing to replay")
     # Every run ends by healing its remaining faults. That is not part of the schedule.
     end_ns = next((event.t_ns for event in events if event.kind == "healing"), events[-1].t_ns)
+    history = History(events, topology)
     with reporting_bad_events(folder):
+        # The history leaves out damaged events, and a replay without one of the faults would be another run.
+        if damaged := history.malformed_events():
+            raise ValueError(damaged[0][1])
         actions = tuple(
             _action(record, ready.t_ns, end_ns)
-            for record in fault_records(build_history(events, topology))
-            if record.name in FAULTS and record.injected_ns is not None
+            for record in fault_records(history)
+            if record.begin.fault in FAULTS and record.injected_ns is not None
         )
         length_s = math.ceil((end_ns - ready.t_ns) / SECOND)
     if not actions:
@@ -74,8 +78,8 @@ def _action(record: FaultRecord, ready_ns: int, end_ns: int) -> dict[str, Any]:
         # An action's duration counts from its confirmation.
         duration_s = round(max(0, record.healed_ns - (record.confirmed_ns or record.injected_ns)) / SECOND, 6)
     return {
-        "fault": record.name,
-        "with": {name: value for name, value in record.params.items() if value is not None},
+        "fault": record.begin.fault,
+        "with": {name: value for name, value in record.begin.params.items() if value is not None},
         "at": round((record.begin.t_ns - ready_ns) / SECOND, 6),
         "for": duration_s,
     }

@@ -13,7 +13,8 @@ from typing import Any
 
 from fenceline.core.clock import SECOND
 from fenceline.faults.base import affected_part_of
-from fenceline.judge.timeline.history import POWER_CUT_ACTIONS, resource_key
+from fenceline.judge.timeline.events import POWER_CUT_ACTIONS
+from fenceline.judge.timeline.resources import resource_key
 from fenceline.model.event import Event, is_fencing
 from fenceline.model.topology import Topology
 

@@ -17,16 +17,12 @@ from allure_commons.types import AttachmentType, LabelType
 from allure_commons.utils import uuid4
 
 from fenceline.chaos.campaign_store import Episode
-from fenceline.chaos.results.summary import CampaignSummary, Finding
+from fenceline.chaos.results.summary import CONCLUSIVE_TEST, CampaignSummary, EpisodeStatus
 from fenceline.model.documents import parse_yaml
-from fenceline.model.verdict import Verdict
 from fenceline.report.allure_html import RESULTS
 from fenceline.report.attachments import MAX_PICTURE_BYTES
 from fenceline.report.timeline import SVG_FILE
 from fenceline.report.untrusted import safe_svg
-
-#: Any other verdict is shown as broken, as it is for a scenario.
-_STATUSES = {Verdict.PASS: Status.PASSED, Verdict.FAIL: Status.FAILED}
 
 
 def write_allure(summary: CampaignSummary, folder: Path) -> Path:
@@ -37,15 +33,22 @@ def write_allure(summary: CampaignSummary, folder: Path) -> Path:
     """
     results = folder / RESULTS
     logger = AllureFileLogger(results, clean=True)
-    findings = {(finding.topology, finding.kind): finding for finding in summary.findings}
     for episode in summary.episodes:
-        logger.report_result(_result(summary, episode, findings, logger))
+        logger.report_result(_result(summary, episode, logger))
+    if summary.inconclusive_reason:
+        logger.report_result(
+            TestResult(
+                uuid=uuid4(),
+                name=CONCLUSIVE_TEST,
+                status=Status.BROKEN,
+                statusDetails=StatusDetails(message=summary.inconclusive_reason),
+                labels=[Label(LabelType.PARENT_SUITE, f"chaos {summary.name}"), Label(LabelType.EPIC, "chaos")],
+            )
+        )
     return results
 
 
-def _result(
-    summary: CampaignSummary, episode: Episode, findings: dict[tuple[str, str], Finding], logger: AllureFileLogger
-) -> TestResult:
+def _result(summary: CampaignSummary, episode: Episode, logger: AllureFileLogger) -> TestResult:
     schedule, outcome = parse_yaml(episode.schedule), episode.outcome
     topology, profile, seed = schedule["topology"], schedule.get("profile", "by hand"), schedule.get("seed", 0)
     name = f"chaos.{topology}: {profile}, seed {seed}"
@@ -70,25 +73,17 @@ def _result(
         ],
     )
     result.attachments.append(_attach(episode.schedule.encode(), "schedule", AttachmentType.YAML, logger))
-    if outcome is None:
-        result.status, result.statusDetails = Status.SKIPPED, StatusDetails(message="it did not finish")
-        return result
-    result.status = _STATUSES.get(outcome.verdict, Status.BROKEN)
-    result.labels.append(Label("verdict", str(outcome.verdict)))
-    finding = findings.get((topology, outcome.kind)) if outcome.failed else None
-    state = None if finding is None else "new" if finding.is_new else "known"
+    (status, message), findings = summary.status_of(episode), summary.findings_of(episode)
+    result.status = str(status)  # The values of EpisodeStatus are Allure's.
     result.statusDetails = StatusDetails(
-        known=state == "known",
-        message=f"verdict {outcome.verdict}: {outcome.reason}",
-        trace=finding
-        and (
-            f"{state}: {finding.kind}\n{finding.count} times in this campaign, seen in {finding.campaign_count} "
-            f"campaigns, first in {finding.first}"
-        )
-        + (f"\nreproduced on {finding.confirmation}" if finding.confirmation else ""),
+        known=bool(findings) and status is EpisodeStatus.SKIPPED,
+        message=message,
+        trace="\n".join(finding.text for finding in findings) or None,
     )
-    if state is not None:
-        result.labels.append(Label(LabelType.TAG, f"{state} finding"))
+    if outcome is None:
+        return result
+    result.labels.append(Label("verdict", str(outcome.verdict)))
+    result.labels += [Label(LabelType.TAG, f"{state} finding") for state in sorted({item.state for item in findings})]
     if outcome.folder:
         run = Path(outcome.folder)
         result.links.append(Link("link", run.resolve().as_uri(), f"run folder {run.name}"))

@@ -1,66 +1,155 @@
-"""Summarises a chaos campaign: its findings (kinds of failure), and whether enough episodes passed or failed."""
+"""Summarises a chaos campaign: which of its findings the baseline accepts, and whether the campaign is conclusive.
+
+The exit status, the printed summary, the page, JUnit and Allure are all derived from one ``CampaignSummary``.
+"""
 
 from __future__ import annotations
 
+import shlex
 import xml.etree.ElementTree as ET
 from collections import Counter
-from collections.abc import Iterable, Mapping, Sequence
-from dataclasses import dataclass, replace
-from types import MappingProxyType
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass, field
+from enum import StrEnum
+from functools import cached_property
 
-from fenceline.chaos.campaign_store import Episode
-from fenceline.chaos.confirmation import FindingKey
-from fenceline.chaos.history import ChaosHistory
+from fenceline.chaos.campaign_store import Episode, episodes_by_finding
+from fenceline.chaos.findings.baseline import Baseline
+from fenceline.chaos.findings.finding import Finding, cause_text, fault_name
 from fenceline.model.documents import parse_yaml
 from fenceline.model.verdict import Verdict
 
 #: Exit statuses of a campaign.
 NOTHING_NEW, NEW_FINDING, INCONCLUSIVE = 0, 1, 3
+#: The name of the test that JUnit and Allure get in addition if the campaign is inconclusive.
+CONCLUSIVE_TEST = "the campaign is conclusive"
+
+
+class FindingState(StrEnum):
+    """Whether the baseline has a finding."""
+
+    NEW = "new"
+    EXPIRED = "expired"
+    ACCEPTED = "accepted"
+
+
+class EpisodeStatus(StrEnum):
+    """An episode's status as a test. The exit status is 0 only if no episode is FAILED or BROKEN."""
+
+    PASSED = "passed"
+    FAILED = "failed"  # It has a finding outside the baseline.
+    BROKEN = "broken"
+    SKIPPED = "skipped"  # All its findings are accepted, or it decided nothing.
 
 
 @dataclass(frozen=True)
-class Finding:
-    """The failures of one ``kind`` on one topology.
+class FindingSummary:
+    """A ``finding`` in one campaign.
 
     Attributes:
-        kind: The violated invariant, with the cluster's state and the active faults at the time of the violation.
-        count: How many episodes of the latest campaign failed in this way.
-        folder: The run folder of the last of them.
-        first: The name of the first campaign that had this finding.
-        last: The name of the latest.
-        campaign_count: How many campaigns had it.
-        confirmation: How often it recurred when it was run again on a driver, such as "uml: 1 of 2".
+        episodes: The numbers of the episodes that have it.
+        folder: The run folder of the first of them.
+        entry: A description of the baseline's entry that matches it, or "".
+        command: The shell command that accepts it. It is empty if the finding is accepted, or cannot be.
+        confirmation: How often it was reproduced, as text such as "DRIVER: 1 of 2".
     """
 
-    topology: str
-    kind: str
-    count: int
+    finding: Finding
+    state: FindingState
+    episodes: tuple[int, ...]
     folder: str
-    first: str
-    last: str
-    campaign_count: int
-    confirmation: str = ""
+    entry: str
+    command: str
+    confirmation: str
 
     @property
-    def is_new(self) -> bool:
-        """Whether no earlier campaign had this finding."""
-        return self.first == self.last
+    def text(self) -> str:
+        """The finding as several lines."""
+        violation = self.finding.violation
+        details = {
+            "symptom": violation.symptom or "not recorded, so no baseline can accept this finding",
+            "faults": violation.symptom and cause_text(violation.suspects),
+            "episodes": ", ".join(map(str, self.episodes)),
+            "run": self.folder,
+            "reproduced on": self.confirmation,
+            "baseline": self.entry,
+            "to accept": self.command,
+        }
+        return f"{self.state} finding {self.finding.id} on {self.finding.topology}: {violation.invariant}" + "".join(
+            f"\n  {label}: {text}" for label, text in details.items() if text
+        )
 
 
 @dataclass(frozen=True)
 class CampaignSummary:
-    """The result of one campaign.
+    """The result of one campaign. It does not depend on earlier campaigns.
 
     Attributes:
-        vanished: Findings of the previous campaign that did not recur, although their topology was tested.
         required_episodes: How many episodes must pass or fail for the campaign to be conclusive.
+        confirmations: The confirmation text of each finding that was run again.
+        accept_options: The options that ``fenceline chaos accept`` needs to find this campaign and its baseline.
+        was_stopped: Whether an error or an interruption ended the campaign early.
     """
 
     name: str
-    episodes: tuple[Episode, ...]
-    findings: tuple[Finding, ...]
-    vanished: tuple[Finding, ...]
-    required_episodes: int
+    episodes: Sequence[Episode]
+    baseline: Baseline
+    required_episodes: int = 1
+    confirmations: Mapping[Finding, str] = field(default_factory=dict)
+    accept_options: Sequence[str] = ()
+    was_stopped: bool = False
+
+    @cached_property
+    def findings(self) -> list[FindingSummary]:
+        """All findings. The accepted ones come last, and otherwise those with the fewest suspects come first."""
+        return sorted(
+            (self._summarize(finding, episodes) for finding, episodes in episodes_by_finding(self.episodes).items()),
+            key=lambda summary: (
+                summary.state is FindingState.ACCEPTED,
+                len(summary.finding.violation.suspects),
+                summary.episodes[0],
+            ),
+        )
+
+    def _summarize(self, finding: Finding, episodes: Sequence[Episode]) -> FindingSummary:
+        entry, is_accepted = self.baseline.describe_match(finding), self.baseline.accepts(finding)
+        assert episodes[0].outcome is not None
+        return FindingSummary(
+            finding,
+            FindingState.ACCEPTED if is_accepted else FindingState.EXPIRED if entry else FindingState.NEW,
+            tuple(episode.number for episode in episodes),
+            episodes[0].outcome.folder,
+            entry,
+            "" if is_accepted or not finding.violation.symptom else self._accept_command(finding),
+            self.confirmations.get(finding, ""),
+        )
+
+    def _accept_command(self, finding: Finding) -> str:
+        """Return the command that accepts ``finding``. It spells out several faults, for the user to remove some."""
+        names = list(dict.fromkeys(map(fault_name, finding.violation.suspects)))
+        faults = [f"--fault={name}" for name in names if len(names) > 1]
+        return shlex.join(["fenceline", "chaos", "accept", finding.id, *self.accept_options, *faults, "--reason=..."])
+
+    def findings_of(self, episode: Episode) -> list[FindingSummary]:
+        """Return the findings of ``episode``."""
+        return [summary for summary in self.findings if episode.number in summary.episodes]
+
+    def status_of(self, episode: Episode) -> tuple[EpisodeStatus, str]:
+        """Return the status of ``episode`` as a test, and a message."""
+        outcome = episode.outcome
+        if outcome is None:
+            return EpisodeStatus.SKIPPED, "it did not finish"
+        findings = self.findings_of(episode)
+        unaccepted = [summary.finding for summary in findings if summary.state is not FindingState.ACCEPTED]
+        if unaccepted:
+            invariants = ", ".join(dict.fromkeys(finding.violation.invariant for finding in unaccepted))
+            return EpisodeStatus.FAILED, f"not in the baseline: {invariants}. Verdict FAIL: {outcome.reason}"
+        if outcome.is_broken:
+            return EpisodeStatus.BROKEN, outcome.harness_error or outcome.reason
+        if findings:
+            return EpisodeStatus.SKIPPED, "accepted by " + "; ".join(dict.fromkeys(item.entry for item in findings))
+        status = EpisodeStatus.PASSED if outcome.verdict is Verdict.PASS else EpisodeStatus.SKIPPED
+        return status, f"verdict {outcome.verdict}: {outcome.reason}"
 
     @property
     def counts(self) -> Counter[Verdict]:
@@ -77,110 +166,50 @@ class CampaignSummary:
 
     @property
     def inconclusive_reason(self) -> str | None:
-        """Why the campaign is inconclusive, or None if enough episodes passed or failed."""
-        counts = self.counts
-        decided = counts[Verdict.PASS] + counts[Verdict.FAIL]
-        if decided >= self.required_episodes:
-            return None
-        undecided = ", ".join(
-            f"{count} {verdict}" for verdict, count in counts.items() if verdict not in (Verdict.PASS, Verdict.FAIL)
-        )
-        return (
-            f"{decided} of {len(self.episodes)} episodes passed or failed; the plan requires at least "
-            f"{self.required_episodes}" + (f" ({undecided})" if undecided else "")
-        )
+        """Why the campaign is inconclusive, or None."""
+        reasons = ["it was stopped before its end"] if self.was_stopped else []
+        broken = [str(episode.number) for episode in self.episodes if episode.outcome and episode.outcome.is_broken]
+        if broken:
+            reasons.append(f"Fenceline or its host failed (BROKEN) in these episodes: {', '.join(broken)}")
+        decided = self.counts[Verdict.PASS] + self.counts[Verdict.FAIL]
+        if decided < self.required_episodes:
+            reasons.append(
+                f"{decided} of {len(self.episodes)} episodes passed or failed, and the plan requires at least "
+                f"{self.required_episodes}"
+            )
+        return "; ".join(reasons) or None
 
     @property
     def status(self) -> int:
-        """The exit status: 1 for a new finding, 3 if the campaign is inconclusive, and otherwise 0."""
-        if any(finding.is_new for finding in self.findings):
+        """The exit status: 1 for a finding outside the baseline, 3 if the campaign is inconclusive, and otherwise 0."""
+        if any(summary.state is not FindingState.ACCEPTED for summary in self.findings):
             return NEW_FINDING
         return INCONCLUSIVE if self.inconclusive_reason else NOTHING_NEW
 
+    @property
+    def conclusion(self) -> list[str]:
+        """The lines that follow the findings: unused entries, the counts, and what decides the exit status."""
+        findings = [summary.finding for summary in self.findings]
+        lines = [f"matched nothing: {entry}" for entry in self.baseline.describe_unused(findings)]
+        accepted = sum(summary.state is FindingState.ACCEPTED for summary in self.findings)
+        lines += [self.tally, f"findings: {len(findings) - accepted} outside the baseline, {accepted} accepted"]
+        return lines + ([f"inconclusive: {self.inconclusive_reason}"] if self.inconclusive_reason else [])
 
-def topology_of_episode(episode: Episode) -> str:
-    """Return the name of an episode's topology."""
-    return str(parse_yaml(episode.schedule)["topology"])
-
-
-def summarize(
-    name: str,
-    episodes: Sequence[Episode],
-    history: ChaosHistory,
-    required_episodes: int = 1,
-    confirmations: Mapping[FindingKey, str] = MappingProxyType({}),
-) -> CampaignSummary:
-    """Summarise a campaign, and add its findings to ``history``.
-
-    Args:
-        name: The campaign's name. Names must sort by time.
-        confirmations: The confirmation text of each finding that was run again.
-    """
-    failures_by_key: dict[FindingKey, list[Episode]] = {}
-    for episode in episodes:
-        if episode.outcome is not None and episode.outcome.failed:
-            failures_by_key.setdefault((topology_of_episode(episode), episode.outcome.kind), []).append(episode)
-    for (topology, kind), failures in failures_by_key.items():
-        last_outcome = failures[-1].outcome
-        assert last_outcome is not None
-        history.record_finding(name, topology, kind, len(failures), last_outcome.folder)
-    records = history.findings()
-    earlier = sorted({campaign for campaign, *_ in records if campaign < name})
-    findings = [
-        replace(_finding(records, *key, name), confirmation=confirmations.get(key, ""))
-        for key in sorted(failures_by_key)
-    ]
-    judged = {
-        topology_of_episode(episode)
-        for episode in episodes
-        if episode.outcome is not None and episode.outcome.verdict in (Verdict.PASS, Verdict.FAIL)
-    }
-    previous_keys = [
-        (topology, kind)
-        for campaign, topology, kind, *_ in records
-        if earlier and campaign == earlier[-1] and topology in judged
-    ]
-    vanished = [
-        _finding(records, topology, kind, earlier[-1])
-        for topology, kind in previous_keys
-        if (topology, kind) not in failures_by_key
-    ]
-    return CampaignSummary(
-        name,
-        tuple(episodes),
-        tuple(sorted(findings, key=lambda finding: (not finding.is_new, -finding.count))),
-        tuple(vanished),
-        required_episodes,
-    )
-
-
-def _finding(records: Iterable[tuple[str, str, str, int, str]], topology: str, kind: str, campaign: str) -> Finding:
-    """Return a finding as of ``campaign``, from the ``records`` of ``ChaosHistory.findings``."""
-    matching = [row for row in records if row[1:3] == (topology, kind) and row[0] <= campaign]
-    first_campaign = matching[0][0]
-    last_campaign, _, _, count, folder = matching[-1]
-    return Finding(topology, kind, count, folder, first_campaign, last_campaign, len(matching))
+    @property
+    def text(self) -> str:
+        """The findings and the conclusion, for the terminal. The findings that need attention are nearest the end."""
+        accepted = [summary.text for summary in self.findings if summary.state is FindingState.ACCEPTED]
+        others = [summary.text for summary in self.findings if summary.state is not FindingState.ACCEPTED]
+        return "\n".join([*accepted, *others, *self.conclusion])
 
 
 def junit(summary: CampaignSummary) -> str:
     """Return the campaign as JUnit XML, with one test for each episode.
 
-    FAIL is a failure, BROKEN is an error, and INVALID and UNKNOWN are skipped.
+    It has a failure exactly if the exit status is 1, and otherwise an error exactly if the campaign is inconclusive.
     """
-    suite = ET.Element(
-        "testsuite",
-        name=f"fenceline chaos {summary.name}",
-        tests=str(len(summary.episodes)),
-        failures=str(summary.counts[Verdict.FAIL]),
-        errors=str(summary.counts[Verdict.BROKEN]),
-        skipped=str(summary.counts[Verdict.INVALID] + summary.counts[Verdict.UNKNOWN]),
-    )
-    element_names = {
-        Verdict.FAIL: "failure",
-        Verdict.BROKEN: "error",
-        Verdict.INVALID: "skipped",
-        Verdict.UNKNOWN: "skipped",
-    }
+    suite = ET.Element("testsuite", name=f"fenceline chaos {summary.name}")
+    tags = {EpisodeStatus.FAILED: "failure", EpisodeStatus.BROKEN: "error", EpisodeStatus.SKIPPED: "skipped"}
     for episode in summary.episodes:
         schedule = parse_yaml(episode.schedule)
         case = ET.SubElement(
@@ -190,16 +219,20 @@ def junit(summary: CampaignSummary) -> str:
             name=f"episode {episode.number}: {schedule.get('profile', 'by hand')}, seed {schedule.get('seed', 0)}",
             time=f"{episode.seconds:.3f}",
         )
-        outcome = episode.outcome
-        if outcome is None:
-            ET.SubElement(case, "skipped", message="it did not finish")
-        elif outcome.verdict in element_names:
-            element = ET.SubElement(case, element_names[outcome.verdict], message=_printable(outcome.reason))
-            element.text = f"run folder: {outcome.folder}"
+        status, message = summary.status_of(episode)
+        if status in tags:
+            details = [f"run folder: {episode.outcome.folder}"] if episode.outcome else []
+            details += [finding.text for finding in summary.findings_of(episode)]
+            ET.SubElement(case, tags[status], message=_printable(message)).text = _printable("\n".join(details))
+    if summary.inconclusive_reason:
+        case = ET.SubElement(suite, "testcase", classname="chaos", name=CONCLUSIVE_TEST)
+        ET.SubElement(case, "error", message=summary.inconclusive_reason)
+    for attribute, path in {"tests": "*", "failures": "*/failure", "errors": "*/error", "skipped": "*/skipped"}.items():
+        suite.set(attribute, str(len(suite.findall(path))))
     ET.indent(suite)
     return ET.tostring(suite, encoding="unicode", xml_declaration=True) + "\n"
 
 
 def _printable(text: str) -> str:
     """Return ``text`` without the characters that XML cannot hold."""
-    return "".join(char for char in text if char.isprintable())
+    return "".join(char for char in text if char.isprintable() or char == "\n")

@@ -1,12 +1,13 @@
 """The options of ``chaos``, ``sweep`` and the commands for a fleet (worker hosts under one scheduler).
 
-A schedule is the timed list of faults of one episode. A finding is a group of failed episodes with the same violated
-invariant, cluster state and active faults.
+A schedule is the timed list of faults of one episode. A finding is one symptom of a violated invariant, with its
+suspected faults. A baseline is a file of accepted findings.
 """
 
 from __future__ import annotations
 
 import argparse
+from datetime import date
 from pathlib import Path
 
 from fenceline.cli.arguments.base import Commands, add_topology, lazy, natural, positive, seconds
@@ -82,7 +83,7 @@ def add_chaos(commands: Commands) -> None:
     chaos = Commands(
         commands.add("chaos", None, "generate sequences of faults from a seed, and run them"), "chaos_command"
     )
-    for add in (_add_run, _add_replay, _add_shrink, _add_nightly, _add_coverage):
+    for add in (_add_run, _add_replay, _add_shrink, _add_nightly, _add_accept, _add_coverage):
         add(chaos)
 
 
@@ -194,14 +195,14 @@ def _add_nightly(chaos: Commands) -> None:
         lazy("nightly", "nightly"),
         "run a campaign from a plan, and write its report",
         "To resume an interrupted campaign, even after kill -9, give the same --output.\n"
-        "A finding is a group of failed episodes with the same violated invariant, cluster state and active faults.\n"
-        "exit status: 0 no new finding; 1 a finding that no earlier campaign had; 2 it could not run;\n"
-        "3 inconclusive (the last lines say why); 130 interrupted.",
+        "exit status: 0 no finding outside the baseline; 1 a finding outside it; 2 it could not run;\n"
+        "3 inconclusive, for example because an episode is BROKEN (the last lines say why); 130 interrupted.",
         is_check=True,
     )
     nightly.add_argument(
         "plan", metavar="PLAN", help="a YAML file with the campaign's settings, such as topologies, profiles and time"
     )
+    _add_baseline_option(nightly)
     nightly.add_argument("--seed", type=natural, metavar="N", help="the seed (default: the plan's)")
     nightly.add_argument(
         "-j", "--jobs", type=positive, metavar="N", help="how many clusters to run in parallel (default: the plan's)"
@@ -214,6 +215,46 @@ def _add_nightly(chaos: Commands) -> None:
     _add_certificates_option(nightly, "client")
     nightly.add_argument(
         "-o", "--output", metavar="DIR", help="the campaign's folder (default: a new one in reports/chaos)"
+    )
+
+
+def _add_baseline_option(parser: argparse.ArgumentParser) -> None:
+    parser.add_argument(
+        "--baseline", type=Path, metavar="FILE", help="the accepted findings (default: baseline.yaml in the project)"
+    )
+
+
+def _date(text: str) -> date:
+    try:
+        return date.fromisoformat(text)
+    except ValueError:
+        raise argparse.ArgumentTypeError(f"{text!r} is not a date: write YYYY-MM-DD") from None
+
+
+def _add_accept(chaos: Commands) -> None:
+    accept = chaos.add(
+        "accept",
+        lazy("baseline", "accept"),
+        "add a campaign's finding to the baseline",
+        "An accepted finding no longer fails a campaign. The file's comments and other entries are kept.\n"
+        "example: fenceline chaos accept 3f9a0c51d2 --fault partition --reason 'VRRP has no fencing'",
+    )
+    accept.add_argument("findings", nargs="+", metavar="FINDING", help="the id that the campaign printed")
+    accept.add_argument("--reason", required=True, metavar="TEXT", help="why the finding is accepted")
+    accept.add_argument(
+        "--until", type=_date, metavar="DATE", help="the last day on which it is accepted, as YYYY-MM-DD in UTC"
+    )
+    accept.add_argument(
+        "--fault",
+        dest="faults",
+        action="append",
+        default=[],
+        metavar="NAME",
+        help="a fault of the finding that is needed to cause it; may be repeated (default: all of its faults)",
+    )
+    _add_baseline_option(accept)
+    accept.add_argument(
+        "--campaign", type=Path, metavar="DIR", help="the campaign's folder (default: any in reports/chaos)"
     )
 
 

@@ -52,7 +52,7 @@ def output_folder(project: Project, chosen: str | None, name: str) -> Path:
     if chosen:
         folder = Path(chosen).absolute()
     else:
-        folder = project.root / "reports" / "chaos" / f"{datetime.now(UTC).strftime('%Y%m%dT%H%M%S')}-{name}"
+        folder = project.campaigns / f"{datetime.now(UTC).strftime('%Y%m%dT%H%M%S')}-{name}"
     try:
         folder.mkdir(parents=True, exist_ok=True)
     except OSError as error:

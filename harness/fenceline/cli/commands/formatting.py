@@ -5,6 +5,8 @@ from __future__ import annotations
 from collections.abc import Iterable, Sequence
 from typing import Any
 
+from fenceline.model.verdict import DegradedPeriod
+
 
 def table(head: Sequence[str], rows: Iterable[Sequence[str]]) -> list[str]:
     """Return the lines of a table with aligned columns."""
@@ -129,13 +131,27 @@ def _seconds(figure: dict[str, Any]) -> str:
 
 
 def judgement_text(judgement: dict[str, Any]) -> str:
-    """Format the parsed result of ``judgement_to_json``: the verdict, the outages and the check results."""
+    """Format the parsed result of ``judgement_to_json``: the verdict, outages, exemptions and check results."""
     lines = [f"verdict {judgement['verdict']}: {judgement['reason']}"]
     for outage in judgement["outages"]:
         lines += [
             "",
             *(f"outage of {line}" if number == 0 else line for number, line in enumerate(outage_lines(outage))),
         ]
+    for period in judgement.get("degraded", ()):
+        lines += ["", str(DegradedPeriod(**{key: value for key, value in period.items() if key != "seconds"}))]
+    if uses := judgement.get("exemptions"):
+        rows = [
+            (
+                use["name"],
+                use["check"],
+                use["service"] or ", ".join(use["nodes"]),
+                f"{use['seconds']:.3f}",
+                use["detail"],
+            )
+            for use in uses
+        ]
+        lines += ["", *table(("EXEMPTION", "CHECK", "FOR", "SECONDS", "OBSERVED"), rows)]
     if judgement["findings"]:  # the check results
         lines += [
             "",

@@ -27,8 +27,8 @@ CI = {
     "gitlab": (".gitlab-ci.yml", "ci/gitlab.yml"),
     "jenkins": ("Jenkinsfile", "ci/Jenkinsfile"),
 }
-#: The plan of the nightly campaign.
-_PLAN = "nightly.yaml"
+#: The plan and the baseline of the nightly campaign.
+_PLAN, _BASELINE = "nightly.yaml", "baseline.yaml"
 #: The command that builds the wheel which the CI files install.
 _WHEEL = "pip wheel --no-deps -w vendor /path/to/fenceline"
 
@@ -47,7 +47,7 @@ def init(args: argparse.Namespace) -> int:
     files = dict(_FILES)
     if args.ci != "none":
         name, source = CI[args.ci]
-        files |= {name: source, _PLAN: _PLAN}
+        files |= {name: source, _PLAN: _PLAN, _BASELINE: _BASELINE}
     existing = [name for name in files if (folder / name).exists() or (folder / name).is_symlink()]
     if _has_pytest_settings(folder / "pyproject.toml"):
         existing.append("pyproject.toml (pytest.ini would hide its pytest settings)")

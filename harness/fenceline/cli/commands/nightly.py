@@ -1,7 +1,7 @@
 """The command ``chaos nightly``: it runs a campaign, confirms its findings and writes its report.
 
-A campaign is a long, resumable series of chaos episodes, which are runs with generated faults. A finding is a group of
-failed episodes with the same invariant, cluster state and active faults.
+A campaign is a long, resumable series of chaos episodes, which are runs with generated faults. A finding is one symptom
+of a violated invariant with its suspected faults. The baseline lists the findings that are accepted.
 """
 
 from __future__ import annotations
@@ -14,6 +14,7 @@ from dataclasses import replace
 from pathlib import Path
 from typing import TYPE_CHECKING
 
+from fenceline.cli.commands.baseline import accept_options, project_baseline
 from fenceline.cli.commands.chaos import INTERRUPTED, VIOLATED, output_folder, profile_folders, reap_dead
 from fenceline.cli.commands.cluster import interrupt_on_termination, log_progress
 from fenceline.core.disk_space import reporting_full_disk, require_space
@@ -24,7 +25,8 @@ from fenceline.core.project import Project, current_project
 
 if TYPE_CHECKING:
     from fenceline.chaos.campaign_store import CampaignStore
-    from fenceline.chaos.confirmation import FindingKey
+    from fenceline.chaos.findings.baseline import Baseline
+    from fenceline.chaos.findings.finding import Finding
     from fenceline.chaos.generation.generator import ScheduleGenerator
     from fenceline.chaos.generation.guide import Guide
     from fenceline.chaos.plan import Plan
@@ -37,11 +39,13 @@ def nightly(args: argparse.Namespace) -> int:
     from fenceline.chaos.campaign import Campaign
     from fenceline.chaos.campaign_store import CampaignStore
     from fenceline.chaos.plan import load_plan
+    from fenceline.chaos.results.summary import CampaignSummary
     from fenceline.chaos.workers.pool import WorkerPool
     from fenceline.chaos.workers.process import worker_command
     from fenceline.report.history import NAME
 
     project, plan = current_project(), load_plan(args.plan)
+    baseline = project_baseline(project, args.baseline)
     if args.jobs:
         plan = plan.model_copy(update={"clusters": args.jobs})
     if args.seed is not None:
@@ -62,7 +66,10 @@ def nightly(args: argparse.Namespace) -> int:
     else:
         workers = WorkerPool(worker_command(plan.driver, history, plan.reuse), plan.clusters)
     interrupt_on_termination()
-    log_progress(f"{folder}: to resume: fenceline chaos nightly {args.plan} --output {folder}")
+    options = (f" --baseline {args.baseline}" if args.baseline else "") + (
+        "" if args.seed is None else f" --seed {args.seed}"
+    )
+    log_progress(f"{folder}: to resume: fenceline chaos nightly {args.plan}{options} --output {folder}")
     campaign = Campaign(
         folder,
         plan,
@@ -74,8 +81,8 @@ def nightly(args: argparse.Namespace) -> int:
         log_progress,
         on_stop=lambda: log_progress("stopping: the running episodes are ended and their machines are removed"),
     )
-    confirmations: dict[FindingKey, str] = {}
-    is_interrupted = False
+    confirmations: dict[Finding, str] = {}
+    is_interrupted, is_complete = False, False
     try:
         campaign.run()
         for driver, times in plan.confirm.items():
@@ -83,14 +90,24 @@ def nightly(args: argparse.Namespace) -> int:
             confirming_workers = WorkerPool(
                 worker_command(driver, history), plan.clusters if driver == plan.driver else 1
             )
-            confirm(folder, plan, store, confirming_workers, driver, times, confirmations)
+            confirm(folder, plan, store, baseline, confirming_workers, driver, times, confirmations)
+        is_complete = True
     except KeyboardInterrupt:
         is_interrupted = True
         log_progress(f"interrupted: finished episodes are kept; resume with the same command and --output {folder}")
     finally:
         with uninterrupted(), contextlib.closing(store):
-            status = write_reports(folder, store, history, plan.min_decided, confirmations)
-    return INTERRUPTED if is_interrupted and status != VIOLATED else status
+            summary = CampaignSummary(
+                folder.name,
+                list(store.episodes()),
+                baseline,
+                plan.min_decided,
+                confirmations,
+                accept_options(project, folder, baseline.path),
+                was_stopped=not is_complete,
+            )
+            write_reports(folder, summary, history)
+    return INTERRUPTED if is_interrupted and summary.status != VIOLATED else summary.status
 
 
 def _generators(plan: Plan, project: Project) -> Callable[[str, str], ScheduleGenerator]:
@@ -138,30 +155,31 @@ def confirm(
     folder: Path,
     plan: Plan,
     store: CampaignStore,
+    baseline: Baseline,
     workers: WorkerPool,
     driver: str,
     times: int,
-    confirmations: dict[FindingKey, str],
+    confirmations: dict[Finding, str],
 ) -> None:
-    """Run each finding ``times`` times on ``driver``, and add how often it recurred to ``confirmations``."""
+    """Run each finding outside ``baseline`` ``times`` times on ``driver``, and add the result to ``confirmations``."""
     from fenceline.chaos.campaign_store import CampaignStore
     from fenceline.chaos.confirmation import (
         Confirmation,
         ConfirmPlan,
         confirmation_schedules,
         confirmation_summaries,
-        first_episode_per_finding,
+        schedules_to_confirm,
     )
 
-    findings = first_episode_per_finding(store.episodes())
+    findings = schedules_to_confirm(store.episodes(), baseline)
     if not findings:
         return
     confirm_plan = ConfirmPlan(driver, plan.length, plan.disk, plan.hang_timeout)
     confirm_folder = confined(folder, f"again-{driver}")
     confirm_store = CampaignStore(confirm_folder, confirm_plan)
-    confirm_store.check(current_project().topologies, [topology for topology, _ in findings])
+    confirm_store.check(current_project().topologies, [finding.topology for finding in findings])
     schedules = confirmation_schedules(
-        (schedule for schedule, _ in findings.values()),
+        findings.values(),
         driver,
         times,
         [episode.schedule for episode in confirm_store.episodes()],
@@ -181,51 +199,34 @@ def confirm(
             schedules=schedules,
         ).run()
     finally:
-        for key, summary in confirmation_summaries(findings, driver, confirm_store.episodes()).items():
-            confirmations[key] = f"{confirmations[key]}; {summary}" if key in confirmations else summary
+        for finding, text in confirmation_summaries(findings, driver, confirm_store.episodes()).items():
+            confirmations[finding] = f"{confirmations[finding]}; {text}" if finding in confirmations else text
         confirm_store.close()
 
 
-def write_reports(
-    folder: Path, store: CampaignStore, history: Path, required_episodes: int, confirmations: dict[FindingKey, str]
-) -> int:
-    """Write the campaign's reports into ``folder``, print its summary and return the exit status.
+def write_reports(folder: Path, summary: CampaignSummary, history: Path) -> None:
+    """Write the campaign's reports into ``folder``, and print its summary.
 
     Raises:
         HostError: If the history or a report cannot be written. The summary is printed all the same.
     """
+    from fenceline.chaos.campaign_store import STORE_FILE
+    from fenceline.chaos.findings.finding import save_findings
     from fenceline.chaos.history import open_chaos_history
     from fenceline.chaos.results.allure import write_allure
     from fenceline.chaos.results.page import campaign_page
-    from fenceline.chaos.results.summary import CampaignSummary, junit, summarize
+    from fenceline.chaos.results.summary import junit
 
-    episodes = list(store.episodes())
-    summary = CampaignSummary(folder.name, tuple(episodes), (), (), required_episodes)
     try:
         with reporting_full_disk(history.parent), open_chaos_history(history) as chaos_history:
-            summary = summarize(folder.name, episodes, chaos_history, required_episodes, confirmations)
             page = campaign_page(summary, chaos_history, folder)
         with reporting_full_disk(folder):
+            save_findings(folder, (item.finding for item in summary.findings))
             replace_file(folder / "junit.xml", junit(summary))
             replace_file(folder / "report.html", page)
             write_allure(summary, folder)
     except OSError as error:
-        raise HostError(f"{error.filename}: {error.strerror}; the results are in {store.path}") from error
+        raise HostError(f"{error.filename}: {error.strerror}; the results are in {folder / STORE_FILE}") from error
     finally:
-        _print_summary(summary)
+        print(summary.text)
     print(folder / "report.html")
-    return summary.status
-
-
-def _print_summary(summary: CampaignSummary) -> None:
-    for finding in summary.findings:
-        print(
-            f"{'new' if finding.is_new else 'known':6}{finding.count:>4} {finding.topology}: {finding.kind}\n"
-            f"           {finding.folder}"
-            + (f"\n           reproduced on {finding.confirmation}" if finding.confirmation else "")
-        )
-    for finding in summary.vanished:
-        print(f"gone       {finding.topology}: {finding.kind}, last in {finding.last}")
-    print(summary.tally)
-    if summary.inconclusive_reason:
-        print(f"inconclusive: {summary.inconclusive_reason}")

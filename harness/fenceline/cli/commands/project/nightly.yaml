@@ -1,5 +1,6 @@
 # The chaos campaign that CI runs each night, with a new seed each time. To run it yourself:
 #   fenceline chaos nightly nightly.yaml
+# It fails on any finding that baseline.yaml does not accept.
 topologies: [my-web]
 profiles: {everything: 1}
 time: 1h          # no episode starts after this

@@ -52,7 +52,7 @@ jobs:
         run: pytest --fenceline-repeat=5 --fenceline-seed="$GITHUB_RUN_NUMBER" --junitxml=junit.xml --alluredir=allure-results
       - name: Chaos
         if: github.event_name == 'schedule' && !cancelled()
-        run: fenceline chaos nightly nightly.yaml --seed "$GITHUB_RUN_NUMBER"
+        run: fenceline chaos nightly nightly.yaml --baseline baseline.yaml --seed "$GITHUB_RUN_NUMBER"
       - name: Write the report
         if: always()
         run: fenceline report

@@ -55,7 +55,7 @@ chaos:
   rules:
     - if: $CI_PIPELINE_SOURCE == "schedule"
   script:
-    - fenceline chaos nightly nightly.yaml --seed "$CI_PIPELINE_IID"
+    - fenceline chaos nightly nightly.yaml --baseline baseline.yaml --seed "$CI_PIPELINE_IID"
   artifacts:
     reports:
       junit: reports/chaos/*/junit.xml

@@ -1,0 +1,1 @@
+"""What identifies a finding of a campaign, and the baseline of accepted findings."""

@@ -1,0 +1,204 @@
+"""The baseline: a YAML file that lists accepted findings. See docs/reference/chaos-files.md."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Sequence
+from dataclasses import dataclass
+from datetime import date
+from pathlib import Path
+from typing import Annotated, Any
+
+import yaml
+from pydantic import AfterValidator, BeforeValidator, Field, ValidationError
+
+from fenceline.chaos.findings.finding import LATER, NO_FAULT, Finding, fault_name
+from fenceline.core.aliases import current_invariant
+from fenceline.core.errors import FencelineError
+from fenceline.core.paths import replace_file
+from fenceline.faults import FAULTS
+from fenceline.judge.registry import INVARIANTS
+from fenceline.model.documents import errors_text, parse_yaml, regular_file
+from fenceline.model.strict import SingleLine, Strict, single_line
+
+#: The default baseline, in the project's folder.
+BASELINE_FILE = "baseline.yaml"
+
+
+class BaselineError(FencelineError):
+    """A baseline is invalid or cannot be changed. The message names the file and the line."""
+
+    status = 2
+
+
+def _checked_reason(text: str) -> str:
+    if not any(map(str.isalpha, text)):
+        raise ValueError("say in words why the finding is accepted")
+    return single_line(" ".join(text.split()))
+
+
+def _checked_invariant(name: str) -> str:
+    if current_invariant(name) not in INVARIANTS:
+        raise ValueError(f"no invariant {name!r}: copy the name from the campaign's report")
+    return current_invariant(name)
+
+
+def _suspects_of(cause: str) -> frozenset[str]:
+    return frozenset(() if cause == NO_FAULT else cause.split(" + "))
+
+
+def _checked_cause(cause: str) -> str:
+    for name in map(fault_name, sorted(_suspects_of(cause))):
+        if name not in FAULTS:
+            raise ValueError(f"no fault {name!r}: see `fenceline fault list`")
+    return cause
+
+
+def _parse_date(value: object) -> object:
+    return date.fromisoformat(value) if isinstance(value, str) else value
+
+
+_Texts = Annotated[tuple[Annotated[SingleLine, Field(min_length=1)], ...], Field(min_length=1)]
+
+
+class Entry(Strict):
+    """Accepts each of its ``symptoms`` (listed by invariant), from each of its ``causes``, on each of its topologies.
+
+    A cause is one or more suspects (see ``Violation``) joined by " + ". ``until`` is the entry's last day.
+    """
+
+    reason: Annotated[str, AfterValidator(_checked_reason)]
+    until: Annotated[date, Field(strict=True), BeforeValidator(_parse_date)] | None = None
+    topologies: _Texts
+    causes: tuple[Annotated[str, AfterValidator(_checked_cause)], ...] = Field(min_length=1)
+    symptoms: dict[Annotated[str, AfterValidator(_checked_invariant)], _Texts] = Field(min_length=1)
+
+    def matches(self, finding: Finding) -> bool:
+        """Return whether the entry describes ``finding``, whether or not it has expired."""
+        violation = finding.violation
+        return (
+            finding.topology in self.topologies
+            and violation.symptom in self.symptoms.get(violation.invariant, ())
+            and any(_explains(_suspects_of(cause), frozenset(violation.suspects)) for cause in self.causes)
+        )
+
+
+def _explains(cause: frozenset[str], suspects: frozenset[str]) -> bool:
+    """Return whether ``cause`` is among ``suspects``, and includes one of those that can have started the violation."""
+    if not suspects:
+        return not cause
+    initial = {suspect for suspect in suspects if not suspect.startswith(LATER)} or suspects
+    return cause <= suspects and not cause.isdisjoint(initial)
+
+
+@dataclass(frozen=True)
+class Baseline:
+    """The ``entries`` of the file ``path``, each with the number of its first line, as of the day ``today``."""
+
+    path: Path
+    today: date
+    entries: tuple[tuple[int, Entry], ...] = ()
+
+    def has_expired(self, entry: Entry) -> bool:
+        """Return whether the last day of ``entry`` is over."""
+        return entry.until is not None and entry.until < self.today
+
+    def accepts(self, finding: Finding) -> bool:
+        """Return whether an entry that has not expired matches ``finding``."""
+        return any(entry.matches(finding) and not self.has_expired(entry) for _, entry in self.entries)
+
+    def describe_match(self, finding: Finding) -> str:
+        """Describe the entry that matches ``finding``, preferring one that has not expired. Return "" if none does."""
+        matches = [(line, entry) for line, entry in self.entries if entry.matches(finding)]
+        return self._describe(*min(matches, key=lambda match: self.has_expired(match[1]))) if matches else ""
+
+    def describe_unused(self, findings: Sequence[Finding]) -> list[str]:
+        """Describe each entry that matches none of ``findings``."""
+        return [self._describe(line, entry) for line, entry in self.entries if not any(map(entry.matches, findings))]
+
+    def _describe(self, line: int, entry: Entry) -> str:
+        expiry = f" ({'expired after' if self.has_expired(entry) else 'until'} {entry.until})" if entry.until else ""
+        return f"{self.path.name}:{line}{expiry}: {entry.reason}"
+
+
+def load_baseline(path: Path, today: date) -> Baseline:
+    """Read the baseline in the file ``path``.
+
+    Raises:
+        BaselineError: If it cannot be read or is invalid.
+    """
+    return Baseline(path, today, _parse(_read(path), path))
+
+
+def add_entries(path: Path, entries: Iterable[Entry]) -> str:
+    """Append ``entries`` to the baseline ``path``, or create it. Return the added text. All earlier text is kept.
+
+    Raises:
+        BaselineError: If the file is invalid or cannot be written. It is then unchanged.
+    """
+    before, entries = _read(path) if path.exists() else "", list(entries)
+    added = "\n".join(
+        yaml.safe_dump([entry.model_dump(exclude_none=True)], sort_keys=False, allow_unicode=True, width=2**20)
+        for entry in entries
+    )
+    after = before + ("" if not before else "\n" if before.endswith("\n") else "\n\n") + added
+    expected = [*(entry for _, entry in _parse(before, path)), *entries]
+    try:
+        is_intact = [entry for _, entry in _parse(after, path)] == expected
+    except BaselineError:
+        is_intact = False
+    if not is_intact:
+        raise BaselineError(
+            f"{path}: an entry cannot be appended: start each entry with '- ' in the first column, and remove any "
+            "'[]' or '...'"
+        )
+    try:
+        replace_file(path.resolve(), after)
+    except OSError as error:
+        raise BaselineError(f"{path}: {error.strerror}; name another file with --baseline") from error
+    return added
+
+
+def _read(path: Path) -> str:
+    try:
+        return regular_file(path).read_bytes().decode()
+    except UnicodeDecodeError as error:
+        raise BaselineError(f"{path}: not a text: {error.reason}; save it as UTF-8") from error
+    except OSError as error:
+        raise BaselineError(f"{path}: {error.strerror}; name the baseline with --baseline") from error
+
+
+def _parse(text: str, path: Path) -> tuple[tuple[int, Entry], ...]:
+    try:
+        raw = parse_yaml(text)  # This checks the document's size first.
+        root = yaml.compose(text, yaml.SafeLoader)
+    except yaml.YAMLError as error:
+        mark = getattr(error, "problem_mark", None)
+        location = f":{mark.line + 1}" if mark else ""
+        raise BaselineError(f"{path}{location}: not YAML: {getattr(error, 'problem', error)}") from error
+    if root is None or raw is None:
+        return ()
+    if not isinstance(raw, list):
+        raise BaselineError(f"{path}:{root.start_mark.line + 1}: expected a list: start each entry with '- reason:'")
+    entries, problems = [], []
+    for raw_entry, node in zip(raw, root.value, strict=True):
+        line = node.start_mark.line + 1
+        problems += [
+            f"{path}:{key.start_mark.line + 1}: the key {key.value!r} is repeated: remove one"
+            for key in _repeated_keys(node)
+        ]
+        try:
+            entries.append((line, Entry.model_validate(raw_entry)))
+        except ValidationError as error:
+            problems.append(errors_text(f"{path}:{line}", error))
+    if problems:
+        raise BaselineError("\n".join(problems))
+    return tuple(entries)
+
+
+def _repeated_keys(node: yaml.Node) -> list[Any]:
+    """Return the repeated keys in a mapping. YAML keeps the last, so a lost "- " would silently join two entries."""
+    if not isinstance(node, yaml.MappingNode):
+        return []
+    first_keys: dict[str, yaml.Node] = {}
+    repeated = [key for key, _ in node.value if first_keys.setdefault(str(key.value), key) is not key]
+    return repeated + [key for _, value in node.value for key in _repeated_keys(value)]

@@ -1,0 +1,118 @@
+"""The command ``chaos accept``, which adds findings of a campaign to the baseline."""
+
+from __future__ import annotations
+
+import argparse
+from collections import defaultdict
+from collections.abc import Sequence
+from datetime import UTC, date, datetime
+from pathlib import Path
+
+from pydantic import ValidationError
+
+from fenceline.chaos.findings.baseline import BASELINE_FILE, Baseline, Entry, add_entries, load_baseline
+from fenceline.chaos.findings.finding import (
+    FINDINGS_FILE,
+    Finding,
+    FindingError,
+    cause_text,
+    fault_name,
+    load_findings,
+)
+from fenceline.core.project import Project, current_project
+from fenceline.model.documents import errors_text
+
+
+def today() -> date:
+    """Return the date in UTC, by which the entries of a baseline expire."""
+    return datetime.now(UTC).date()
+
+
+def project_baseline(project: Project, chosen: Path | None) -> Baseline:
+    """Return the baseline in the file ``chosen``, or else the project's, which is empty if it has no file.
+
+    Raises:
+        BaselineError: If the file is invalid, or ``chosen`` does not exist.
+    """
+    path = chosen or project.root / BASELINE_FILE
+    return load_baseline(path, today()) if chosen or path.exists() else Baseline(path, today())
+
+
+def accept_options(project: Project, campaign_folder: Path, baseline: Path) -> list[str]:
+    """Return the options that ``accept`` needs because its defaults would miss the campaign or the baseline."""
+
+    def short(path: Path) -> Path:
+        return path.relative_to(Path.cwd()) if path.is_relative_to(Path.cwd()) else path
+
+    options = [] if baseline.absolute() == project.root / BASELINE_FILE else [f"--baseline={short(baseline)}"]
+    return options + ([] if campaign_folder.parent == project.campaigns else [f"--campaign={short(campaign_folder)}"])
+
+
+def accept(args: argparse.Namespace) -> int:
+    """Add the findings ``args.findings`` to the baseline, and print the new entries.
+
+    Raises:
+        FindingError, BaselineError: If any of them cannot be added. The baseline is then unchanged.
+    """
+    project = current_project()
+    path = args.baseline or project.root / BASELINE_FILE
+    baseline = load_baseline(path, today()) if path.exists() else Baseline(path, today())
+    if args.until is not None and args.until < baseline.today:
+        raise FindingError(f"--until {args.until} is in the past: give {baseline.today} or a later date")
+    saved = project.campaigns.glob(f"*/{FINDINGS_FILE}")
+    folders = [args.campaign] if args.campaign else [file.parent for file in saved]
+    known = {finding for folder in folders for finding in load_findings(folder)}
+    # Findings with the same topology and cause share an entry.
+    groups: dict[tuple[str, str], list[Finding]] = defaultdict(list)
+    for finding_id in dict.fromkeys(args.findings):
+        finding = _find(finding_id, known, args.campaign or project.campaigns)
+        if baseline.accepts(finding):
+            print(f"{finding.id} is already accepted by {baseline.describe_match(finding)}")
+        else:
+            groups[finding.topology, _cause(finding, args.faults)].append(finding)
+    entries = [_entry(findings, cause, args.reason, args.until) for (_, cause), findings in groups.items()]
+    if entries:
+        added = add_entries(path, entries)
+        print(f"added to {path}; review and commit it:\n{added}", end="")
+    return 0
+
+
+def _find(finding_id: str, known: set[Finding], location: Path) -> Finding:
+    findings = [finding for finding in known if finding.id == finding_id]
+    if not findings:
+        raise FindingError(
+            f"no finding {finding_id!r} in {location}: name the campaign's folder with --campaign. If it ran in CI, "
+            "download its artifacts first"
+        )
+    if len(findings) > 1:
+        raise FindingError(f"different findings in {location} have the id {finding_id}: write the entry by hand")
+    if not findings[0].violation.symptom:
+        raise FindingError(f"the symptom of the finding {finding_id} was not recorded: run a new campaign")
+    return findings[0]
+
+
+def _cause(finding: Finding, fault_names: Sequence[str]) -> str:
+    """Return the cause that consists of the finding's suspects with ``fault_names``, or of all if none are given."""
+    suspects = finding.violation.suspects
+    for name in fault_names:
+        if name not in map(fault_name, suspects):
+            raise FindingError(f"the finding {finding.id} has no fault {name!r}: it has {cause_text(suspects)}")
+    return cause_text(suspect for suspect in suspects if not fault_names or fault_name(suspect) in fault_names)
+
+
+def _entry(findings: Sequence[Finding], cause: str, reason: str, until: date | None) -> Entry:
+    symptoms: dict[str, tuple[str, ...]] = defaultdict(tuple)
+    for invariant, symptom in sorted({(item.violation.invariant, item.violation.symptom) for item in findings}):
+        symptoms[invariant] += (symptom,)
+    try:
+        entry = Entry(
+            reason=reason, until=until, topologies=(findings[0].topology,), causes=(cause,), symptoms=symptoms
+        )
+    except ValidationError as error:
+        raise FindingError(errors_text(f"the finding {findings[0].id} cannot be accepted", error)) from error
+    for finding in findings:
+        if not entry.matches(finding):
+            raise FindingError(
+                f"{cause} began after the violation {finding.id} did: name one of the other faults with --fault too"
+            )
+    return entry

@@ -1,0 +1,35 @@
+# The campaign of script/nightly. It has all shipped topologies but web-16 and web-remote-30, on which one episode takes
+# many minutes.
+topologies:
+- apache-iscsi
+- gfs2-drbd
+- gfs2-iscsi
+- ha-nfs
+- haproxy-keepalived
+- kvm-machines
+- kvm-ocfs2
+- ledger-drbd
+- ledger-iscsi
+- lvs-keepalived
+- mysql-drbd
+- mysql-drbd-heartbeat
+- mysql-iscsi
+- pgsql-iscsi
+- podman-iscsi
+- services-3
+- web-iscsi
+- web-iscsi-3
+- web-iscsi-levels
+- web-iscsi-qdevice
+- web-iscsi-sbd
+- web-nfs-heartbeat
+- web-remote
+- web-upgrade
+profiles: {everything: 2, network: 1, power: 1, admin: 1}
+driver: virtual
+time: 8h
+length: 60s
+clusters: 2
+block: 1          # each episode builds its own cluster, so that it can be replayed; the topologies get equal turns
+guided: false     # the episodes depend on the seed alone, and not on this host's history
+min_decided: 100
