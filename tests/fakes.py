@@ -241,6 +241,12 @@ class FakeObserver:
     def start(self, folder: Path) -> None:
         """Do nothing."""
 
+    def wait_acknowledged(self, within: float) -> None:
+        """Do nothing."""
+
+    def wait_for_lost_probes(self) -> None:
+        """Do nothing."""
+
     def stop(self) -> None:
         if self.broken is not None:
             raise self.broken

@@ -32,6 +32,9 @@ class FakeStack:
         self.changes: dict[str, Any] = {}
         self.broken: FencelineError | None = None
 
+    def redundancy_problems(self) -> list[str]:
+        return []
+
     def state(self, node: str | None = None, within: float = 10.0) -> ClusterState:
         """Return a healthy state, overridden by ``changes``."""
         if self.broken is not None:

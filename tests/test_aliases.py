@@ -4,14 +4,14 @@ from __future__ import annotations
 
 import hashlib
 import json
-import sqlite3
 from types import SimpleNamespace
 
 import pytest
 import yaml
 
+from fenceline.chaos.findings.baseline import Entry
+from fenceline.chaos.findings.finding import Violation
 from fenceline.chaos.generation.generator import ScheduleGenerator
-from fenceline.chaos.history import ChaosHistory
 from fenceline.chaos.outcome import Outcome, outcome_from_json, outcome_to_json
 from fenceline.chaos.plan import Plan
 from fenceline.chaos.profile import Profile, families, load_profile
@@ -150,13 +150,9 @@ def test_a_former_invariant_name_works_in_steps_options_logs_and_findings(former
 
     assert verdicts(former) == verdicts(current) != verdicts("no such invariant")
 
-    saved = outcome_to_json(Outcome(Verdict.FAIL, "", (former,)))
-    assert outcome_from_json(saved).kind == current
-    history = ChaosHistory(database := sqlite3.connect(":memory:"))
-    history.record_finding("first", "web", f"{former} | steady", 1, "a")
-    history.record_finding("first", "web", f"{current} | steady", 2, "b")
-    assert history.findings() == [("first", "web", f"{current} | steady", 2, "b")]
-    database.close()
+    saved = outcome_to_json(Outcome(Verdict.FAIL, "", (former,), violations=(Violation(former, "x"),)))
+    assert outcome_from_json(saved).all_violations == (Violation(current, "x"),)
+    assert list(Entry(reason="x", topologies=["x"], causes=["hang"], symptoms={former: ["x"]}).symptoms) == [current]
 
 
 COMMAND_LINES = {

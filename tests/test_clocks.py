@@ -18,6 +18,7 @@ ALLOWED = {
     "harness/fenceline/config/adopt/stubs.py": "scripts that are put into a guest",
     "harness/fenceline/core/clock.py": "it is the host's clock",
     "harness/fenceline/guest/agent.py": "runs in a guest",
+    "harness/fenceline/guest/lock_holder.py": "runs in a guest",
     "harness/fenceline/daemons/virtual_machine/watch.py": "runs in a guest",
     "harness/fenceline/storage/drbd/watch.py": "runs in a guest",
     "harness/fenceline/stacks/heartbeat/membership.py": "runs in a guest",

@@ -12,6 +12,7 @@ import sys
 import threading
 from pathlib import Path
 
+from fenceline.chaos.findings.finding import Violation
 from fenceline.chaos.outcome import Outcome
 from fenceline.chaos.schedule import SCHEDULE_FILE, Schedule, dump_schedule
 from fenceline.chaos.workers.process import serve
@@ -49,8 +50,7 @@ def main() -> None:
                 1,
                 hits,
                 ("steady", "fencing"),
-                state="fencing",
-                faults=("stun", behaviour[5:] or "hang"),
+                violations=(Violation("single mount", "twice", ("stun", behaviour[5:] or "hang")),),
             )
         return Outcome(Verdict.PASS, "all invariants hold", (), str(run), 1, hits, ("steady",), (3.0,), 8.0, 12.0)
 

@@ -12,6 +12,8 @@ import sys
 import xml.etree.ElementTree as ET
 from collections import Counter
 from dataclasses import replace
+from datetime import date
+from pathlib import Path
 from types import SimpleNamespace
 
 import pytest
@@ -19,6 +21,8 @@ import pytest
 from fenceline.chaos.campaign import EPISODES, Campaign
 from fenceline.chaos.campaign_store import CampaignFileError, CampaignStore
 from fenceline.chaos.disk_limit import enforce_limit, size_bytes, trim
+from fenceline.chaos.findings.baseline import Baseline
+from fenceline.chaos.findings.finding import Violation
 from fenceline.chaos.generation.generator import ScheduleGenerator
 from fenceline.chaos.generation.guide import Guide
 from fenceline.chaos.history import open_chaos_history
@@ -27,7 +31,7 @@ from fenceline.chaos.plan import Plan, PlanError, load_plan
 from fenceline.chaos.profile import load_profile
 from fenceline.chaos.results.allure import write_allure
 from fenceline.chaos.results.page import campaign_page
-from fenceline.chaos.results.summary import junit, summarize
+from fenceline.chaos.results.summary import CampaignSummary, junit
 from fenceline.chaos.workers import pool
 from fenceline.chaos.workers.pool import WorkerPool
 from fenceline.chaos.workers.process import save_outcome
@@ -40,6 +44,7 @@ from tests.fakecluster import ROOT
 PLAN = Plan(
     topologies=("web-iscsi",), profiles={"power": 1}, time=3600, length=20, seed=4, episodes=6, clusters=2, guided=False
 )
+NO_BASELINE = Baseline(Path("baseline.yaml"), date(2030, 1, 1))
 
 
 @functools.cache
@@ -263,35 +268,26 @@ def run_and_summarize(tmp_path, name: str, script: dict):
     campaign = ScriptedCampaign(tmp_path / name, script)
     campaign.run()
     with open_chaos_history(tmp_path / "history.sqlite") as history:
-        summary = summarize(name, list(campaign.store.episodes()), history)
+        summary = CampaignSummary(name, list(campaign.store.episodes()), NO_BASELINE)
         return summary, campaign_page(summary, history, campaign.folder)
 
 
-def test_findings_are_new_then_known_then_gone(tmp_path):
-    first, page = run_and_summarize(tmp_path, "night-1", {"1": "fail", "2": "fail", "4": "fail power-off"})
-    assert [(finding.kind, finding.count, finding.is_new) for finding in first.findings] == [
-        ("single mount | fencing | stun + hang", 2, True),
-        ("single mount | fencing | stun + power-off", 1, True),
+def test_episodes_with_the_same_violation_share_a_finding(tmp_path):
+    summary, page = run_and_summarize(tmp_path, "night-1", {"1": "fail", "2": "fail", "4": "fail power-off"})
+    assert [(item.finding.violation.suspects, item.episodes) for item in summary.findings] == [
+        (("stun", "hang"), (1, 2)),
+        (("stun", "power-off"), (4,)),
     ]
-    assert first.status == 1 and page.index("Findings") < page.index("Coverage") < page.index("Episodes")
-    second, page = run_and_summarize(tmp_path, "night-2", {"3": "fail"})
-    assert [(finding.is_new, finding.first, finding.campaign_count) for finding in second.findings] == [
-        (False, "night-1", 2)
-    ]
-    assert [finding.kind for finding in second.vanished] == ["single mount | fencing | stun + power-off"]
-    assert second.status == 0 and ">gone<" in page and ">known<" in page
-    third, _ = run_and_summarize(tmp_path, "night-3", {})
-    assert not third.findings and [finding.kind for finding in third.vanished] == [
-        "single mount | fencing | stun + hang"
-    ]
+    assert summary.status == 1 and page.index("Findings") < page.index("Coverage") < page.index("Episodes")
 
 
 def test_a_finding_whose_run_folder_is_gone_has_no_link(tmp_path):
     """The disk limit or the user may have removed the folder."""
-    _, page = run_and_summarize(tmp_path, "night-1", {"2": "fail power-off"})
+    summary, page = run_and_summarize(tmp_path, "night-1", {"2": "fail power-off"})
     assert ">folder</a>" in page
     shutil.rmtree(tmp_path / "night-1")
-    _, page = run_and_summarize(tmp_path, "night-2", {})
+    with open_chaos_history(tmp_path / "history.sqlite") as history:
+        page = campaign_page(summary, history, tmp_path / "night-1")
     assert "its folder is gone" in page and ">folder</a>" not in page
 
 
@@ -302,42 +298,22 @@ def test_the_page_is_self_contained(tmp_path):
     assert 'id="e1-a"' in page and 'id="e2-a"' in page  # ids are unique across the page's timelines
 
 
-def test_too_few_decided_episodes_are_inconclusive(tmp_path):
-    campaign = ScriptedCampaign(
-        tmp_path / "night",
-        {str(number): "die" for number in (0, 3)},
-        PLAN.model_copy(update={"episodes": 1, "min_decided": 1}),
-    )
-    campaign.run()
-    with open_chaos_history(tmp_path / "history.sqlite") as history:
-        summary = summarize("night", list(campaign.store.episodes()), history)
-    assert summary.status == 3 and summary.inconclusive_reason == (
-        "0 of 1 episodes passed or failed; the plan requires at least 1 (1 BROKEN)"
-    )
-
-
 def test_an_unfinished_episode_is_counted_separately(tmp_path):
     summary, _ = run_and_summarize(tmp_path, "night-1", {"1": "fail"})
     interrupted = replace(summary, episodes=(*summary.episodes[:-1], replace(summary.episodes[-1], outcome=None)))
     assert interrupted.tally == "6 episodes: 4 PASS, 1 FAIL, 1 unfinished"
 
 
-def test_findings_of_an_untested_topology_are_not_reported_as_gone(tmp_path):
-    run_and_summarize(tmp_path, "night-1", {"1": "fail"})
-    with open_chaos_history(tmp_path / "history.sqlite") as history:
-        assert history.findings() and summarize("night-2", [], history).vanished == ()
-
-
 def test_junit_counts_failures_and_errors(tmp_path):
     summary, _ = run_and_summarize(tmp_path, "night-1", {"1": "fail", "2": "die"})
     suite = ET.fromstring(junit(summary))
-    assert (suite.get("tests"), suite.get("failures"), suite.get("errors")) == ("6", "1", "1")
-    assert suite.find("testcase/failure").get("message") == "single mount: twice"
+    assert (suite.get("tests"), suite.get("failures"), suite.get("errors")) == ("7", "1", "2")  # one for the campaign
+    assert suite.find("testcase/failure").get("message").endswith("Verdict FAIL: single mount: twice")
 
 
 def allure_results(folder):
     results = [json.loads(path.read_text()) for path in folder.glob("*-result.json")]
-    return {int(result["name"].split()[1].rstrip(":")): result for result in results}
+    return {int(result["name"].split()[1].rstrip(":")): result for result in results if "fullName" in result}
 
 
 def test_allure_shows_each_episode_and_whether_its_finding_is_new(tmp_path):
@@ -353,15 +329,11 @@ def test_allure_shows_each_episode_and_whether_its_finding_is_new(tmp_path):
         5: "passed",
     }
     failed = by_number[1]
-    assert failed["statusDetails"]["message"] == "verdict FAIL: single mount: twice"
+    assert failed["statusDetails"]["message"] == "not in the baseline: single mount. Verdict FAIL: single mount: twice"
     assert {"name": "tag", "value": "new finding"} in failed["labels"] and failed["statusDetails"]["known"] is False
     assert [item["name"] for item in failed["attachments"]] == ["schedule", "timeline"]
     assert all((results / item["source"]).stat().st_size for item in failed["attachments"])
     assert failed["links"][0]["url"].startswith("file:///")
-
-    summary, _ = run_and_summarize(tmp_path, "night-2", {"1": "fail"})
-    failed = allure_results(write_allure(summary, tmp_path / "night-2"))[1]
-    assert {"name": "tag", "value": "known finding"} in failed["labels"] and failed["statusDetails"]["known"] is True
 
 
 def test_writing_allure_results_twice_does_not_duplicate_them(tmp_path):
@@ -383,8 +355,8 @@ def test_an_outcome_survives_a_json_round_trip():
         (1.5,),
         2.0,
         3.0,
-        "fencing",
-        ("stun",),
+        (Violation("single mount", "twice", ("stun node=active",)),),
+        "an observer died",
     )
     assert outcome_from_json(outcome_to_json(outcome)) == outcome
     with pytest.raises(ValueError, match="not an outcome"):

@@ -4,18 +4,18 @@ from __future__ import annotations
 
 import json
 import sys
+from dataclasses import replace
 
 import pytest
 
 from fenceline.chaos.campaign_store import CampaignStore
-from fenceline.chaos.confirmation import ConfirmPlan, first_episode_per_finding
-from fenceline.chaos.history import open_chaos_history
+from fenceline.chaos.confirmation import ConfirmPlan, confirmation_schedules, schedules_to_confirm
+from fenceline.chaos.findings.baseline import Entry
 from fenceline.chaos.plan import Plan, PlanError, load_plan
-from fenceline.chaos.results.page import campaign_page
-from fenceline.chaos.results.summary import summarize
+from fenceline.chaos.results.summary import CampaignSummary
 from fenceline.chaos.workers.pool import WorkerPool
 from fenceline.cli.commands.nightly import confirm, write_reports
-from tests.chaos.test_campaign import PLAN, ScriptedCampaign
+from tests.chaos.test_campaign import NO_BASELINE, PLAN, ScriptedCampaign
 from tests.fakecluster import ROOT
 
 
@@ -39,6 +39,7 @@ def confirm_on(campaign: ScriptedCampaign, driver: str, script: dict, times: int
         campaign.folder,
         PLAN,
         campaign.store,
+        NO_BASELINE,
         WorkerPool((sys.executable, "-m", "tests.chaos.fakeworker", str(path)), 2),
         driver,
         times,
@@ -50,8 +51,8 @@ def confirm_on(campaign: ScriptedCampaign, driver: str, script: dict, times: int
 def test_the_first_episode_of_each_finding_is_repeated_and_failures_are_counted(tmp_path):
     campaign = campaign_with_findings(tmp_path / "night")
     confirmations = confirm_on(campaign, "uml", {"0": "fail", "2": "fail", "3": "fail"})
-    first, second = "single mount | fencing | stun + hang", "single mount | fencing | stun + power-off"
-    assert confirmations == {("web-iscsi", first): "uml: 1 of 2", ("web-iscsi", second): "uml: 2 of 2"}
+    texts = {finding.violation.suspects[1]: text for finding, text in confirmations.items()}
+    assert texts == {"hang": "uml: 1 of 2", "power-off": "uml: 2 of 2"}
     episodes = list(CampaignStore(campaign.folder / "again-uml", ConfirmPlan("uml", 1, 1, 1)).episodes())
     assert len(episodes) == 4 and all("driver: uml" in entry.schedule for entry in episodes)
 
@@ -72,18 +73,25 @@ def test_finished_confirmation_runs_are_not_repeated(tmp_path):
 def test_nothing_runs_without_findings(tmp_path):
     campaign = ScriptedCampaign(tmp_path / "night")
     campaign.run()
-    assert not first_episode_per_finding(campaign.store.episodes()) and confirm_on(campaign, "uml", {}) == {}
+    assert confirm_on(campaign, "uml", {}) == {}
     assert not (campaign.folder / "again-uml").exists()
 
 
 def test_the_page_and_the_summary_show_the_confirmation(tmp_path, capsys):
     campaign = campaign_with_findings(tmp_path / "night")
     confirmations = confirm_on(campaign, "uml", {"0": "fail"})
-    with open_chaos_history(tmp_path / "history.sqlite") as history:
-        summary = summarize("night", list(campaign.store.episodes()), history, confirmations=confirmations)
-        assert "<td>uml: 1 of 2</td>" in campaign_page(summary, history, campaign.folder)
-    write_reports(campaign.folder, campaign.store, tmp_path / "history.sqlite", 1, confirmations)
-    assert "reproduced on uml: 1 of 2" in capsys.readouterr().out
+    summary = CampaignSummary("night", list(campaign.store.episodes()), NO_BASELINE, confirmations=confirmations)
+    write_reports(campaign.folder, summary, tmp_path / "history.sqlite")
+    assert "<td>uml: 1 of 2</td>" in (campaign.folder / "report.html").read_text()
+    assert "reproduced on: uml: 1 of 2" in capsys.readouterr().out
+
+
+def test_accepted_findings_are_not_repeated_and_findings_of_one_episode_share_their_runs(tmp_path):
+    entry = Entry(reason="known", topologies=["web-iscsi"], causes=["hang"], symptoms={"single mount": ["twice"]})
+    episodes = campaign_with_findings(tmp_path / "night").store.episodes()
+    ((finding, schedule),) = schedules_to_confirm(episodes, replace(NO_BASELINE, entries=((1, entry),))).items()
+    assert "power-off" in finding.violation.suspects
+    assert len(confirmation_schedules([schedule, schedule], "uml", 2, [])) == 2
 
 
 def test_an_unknown_driver_is_refused_with_its_location(tmp_path):

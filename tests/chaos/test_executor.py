@@ -20,7 +20,7 @@ from fenceline.core.progress import Progress
 from fenceline.faults.base import FAULTS, OnNode, fault
 from fenceline.judge.check_results import Tally
 from fenceline.judge.evidence import _judge_chaos, _judge_faults
-from fenceline.judge.timeline.history import build_history
+from fenceline.judge.timeline.history import History
 from fenceline.machines.virtual.clock import VirtualClock
 from fenceline.model.impact import Impact
 from fenceline.model.verdict import Verdict
@@ -248,7 +248,7 @@ def test_an_episode_is_invalid_if_no_action_took_effect(context, tickle, silent,
         ),
     ).run()
     tally = Tally("evidence")
-    history = build_history(context.run.log.events(), context.cluster.topology)
+    history = History(context.run.log.events(), context.cluster.topology)
     _judge_faults(history, tally)
     assert tally.result("well").verdict is Verdict.PASS
     _judge_chaos(history, tally)
@@ -261,7 +261,7 @@ def test_a_cluster_that_collapses_before_any_fault_fails():
     """Regression: the verdict was INVALID because every action was skipped after both nodes had reset themselves."""
     log = Log().baseline().ready().add(1, "scenario", None, "chaos", actions=5).off(2, A).end(60)
     tally = Tally("evidence")
-    _judge_chaos(build_history(log.events, log.topology), tally)
+    _judge_chaos(History(log.events, log.topology), tally)
     assert tally.result("well").verdict is Verdict.PASS
     assert log.check("healthy cluster fences nobody").verdict is Verdict.FAIL
 

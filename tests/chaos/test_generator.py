@@ -19,9 +19,9 @@ from fenceline.chaos.random_stream import RandomStream
 from fenceline.chaos.schedule import ACTIVE_NODE_NOW, Action, check_schedule, dump_schedule, parse_schedule
 from fenceline.core.errors import FaultError
 from fenceline.faults import FAULTS, make_fault
-from fenceline.judge.exemptions.survivability import exemption_reason
 from fenceline.model.impact import Impact
 from fenceline.model.load import known_topologies, load_topology
+from fenceline.model.survivability import exemption_reason
 from fenceline.scenario.anchors import anchor_predicate
 
 TOPOLOGIES = [path.stem for path in known_topologies()]

@@ -18,6 +18,7 @@ import pytest
 from fenceline.chaos.campaign import Campaign
 from fenceline.chaos.campaign_store import CampaignStore
 from fenceline.chaos.outcome import Outcome, checked_outcome, outcome_to_json
+from fenceline.chaos.results.summary import CampaignSummary
 from fenceline.chaos.workers import archive
 from fenceline.chaos.workers.answer import receive
 from fenceline.chaos.workers.archive import BadArchiveError, packed, unpack
@@ -28,7 +29,7 @@ from fenceline.cli.commands.nightly import write_reports
 from fenceline.model.verdict import Verdict
 from fenceline.report.coverage import coverage_svg
 from fenceline.report.untrusted import import_allure_results, safe_svg
-from tests.chaos.test_campaign import PLAN, generator_for
+from tests.chaos.test_campaign import NO_BASELINE, PLAN, generator_for
 from tests.chaos.test_ssh_worker import PASSING_SCRIPT, uri  # noqa: F401
 from tests.scenario.test_plugin import CONFTEST, session
 
@@ -61,6 +62,11 @@ def file(name: str, content: str = "x") -> tuple[str, bytes, str]:
 
 def outcome(**changes: object) -> str:
     return json.dumps(json.loads(outcome_to_json(Outcome(Verdict.PASS, "fine", folder="/there/run"))) | changes)
+
+
+def failure(count: int = 1, verdict: str = "FAIL", **changes: object) -> str:
+    violation = {"invariant": "single mount", "symptom": "twice", "suspects": ["hang node=active"]} | changes
+    return outcome(verdict=verdict, broken=["single mount"], violations=[violation] * count)
 
 
 BAD_ARCHIVES = {
@@ -127,11 +133,23 @@ def test_only_data_comes_back(tmp_path):
         outcome(verdict="FAIL"),
         outcome(course=["\x1b[2J"]),
         outcome(reason="\ud800"),
+        failure(verdict="PASS"),
+        outcome(violations=[{"invariant": "single mount"}]),
+        failure(invariant="durability"),
+        failure(symptom="a\n- reason: b"),
+        failure(suspects="hang"),
+        failure(suspects=["hang + stun"]),
+        failure(suspects=["hang node=\x1b[2J"]),
+        failure(count=1001),
     ],
-    ids=range(12),
+    ids=range(20),
 )
 def test_a_malformed_outcome_is_broken(text, tmp_path):
     assert checked_outcome(text, tmp_path).verdict is Verdict.BROKEN
+
+
+def test_a_well_formed_failure_is_kept(tmp_path):
+    assert checked_outcome(failure(), tmp_path).violations[0].suspects == ("hang node=active",)
 
 
 @pytest.mark.parametrize("folder", ["/etc", "..", "/there/..", "\0", "x" * 5000], ids=range(5))
@@ -165,7 +183,9 @@ def test_bad_answers_break_only_their_episodes_and_no_script_reaches_the_reports
         fleet = Fleet(cluster.scheduler_address, {}, run_job=lambda order: answers[order["number"]])
         outcomes = Campaign(campaign_folder, PLAN, store, fleet, generator_for, log_progress=lines.append).run()
     assert [result.verdict for result in outcomes] == [Verdict.BROKEN] * 5 + [Verdict.PASS]
-    write_reports(campaign_folder, store, tmp_path / "history.sqlite", 1, {})
+    write_reports(
+        campaign_folder, CampaignSummary("night", list(store.episodes()), NO_BASELINE), tmp_path / "history.sqlite"
+    )
     page = (campaign_folder / "report.html").read_text()
     assert "harmless" in page and "<b>" not in page and "\x1b" not in page + "".join(lines)
     assert not [path for path in campaign_folder.rglob("*") if path.is_file() and SCRIPT.encode() in path.read_bytes()]

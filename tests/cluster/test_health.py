@@ -10,8 +10,8 @@ from fenceline.cluster.health import health_problems
 from fenceline.cluster.waits import Waits
 from fenceline.core.errors import ClusterError
 from fenceline.faults import make_fault
-from fenceline.judge.timeline.cluster_status import FAILED_ACTION
 from fenceline.machines.protocol import Power
+from fenceline.model.cluster_status import FAILED_ACTION
 from fenceline.stacks.state import MemberState, ResourceState
 
 HEALTHY = ResourceState("web-vip", "ocf:heartbeat:IPaddr2", "Started", ("rs-01",), True, False, True, "web")
@@ -85,6 +85,19 @@ def test_a_cause_is_reported_without_its_effects(cluster):
 def test_a_cluster_that_does_not_report_its_state(cluster):
     cluster.stack.broken = ClusterError("no member reports the cluster's state")
     assert health_problems(cluster) == ["no member reports the cluster's state"]
+
+
+def test_missing_redundancy(cluster, monkeypatch):
+    monkeypatch.setattr(cluster.stack, "redundancy_problems", lambda: ["the quorum device does not vote"])
+    assert health_problems(cluster) == ["the quorum device does not vote"]
+
+
+def test_redundancy_that_cannot_be_queried(cluster, monkeypatch):
+    def fail():
+        raise ClusterError("rs-02 does not answer")
+
+    monkeypatch.setattr(cluster.stack, "redundancy_problems", fail)
+    assert health_problems(cluster) == ["rs-02 does not answer"]
 
 
 def test_a_service_that_does_not_answer(cluster):

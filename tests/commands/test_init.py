@@ -9,11 +9,13 @@ import re
 import shlex
 import subprocess
 import sys
+from datetime import date
 from pathlib import Path
 
 import pytest
 import yaml
 
+from fenceline.chaos.findings.baseline import load_baseline
 from fenceline.chaos.generation.generator import ScheduleGenerator
 from fenceline.chaos.plan import load_plan
 from fenceline.chaos.profile import load_profile
@@ -90,7 +92,8 @@ def test_a_project(new_project):
 @pytest.mark.parametrize("service", CI)
 def test_a_project_with_ci(new_project, service):
     folder = new_project("--ci", service)
-    assert files(folder) == ALWAYS | {CI[service][0], "nightly.yaml"}
+    assert files(folder) == ALWAYS | {CI[service][0], "nightly.yaml", "baseline.yaml"}
+    assert load_baseline(folder / "baseline.yaml", date.min).entries == ()
     assert "@" not in re.sub(r"actions/[a-z/-]+@", "", (folder / CI[service][0]).read_text())
 
 
@@ -165,8 +168,8 @@ def test_the_commands_of_a_ci_file_are_valid(new_project, service):
     assert {" ".join(arguments) for arguments in fenceline_calls} >= {"image build", "doctor", "report"}
     for arguments in fenceline_calls:
         assert callable(make_parser().parse_args([re.sub(r"\$\w+", "77", argument) for argument in arguments]).run)
-    assert [arguments[:3] for arguments in fenceline_calls if arguments[0] == "chaos"] == [
-        ["chaos", "nightly", "nightly.yaml"]
+    assert [arguments[:5] for arguments in fenceline_calls if arguments[0] == "chaos"] == [
+        ["chaos", "nightly", "nightly.yaml", "--baseline", "baseline.yaml"]
     ]
     runs = [arguments[1:] for arguments in calls if arguments[0] == "pytest"]
     assert len(runs) == 2 and all(

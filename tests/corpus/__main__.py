@@ -11,7 +11,9 @@ import tempfile
 from concurrent.futures import ProcessPoolExecutor
 from pathlib import Path
 
-from tests.corpus import DATA, configurations, recording, runs
+from fenceline.chaos.findings.finding import save_findings
+from tests.corpus import DATA, ROOT, adversary, configurations, recording, runs
+from tests.corpus.findings import summarize
 
 VERDICTS, DIAGNOSTICS, OUTPUTS = DATA / "verdicts.txt", DATA / "diagnostics.txt", DATA / "outputs.json.xz"
 
@@ -71,6 +73,16 @@ def record(args: argparse.Namespace) -> int:
     return update(args)
 
 
+def attack(_: argparse.Namespace) -> int:
+    """Switch off each exemption, plant harm and make harmless changes in all saved runs, and check the verdicts."""
+    archives = runs.archives()
+    print(f"attacking the judge with {len(archives)} runs", file=sys.stderr)
+    with ProcessPoolExecutor() as pool:
+        text, has_withstood = sum(pool.map(adversary.attack, archives.values()), adversary.Results()).report()
+    print(text)
+    return int(not has_withstood)
+
+
 def traces(_: argparse.Namespace) -> int:
     """Run the tour in virtual time and compare its trace hashes. They also depend on the guest's package versions."""
     saved = {runs.timing_hash(runs.unpack(path)["events.jsonl"]) for path in (runs.RUNS / "tour").iterdir()}
@@ -85,18 +97,30 @@ def traces(_: argparse.Namespace) -> int:
     return int(set(current) != saved)
 
 
+def findings(args: argparse.Namespace) -> int:
+    """Compare the saved chaos episodes with nightly/baseline.yaml, and print the commands that complete it."""
+    summary = summarize(args.paths or sorted(runs.RUNS.glob("chaos*/*.json.xz")))
+    folder = ROOT / "reports" / "chaos" / "corpus"  # `fenceline chaos accept` looks here
+    folder.mkdir(parents=True, exist_ok=True)
+    save_findings(folder, (item.finding for item in summary.findings))
+    print(summary.text)
+    return summary.status
+
+
 def main() -> int:
     """Run the command on the command line."""
     parser = argparse.ArgumentParser(prog="script/corpus", description=__doc__)
     parser.set_defaults(command=check)
     commands = parser.add_subparsers(title="commands (default: check)")
-    for command in (check, update, record, traces):
+    for command in (check, update, record, attack, traces, findings):
         subparser = commands.add_parser(command.__name__, help=command.__doc__, description=command.__doc__)
         subparser.set_defaults(command=command)
         if command is record:
             subparser.add_argument(
                 "names", nargs="*", metavar="NAME", help="only these: tour, known-bad, or a topology's chaos episodes"
             )
+        if command is findings:
+            subparser.add_argument("paths", nargs="*", type=Path, metavar="RUN", help="these archives or run folders")
     args = parser.parse_args()
     return args.command(args)
 

@@ -9,7 +9,9 @@ import re
 import tempfile
 from pathlib import Path
 
-from fenceline.judge.verdict import judge_folder
+from fenceline.judge.verdict import judge, load_run
+from fenceline.model.event import Event
+from fenceline.model.topology import Topology
 from fenceline.model.verdict import Verdict
 from tests.corpus import DATA
 
@@ -60,6 +62,14 @@ def unpack(archive: Path) -> dict[str, str]:
     return json.loads(lzma.decompress(archive.read_bytes()))
 
 
+def load(archive: Path) -> tuple[list[Event], Topology]:
+    """Return the events and the topology of a run."""
+    with tempfile.TemporaryDirectory() as folder:
+        for name, text in unpack(archive).items():
+            Path(folder, name).write_text(text)
+        return load_run(folder)
+
+
 def timing_hash(event_log: str) -> str:
     """Return a hash of when each event happened, on which node, and of which kind it is.
 
@@ -71,16 +81,15 @@ def timing_hash(event_log: str) -> str:
 
 
 def judged(archive: Path) -> str:
-    """Judge a run, and return one line: the verdict, the checks that found something, and each outage."""
-    with tempfile.TemporaryDirectory() as folder:
-        for name, text in unpack(archive).items():
-            Path(folder, name).write_text(text)
-        judgement = judge_folder(folder)
+    """Return one line with a run's verdict, the checks that found something, the outages and the exemptions."""
+    judgement = judge(*load(archive))
     # An expected violation is a PASS that has a time.
     notable = sorted(
         f"{result.check}: {result.verdict}" + (f" at {result.at_ns} ns" if result.at_ns else "")
         for result in judgement.results
-        if result.verdict is not Verdict.PASS or result.at_ns
+        if not result.found_nothing or result.at_ns
     )
     outages = [f"{outage.service} down {outage.seconds:.3f} s" for outage in judgement.outages]
-    return "; ".join([str(judgement.verdict), f"{len(judgement.results)} checks", *notable, *outages])
+    exemptions = dict.fromkeys(f"exempt: {use.name}" for _, use in judgement.exemptions)
+    applicable = sum(result.verdict is not Verdict.NOT_APPLICABLE for result in judgement.results)
+    return "; ".join([str(judgement.verdict), f"{applicable} checks", *notable, *outages, *exemptions])

@@ -7,10 +7,11 @@ import pytest
 from fenceline.core.errors import FaultError
 from fenceline.daemons import nfs_server
 from fenceline.faults import make_fault
+from fenceline.guest.common_setup import _log_patterns
 from fenceline.guest.seed import SeedDisk
-from fenceline.judge.exemptions.survivability import exemption_reason
 from fenceline.model.impact import Impact
 from fenceline.model.load import load_topology, merged, parse_topology
+from fenceline.model.survivability import exemption_reason
 from fenceline.observe.targets import all_targets
 from fenceline.stacks.capabilities import capabilities_of
 from fenceline.stacks.pacemaker.cib import cib_xml
@@ -67,7 +68,8 @@ def test_the_new_disk_has_the_folder_that_is_exported(tmp_path):
 def test_the_client_mounts_the_address_and_keeps_a_ledger_there():
     seed = SeedDisk()
     nfs_server.seed_client(TOPOLOGY, "app-01", seed)
-    mount, ledger = seed.late
+    mount, ledger, lock_holder = seed.late
+    assert "lock_holder.py nfs /mnt/nfs;" in lock_holder and "/usr/lib/fenceline/lock_holder.py" in seed.files
     assert "vers=4.2,hard,timeo=10,retrans=2,noatime,retry=0 192.168.72.244:/srv/nfs/export /mnt/nfs" in mount
     assert "/mnt/nfs/ledger.txt 80 " in ledger
     soft = SeedDisk()
@@ -76,6 +78,10 @@ def test_the_client_mounts_the_address_and_keeps_a_ledger_there():
     non_client = SeedDisk()
     nfs_server.seed_client(TOPOLOGY, "san-01", non_client)
     assert (non_client.late, non_client.files) == ([], {})
+
+
+def test_only_the_clients_agent_reports_locks():
+    assert [node for node in TOPOLOGY.nodes if "nfs.lock" in _log_patterns(TOPOLOGY, node)] == ["app-01"]
 
 
 def test_probes_go_to_the_client_not_the_vip():

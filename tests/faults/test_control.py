@@ -8,7 +8,7 @@ from typing import Annotated, ClassVar
 import pytest
 
 from fenceline.core.errors import ClusterError, FaultError
-from fenceline.faults import FAULTS, make_fault
+from fenceline.faults import FAULTS, FaultControl, make_fault
 from fenceline.faults.base import OnCluster, OnNode, ending_fields, fault
 from fenceline.faults.parameters import Text
 from fenceline.faults.step_text import StepText
@@ -140,6 +140,13 @@ def test_heal_is_retried_if_the_machine_is_fenced_meanwhile(cluster, monkeypatch
         with pytest.raises(ClusterError, match="no SSH"):
             cluster.faults.heal(active)
         assert kinds(cluster)[-1] == "unhealed" and [phase for phase, _ in Trouble.seen].count("heal") == 3
+
+
+def test_observers_are_prepared_before_each_injection_and_healing(cluster):
+    faults = FaultControl(cluster, lambda: cluster.log.record("client", None, "prepared"))
+    faults.heal(faults.inject(make_fault("standby", node="rs-02")))
+    kinds = [event.kind for event in cluster.log.events() if event.source in ("client", "fault")]
+    assert kinds == ["prepared", "fault.begin", "fault.injected", "fault.confirmed", "prepared", "fault.healed"]
 
 
 def test_healing_twice_does_nothing(cluster):

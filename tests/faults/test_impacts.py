@@ -11,11 +11,11 @@ import pytest
 
 from fenceline.faults import FAULTS
 from fenceline.faults.samples import RoleMap, fault_from_sample, samples
-from fenceline.judge import build_history, check
-from fenceline.judge.exemptions.survivability import exemption_reason
-from fenceline.judge.timeline.fault_records import serves_clients
+from fenceline.judge import History, check
+from fenceline.judge.timeline.resources import serves_clients
 from fenceline.model.event import Event
 from fenceline.model.impact import Impact
+from fenceline.model.survivability import exemption_reason
 from fenceline.model.verdict import Verdict
 from fenceline.reference.impacts import page, shipped_faults, shipped_topologies, table_lines
 
@@ -53,11 +53,11 @@ def cases(*, required: bool | None = None) -> tuple:
 def outage(roles: RoleMap, fault, seconds: int, fenced: str | None = None) -> list[Event]:
     """Return a log in which the fault begins at 4 s and the service is down for ``seconds`` from 5 s.
 
-    The node ``fenced``, if any, gets a fence request.
+    The node ``fenced``, if any, runs the service of web-iscsi and is fenced.
     """
     events, owner = [], roles.nodes["active"]
 
-    def add(t, source, node, kind, **data):
+    def add(t, source, node, kind, /, **data):
         events.append(Event(round((1000 + t) * SECOND), source, node, kind, data, 0))
 
     add(0, "scenario", None, "scenario.begin", name="x", feature="x", tags=[], seed=1)
@@ -74,7 +74,12 @@ def outage(roles: RoleMap, fault, seconds: int, fenced: str | None = None) -> li
         cost=fault.impact(roles.topology).as_dict(),
     )
     if fenced:
+        add(0, "machine", fenced, "power.on")
+        add(0.5, "guest", fenced, "mount", source="/dev/sda", mountpoint="/srv/www", fstype="ext4", mounted=True)
+        add(0.5, "guest", fenced, "address", ip="192.168.98.244", device="eth1", present=True)
+        add(0.5, "guest", fenced, "listen", port=80, present=True)
         add(4.5, "bmc", fenced, "bmc.request", action="off")
+        add(4.6, "machine", fenced, "power.off", why="fence")
     back = 5 + seconds + 1
     for step in (*range(1, 5), *range(5, back - 1, 10), back - 1, *range(back, back + 3)):
         ok = step < 5 or step >= back
@@ -96,7 +101,7 @@ def outage(roles: RoleMap, fault, seconds: int, fenced: str | None = None) -> li
 
 
 def liveness(roles: RoleMap, events: list[Event]):
-    return check("liveness at the end", build_history(events, roles.topology))
+    return check("liveness at the end", History(events, roles.topology))
 
 
 def test_table_matches_the_reviewed_copy():

@@ -12,8 +12,9 @@ from fenceline.core.clock import HostClock
 from fenceline.core.errors import FaultError
 from fenceline.faults import make_fault
 from fenceline.faults.storage import nfs
-from fenceline.judge import build_history
-from fenceline.judge.timeline.impairment import impairment_timeline
+from fenceline.judge import History
+from fenceline.judge.timeline.impairment import impairments
+from fenceline.judge.timeline.intervals import Span
 from fenceline.model.load import load_topology, parse_topology
 from fenceline.storage.nfs.model import Nfs
 from fenceline.storage.nfs.server import PORT
@@ -180,6 +181,6 @@ def test_nfs_port_is_consistent():
 @pytest.mark.parametrize("name", ["nfs-restart", "nfs-hang", "nfs-stale"])
 def test_impact_covers_the_services_on_the_server_and_no_node(name):
     log = logs.Log(TOPOLOGY).fault(5, name, impact=make_fault(name).impact(TOPOLOGY), healed=9).end(12)
-    impacts = [entry.impact for _, entry in impairment_timeline(build_history(log.events, TOPOLOGY))]
+    impacts = [entry.impact for entry in impairments(History(log.events, TOPOLOGY), Span())]
     assert [impact.stopped | impact.disturbed for impact in impacts] == [frozenset(), {"web"}, frozenset()]
     assert not impacts[1].lost and not impacts[1].ineligible

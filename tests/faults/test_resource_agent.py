@@ -144,15 +144,18 @@ def test_impact_of_agent_faults(web):
     def impact_of(name, **parameters):
         return make_fault(name, node=NODE, service="web", **parameters).impact(web)
 
+    def slower(action, seconds):
+        return {"slower_actions": frozenset({("web", NODE, action, seconds)})}
+
     fenced = {"victims": frozenset({NODE}), "disturbed": frozenset({"web"})}
     assert impact_of("agent-fails") == Impact(**fenced)
     unable = frozenset({("web", NODE)})
     assert impact_of("agent-fails", action="start") == Impact(ineligible_for=unable)
-    assert impact_of("agent-slow", seconds=10) == Impact(slower_s=10)
-    assert impact_of("agent-slow", seconds=60) == Impact(slower_s=40, **fenced)
-    assert impact_of("agent-slow", action="start", seconds=60) == Impact(ineligible_for=unable, slower_s=40)
-    assert impact_of("mount-busy") == Impact(slower_s=5)
-    assert impact_of("mount-busy", by="kernel") == Impact(slower_s=40, **fenced)
+    assert impact_of("agent-slow", seconds=10) == Impact(**slower("stop", 10))
+    assert impact_of("agent-slow", seconds=60) == Impact(**slower("stop", 40), **fenced)
+    assert impact_of("agent-slow", action="start", seconds=60) == Impact(ineligible_for=unable, **slower("start", 40))
+    assert impact_of("mount-busy") == Impact(**slower("stop", 5))
+    assert impact_of("mount-busy", by="kernel") == Impact(**slower("stop", 40), **fenced)
 
 
 @pytest.mark.parametrize(

@@ -10,7 +10,6 @@ from fenceline.faults.base import ending_fields
 from fenceline.judge import judge
 from fenceline.model.addressing import mac
 from fenceline.model.topology import Topology
-from fenceline.model.verdict import Verdict
 from tests.judge.logs import Log, ns
 
 #: The seconds from power-on until a machine's agent reports, and until it is a member again.
@@ -176,6 +175,4 @@ class Episode(Log):
 
     def failed_checks(self) -> set[str]:
         """Return the names of all checks that did not pass."""
-        return {
-            result.check for result in judge(self.events, self.topology).results if result.verdict is not Verdict.PASS
-        }
+        return {result.check for result in judge(self.events, self.topology).results if not result.found_nothing}

@@ -5,13 +5,13 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Any
 
-from fenceline.judge import build_history, check
+from fenceline.judge import History, check
 from fenceline.model.addressing import mac
 from fenceline.model.event import Event
 from fenceline.model.impact import Impact
 from fenceline.model.load import parse_topology
 from fenceline.model.topology import Topology
-from fenceline.model.verdict import CheckResult
+from fenceline.model.verdict import CheckResult, Verdict
 from tests.judge.impacts import impact_of
 
 BASE_NS = 5_000_000_000_000  # a monotonic clock does not start with the log
@@ -69,6 +69,11 @@ def farm(nodes: int = 2, budget: float = 10.0, fencing: str = "ipmi") -> Topolog
         ],
     }
     return parse_topology(raw, "a test")
+
+
+def pass_if_not_applicable(result: CheckResult) -> Verdict:
+    """Return the verdict of ``result``, for tables whose PASS stands for "no violation"."""
+    return Verdict.PASS if result.found_nothing else result.verdict
 
 
 def ns(seconds: float) -> int:
@@ -278,7 +283,7 @@ class Log:
 
     def check(self, name: str) -> CheckResult:
         """Return the result of the invariant ``name``."""
-        return check(name, build_history(self.events, self.topology))
+        return check(name, History(self.events, self.topology))
 
 
 def green(cluster_topology: Topology | None = None) -> Log:

@@ -7,7 +7,7 @@ import pytest
 from fenceline.model.impact import Impact
 from fenceline.model.verdict import Verdict
 from tests.judge import logs
-from tests.judge.logs import VIP, A, B, Log, green
+from tests.judge.logs import VIP, A, B, Log, green, pass_if_not_applicable
 
 CHECK = "new owner announces itself"
 PASS, FAIL, UNKNOWN = Verdict.PASS, Verdict.FAIL, Verdict.UNKNOWN
@@ -73,7 +73,7 @@ def base() -> Log:
 )
 def test_a_takeover_requires_an_announcement(case, build, verdict):
     result = build(base()).end(40).check(CHECK)
-    assert result.verdict is verdict, result.reason
+    assert pass_if_not_applicable(result) is verdict, result.reason
 
 
 def test_the_reason_names_the_address_and_both_owners():
@@ -117,11 +117,11 @@ def test_a_starved_guest_gets_exactly_the_time_that_it_lost():
 
 def test_only_takeovers_are_judged():
     log = Log().watch_links(0.05).baseline().ready(2).ticks(0.1, 40, A, B)
-    assert log.end(40).check(CHECK).reason == "no address was taken over"
+    assert log.end(40).check(CHECK).reason == "no takeover of an address required an announcement"
     back = Log().watch_links(0.05).baseline().ready(2).ticks(0.1, 40, A, B).vip(9.5, A, False).vip(10, A)
-    assert back.end(40).check(CHECK).verdict is PASS
+    assert back.end(40).check(CHECK).verdict is Verdict.NOT_APPLICABLE
     forming = Log().watch_links(0.05).baseline().ready(20).ticks(0.1, 40, A, B).vip(9.5, A, False).vip(10, B)
-    assert forming.end(40).check(CHECK).verdict is PASS
+    assert forming.end(40).check(CHECK).verdict is Verdict.NOT_APPLICABLE
 
 
 def test_every_takeover_is_checked():
@@ -138,7 +138,7 @@ def test_emulated_machines_get_a_longer_deadline():
 
 def test_a_good_run_passes():
     assert green().check(CHECK).verdict is PASS
-    assert logs.farm() and Log(logs.farm()).baseline().ready(1).end(9).check(CHECK).verdict is PASS
+    assert logs.farm() and Log(logs.farm()).baseline().ready(1).end(9).check(CHECK).verdict is Verdict.NOT_APPLICABLE
 
 
 def test_host_delay_makes_a_late_announcement_unknown_only_if_it_explains_it():

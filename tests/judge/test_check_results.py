@@ -4,8 +4,16 @@ from __future__ import annotations
 
 import pytest
 
-from fenceline.judge.check_results import CLEAN_GAP_NS, MAX_EVIDENCE, TRUSTED_LATE_NS, Tally, check_overlap, is_after
-from fenceline.judge.timeline.history import Edge, Ended, Interval
+from fenceline.judge.check_results import MAX_EVIDENCE, Tally
+from fenceline.judge.timeline.intervals import (
+    CLEAN_GAP_NS,
+    TRUSTED_LATE_NS,
+    Edge,
+    Ended,
+    Interval,
+    check_overlap,
+    is_after,
+)
 from fenceline.model.event import Event
 from fenceline.model.verdict import Verdict
 

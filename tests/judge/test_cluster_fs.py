@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import pytest
 
-from fenceline.judge.invariants.cluster_fs import cluster_fs_losses
-from fenceline.judge.timeline.history import build_history
+from fenceline.judge.timeline.history import History
+from fenceline.judge.timeline.membership import cluster_fs_losses
 from fenceline.judge.timeline.outages import outages
 from fenceline.judge.verdict import judge
 from fenceline.model.impact import Impact
@@ -54,7 +54,7 @@ def test_records_sent_around_the_loss_are_ignored():
 
 
 def test_an_unfenced_node_stays_lost():
-    assert lost().end(60).check(FREEZE).reason == "rs-01 froze when it lost rs-02, and wrote no more"
+    assert lost().end(60).check(FREEZE).reason == "rs-01 froze for good when it lost rs-02"
     result = lost().append(50, 250, A, to=A).end(60).check(FREEZE)
     assert result.verdict is FAIL and "never fenced" in result.reason
 
@@ -121,8 +121,8 @@ def test_a_node_that_rejoined_is_no_longer_lost():
 
 def test_a_node_that_unmounted_has_left_cleanly():
     log = two_writers().mount(11, B, False, fstype="gfs2").append(17, 250, A, to=A).end(30)
-    assert log.check(FREEZE).verdict is PASS
-    assert "no node was lost" in log.check(FREEZE).reason
+    assert log.check(FREEZE).verdict is Verdict.NOT_APPLICABLE
+    assert "no writing node lost a peer" in log.check(FREEZE).reason
 
 
 def test_both_sides_of_a_split_must_freeze():
@@ -133,12 +133,12 @@ def test_both_sides_of_a_split_must_freeze():
 
 def test_a_leaving_member_does_not_count_its_peers_as_lost():
     log = two_writers().quorum(12.5, B, False).end(30)
-    assert {loss.survivor for _, loss in cluster_fs_losses(build_history(log.events, log.topology))} == {A}
+    assert {loss.survivor for _, loss in cluster_fs_losses(History(log.events, log.topology))} == {A}
 
 
 def test_without_a_cluster_file_system_nothing_is_judged():
-    assert "not judged" in green().check(FREEZE).reason
-    assert "not judged" in green().check(SAME).reason
+    assert green().check(FREEZE).verdict is Verdict.NOT_APPLICABLE
+    assert green().check(SAME).verdict is Verdict.NOT_APPLICABLE
 
 
 def test_identical_reads_on_every_node_pass():
@@ -170,7 +170,7 @@ def test_single_node_invariants_do_not_apply_to_a_service_on_all_nodes():
     """
     log = Log(farm()).ready(1).mount(1, A, fstype="gfs2").listen(1.1, B).mount(9, A, False, fstype="gfs2")
     log.mount(12, B, fstype="gfs2").mount(20, B, False, fstype="gfs2").mount(21, A, fstype="gfs2").end(30)
-    assert log.check("group together").verdict is PASS
+    assert log.check("group together").verdict is Verdict.NOT_APPLICABLE
 
 
 # -- outages of a service that is active on all nodes --
@@ -178,7 +178,7 @@ def test_single_node_invariants_do_not_apply_to_a_service_on_all_nodes():
 
 def test_an_outage_lasts_while_no_node_accepts_writes():
     log = fenced(lost())
-    (outage,) = outages(build_history(log.events, log.topology))
+    (outage,) = outages(History(log.events, log.topology))
     assert 6.3 < outage.seconds < 6.6
     assert {phase.name: round(phase.seconds, 1) for phase in outage.phases if phase.seconds}["detect"] == 1.5
     assert "fence" in {phase.name for phase in outage.phases if phase.seconds}
@@ -189,7 +189,7 @@ def test_there_is_no_outage_while_another_node_accepts_writes():
     for number in range(150):
         log.append(10.6 + number / 10, 1000 + number, A, to=A)
     log.append(11, 2000, None, ok=False, took=2, to=B).append(14, 2001, None, ok=False, took=0.001, to=B).end(25)
-    assert outages(build_history(log.events, log.topology)) == ()
+    assert outages(History(log.events, log.topology)) == ()
 
 
 def test_only_sequential_records_of_two_nodes_must_be_in_order():

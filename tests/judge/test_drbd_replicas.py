@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import pytest
 
-from fenceline.judge import build_history
-from fenceline.judge.invariants.durability import lost_records
+from fenceline.judge import History
+from fenceline.judge.timeline.records import lost_records
 from fenceline.model.load import load_topology, parse_topology
 from fenceline.model.verdict import Verdict
 from tests.judge.logs import Log, ns
@@ -162,7 +162,7 @@ def test_an_overlap_within_the_error_bounds_is_unknown():
 
 def test_dual_primary_allows_two_primaries():
     run_log = role(role(log(dual_primary=True), 0.1, FIRST, "Primary"), 6, SECOND, "Primary").end(9)
-    assert run_log.check("single writer").verdict is Verdict.PASS
+    assert run_log.check("single writer").verdict is Verdict.NOT_APPLICABLE
 
 
 # -- split brain ---------------------------------------------------------------------------------------------------
@@ -182,7 +182,7 @@ def test_other_helpers_do_not_indicate_a_split_brain():
 
 
 def test_there_is_no_split_brain_without_drbd():
-    assert "not judged" in Log().baseline().end(9).check("no split brain").reason
+    assert Log().baseline().end(9).check("no split brain").verdict is Verdict.NOT_APPLICABLE
 
 
 # -- what a protocol may lose --------------------------------------------------------------------------------------
@@ -206,8 +206,8 @@ def test_protocol_a_may_lose_the_latest_records():
     run_log = failed_over("A")
     result = result_of(run_log)
     assert result.verdict is Verdict.PASS
-    assert "3 of 10 acknowledged records were lost (8 to 10), which the topology allows: protocol A" in result.reason
-    assert [event.data["id"] for event in lost_records(build_history(run_log.events, run_log.topology), "ledger")] == [
+    assert "3 of 10 acknowledged records were lost (8 to 10); exempt: asynchronous replication" in result.reason
+    assert [event.data["id"] for event in lost_records(History(run_log.events, run_log.topology), "ledger")] == [
         8,
         9,
         10,

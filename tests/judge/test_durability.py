@@ -31,7 +31,7 @@ def assert_holds(log: Log) -> None:
 
 
 def test_nothing_is_judged_without_an_append_workload():
-    assert "not judged" in green().check(CHECK).reason
+    assert green().check(CHECK).verdict is Verdict.NOT_APPLICABLE
 
 
 def test_unacknowledged_records_may_be_present_or_missing():

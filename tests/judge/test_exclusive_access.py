@@ -8,7 +8,7 @@ from fenceline.model.load import parse_topology
 from fenceline.model.verdict import Verdict
 from fenceline.stacks.keepalived.model import Keepalived
 from tests.judge import logs
-from tests.judge.logs import A, B, Log, topology
+from tests.judge.logs import A, B, Log, pass_if_not_applicable, topology
 
 MOUNTED, OWNER, FENCE = "single mount", "single VIP owner", "fence before takeover"
 PASS, FAIL, UNKNOWN = Verdict.PASS, Verdict.FAIL, Verdict.UNKNOWN
@@ -61,8 +61,8 @@ def test_single_mount(case, build, verdict):
 
 def test_a_declared_cluster_file_system_may_be_mounted_everywhere():
     log = Log(logs.farm()).mount(1, A, fstype="gfs2").mount(2, B, fstype="gfs2").end(9)
-    assert log.check(MOUNTED).verdict is PASS
-    assert log.check(FENCE).verdict is PASS
+    assert log.check(MOUNTED).verdict is Verdict.NOT_APPLICABLE
+    assert log.check(FENCE).verdict is Verdict.NOT_APPLICABLE
 
 
 def test_the_reason_names_nodes_and_times_and_the_evidence_is_the_events():
@@ -366,7 +366,7 @@ def test_the_reason_gives_the_end_by_its_timestamp():
 
 
 def test_the_reason_says_that_there_was_no_takeover():
-    assert end_and_check(base(), FENCE).reason == "nothing was taken over"
+    assert end_and_check(base(), FENCE).reason == "nothing was taken over, and no fencing was reported"
 
 
 @pytest.mark.parametrize(
@@ -429,7 +429,7 @@ def test_the_reason_says_that_there_was_no_takeover():
 )
 def test_a_fence_device_that_reports_success_must_have_cut_the_power(case, build, verdict):
     result = end_and_check(build(base()), FENCE)
-    assert result.verdict is verdict, result.reason
+    assert pass_if_not_applicable(result) is verdict, result.reason
     if verdict is FAIL:
         assert "kept running" in result.reason
 
@@ -476,7 +476,7 @@ def test_many_violations_are_counted_and_the_first_decides():
 )
 def test_a_device_cuts_the_power_of_its_own_node(case, build, verdict):
     result = build(base()).end(10.6).check(FENCE)
-    assert result.verdict is verdict, result.reason
+    assert pass_if_not_applicable(result) is verdict, result.reason
     if verdict is FAIL:
         assert "wired to another node" in result.reason
 
@@ -535,5 +535,5 @@ def test_a_node_with_two_power_supplies_is_off_when_both_are(case, build, verdic
         "fencing": {"method": "levels", "levels": [["left", "right"]], "pdus": {"left": supplies, "right": supplies}}
     }
     result = build(Log(parse_topology(raw, "a test")).baseline()).end(120).check(FENCE)
-    assert result.verdict is verdict, result.reason
+    assert pass_if_not_applicable(result) is verdict, result.reason
     assert verdict is PASS or "left at 9.000 s, right at 9.600 s" in result.reason

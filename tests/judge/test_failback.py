@@ -7,11 +7,11 @@ from typing import Any
 import pytest
 
 from fenceline.judge.pending import pending_items
-from fenceline.judge.timeline.history import build_history
+from fenceline.judge.timeline.history import History
 from fenceline.model.impact import Impact
 from fenceline.model.load import load_topology, parse_topology
 from fenceline.model.verdict import Verdict
-from tests.judge.logs import A, B, Log, ns, topology
+from tests.judge.logs import A, B, Log, ns, pass_if_not_applicable, topology
 
 PASS, FAIL = Verdict.PASS, Verdict.FAIL
 LOST = Impact(lost=frozenset({A}))
@@ -94,15 +94,11 @@ def test_a_missing_failback_fails():
             lambda: failed_over().fault(40, "move", B, id=2, impact=Impact(disturbed=frozenset({"web"}))),
         ),
         ("its node was lost again", lambda: failed_over().off(35, A, "power_off")),
-        (
-            "the scenario expects an outage",
-            lambda: failed_over().add(0.2, "scenario", None, "expect", outage="web"),
-        ),
     ],
 )
 def test_cases_that_require_no_failback(case, log):
     result = log().end(90).check("failback")
-    assert result.verdict is PASS, result.reason
+    assert result.found_nothing, result.reason
 
 
 def test_a_missing_failback_between_two_faults_fails():
@@ -139,7 +135,7 @@ def test_failback_between_faults_is_required_only_in_a_healthy_cluster(case, log
 def test_a_scenario_waits_for_the_failback():
     def awaited(log: Log, at: float) -> list[str]:
         events = [event for event in log.events if event.t_ns <= ns(at)]
-        return [item.description for item in pending_items(build_history(events, log.topology), ns(at))]
+        return [item.description for item in pending_items(History(events, log.topology), ns(at))]
 
     log = failed_over().ticks(30, 90, A, B)
     assert f"the return of web to {A}" in awaited(log, 40)
@@ -160,7 +156,7 @@ def test_a_director_that_does_not_preempt(stack, verdict):
     for node in ("lb1", "lb2"):
         log.power(0, node, "on", baseline=True).quorum(0.1, node, True, node)
     log.add(0.2, "guest", "lb2", "address", 0.02, ip="192.168.70.200", device="eth1", present=True).ready(1)
-    assert add_recovery_check(log, 10).end(60).check("failback").verdict is verdict
+    assert pass_if_not_applicable(add_recovery_check(log, 10).end(60).check("failback")) is verdict
 
 
 @pytest.mark.parametrize(("joined", "verdict"), [(True, FAIL), (False, PASS)])

@@ -4,15 +4,15 @@ from __future__ import annotations
 
 import pytest
 
-from fenceline.judge import build_history
-from fenceline.judge.exemptions.causes import Causes, reaction_time_s
-from fenceline.judge.exemptions.survivability import unfenceable_nodes
+from fenceline.judge import History
+from fenceline.judge.timeline.causes import Causes, reaction_time_s
 from fenceline.model.common_impacts import fence_device_delayed, sbd_disks_lost
 from fenceline.model.fencing import Fencing, Sbd
 from fenceline.model.impact import Impact
 from fenceline.model.load import load_topology
+from fenceline.model.survivability import unfenceable_nodes
 from fenceline.model.verdict import Verdict
-from tests.judge.logs import A, B, C, Log, green, ns, topology
+from tests.judge.logs import A, B, C, Log, green, ns, pass_if_not_applicable, topology
 from tests.judge.test_cluster_fs import lost
 
 CAUSE, ONCE = "fenced only for cause", "one fault, one fencing"
@@ -325,7 +325,7 @@ def fence_loop() -> Log:
 )
 def test_fenced_only_for_cause(case, build, verdict):
     result = end_and_check(build(), CAUSE)
-    assert result.verdict is verdict, result.reason
+    assert pass_if_not_applicable(result) is verdict, result.reason
 
 
 @pytest.mark.parametrize(("fenced", "verdict"), [(45, PASS), (16, FAIL)])
@@ -496,7 +496,7 @@ def test_the_reason_names_the_node_fenced_without_a_cause():
 )
 def test_one_fault_justifies_only_one_fencing(case, build, verdict):
     result = end_and_check(build(), ONCE)
-    assert result.verdict is verdict, result.reason
+    assert pass_if_not_applicable(result) is verdict, result.reason
 
 
 def test_a_fence_loop_is_named():
@@ -513,7 +513,7 @@ def test_a_fence_loop_is_named():
 def test_no_side_survives_if_the_majority_is_off():
     log = base(3).fault(10, "power-cut", B, id=2, impact=Impact(lost=frozenset({B}))).off(10, B, "power_off")
     log.fault(20, "network-cut", A, impact=lost_links(A)).end(60)
-    causes = Causes(build_history(log.events, log.topology))
+    causes = Causes(History(log.events, log.topology))
     assert not causes.splits_against(C, ns(22)), "one of three has no quorum: it may fence nobody"
 
 
@@ -600,9 +600,9 @@ def test_a_requested_reboot_justifies_only_one_reboot(reboots_again, verdict):
     if reboots_again:
         log.off(40, B, "reboot").power(41, B, "on").agent(60, B)
     result = end_and_check(log.quorum(80, B, True, A, B), ONCE)
-    assert result.verdict is verdict, result.reason
+    assert pass_if_not_applicable(result) is verdict, result.reason
     twice = log.fault(100, "reboot", B, id=2, impact=Impact(left=frozenset({B}))).off(101, B, "reboot")
-    assert end_and_check(twice, ONCE).verdict is verdict
+    assert pass_if_not_applicable(end_and_check(twice, ONCE)) is verdict
 
 
 @pytest.mark.parametrize(

@@ -4,10 +4,13 @@ from __future__ import annotations
 
 import pytest
 
-from fenceline.judge import build_history
+from fenceline.judge.timeline.events import typed
 from fenceline.judge.timeline.fault_records import fault_records
-from fenceline.judge.timeline.history import Edge, Ended, History
-from fenceline.judge.timeline.impairment import impairment_timeline
+from fenceline.judge.timeline.history import History
+from fenceline.judge.timeline.impairment import impact_at
+from fenceline.judge.timeline.intervals import FOREVER, NEVER, Edge, Ended
+from fenceline.judge.timeline.node_states import POWER, QUORUM
+from fenceline.judge.timeline.resources import all_resource_keys
 from fenceline.model.impact import Impact
 from tests.judge.logs import MOUNT, PORT, VIP, A, B, Log, ns
 
@@ -15,7 +18,7 @@ KEY = ("mount", MOUNT)
 
 
 def history(log: Log) -> History:
-    return build_history(log.events, log.topology)
+    return History(log.events, log.topology)
 
 
 def spans(intervals, log_start=0.0):
@@ -24,7 +27,7 @@ def spans(intervals, log_start=0.0):
         (
             i.node,
             round((i.start.latest_ns - ns(0)) / 1e9, 3),
-            None if i.end is None else round((i.end.latest_ns - ns(0)) / 1e9, 3),
+            None if i.end is NEVER else round((i.end.latest_ns - ns(0)) / 1e9, 3),
             str(i.ended),
             i.value,
         )
@@ -34,18 +37,19 @@ def spans(intervals, log_start=0.0):
 
 def test_an_edge_keeps_the_bound_on_its_lateness():
     log = Log().mount(3.0, A, late=0.5)
-    start = history(log).facts[KEY][0].start
-    assert start == Edge(ns(2.5), ns(3.0), log.events[0])
+    start = history(log).held(KEY)[0].start
+    assert start == Edge(ns(2.5), ns(3.0), typed(log.events[0]))
 
 
 def test_mount_and_unmount():
     log = Log().mount(1, A).mount(2, A, False).mount(3, B)
-    assert spans(history(log).facts[KEY]) == [(A, 1, 2, "released", True), (B, 3, None, "open", True)]
+    assert spans(history(log).held(KEY)) == [(A, 1, 2, "released", True), (B, 3, None, "open", True)]
 
 
 def test_a_repeated_report_starts_no_new_interval():
     log = Log().mount(1, A).mount(2, A).vip(1, A).vip(2, A).listen(1, A).listen(2, A)
-    facts = history(log).facts
+    result = history(log)
+    facts = {key: result.held(key) for key in all_resource_keys(log.topology)}
     for key in (KEY, ("address", VIP), ("listen", PORT)):
         assert spans(facts[key]) == [(A, 1, None, "open", True)]
 
@@ -59,28 +63,28 @@ def test_other_mounts_addresses_and_ports_are_left_out():
     log = Log().add(1, "guest", A, "mount", source="x", mountpoint="/mnt", fstype="ext4", mounted=True)
     log.add(1, "guest", A, "address", ip="10.0.0.1", device="eth0", present=True)
     log.add(1, "guest", A, "listen", port=22, present=True)
-    assert not any(history(log).facts.values())
+    assert not history(log).held_any(all_resource_keys(log.topology))
 
 
 def test_power_off_ends_all_intervals_at_its_timestamp():
     log = Log().mount(1, A).vip(1, A).quorum(1, A, True, A, B).off(4, A)
     result = history(log)
-    assert spans(result.facts[KEY]) == [(A, 1, 4, "off", True)]
-    assert spans(result.facts["address", VIP]) == [(A, 1, 4, "off", True)]
-    assert spans(result.quorum[A]) == [(A, 1, 4, "off", True)]
+    assert spans(result.held(KEY)) == [(A, 1, 4, "off", True)]
+    assert spans(result.held(("address", VIP))) == [(A, 1, 4, "off", True)]
+    assert spans(result.held(QUORUM, A)) == [(A, 1, 4, "off", True)]
 
 
 def test_a_paused_node_keeps_its_resources():
     log = Log().mount(1, A).power(2, A, "paused").add(5, "scenario", None, "scenario.end")
     result = history(log)
-    assert spans(result.facts[KEY]) == [(A, 1, None, "open", True)]
+    assert spans(result.held(KEY)) == [(A, 1, None, "open", True)]
     assert result.power_at(A, ns(3)) == "paused"
 
 
 def test_power_intervals():
     log = Log().power(1, A, "on").power(2, A, "paused").power(3, A, "resumed").off(4, A).power(5, A, "on")
     log.add(0, "scenario", None, "scenario.begin")
-    assert [(s, e, v) for _, s, e, _, v in spans(history(log).power[A])] == [
+    assert [(s, e, v) for _, s, e, _, v in spans(history(log).held(POWER, A))] == [
         (0, 1, "off"),
         (1, 2, "on"),
         (2, 3, "paused"),
@@ -113,25 +117,25 @@ def test_pausing_or_resuming_a_machine_that_is_off_changes_nothing():
 
 def test_a_report_that_arrives_after_power_off_leaves_no_open_interval():
     log = Log().off(1, A).mount(1.01, A)
-    assert history(log).facts[KEY] == ()
+    assert history(log).held(KEY) == ()
 
 
 def test_a_reboot_starts_new_intervals():
     log = Log().mount(1, A).off(2, A).power(3, A, "on").agent(4, A).mount(9, A)
-    assert spans(history(log).facts[KEY]) == [(A, 1, 2, "off", True), (A, 9, None, "open", True)]
+    assert spans(history(log).held(KEY)) == [(A, 1, 2, "off", True), (A, 9, None, "open", True)]
 
 
 def test_a_restarted_agent_that_reports_the_same_changes_nothing():
     # a starting agent first reports everything as absent
     log = Log().mount(1, A).quorum(1, A, True, A).agent(5, A).mount(5.05, A).quorum(5.1, A, True, A)
     result = history(log)
-    assert spans(result.facts[KEY]) == [(A, 1, None, "open", True)]
-    assert spans(result.quorum[A]) == [(A, 1, None, "open", True)]
+    assert spans(result.held(KEY)) == [(A, 1, None, "open", True)]
+    assert spans(result.held(QUORUM, A)) == [(A, 1, None, "open", True)]
 
 
 def test_a_resource_that_a_restarted_agent_does_not_report_has_ended():
     log = Log().mount(1, A).ticks(2, 3, A).agent(5, A)
-    interval = history(log).facts[KEY][0]
+    interval = history(log).held(KEY)[0]
     assert interval.ended is Ended.AGENT_RESTARTED
     # it may have ended at any time since the agent's last report
     assert (interval.end.earliest_ns, interval.end.latest_ns) == (ns(2.75), ns(5))
@@ -139,12 +143,12 @@ def test_a_resource_that_a_restarted_agent_does_not_report_has_ended():
 
 def test_a_report_long_after_an_agent_restart_is_a_new_start():
     log = Log().mount(1, A).agent(5, A).mount(9, A)
-    assert spans(history(log).facts[KEY]) == [(A, 1, 5, "void", True), (A, 9, None, "open", True)]
+    assert spans(history(log).held(KEY)) == [(A, 1, 5, "agent restarted", True), (A, 9, None, "open", True)]
 
 
 def test_agent_lateness_bounds_the_intervals_that_its_restart_ends():
     log = Log().mount(1, A).add(4.9, "guest", A, "tick").add(5, "guest", A, "agent.start", 3.0)
-    assert history(log).facts[KEY][0].end.earliest_ns == ns(2)
+    assert history(log).held(KEY)[0].end.earliest_ns == ns(2)
 
 
 def test_a_resource_is_held_from_its_start_to_its_end_timestamp():
@@ -154,7 +158,7 @@ def test_a_resource_is_held_from_its_start_to_its_end_timestamp():
 
 def test_quorum_intervals():
     log = Log().quorum(1, A, True, A, B).quorum(2, A, True, A).quorum(3, A, False, A).quorum(4, A, True, A, B)
-    assert spans(history(log).quorum[A]) == [
+    assert spans(history(log).held(QUORUM, A)) == [
         (A, 1, 3, "released", True),
         (A, 3, 4, "released", False),
         (A, 4, None, "open", True),
@@ -163,7 +167,7 @@ def test_quorum_intervals():
 
 def test_the_order_of_arrival_does_not_matter():
     log = Log().mount(3, B).mount(1, A).mount(2, A, False)
-    assert spans(history(log).facts[KEY]) == [(A, 1, 2, "released", True), (B, 3, None, "open", True)]
+    assert spans(history(log).held(KEY)) == [(A, 1, 2, "released", True), (B, 3, None, "open", True)]
 
 
 def test_scenario_end_and_log_end_are_distinct():
@@ -183,8 +187,8 @@ def test_an_instant_reset_ends_when_the_machine_is_on_again():
     """
     log = Log().fault(10, "reset", A, impact=Impact(lost=frozenset({A})), ending={"gone_with": [A]})
     log.off(10, A, "reset").power(10, A, "on").quorum(14, A, True, A, B)
-    assert [record.ended_ns for record in fault_records(history(log))] == [ns(14)]
-    assert impairment_timeline(history(log))[-1][1].impact.lost == frozenset()
+    assert [record.span.end_ns for record in fault_records(history(log))] == [ns(14)]
+    assert impact_at(history(log), FOREVER).lost == frozenset()
 
 
 def test_events_with_equal_timestamps_keep_their_order():

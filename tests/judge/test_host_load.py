@@ -6,7 +6,9 @@ import dataclasses
 
 import pytest
 
-from fenceline.judge.exemptions.host_load import host_delay_s, longest_starvation_s
+from fenceline.judge.timeline.history import History
+from fenceline.judge.timeline.host_load import host_delay_s, longest_starvation_s
+from fenceline.judge.timeline.intervals import Span
 from fenceline.judge.verdict import judge
 from fenceline.model.verdict import Verdict
 from tests.judge.logs import A, B, Log, ns
@@ -31,7 +33,7 @@ def test_each_period_counts_with_its_longest_wait_capped_at_its_length():
     log.add(15, "client", None, "observer.stall", seconds=9.0)
 
     def took(begin, end):
-        return round(host_delay_s(log.events, ns(begin), ns(end)), 6)
+        return round(host_delay_s(log.events, Span(ns(begin), ns(end))), 6)
 
     assert took(0, 10) == 5.0  # not their sum, because a failover waits for one machine at a time
     assert took(10, 20) == 10.0
@@ -70,7 +72,7 @@ def test_host_delay_counts_across_several_outages(share, verdict):
         log.bad(begin, begin + 8, interval_s=0.1).good(begin + 8, begin + 12, A, interval_s=0.1)
     result = (log if share is None else waited(log, 0, 40, 0.0, share)).end(40).check("liveness at the end")
     assert result.verdict is verdict, result.reason
-    assert "was down 2 times" in result.reason and ("the host caused" in result.reason) == (share is not None)
+    assert "was down 2 times" in result.reason and ("host" in result.reason) == (share is not None)
 
 
 def test_host_delay_at_other_times_grants_no_exemption():
@@ -179,8 +181,10 @@ def test_starvation_also_counts_after_a_fault(check, host, verdict):
 
 def test_starvation_is_the_longest_continuous_wait():
     log = waited(waited(waited(Log(), 0, 3, 0.6, 0.2), 3, 5, 0.4, 0.9), 5, 6, 0.5, 3.0)
-    assert longest_starvation_s(log.events, ns(0), ns(10)) == pytest.approx({A: 1.8, B: 2.8})
-    assert longest_starvation_s(log.events, ns(5.5), ns(10)) == pytest.approx({A: 0.5, B: 1.0})
+    history = History(log.events, log.topology)
+    for since_s, expected in ((0, [1.8, 2.8]), (5.5, [0.5, 1.0])):
+        span = Span(ns(since_s), ns(10))
+        assert [longest_starvation_s(history, node, span) for node in (A, B)] == pytest.approx(expected)
 
 
 def test_a_log_without_host_samples_is_judged_normally():

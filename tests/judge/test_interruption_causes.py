@@ -7,8 +7,9 @@ from typing import Any
 
 import pytest
 
-from fenceline.judge import build_history
-from fenceline.judge.timeline.ownership import LostBy, interruptions
+from fenceline.judge import History
+from fenceline.judge.timeline.intervals import Ended
+from fenceline.judge.timeline.ownership import interruptions
 from fenceline.model.impact import Impact
 from fenceline.model.load import load_topology, parse_topology
 from fenceline.model.verdict import Verdict
@@ -387,7 +388,11 @@ def end_and_check(log: Log, end: float = 120):
         (
             "without quorum nobody may run it",
             lambda: restarted_in_place(
-                base(3).fault(10, "power-off-several", B, C, impact=Impact(lost=frozenset({B, C}))), 15, A
+                base(3)
+                .fault(10, "power-off-several", B, C, impact=Impact(lost=frozenset({B, C})))
+                .quorum(12, A, False, A),
+                15,
+                A,
             ),
             PASS,
         ),
@@ -660,7 +665,7 @@ def test_the_reason_names_an_interruption_without_a_cause():
 def test_an_outage_that_the_scenario_expects_is_not_judged():
     log = base().add(0.5, "scenario", None, "expect", outage="web", why="it is meant to")
     result = end_and_check(restarted_in_place(log, 20, A))
-    assert result.verdict is PASS and "the outage of web is expected" in result.reason
+    assert result.verdict is PASS and "exempt: expected outage" in result.reason
     # the fault is expected to cause this
     assert end_and_check(restarted_in_place(log.fault(40, "config-change", impact=HARMLESS), 20, A)).verdict is FAIL
 
@@ -893,15 +898,13 @@ def test_a_file_system_that_was_frozen_for_long_may_be_restarted(back, verdict):
 
 def test_interruptions_record_both_owners_and_the_kind_of_loss():
     log = moved(restarted_in_place(failed_over(), 30, B), 50, B, A).end(120)
-    recorded = list(interruptions(build_history(log.events, log.topology), "web"))
+    recorded = list(interruptions(History(log.events, log.topology), "web"))
     assert [(interruption.old_owner, interruption.new_owner, interruption.how) for interruption in recorded] == [
-        (A, B, LostBy.OFF),
-        (B, B, LostBy.RELEASED),
-        (B, A, LostBy.RELEASED),
+        (A, B, Ended.OFF),
+        (B, B, Ended.RELEASED),
+        (B, A, Ended.RELEASED),
     ]
-    assert [
-        log.topology and round((interruption.end_ns - interruption.begin_ns) / 1e9, 1) for interruption in recorded
-    ] == [4.0, 2.0, 5.0]
+    assert [round(interruption.span.seconds, 1) for interruption in recorded] == [4.0, 2.0, 5.0]
 
 
 @pytest.mark.parametrize(("placement", "verdict"), [("default", FAIL), ("utilization", PASS)])

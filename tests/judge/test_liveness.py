@@ -5,12 +5,13 @@ from __future__ import annotations
 import pytest
 
 from fenceline.faults import make_fault
-from fenceline.judge import build_history, is_survivable
-from fenceline.judge.exemptions.survivability import exemption_reason, legitimate_victims
+from fenceline.judge import History, is_survivable
 from fenceline.judge.pending import pending_items
-from fenceline.judge.timeline.impairment import impairment_timeline
+from fenceline.judge.timeline.impairment import impact_at
+from fenceline.judge.timeline.intervals import FOREVER
 from fenceline.model.impact import Impact
 from fenceline.model.load import load_topology, parse_topology
+from fenceline.model.survivability import exemption_reason, legitimate_victims
 from fenceline.model.verdict import Verdict
 from tests.judge.logs import SAN, A, B, C, Log, farm, topology
 
@@ -123,7 +124,7 @@ def test_an_unfenceable_node_blocks_the_failover():
 )
 def test_nodes_lost_at_the_end(case, build, lost):
     log = build(Log().baseline())
-    assert sorted(impairment_timeline(build_history(log.events, log.topology))[-1][1].impact.lost) == lost.split()
+    assert sorted(impact_at(History(log.events, log.topology), FOREVER).lost) == lost.split()
 
 
 def base(nodes: int = 2) -> Log:
@@ -149,6 +150,17 @@ def blackout() -> Log:
         .quorum(5, A, False)
         .quorum(6, B, False)
     )
+
+
+def hung(log: Log, healed: float | None = None) -> Log:
+    """Let rs-01 hang at 5 s, which rs-02 notices."""
+    log.fault(5, "hang", A, healed=healed).power(5, A, "paused").quorum(7, B, True, B)
+    return log if healed is None else log.power(healed, A, "resumed").partitioned(healed + 1, (A, B))
+
+
+def isolated(log: Log) -> Log:
+    """Let each of three members report at 8 s that it is alone and has no quorum."""
+    return log.quorum(8, A, False, A).quorum(8, B, False, B).quorum(8, C, False, C)
 
 
 def cut(log: Log, node: str = A, t: float = 5, networks=("heartbeat",), **more) -> Log:
@@ -192,13 +204,13 @@ def cut(log: Log, node: str = A, t: float = 5, networks=("heartbeat",), **more) 
         ),
         (
             "a node that could not be fenced is back, and the service is not",
-            outage(base().fault(5, "hang", A, healed=30).fault(4, "fence-device-dead", A, id=2, healed=30), 130),
+            outage(hung(base(), healed=30).fault(4, "fence-device-dead", A, id=2, healed=30), 130),
             FAIL,
             "budget 70 s",
         ),
         (
             "and the service is, too",
-            outage(base().fault(5, "hang", A, healed=30).fault(4, "fence-device-dead", A, id=2, healed=30), 90),
+            outage(hung(base(), healed=30).fault(4, "fence-device-dead", A, id=2, healed=30), 90),
             PASS,
             "can't be fenced",
         ),
@@ -220,7 +232,8 @@ def cut(log: Log, node: str = A, t: float = 5, networks=("heartbeat",), **more) 
             PASS,
             "is exempt",
         ),
-        ("two of three cut", outage(cut(cut(base(3)), B, 6, id=2), 300), PASS, "no quorum"),
+        ("two of three cut", outage(isolated(cut(cut(base(3)), B, 6, id=2)), 300), PASS, "no quorum"),
+        ("two of three cut, but all stay quorate", outage(cut(cut(base(3)), B, 6, id=2), 300), FAIL, "budget"),
         ("one of three cut", outage(cut(base(3)), 300), FAIL, "budget"),
         (
             "three nodes in two partitions",
@@ -230,7 +243,9 @@ def cut(log: Log, node: str = A, t: float = 5, networks=("heartbeat",), **more) 
         ),
         (
             "three nodes in three partitions",
-            outage(base(3).fault(5, "partition", A, B, C, groups=[[A], [B], [C]], networks=["heartbeat"]), 300),
+            outage(
+                isolated(base(3).fault(5, "partition", A, B, C, groups=[[A], [B], [C]], networks=["heartbeat"])), 300
+            ),
             PASS,
             "no quorum",
         ),
@@ -244,7 +259,7 @@ def cut(log: Log, node: str = A, t: float = 5, networks=("heartbeat",), **more) 
         ),
         (
             "the fencing device is dead too",
-            outage(base().fault(5, "hang", A).fault(4, "fence-device-dead", A, id=2), 300),
+            outage(hung(base()).fault(4, "fence-device-dead", A, id=2), 300),
             PASS,
             "can't be fenced",
         ),
@@ -256,7 +271,12 @@ def cut(log: Log, node: str = A, t: float = 5, networks=("heartbeat",), **more) 
         ),
         (
             "a split, and neither can be",
-            outage(cut(base().fault(4, "fence-device-dead", A, id=2).fault(4, "fence-device-dead", B, id=3)), 300),
+            outage(
+                cut(base().fault(4, "fence-device-dead", A, id=2).fault(4, "fence-device-dead", B, id=3)).partitioned(
+                    7, (A,), (B,)
+                ),
+                300,
+            ),
             PASS,
             "can't be fenced",
         ),
@@ -269,7 +289,12 @@ def cut(log: Log, node: str = A, t: float = 5, networks=("heartbeat",), **more) 
         (
             "and the service died, which no node may start",
             outage(
-                base().fault(4, "hang", B).fault(4, "fence-device-dead", B, id=2).listen(5, A, False).listen(300, A),
+                base()
+                .fault(4, "hang", B)
+                .power(4, B, "paused")
+                .fault(4, "fence-device-dead", B, id=2)
+                .listen(5, A, False)
+                .listen(300, A),
                 300,
                 node=A,
             ),
@@ -290,7 +315,7 @@ def cut(log: Log, node: str = A, t: float = 5, networks=("heartbeat",), **more) 
         ),
         (
             "of three it loses most",
-            outage(base(3).fault(5, "packet-drop", network="heartbeat", percent=90), 300),
+            outage(isolated(base(3).fault(5, "packet-drop", network="heartbeat", percent=90)), 300),
             PASS,
             "no quorum without",
         ),
@@ -305,7 +330,7 @@ def cut(log: Log, node: str = A, t: float = 5, networks=("heartbeat",), **more) 
             "expected",
             outage(cut(base().add(0.2, "scenario", None, "expect", outage="web", why="no budget")), 300),
             PASS,
-            "the outage of web is expected (no budget)",
+            "exempt: expected outage",
         ),
         (
             "expected of the fault, and not before it",
@@ -511,7 +536,9 @@ def test_a_node_held_back_by_sbd_delay_start_is_not_eligible(stopped, verdict):
     log.agent(7, B).quorum(9, B, True, A, B).fault(
         stopped, "software-stop", A, id=2, impact=Impact(left=frozenset({A}))
     )
-    log.listen(stopped, A, False).mount(stopped + 33, B).vip(stopped + 33, B).listen(stopped + 33, B)
+    log.quorum(stopped + 1, A, False).listen(stopped, A, False).mount(stopped + 33, B).vip(stopped + 33, B).listen(
+        stopped + 33, B
+    )
     result = outage(log, stopped + 33, begin=stopped).check("liveness at the end")
     assert result.verdict is verdict, result.reason
 
@@ -531,6 +558,7 @@ def test_wait_for_all_applies_after_corosync_was_killed(waits, impact, seen, ver
     log = Log(topology(3, wait_for_all=waits)).baseline().ready(1)
     log.fault(2, "power-cut", C, impact=Impact(lost=frozenset({C}))).off(2, C, "power_off")
     log.fault(5, "daemon-kill", B, id=2, healed=8, impact=impact).quorum(5.1, B, False).quorum(9, B, False, *seen)
+    log.quorum(6, A, False, A)
     result = log.listen(6, A, False).good(0, 6, A).bad(6, 299, interval_s=1).end(300).check("liveness at the end")
     assert result.verdict is verdict and ("budget" if verdict is FAIL else "no quorum") in result.reason
 
@@ -813,7 +841,7 @@ def test_an_unprobed_service_has_a_budget_too(back, end, verdict):
     log.end(end)
     result = log.check("liveness at the end")
     assert result.verdict is verdict, result.reason
-    history = build_history(log.events, log.topology)
+    history = History(log.events, log.topology)
     assert bool(pending_items(history, history.end_ns)) is (verdict is UNKNOWN)
 
 

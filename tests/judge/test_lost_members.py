@@ -10,7 +10,7 @@ from fenceline.faults.admin.cluster_software import ComponentStop
 from fenceline.faults.admin.commands import FencingOff
 from fenceline.judge.invariants.lost_members import unfenced_losses
 from fenceline.judge.pending import pending_items
-from fenceline.judge.timeline.history import build_history
+from fenceline.judge.timeline.history import History
 from fenceline.model.impact import Impact
 from fenceline.model.load import parse_topology
 from fenceline.model.verdict import Verdict
@@ -119,9 +119,7 @@ def test_no_fencing_is_required_while_it_is_disabled():
     log, cluster_topology = without_standby(), topology(3)
     log.fault(3, "fencing-off", id=2, impact=FencingOff().impact(cluster_topology))
     assert log.end(100).check(NAME).verdict is PASS
-    assert not pending_items(
-        build_history([event for event in log.events if event.t_ns < ns(50)], cluster_topology), ns(50)
-    )
+    assert not pending_items(History([event for event in log.events if event.t_ns < ns(50)], cluster_topology), ns(50))
 
 
 def test_a_node_that_stopped_its_resource_manager_cleanly_is_not_fenced():
@@ -192,7 +190,7 @@ def test_hours_of_link_flapping_are_judged_quickly():
     )
     for second in range(6, 6006, 2):
         log.partitioned(second, (A, B)).partitioned(second + 1, (A, B, C))
-    history = build_history(log.end(6100).events, log.topology)
+    history = History(log.end(6100).events, log.topology)
     began = time.process_time()
     assert not list(unfenced_losses(history))
     assert time.process_time() - began < 2  # this once took 26 s
@@ -223,7 +221,7 @@ def test_a_fenced_node_that_leaves_by_itself_is_not_fenced_again(is_fenced_again
 
 def test_a_topology_without_fencing_is_not_judged():
     result = without_standby(fencing="none").end(100).check(NAME)
-    assert result.verdict is PASS and result.reason.startswith("not judged")
+    assert result.verdict is Verdict.NOT_APPLICABLE
 
 
 def test_a_scenario_waits_for_the_fencing():
@@ -233,7 +231,7 @@ def test_a_scenario_waits_for_the_fencing():
         events = [event for event in log.events if event.t_ns <= ns(at)]
         return [
             item.description
-            for item in pending_items(build_history(events, log.topology), ns(at))
+            for item in pending_items(History(events, log.topology), ns(at))
             if item.description.startswith("the fencing")
         ]
 

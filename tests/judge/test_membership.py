@@ -4,12 +4,12 @@ from __future__ import annotations
 
 import pytest
 
-from fenceline.judge.invariants.membership import status_timeout_s
+from fenceline.judge.invariants.cluster_answers import status_timeout_s
 from fenceline.model.event import Event
 from fenceline.model.load import load_topology
 from fenceline.model.verdict import Verdict
 from tests.judge import logs
-from tests.judge.logs import A, B, C, Log, green, ns
+from tests.judge.logs import A, B, C, Log, green, ns, pass_if_not_applicable
 
 SETTLES, ANSWERS = "membership settles", "cluster answers"
 PASS, FAIL, UNKNOWN = Verdict.PASS, Verdict.FAIL, Verdict.UNKNOWN
@@ -265,7 +265,7 @@ def add_status(log: Log, t: float) -> Log:
 )
 def test_a_cluster_must_answer_status_queries(case, build, verdict):
     result = build(Log().baseline().ready(2)).end(60).check(ANSWERS)
-    assert result.verdict is verdict, result.reason
+    assert pass_if_not_applicable(result) is verdict, result.reason
 
 
 def test_the_budget_is_the_longest_of_its_services():

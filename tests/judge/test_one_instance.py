@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from fenceline.judge.invariants.one_instance import exclusive_ports
+from fenceline.judge.timeline.resources import exclusive_ports
 from fenceline.model.load import load_topology
 from fenceline.model.verdict import Verdict
 from tests.judge import logs
@@ -45,7 +45,7 @@ def test_the_reason_names_the_application_and_both_nodes():
 
 def test_applications_that_run_on_every_node_are_ignored():
     log = Log(logs.farm()).baseline().ready(2).listen(5, B).end(60)
-    assert log.check(CHECK).verdict is PASS
+    assert log.check(CHECK).verdict is Verdict.NOT_APPLICABLE
 
 
 @pytest.mark.parametrize(
@@ -73,4 +73,4 @@ def test_applications_that_run_on_every_node_are_ignored():
     ],
 )
 def test_the_ports_of_every_shipped_topology(name, ports):
-    assert exclusive_ports(load_topology(name)) == ports
+    assert {port: label for (_, port), label in exclusive_ports(load_topology(name)).items()} == ports

@@ -7,16 +7,17 @@ import time
 import pytest
 
 from fenceline.core.clock import SECOND
-from fenceline.judge import build_history, outages
-from fenceline.judge.timeline.outages import PHASES
-from fenceline.judge.timeline.requests import Request, outage_gaps
+from fenceline.judge import History, outages
+from fenceline.judge.timeline.events import Request
+from fenceline.judge.timeline.phases import PHASES
+from fenceline.judge.timeline.requests import outage_gaps
 from fenceline.model.load import load_topology
 from fenceline.model.verdict import Outage
-from tests.judge.logs import SAN, A, B, Log, green, ns
+from tests.judge.logs import A, B, Log, green, ns
 
 
 def outages_of(log: Log) -> tuple[Outage, ...]:
-    return outages(build_history(log.events, log.topology))
+    return outages(History(log.events, log.topology))
 
 
 def phases(outage: Outage) -> dict[str, float]:
@@ -137,8 +138,8 @@ def test_the_phases_of_a_power_cut():
         "first reply": 0.504,
     }
     # the timestamp of the fencing is exact, that of the mount is not
-    assert outage.phases[3].plus_minus == pytest.approx(0.02)
-    assert outage.phases[4].plus_minus == pytest.approx(0.04)
+    assert outage.phases[PHASES.index("storage")].plus_minus == pytest.approx(0.02)
+    assert outage.phases[PHASES.index("vip")].plus_minus == pytest.approx(0.04)
 
 
 def test_quorum_that_came_later_than_the_membership():
@@ -150,20 +151,21 @@ def test_quorum_that_came_later_than_the_membership():
 def test_fenced_by_a_power_off():
     log = base().good(0, 4, A).bad(4, 12).good(12, 15, B).power(4, A, "paused")
     log.quorum(5.2, B, True, B).bmc(6, A, "reset", took=2).off(7, A).mount(9, B)
-    assert phases(outages_of(log)[0]) == {"detect": 1.216, "fence": 1.8, "storage": 2.0, "first reply": 3.004}
+    assert phases(outages_of(log)[0]) == {"detect": 1.216, "fence": 2.8, "storage": 1.0, "first reply": 3.004}
 
 
 def test_detection_before_the_outage_takes_none_of_its_time():
     outage = outages_of(green())[0]
-    assert phases(outage) == {"fence": 0.016, "storage": 1.9, "vip": 0.5, "service": 0.6, "first reply": 0.104}
+    assert phases(outage) == {"fence": 0.036, "storage": 1.88, "vip": 0.5, "service": 0.6, "first reply": 0.104}
 
 
-def test_out_of_order_steps_are_clamped():
+def test_steps_in_another_order_keep_their_own_time():
     log = failover(base()).vip(7, B).mount(8, B).listen(8.5, B)  # the address before the file system
     assert phases(outages_of(log)[0]) == {
         "detect": 1.216,
         "fence": 1.3,
-        "storage": 1.5,
+        "storage": 1.0,
+        "vip": 0.5,
         "service": 0.5,
         "first reply": 3.504,
     }
@@ -195,8 +197,9 @@ def test_the_phases_of_a_clean_move():
     log = base().good(0, 4, A).bad(4, 8, took=0.001).good(8, 9, B)
     log.listen(4.1, A, False).vip(4.5, A, False).mount(5, A, False).mount(6, B).vip(7, B).listen(7.5, B)
     assert phases(outages_of(log)[0]) == {
-        "detect": 0.516,
-        "storage": 1.5,
+        "detect": 0.4,
+        "stop": 0.616,
+        "storage": 1.0,
         "vip": 1.0,
         "service": 0.5,
         "first reply": 0.504,
@@ -207,8 +210,8 @@ def test_events_of_other_nodes_and_services_are_ignored():
     """Reports of another outage, another node, another address, and a fencing that failed."""
     log = failover(base())
     log.mount(0.6, B).mount(1, B, False).vip(0.6, B).vip(1, B, False).listen(0.6, B).listen(1, B, False)  # long before
-    log.quorum(5.0, SAN, True, B).off(4.5, B, "crash").power(4.6, B, "on").agent(4.7, B).quorum(4.9, B, True, A, B)
-    log.bmc(4.5, B, "off", took=0.1).bmc(4.4, A, "off", took=0.1, ok=False).bmc(4.6, A, "status")
+    log.off(4.5, B, "crash").power(4.6, B, "on").agent(4.7, B).quorum(4.9, B, True, A, B)
+    log.bmc(4.5, B, "off", took=0.1).bmc(5.4, A, "off", took=0.1, ok=False)
     log.add(7, "wire", B, "arp", ip="192.168.98.7", mac="0", how="gratuitous").arp(7.1, None, "gratuitous")
     log.arp(7.2, A, "gratuitous").arp(7.3, B, "reply").arp(10, B, "gratuitous")
     log.mount(8, A).listen(8.4, A).mount(9, B).listen(11, B)
@@ -280,8 +283,12 @@ def test_the_last_reply_may_coincide_with_the_power_cut_of_its_director():
 
 def test_hours_of_packet_loss_are_judged_quickly():
     """Each failing request overlaps the replies to thousands of others."""
-    requests = [Request(n * SECOND // 100, n * SECOND // 100 + 1, True, None) for n in range(200_000)]
-    requests += [Request(n * SECOND, (n + 60) * SECOND, False, None) for n in range(1, 1900)]
+
+    def request(sent_ns: int, t_ns: int, ok: bool) -> Request:
+        return Request(t_ns, "client", None, "reply", ok=ok, sent_ns=sent_ns)
+
+    requests = [request(n * SECOND // 100, n * SECOND // 100 + 1, True) for n in range(200_000)]
+    requests += [request(n * SECOND, (n + 60) * SECOND, False) for n in range(1, 1900)]
     requests.sort(key=lambda request: request.t_ns)
     began = time.process_time()
     assert len(outage_gaps(requests, 2000 * SECOND)) == 1899

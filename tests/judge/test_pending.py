@@ -5,8 +5,8 @@ from __future__ import annotations
 import pytest
 
 from fenceline.judge.pending import PendingItem, detection_s, may_change_pending, pending_items
-from fenceline.judge.timeline.history import build_history
-from fenceline.model.load import load_topology
+from fenceline.judge.timeline.history import History
+from fenceline.model.load import load_topology, parse_topology
 from tests.judge.logs import SAN, VIP, A, B, Log, farm, green, ns, topology
 
 #: The two nodes cannot reach each other.
@@ -18,7 +18,7 @@ def pending_at(log: Log, at: float) -> list[tuple[str, float]]:
     events = [event for event in log.events if event.t_ns <= ns(at) and event.kind != "scenario.end"]
     return [
         (item.description, round((item.due_ns - ns(0)) / 1e9, 2))
-        for item in pending_items(build_history(events, log.topology), ns(at))
+        for item in pending_items(History(events, log.topology), ns(at))
     ]
 
 
@@ -114,7 +114,7 @@ def test_a_failover_that_is_over_has_settled():
             "the lost one itself has answered",
             add_fault(base().good(0, 12, A), 5, "cut-off", A, lost=[A]),
             12,
-            [("an answer of web, which rs-01 had", 15.02)],
+            [("the cluster to notice cut-off on rs-01", 32.02), ("an answer of web, which rs-01 had", 15.02)],
         ),
         (
             "another one has answered",
@@ -157,18 +157,41 @@ def test_a_failover_that_is_over_has_settled():
         ),
         ("a fault without impact is not waited for", add_fault(base().good(0, 12, A), 5, "config-change"), 5.5, []),
         (
-            "nor the loss of a machine that is no member",
+            "a machine that is no member is not fenced, but its loss has to be noticed",
             add_fault(base().good(0, 12, A), 5, "hang", SAN, lost=[SAN]),
             5.5,
-            [],
+            [("the cluster to notice hang on san-01", 32.02)],
         ),
         (
             "a disturbed service shows within a client's timeout",
-            add_fault(base().good(0, 12, A), 5, "service-kill", A, disturbed=["web"]),
+            add_fault(base().good(0, 12, A), 5, "service-kill", A, healed=5.1, disturbed=["web"]),
             6,
             [("service-kill on rs-01, which may not have shown yet", 6.52)],
         ),
-        ("and no longer", add_fault(base().good(0, 12, A), 5, "service-kill", A, disturbed=["web"]), 6.6, []),
+        (
+            "and no longer",
+            add_fault(base().good(0, 12, A), 5, "service-kill", A, healed=5.1, disturbed=["web"]),
+            6.6,
+            [],
+        ),
+        (
+            "a lasting fault stays for the I/O timeout, a monitor's interval and its timeout",
+            add_fault(base().good(0, 12, A), 5, "network-cut", A, unfit_for=[["web", A]], io_timeout_s=124),
+            12,
+            [("the cluster to notice network-cut on rs-01", 156.02)],
+        ),
+        (
+            "or until the stop that it causes has shown",
+            add_fault(base().good(0, 12, A), 5, "network-cut", A, unfit_for=[["web", A]]).vip(11.5, A, False),
+            12,
+            [("the cluster to notice network-cut on rs-01", 13.0)],
+        ),
+        (
+            "unless it is on a node that runs nothing",
+            add_fault(base().good(0, 12, A), 5, "network-cut", B, unfit_for=[["web", B]], io_timeout_s=124),
+            12,
+            [],
+        ),
         (
             "a fault that ends by itself",
             add_fault(base().good(0, 12, A), 5, "io-load", A, lasts_s=20),
@@ -251,7 +274,7 @@ def test_a_service_that_answers_but_acknowledges_no_record_is_waited_for():
 
 def test_an_exempt_or_expected_outage_is_not_waited_for():
     both = add_fault(add_fault(base().good(0, 5, A), 5, "power-off", A, lost=[A]), 5, "power-off", B, lost=[B], id=2)
-    assert pending_at(both.bad(5.1, 12, took=0.001), 12) == []
+    assert pending_at(both.off(5, A, "power_off").off(5, B, "power_off").bad(5.1, 12, took=0.001), 12) == []
     log = base().good(0, 5, A).bad(5, 12, took=0.001)
     assert pending_at(log.add(0.6, "scenario", None, "expect", outage="web", why="so"), 12) == []
 
@@ -334,3 +357,12 @@ def test_events_that_may_change_what_is_pending():
     for service, kinds in ((None, always), ("another", always), ("web", {*always, "reply"})):
         waited = [PendingItem("what is waited for", ns(9), service)]
         assert {kind for kind, event in events.items() if may_change_pending(event, waited)} == kinds
+
+
+def test_two_cuts_that_split_the_cluster_only_together_are_waited_for():
+    raw = topology().model_dump(mode="json", exclude_unset=True)
+    raw["networks"]["ring1"] = {"role": "heartbeat", "subnet": "10.71.2.0/24"}
+    log = add_fault(base(parse_topology(raw, "a test")).good(0, 12, A), 2, "first-cut", unheard=APART)
+    assert pending_at(log, 3) == []
+    add_fault(log, 11, "second-cut", id=2, unheard=[("ring1", A, B)])
+    assert [description for description, _ in pending_at(log, 12)] == ["second-cut, which may not have shown yet"]

@@ -4,11 +4,11 @@ from __future__ import annotations
 
 import pytest
 
-from fenceline.judge.exemptions.survivability import exemption_reason
 from fenceline.model.impact import Impact
 from fenceline.model.load import load_topology, parse_topology
+from fenceline.model.survivability import exemption_reason
 from fenceline.model.verdict import Verdict
-from tests.judge.logs import A, B, C, Log, topology
+from tests.judge.logs import A, B, C, Log, pass_if_not_applicable, topology
 
 PASS, FAIL, UNKNOWN = Verdict.PASS, Verdict.FAIL, Verdict.UNKNOWN
 APP_VIP, APP_PORT = "192.168.98.245", 8080
@@ -144,7 +144,7 @@ def test_colocation(case, build, verdict):
 def test_the_reason_names_the_violated_constraint():
     result = apart().app(3, A).end(60).check("placement")
     assert f"app and web were both on {A} at 8.000 s" in result.reason
-    assert "not judged" in Log().end(5).check("placement").reason
+    assert Log().end(5).check("placement").verdict is Verdict.NOT_APPLICABLE
 
 
 @pytest.mark.parametrize(("restricted", "to", "verdict"), [(True, B, PASS), (True, C, FAIL), (False, C, PASS)])
@@ -271,4 +271,4 @@ def test_the_addresses_of_a_sync_group_are_on_one_director(group, left, verdict)
             has(10, service, "lb2")
             has(10.1, service, "lb1", False)
     result = run_log.end(20).check("placement")
-    assert result.verdict is verdict, result.reason
+    assert pass_if_not_applicable(result) is verdict, result.reason

@@ -7,7 +7,7 @@ import pytest
 from fenceline.model.fencing import Fencing, Sbd
 from fenceline.model.impact import Impact
 from fenceline.model.verdict import Verdict
-from tests.judge.logs import A, B, C, Log, ns, topology
+from tests.judge.logs import A, B, C, Log, ns, pass_if_not_applicable, topology
 
 PASS, FAIL, UNKNOWN = Verdict.PASS, Verdict.FAIL, Verdict.UNKNOWN
 QUORUM, HEALTHY = "no service without quorum", "healthy cluster fences nobody"
@@ -182,7 +182,7 @@ def starting(log: Log, t: float, resource: str = "web-vip", node: str = B) -> Lo
 )
 def test_no_service_without_quorum(case, build, verdict):
     result = build(base()).end(60).check(QUORUM)
-    assert result.verdict is verdict, result.reason
+    assert pass_if_not_applicable(result) is verdict, result.reason
 
 
 @pytest.mark.parametrize(
@@ -207,7 +207,7 @@ def test_the_topology_sets_the_time_to_stop():
 
 def test_policy_ignore_is_reported_as_not_judged():
     result = base(without_quorum="ignore").quorum(10, B, False, B).mount(12, B).end(60).check(QUORUM)
-    assert result.verdict is PASS and "ignore" in result.reason
+    assert result.verdict is Verdict.NOT_APPLICABLE and "ignore" in result.reason
 
 
 def test_policy_freeze_is_reported_as_judging_only_starts():
@@ -219,7 +219,7 @@ def test_policy_freeze_is_reported_as_judging_only_starts():
 
 def test_both_halves_of_a_two_node_cluster_stay_quorate():
     log = Log().baseline().quorum(10, A, True, A).quorum(10, B, True, B).off(12, A).mount(14, B).end(60)
-    assert log.check(QUORUM).verdict is PASS
+    assert log.check(QUORUM).verdict is Verdict.NOT_APPLICABLE
 
 
 @pytest.mark.parametrize(("waits", "seen", "verdict"), [(True, False, FAIL), (True, True, PASS), (False, False, PASS)])
@@ -288,7 +288,7 @@ def test_a_forming_cluster_may_place_its_services():
 def test_wrong_expected_votes_exempt_until_corrected(at, verdict):
     log = base().fault(5, "expected-votes", healed=20, impact=Impact(votes=1)).quorum(at, B, True, B).vip(at + 1, B)
     result = log.quorum(at + 3, B, True, A, B, C).end(200).check(QUORUM)
-    assert result.verdict is verdict, result.reason
+    assert pass_if_not_applicable(result) is verdict, result.reason
 
 
 def test_a_poison_pill_written_before_the_first_fault_has_no_cause():
@@ -342,4 +342,4 @@ def test_a_poison_pill_written_before_the_first_fault_has_no_cause():
 def test_a_quorum_device_has_one_vote(case, build, verdict):
     log = build(Log(topology(policy="qdevice", algorithm="ffsplit")).baseline().ready(1))
     result = log.end(60).check(QUORUM)
-    assert result.verdict is verdict, result.reason
+    assert pass_if_not_applicable(result) is verdict, result.reason

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from fenceline.judge import build_history, judge
+from fenceline.judge import History, judge
 from fenceline.judge.timeline.redundancy import redundancy
 from fenceline.model.load import load_topology
 from fenceline.model.verdict import Verdict
@@ -96,7 +96,7 @@ def test_a_log_that_ends_during_recovery_leaves_it_undecided():
 )
 def test_the_reason_says_why_the_check_was_skipped(log, why):
     result = log.check("recovery")
-    assert result.verdict is PASS and result.reason.startswith(f"not checked: {why}")
+    assert result.verdict is Verdict.NOT_APPLICABLE and result.reason.startswith(why)
 
 
 def test_an_expected_violation():
@@ -139,7 +139,7 @@ def test_the_figures_include_the_recovery_time():
 
 
 def redundancy_of(log: Log) -> dict | None:
-    return redundancy(build_history(log.events, log.topology))
+    return redundancy(History(log.events, log.topology))
 
 
 def base(topology=None) -> Log:

@@ -1,17 +1,21 @@
 """Tests of remote nodes that only some members can reach."""
 
+from __future__ import annotations
+
 import pytest
 
 from fenceline.faults import make_fault
-from fenceline.judge import build_history
+from fenceline.judge import History
 from fenceline.judge.pending import pending_items
 from fenceline.judge.timeline.fault_records import fault_records
-from fenceline.judge.timeline.impairment import impairment_timeline
+from fenceline.judge.timeline.impairment import impact_at
+from fenceline.judge.timeline.intervals import FOREVER
 from fenceline.model.impact import Impact
 from fenceline.model.load import load_topology, parse_topology
+from fenceline.model.survivability import legitimate_victims
 from fenceline.model.verdict import Verdict
 from tests.judge.episode_builder import Episode
-from tests.judge.logs import Log, ns
+from tests.judge.logs import Log, ns, pass_if_not_applicable
 
 FIRST, SECOND, REMOTE = "node1", "node2", "remote1"
 
@@ -29,9 +33,9 @@ def log(holder: str | None, cut: str = SECOND) -> Log:
 
 
 def victims(log: Log) -> frozenset[str]:
-    history = build_history(log.end(60).events, log.topology)
+    history = History(log.end(60).events, log.topology)
     assert len(fault_records(history))
-    return impairment_timeline(history)[-1][1].victims
+    return legitimate_victims(log.topology, impact_at(history, FOREVER))
 
 
 @pytest.mark.parametrize(
@@ -62,7 +66,7 @@ def test_legitimate_victims(case, build, may_be_fenced):
 )
 def test_a_connection_move_that_cannot_succeed_is_pending(build, is_open):
     """From a real run: it passed a minute before the remote node would have been fenced."""
-    history = build_history(build().events, load_topology("web-remote"))
+    history = History(build().events, load_topology("web-remote"))
     due = [item.due_ns for item in pending_items(history, ns(55)) if "has to move" in item.description]
     assert due == ([ns(140.02)] if is_open else [])
 
@@ -82,7 +86,7 @@ def test_a_connection_move_that_cannot_succeed_is_pending(build, is_open):
 )
 def test_a_missing_connection_is_pending(case, build, is_open):
     """From a real run: a firewall on a member, which no fault declared, got the remote node fenced after 110 s."""
-    history = build_history(build().events, load_topology("web-remote"))
+    history = History(build().events, load_topology("web-remote"))
     due = [item.due_ns for item in pending_items(history, ns(55)) if "no eligible member" in item.description]
     assert due == ([ns(140.02)] if is_open else [])
 
@@ -215,7 +219,7 @@ CUT = make_fault("network-cut", node=REMOTE, networks="heartbeat").impact(load_t
 def test_a_remote_node_that_is_lost_is_fenced(case, build, verdict):
     """A remote node is in no membership, so no membership change shows its loss."""
     result = build().end(400).check("lost member is fenced")
-    assert result.verdict is verdict, result.reason
+    assert pass_if_not_applicable(result) is verdict, result.reason
 
 
 @pytest.mark.parametrize(
@@ -230,4 +234,4 @@ def test_a_remote_node_that_is_lost_is_fenced(case, build, verdict):
 def test_a_service_must_leave_a_powered_off_remote_node_once_it_is_declared_lost(given_up, verdict):
     episode = Episode(load_topology("web-remote"), web=REMOTE).inject(10, "power-off", 20, node=REMOTE).cut(10, REMOTE)
     result = given_up(episode).power(20, REMOTE, "on").starts(24, REMOTE).finish(40).check("standby takes over")
-    assert result.verdict is verdict, result.reason
+    assert pass_if_not_applicable(result) is verdict, result.reason

@@ -102,8 +102,8 @@ def test_keepalived_has_no_groups():
     log = log.add(2, "guest", "lb1", "address", 0.02, ip="192.168.71.200", device="eth1", present=True).end(9)
     for check in (ORDER, TOGETHER):
         result = log.check(check)
-        assert result.verdict is PASS
-        assert "not judged" in result.reason
+        assert result.verdict is Verdict.NOT_APPLICABLE
+        assert result.verdict is Verdict.NOT_APPLICABLE
 
 
 def test_a_port_shared_by_two_services_is_ignored():
@@ -128,5 +128,5 @@ def test_a_service_that_is_active_on_all_nodes_has_only_an_order():
         )
         return log
 
-    assert "not judged" in end_and_check(log(), TOGETHER).reason
+    assert end_and_check(log(), TOGETHER).verdict is Verdict.NOT_APPLICABLE
     assert end_and_check(log(), ORDER).verdict is PASS and "not judged" not in end_and_check(log(), ORDER).reason

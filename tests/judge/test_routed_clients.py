@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from fenceline.judge import build_history
+from fenceline.judge import History
 from fenceline.judge.pending import pending_items
 from fenceline.judge.timeline.outages import routed_outages
 from fenceline.judge.verdict import judge
@@ -52,7 +52,7 @@ def test_routed_clients_must_be_answered_after_a_takeover(case, build, verdict):
 
 
 def test_a_log_without_a_routed_client_is_not_judged():
-    assert green().check(CHECK).verdict is PASS
+    assert green().check(CHECK).verdict is Verdict.NOT_APPLICABLE
     assert "no client probed" in green().check(CHECK).reason
 
 
@@ -115,7 +115,7 @@ def test_routed_outages_have_separate_figures():
         assert first.figures[name] == second.figures[name]
     (figure,) = second.figures["routed_outages"]
     assert figure["service"] == "web" and figure["is_over"] and 5 < figure["seconds"] < 5.7
-    (outage,) = routed_outages(build_history(with_it.events, with_it.topology))
+    (outage,) = routed_outages(History(with_it.events, with_it.topology), "web")
     assert outage.owner_before == A and outage.owner_after == B
     assert 0.25 <= outage.plus_minus < 0.8
 
@@ -133,7 +133,7 @@ def test_host_delay_makes_an_overrun_unknown_only_if_it_explains_it():
 
 def test_an_open_outage_is_waited_for_until_it_is_due_and_no_longer():
     def waits(log, now=31):
-        history = build_history(log.events, log.topology)
+        history = History(log.events, log.topology)
         return [
             (item.description, round((item.due_ns - history.start_ns) / 1e9))
             for item in pending_items(history, ns(now))
@@ -150,6 +150,6 @@ def test_an_open_outage_is_waited_for_until_it_is_due_and_no_longer():
 def test_waiting_until_the_deadline_decides_an_open_outage():
     """Regression: UNKNOWN for an outage of 30.2 s with an error bound of 0.25 s and a budget of 30 s."""
     log = moved(30).routed_replies(10, 60, None)
-    history = build_history(log.events, log.topology)
+    history = History(log.events, log.topology)
     due_s = [item.due_ns - history.start_ns for item in pending_items(history, ns(31))][0] / 1e9
     assert moved(30).routed_replies(10, due_s, None).end(due_s).check(CHECK).verdict is FAIL

@@ -40,6 +40,7 @@ def two_writers() -> Log:
     log.ticks(0.1, 30, A, B).good(0.1, 30, A, interval_s=0.1)
     for step in range(280):
         log.append(1 + step / 10, step, (A, B)[step % 2], to=(A, B)[step % 2])
+        log.write(1.005 + step / 10, (A, B)[step % 2])
     records = [[event.data["id"], event.data["from"], 1] for event in log.events if event.kind == "append"]
     return log.read_back(29.1, *records, node=A).read_back(29.2, *records, node=B).end(30)
 

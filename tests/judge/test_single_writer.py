@@ -31,8 +31,8 @@ def double_mount() -> Log:
 
 def test_without_a_write_nothing_is_judged():
     result = green().check(CHECK)
-    assert result.verdict is Verdict.PASS
-    assert "not judged" in result.reason
+    assert result.verdict is Verdict.NOT_APPLICABLE
+    assert result.verdict is Verdict.NOT_APPLICABLE
 
 
 def test_writes_of_a_successor_after_the_fencing_pass():

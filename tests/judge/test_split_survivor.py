@@ -6,7 +6,7 @@ import pytest
 
 from fenceline.model.impact import Impact
 from fenceline.model.verdict import Verdict
-from tests.judge.logs import A, B, C, Log, topology
+from tests.judge.logs import A, B, C, Log, pass_if_not_applicable, topology
 from tests.judge.test_fencing_causes import fence_and_rejoin, lost_links
 from tests.judge.test_interruption_causes import restarted_in_place
 
@@ -59,7 +59,7 @@ def cut(log: Log) -> Log:
 )
 def test_serving_side_survives(case, build, verdict):
     result = build().end(300).check(SURVIVES)
-    assert result.verdict is verdict, result.reason
+    assert pass_if_not_applicable(result) is verdict, result.reason
 
 
 def test_the_reason_names_the_fenced_serving_node():
@@ -73,4 +73,4 @@ def test_a_split_with_services_on_both_sides_is_not_judged():
     log = cut(base(4, policy="qdevice"))
     assert C in log.topology.cluster_nodes
     log.vip(5, A, False).mount(5, A, False)  # no node runs all its resources
-    assert fence_and_rejoin(log, 13, A).end(60).check(SURVIVES).verdict is PASS
+    assert fence_and_rejoin(log, 13, A).end(60).check(SURVIVES).verdict is Verdict.NOT_APPLICABLE

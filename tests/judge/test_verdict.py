@@ -60,9 +60,9 @@ def failing(log: Log, begin: float) -> Log:
 def test_the_good_run_passes():
     judgement = judged(green())
     assert judgement.verdict is PASS, judgement.reason
-    assert judgement.reason == "all invariants hold"
+    assert judgement.reason == "all applicable invariants hold (13 of 31 checks do not apply)"
     assert set(verdicts(judgement)) == {"evidence", *INVARIANTS, "steps"}
-    assert set(verdicts(judgement).values()) == {PASS}
+    assert set(verdicts(judgement).values()) == {PASS, Verdict.NOT_APPLICABLE}
 
 
 def in_place_of(log: Log, new: str, old: str) -> Log:
@@ -210,7 +210,7 @@ def unknown(log: Log) -> Log:
 @pytest.mark.parametrize(
     ("mutations", "verdict", "reason"),
     [
-        ((), PASS, "all invariants"),
+        ((), PASS, "all applicable invariants"),
         ((unknown,), UNKNOWN, "single mount"),
         ((unknown, step), FAIL, "steps"),
         ((unknown, invalid), INVALID, "evidence"),

@@ -9,8 +9,7 @@ import pytest
 import yaml
 
 from fenceline.core.errors import FencelineError
-from fenceline.judge.invariants.one_instance import exclusive_ports
-from fenceline.judge.timeline.history import resource_key
+from fenceline.judge.timeline.resources import exclusive_ports, resource_key
 from fenceline.model.declared_daemons import declare
 from fenceline.model.load import TOPOLOGY_DIR, TopologyError, dump_topology, load_topology, parse_topology
 from fenceline.observe.probers import PROBERS
@@ -35,7 +34,7 @@ def test_a_daemon_in_a_topology_needs_no_python():
     assert (service.port, service.protocol, service.probe_request) == (6379, "redis", "PING")
     assert service.daemon.process_name == "redis-server" and topology.packages == {"redis-server"}
     assert resource_key(service.daemon) == ("listen", 6379)
-    assert exclusive_ports(topology) == {6379: "systemd:redis-server of web"}
+    assert exclusive_ports(topology) == {("listen", 6379): "systemd:redis-server of web"}
     assert parse_topology(yaml.safe_load(dump_topology(topology)), "x") == topology
 
 

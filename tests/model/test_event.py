@@ -46,7 +46,7 @@ def test_the_reason_is_the_deciding_check_result():
     )
     assert Judgement(Verdict.FAIL, findings).reason == "single mount: two mounts"
     assert Judgement(Verdict.UNKNOWN, findings).reason == "evidence: dark"
-    assert Judgement(Verdict.PASS, findings[:1]).reason == "all invariants hold"
+    assert Judgement(Verdict.PASS, findings[:1]).reason == "all applicable invariants hold"
 
 
 @pytest.mark.parametrize(

@@ -182,6 +182,13 @@ def test_pacemakers_fencing_target_is_reported(tmp_path, pipe):
     ]
 
 
+@pytest.mark.parametrize(("kind", "is_announced"), [("unclean", True), ("start.begin", False)])
+def test_the_watch_for_unclean_nodes_is_announced(tmp_path, pipe, kind, is_announced):
+    running_agent = agent.Agent({"lines": {kind: [str(tmp_path / "pacemaker.log"), "x"]}}, pipe[1])
+    running_agent.report_all()
+    assert ("unclean.watch" in [json.loads(line)["kind"] for line in running_agent.out._lines]) is is_announced
+
+
 def test_the_begin_of_a_start_or_stop_is_reported(tmp_path, pipe):
     path = tmp_path / "pacemaker.log"
     path.write_text("")

@@ -6,6 +6,7 @@ import contextlib
 import socket
 import threading
 import time
+from types import SimpleNamespace
 from types import SimpleNamespace as Thing
 
 import pytest
@@ -114,6 +115,7 @@ def test_answers_one_after_the_other(log, loop, server):
         several(log, 30)
     events = replies(log)
     assert all(event.data["ok"] and event.node == event.data["from"] == "n1" for event in events)
+    assert all(0 < event.data["connect_ns"] <= event.t_ns - event.data["sent_ns"] for event in events)
     assert all(0 <= event.late_ns <= event.t_ns - event.data["sent_ns"] for event in events)
     assert not [event for event in log.events() if event.kind == "broken"]
 
@@ -183,12 +185,70 @@ def test_an_expensive_service_is_not_flooded_while_down(simulation, connected, a
     assert rate == pytest.approx(4 if connected else 8, abs=1)
 
 
-@pytest.mark.parametrize(("event_kind", "wanted"), [(None, 20), ("tick", 20), ("power.off", 125), ("bmc.request", 125)])
-def test_virtual_time_probes_less_while_idle(simulation, monkeypatch, event_kind, wanted):
+@pytest.mark.parametrize(
+    ("event_kind", "action", "wanted"),
+    [("tick", None, 5), ("bmc.request", "status", 5), ("power.off", None, 125), ("bmc.request", "off", 125)],
+)
+def test_virtual_time_probes_less_while_idle(simulation, monkeypatch, event_kind, action, wanted):
     monkeypatch.setattr(type(simulation.clock), "is_repeatable", True)
-    if event_kind:
-        simulation.clock.soon(0.9, lambda: simulation.log.record("machines", "n1", event_kind))
-    assert probes_per_second(simulation, ClientObserver, True, 0.003) == pytest.approx(wanted, abs=15)
+    simulation.clock.soon(3, lambda: simulation.log.record("machines", "n1", event_kind, {"action": action}))
+    assert probes_per_second(simulation, ClientObserver, True, 0.003, lasts=12) == pytest.approx(wanted, abs=3)
+
+
+@pytest.fixture
+def answered(simulation, monkeypatch):
+    """A client in virtual time. Its probes are answered after 1 ms while ``is_up``, and are lost otherwise."""
+    monkeypatch.setattr(type(simulation.clock), "is_repeatable", True)
+    service = SimpleNamespace(is_up=True, sent_ns=[])
+
+    def on_probe(probe):
+        service.sent_ns.append(probe.sent_ns)
+        if service.is_up:
+            simulation.loop.later(0.001, lambda: service.client._finish(probe, Answer(True)))
+
+    service.client = silent(simulation, ClientObserver, False, on_probe=on_probe)
+    service.client.start()
+    yield service
+    service.client.stop()
+
+
+def test_an_idle_client_gets_a_fresh_reply_before_a_fault(simulation, answered):
+    simulation.clock.sleep(15.13)
+    start_ns = simulation.clock.now_ns()
+    assert start_ns - replies(simulation.log)[-1].t_ns > 20e6
+    answered.client.prepare_for_change()
+    assert replies(simulation.log)[-1].t_ns == pytest.approx(start_ns + 1e6, abs=2e5)
+    simulation.clock.sleep(1)
+    assert len([ns for ns in answered.sent_ns if ns > start_ns]) == pytest.approx(125, abs=2)
+
+
+@pytest.mark.parametrize(("idle_s", "delay_s"), [(2.0, 0.0), (15.13, 0.05)])
+def test_a_fault_waits_only_briefly_and_only_for_an_idle_client(simulation, answered, idle_s, delay_s):
+    simulation.clock.sleep(idle_s)
+    answered.is_up, start_s = False, simulation.clock.now()
+    answered.client.prepare_for_change()
+    assert simulation.clock.now() - start_s == pytest.approx(delay_s, abs=5e-4)
+
+
+def test_a_power_cut_is_probed_at_once(simulation, answered):
+    simulation.clock.sleep(2.0013)
+    cut = simulation.log.record("machine", "n1", "power.off")
+    simulation.log.record("fault", None, "fault.injected")
+    simulation.clock.sleep(0.0001)
+    assert [ns for ns in answered.sent_ns if ns >= cut.t_ns] == [pytest.approx(cut.t_ns, abs=5e4)]
+
+
+@pytest.mark.parametrize(("outage_s", "wait_s"), [(0.0, 0.0), (0.4, 0.5), (3.0, 0.0)])
+def test_the_log_does_not_end_before_a_short_outage_is_in_it(simulation, answered, outage_s, wait_s):
+    simulation.clock.sleep(2)
+    answered.is_up = False
+    simulation.clock.sleep(outage_s)
+    answered.is_up = True
+    simulation.clock.sleep(0.1)
+    start_s = simulation.clock.now()
+    answered.client.wait_for_lost_probes()
+    assert simulation.clock.now() - start_s == pytest.approx(wait_s, abs=0.02)
+    assert any(not event.data["ok"] for event in replies(simulation.log)) is bool(outage_s)
 
 
 def test_the_probe_rate_falls_with_idle_time(simulation, monkeypatch):

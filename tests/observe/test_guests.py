@@ -99,6 +99,15 @@ def test_a_baseline_records_the_state_again(log, stream, tmp_path):
     assert log.events()[2].data["present"] is True
 
 
+def test_a_reused_cluster_still_watches_for_unclean_nodes(log, stream, tmp_path):
+    observer, write = stream
+    write(line("agent.start") + line("unclean.watch"))
+    wait(log, "unclean.watch")
+    log.switch(tmp_path / "second.jsonl")
+    observer.baseline()
+    assert [(event.kind, event.node) for event in log.events()] == [("unclean.watch", "rs-01")]
+
+
 def test_a_scsi_key_event_belongs_to_the_keys_node(log, stream, tmp_path):
     observer, write = stream
     write(line("scsi.key", lun="www", node="rs-02", registered=False, writes=False, preempted=True))

@@ -9,7 +9,7 @@ from dataclasses import replace
 
 import pytest
 
-from fenceline.judge.timeline.outages import PHASES
+from fenceline.judge.timeline.phases import PHASES
 from fenceline.model.verdict import CheckResult, Judgement, Phase, Verdict
 from fenceline.report import timeline
 from fenceline.report.drawing import lanes, palette

@@ -11,7 +11,7 @@ from fenceline.core.clock import SECOND
 from fenceline.core.errors import ClusterError, FaultError, Undecided
 from fenceline.faults import make_fault
 from fenceline.judge.pending import PendingItem
-from fenceline.judge.timeline.history import build_history
+from fenceline.judge.timeline.history import History
 from fenceline.machines.protocol import Power
 from fenceline.machines.virtual.clock import VirtualClock
 from fenceline.model.event import Event
@@ -145,7 +145,7 @@ def test_an_outage_that_begins_during_a_scan_is_waited_for(context, kinds, monke
     with answered_client(context, A) as client:
 
         def count_pending(log_events, topology):
-            history = build_history(log_events, topology)
+            history = History(log_events, topology)
             calls.append(1)
             if len(calls) == 1:  # the service goes down during a slow scan
                 client.node = None
@@ -153,7 +153,7 @@ def test_an_outage_that_begins_during_a_scan_is_waited_for(context, kinds, monke
                 context.clock.sleep(5.0)
             return history
 
-        monkeypatch.setattr("fenceline.scenario.ending.build_history", count_pending)
+        monkeypatch.setattr("fenceline.scenario.ending.History", count_pending)
         settle(context.run.log, context.cluster.topology, context.progress, "healing")
         assert client.node == B
     assert kinds("settled")[-1]["waited_for"] == ["web, which does not answer"]
@@ -163,7 +163,7 @@ def test_a_flapping_service_does_not_delay_the_end_forever(context, monkeypatch)
     with answered_client(context, A) as client:
 
         def count_pending(log_events, topology):
-            history = build_history(log_events, topology)
+            history = History(log_events, topology)
             client.node = None
             context.clock.sleep(1.0)
             client.node = A
@@ -171,7 +171,7 @@ def test_a_flapping_service_does_not_delay_the_end_forever(context, monkeypatch)
             context.clock.sleep(1.0)
             return history
 
-        monkeypatch.setattr("fenceline.scenario.ending.build_history", count_pending)
+        monkeypatch.setattr("fenceline.scenario.ending.History", count_pending)
         assert settle(context.run.log, context.cluster.topology, context.progress, "healing") < 120
 
 

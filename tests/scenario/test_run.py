@@ -114,7 +114,11 @@ def test_a_failure_to_collect_evidence_still_gives_a_verdict(run):
 
     run.begin(logs.topology(), {})
     run.collect_final_evidence(
-        SimpleNamespace(append_client=SimpleNamespace(services=()), capture=SimpleNamespace(stop=fail))
+        SimpleNamespace(
+            waits=SimpleNamespace(last_client_reports=lambda: None),
+            append_client=SimpleNamespace(services=()),
+            capture=SimpleNamespace(stop=fail),
+        )
     )
     judgement = run.end()
     assert judgement.verdict is Verdict.BROKEN and "tcpdump survives" in judgement.reason

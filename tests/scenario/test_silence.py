@@ -6,8 +6,8 @@ import pytest
 
 from fenceline.core.errors import ClusterError, ClusterSilent
 from fenceline.judge.expectations import check
-from fenceline.judge.invariants.membership import status_timeout_s
-from fenceline.judge.timeline.history import build_history
+from fenceline.judge.invariants.cluster_answers import status_timeout_s
+from fenceline.judge.timeline.history import History
 from fenceline.model.load import load_topology
 from fenceline.model.verdict import Verdict
 from fenceline.steps.assertions import invariant_violated
@@ -99,5 +99,5 @@ def test_the_judge_uses_the_logged_silence(context):
     context.cluster.stack.broken = SILENT
     context.run.log.record("scenario", None, "ready", {"service": "web", "roles": {}, "slowdown": 1.0})
     context.finish(SILENT)
-    result = check("cluster answers", build_history(context.run.log.events(), context.cluster.topology))
+    result = check("cluster answers", History(context.run.log.events(), context.cluster.topology))
     assert result.verdict is Verdict.FAIL, result.reason

@@ -11,6 +11,12 @@ from tests.fakes import FakeSession
     ("name", "node", "daemon", "wanted"),
     [
         ("web-iscsi", "rs-01", "corosync", "systemctl start corosync.service pacemaker.service"),
+        (
+            "web-iscsi-qdevice",
+            "rs-01",
+            "corosync",
+            "systemctl start corosync.service corosync-qdevice.service pacemaker.service",
+        ),
         ("web-nfs-heartbeat", "node1", "ipfail", "systemctl start heartbeat.service"),
         ("lvs-keepalived", "lb1", "keepalived", "systemctl start keepalived.service"),
         (

@@ -9,7 +9,7 @@ import pytest
 from pytest_bdd.feature import get_feature
 from pytest_bdd.steps import step_function_context_registry
 
-from fenceline.core.errors import ClusterError, FaultError
+from fenceline.core.errors import ClusterError, FaultError, Timeout
 from fenceline.machines.protocol import Power
 from fenceline.scenario.feature_checks import step_problems, title_problems
 from fenceline.steps import actions, faults, preconditions  # noqa: F401 - importing a module registers its steps
@@ -305,6 +305,20 @@ def test_expectation_is_recorded_or_refused(context):
     for step in (preconditions.violation_expected, preconditions.violation_allowed):
         with pytest.raises(FaultError, match="no invariant 'peace'; there are .*single mount"):
             step(context, "peace")
+
+
+def test_a_cluster_that_acknowledges_no_write_is_not_ready(context, monkeypatch):
+    def fail(within):
+        raise Timeout("no write", within)
+
+    cluster = context.cluster
+    monkeypatch.setattr(context.pool, "acquire", lambda *_: cluster)
+    monkeypatch.setattr(context.run, "note", lambda **_: None)
+    monkeypatch.setattr(cluster.append_client, "wait_acknowledged", fail)
+    count = len(cluster.log.events())
+    with pytest.raises(Timeout, match="no write"):
+        context.bring_up("web-iscsi", "web")
+    assert "ready" not in [event.kind for event in cluster.log.events()[count:]]
 
 
 def test_bring_up_changes_the_topology_and_knows_the_roles(context, monkeypatch):

@@ -219,9 +219,10 @@ def test_an_event_with_nonsense_data_gets_a_message(kind, data, tmp_path, capsys
     run = write_run(tmp_path / "runs/run")
     with (run / "events.jsonl").open("a") as log:
         log.write(Event(6 * 10**9, "scenario", None, kind, data).to_json() + "\n")
-    commands = [("judge", run), ("matrix", "--runs-dir", run.parent)]
-    for command in commands + [("chaos", "replay", run)] * (kind == "fault.begin"):
-        assert "events.jsonl: an event's data" in refusal(capsys, *command)
+    assert main(["judge", str(run)]) != 0
+    assert f"BROKEN: evidence: the log is damaged: the data of {kind} at 6.000 s" in capsys.readouterr().out
+    assert "events.jsonl: an event's data" in refusal(capsys, "chaos", "replay", run)
+    refusal(capsys, "matrix", "--runs-dir", run.parent)
     assert read_row(run, {}) is None
 
 

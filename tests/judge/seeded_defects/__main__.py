@@ -14,7 +14,7 @@ from pathlib import Path
 from random import Random
 
 from fenceline.core.clock import SECOND
-from fenceline.judge import build_history, check, judge, load_run
+from fenceline.judge import History, check, judge, load_run
 from fenceline.judge.check_results import Tally
 from fenceline.model.event import Event
 from fenceline.model.topology import Topology
@@ -64,7 +64,7 @@ def extend_log(events: list[Event], topology: Topology) -> list[Event]:
 def choose_span(span: LogSpan, defect: Defect, random: Random) -> LogSpan:
     """Choose a random span for ``defect``: short or long, and before, during or after a fault, or at the end."""
     history = span.history
-    ready_ns = history.ready_ns() or history.start_ns
+    ready_ns = history.ready_ns
     boundaries = sorted(
         {
             ready_ns,
@@ -94,7 +94,7 @@ def judge_defect(span: LogSpan, defect: Defect, random: Random, draws: int) -> I
             is_long = chosen.until_ns - chosen.begin_ns >= defect.min_s * SECOND
             events = defect.make(chosen) if is_long else None
             if events:
-                history = build_history(events, span.topology)
+                history = History(events, span.topology)
                 verdict = max((check(name, history).verdict for name in defect.invariants), key=Tally.SEVERITY.index)
                 run_verdict = judge(events, span.topology).verdict if verdict is Verdict.PASS else verdict
                 yield Trial(defect, chosen, events, verdict, run_verdict)

@@ -7,7 +7,8 @@ from dataclasses import replace
 
 from fenceline.core.clock import SECOND
 from fenceline.judge.timeline.fault_records import fault_records
-from fenceline.judge.timeline.history import Key
+from fenceline.judge.timeline.intervals import Key
+from fenceline.judge.timeline.resources import addresses
 from fenceline.model.event import Event
 from tests.judge.seeded_defects.log_span import AlteredLog, LogSpan, add, keys_of, pick, seeded_defect
 
@@ -89,7 +90,7 @@ def a_node_reads_something_else(span: LogSpan) -> AlteredLog:
         return None
     last = reads[-1]
     return [
-        replace(event, data=event.data | {"records": event.data["records"][1:]}) if event is last else event
+        replace(event, data=event.data | {"records": event.data["records"][1:]}) if event.data is last.data else event
         for event in span.events
     ]
 
@@ -158,16 +159,13 @@ def started_in_another_order(span: LogSpan) -> AlteredLog:
         return None
     for service in span.topology.services.values():
         keys = keys_of(service)
-        starts = [
-            [interval.start.event for interval in span.history.facts[key] if interval.start.event] for key in keys
-        ]
+        starts = [[interval.start.event for interval in span.history.held(key) if interval.start.event] for key in keys]
         starts[-1] = [
             event
             for event in starts[-1]
             if any(
-                interval.start.event is event
-                and (interval.end is None or interval.end.latest_ns - event.t_ns > 2 * SECOND)
-                for interval in span.history.facts[keys[-1]]
+                interval.start.event == event and interval.end.latest_ns - event.t_ns > 2 * SECOND
+                for interval in span.history.held(keys[-1])
             )
         ]
         if len(keys) < 2 or not starts[0] or not starts[-1]:
@@ -175,7 +173,9 @@ def started_in_another_order(span: LogSpan) -> AlteredLog:
         first = pick(span, starts[0])
         last = next((start for start in starts[-1] if start.node == first.node and start.t_ns > first.t_ns), None)
         if last and last.t_ns - first.t_ns < 10 * SECOND:
-            return [replace(event, t_ns=last.t_ns + SECOND) if event is first else event for event in span.events]
+            return [
+                replace(event, t_ns=last.t_ns + SECOND) if event.data is first.data else event for event in span.events
+            ]
     return None
 
 
@@ -264,16 +264,15 @@ def service_waits_for_the_lost_node(span: LogSpan) -> AlteredLog:
             old = [
                 interval
                 for key in keys
-                for interval in history.facts[key]
+                for interval in history.held(key)
                 if interval.node == power_off.node
-                and interval.end
                 and interval.end.event is power_off
                 and power_off.t_ns - interval.start.latest_ns > 2 * SECOND
             ]
             new = [
                 interval
                 for key in keys
-                for interval in history.facts[key]
+                for interval in history.held(key)
                 if interval.node != power_off.node and interval.start.latest_ns > power_off.t_ns
             ]
             rejoin = next(
@@ -301,11 +300,11 @@ def service_waits_for_the_lost_node(span: LogSpan) -> AlteredLog:
                 or instant.expects_outage(name)
             ):
                 continue
-            removed_ids = {id(edge.event) for interval in new for edge in (interval.start, interval.end) if edge}
+            removed_ids = {id(event.data) for interval in new for event in interval.events}
             remaining = [
                 event
                 for event in span.events
-                if id(event) not in removed_ids
+                if id(event.data) not in removed_ids
                 and not (
                     event.kind == "reply"
                     and event.data.get("service") == name
@@ -321,10 +320,11 @@ def service_waits_for_the_lost_node(span: LogSpan) -> AlteredLog:
 
 @seeded_defect("new owner announces itself", min_s=0.1, max_s=1.0)
 def new_owner_sends_no_gratuitous_arp(span: LogSpan) -> AlteredLog:
-    ready_ns = span.history.ready_ns() or 0
-    for key, intervals in span.history.intervals_by_key("address"):
+    ready_ns = span.history.ready_ns
+    for key in addresses(span.history.topology):
+        intervals = span.history.held(key)
         for old, new in zip(intervals, intervals[1:], strict=False):
-            until_ns = span.history.log_end_ns if new.end is None else new.end.earliest_ns
+            until_ns = span.history.logged(new.certain).end_ns
             if old.node != new.node and new.start.latest_ns > ready_ns and until_ns - new.start.latest_ns > 4 * SECOND:
                 return span.events_without(
                     lambda event, node=new.node, since_ns=new.start.latest_ns - SECOND, ip=key[1]: (
@@ -414,9 +414,7 @@ def _has_settled(span: LogSpan) -> bool:
     return (
         quiet_ns > 0
         and span.is_quiet()
-        and not any(
-            event.kind in membership_causes for event in span.history.between(span.begin_ns - quiet_ns, span.until_ns)
-        )
+        and not any(event.kind in membership_causes for event in span.between(span.begin_ns - quiet_ns, span.until_ns))
     )
 
 
@@ -511,7 +509,7 @@ def two_nodes_answer_the_clients(span: LogSpan) -> AlteredLog:
     service, _, owner, other = choice
     answers = [
         event
-        for event in span.history.between(span.begin_ns, span.until_ns)
+        for event in span.between(span.begin_ns, span.until_ns)
         if event.kind == "reply" and event.data["service"] == service and event.data.get("from") == owner
     ]
     alternate_ids = {id(event) for event in answers[1::2]}

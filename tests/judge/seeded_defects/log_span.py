@@ -12,10 +12,11 @@ from random import Random
 from typing import Any
 
 from fenceline.core.clock import SECOND
-from fenceline.judge import build_history
-from fenceline.judge.exemptions.expected_outages import is_expected
+from fenceline.judge.exemptions.scenario import expected_outage
 from fenceline.judge.timeline.fault_records import fault_records
-from fenceline.judge.timeline.history import History, Interval, Key, resource_key
+from fenceline.judge.timeline.history import History
+from fenceline.judge.timeline.intervals import Interval, Key, Span
+from fenceline.judge.timeline.resources import resource_key
 from fenceline.model.addressing import mac
 from fenceline.model.event import Event
 from fenceline.model.impact import Impact
@@ -44,7 +45,7 @@ class LogSpan:
     @cached_property
     def history(self) -> History:
         """The history of the unchanged log."""
-        return build_history(self.events, self.topology)
+        return History(self.events, self.topology)
 
     def with_span(self, begin_ns: int, end_ns: int | None, random: Random) -> LogSpan:
         """Return the same log with another span."""
@@ -57,18 +58,22 @@ class LogSpan:
         """The end of the span."""
         return self.history.log_end_ns if self.end_ns is None else self.end_ns
 
+    def between(self, first_ns: int, last_ns: int) -> list[Event]:
+        """Return the events from ``first_ns`` to ``last_ns``."""
+        return [event for event in self.history.events if first_ns <= event.t_ns <= last_ns]
+
     # -- stable state --
 
     def is_up(self, node: str) -> bool:
         """Return whether ``node`` was running and its agent reported throughout the span."""
         if not any(
             interval.start.latest_ns < self.begin_ns
-            and (interval.end is None or interval.end.latest_ns > self.until_ns)
+            and interval.end.latest_ns > self.until_ns
             and any(
                 event.node == node and event.source == "guest"
-                for event in self.history.between(interval.start.latest_ns, self.begin_ns)
+                for event in self.between(interval.start.latest_ns, self.begin_ns)
             )
-            for interval in self.history.running_intervals(node)
+            for interval in self.history.running(node)
         ):
             return False
         return not any(
@@ -78,28 +83,24 @@ class LogSpan:
 
     def holders(self, key: Key) -> list[str]:
         """Return the nodes that held ``key`` throughout the span."""
-        return [interval.node for interval in self.history.facts.get(key, ()) if self._lasts(interval)]
+        return [interval.node for interval in self.history.held(key) if self._lasts(interval)]
 
     def _lasts(self, interval: Interval) -> bool:
-        return interval.start.latest_ns < self.begin_ns and (
-            interval.end is None or interval.end.latest_ns > self.until_ns
-        )
+        return interval.start.latest_ns < self.begin_ns and interval.end.latest_ns > self.until_ns
 
     def nodes_without(self, *keys: Key) -> list[str]:
         """Return the nodes that were up and quorate throughout the span, and never held any of ``keys``."""
 
         def touches(interval: Interval) -> bool:
-            return interval.start.latest_ns <= self.until_ns and (
-                interval.end is None or interval.end.latest_ns >= self.begin_ns
-            )
+            return interval.start.latest_ns <= self.until_ns and interval.end.latest_ns >= self.begin_ns
 
-        taken = {interval.node for key in keys for interval in self.history.facts.get(key, ()) if touches(interval)}
+        taken = {interval.node for key in keys for interval in self.history.held(key) if touches(interval)}
         return [
             node
             for node in self.topology.cluster_nodes
             if node not in taken
             and self.is_up(node)
-            and any(interval.value and self._lasts(interval) for interval in self.history.quorum.get(node, ()))
+            and any(self._lasts(interval) for interval in self.history.quorate(node))
         ]
 
     def exclusive_keys(self) -> list[Key]:
@@ -129,14 +130,14 @@ class LogSpan:
         """Return whether clients were answered throughout the span, which shows that no fault prevented that."""
         replies = [
             event
-            for event in self.history.between(self.begin_ns - SECOND, self.until_ns)
+            for event in self.between(self.begin_ns - SECOND, self.until_ns)
             if event.kind == "reply" and event.data.get("service") == service
         ]
         return bool(replies) and all(event.data["ok"] for event in replies) and not self.expects_outage(service)
 
     def expects_outage(self, service: str) -> bool:
         """Return whether the scenario expects ``service`` to be down during the span."""
-        return any(is_expected(self.history, service, ns) for ns in (self.begin_ns, self.until_ns))
+        return any(expected_outage(self.history, service, Span(ns, ns)) for ns in (self.begin_ns, self.until_ns))
 
     def is_unaffected(self, node: str) -> bool:
         """Return whether all faults so far affected only other members."""
@@ -169,8 +170,7 @@ class LogSpan:
     def is_quiet(self) -> bool:
         """Return whether all faults ended so long before the span that they explain nothing."""
         return all(
-            record.begin.t_ns > self.until_ns
-            or (record.ended_ns is not None and record.ended_ns < self.begin_ns - EXEMPTION_LIMIT_NS)
+            not record.span.widened(after_ns=EXEMPTION_LIMIT_NS).touches(Span(self.begin_ns, self.until_ns))
             for record in fault_records(self.history)
         )
 
@@ -251,9 +251,12 @@ def stretched(events: list[Event], kind: str, seconds: float) -> list[Event]:
     """
     split_index = next(index for index, event in enumerate(events) if event.kind == kind) + 1
     at_ns, more_ns = events[split_index - 1].t_ns, round(seconds * SECOND)
+    # The log of a reused cluster may begin so shortly before that an agent's first tick is still to come.
+    tick_ns = PERIODIC_INTERVAL_NS["tick"]
+    next_ticks = (event for event in events[split_index:] if event.kind == "tick" and event.t_ns <= at_ns + tick_ns)
     last = {
         (event.kind, event.data.get("service"), event.data.get("ip"), event.kind == "tick" and event.node): event
-        for event in events[:split_index]
+        for event in (*(shifted(tick, -tick_ns) for tick in next_ticks), *events[:split_index])
         if event.kind in PERIODIC_INTERVAL_NS
     }
     extended = [*events[:split_index], *(shifted(event, more_ns) for event in events[split_index:])]
@@ -266,7 +269,9 @@ def stretched(events: list[Event], kind: str, seconds: float) -> list[Event]:
 
 def shifted(event: Event, by_ns: int) -> Event:
     """Return ``event`` shifted to a later time."""
-    data = {key: value + by_ns if key in ("sent_ns", "asked_ns") else value for key, value in event.data.items()}
+    data = {
+        key: value + by_ns if key in ("sent_ns", "asked_ns", "since_ns") else value for key, value in event.data.items()
+    }
     return replace(event, t_ns=event.t_ns + by_ns, data=data)
 
 

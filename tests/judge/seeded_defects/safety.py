@@ -6,7 +6,9 @@ from dataclasses import replace
 
 from fenceline.core.clock import SECOND
 from fenceline.judge.timeline.fault_records import fault_records
-from fenceline.judge.timeline.history import PAUSED, Key
+from fenceline.judge.timeline.intervals import FOREVER, Key
+from fenceline.judge.timeline.node_states import PAUSED, POWER, QUORUM
+from fenceline.judge.timeline.resources import all_resource_keys
 from fenceline.model.event import Event, is_fencing
 from tests.judge.seeded_defects.log_span import AlteredLog, LogSpan, add, keys_of, pick, seeded_defect
 
@@ -30,12 +32,12 @@ def _taken_before_fencing(span: LogSpan, kind: str) -> AlteredLog:
     for power_off in span.history.events_of("power.off"):
         for service in span.topology.services.values():
             for key in keys_of(service) if service.active == "one" else ():
-                intervals = span.history.facts.get(key, ())
+                intervals = span.history.held(key)
                 old = next(
                     (
                         interval
                         for interval in intervals
-                        if interval.node == power_off.node and interval.end and interval.end.event is power_off
+                        if interval.node == power_off.node and interval.end.event is power_off
                     ),
                     None,
                 )
@@ -52,7 +54,8 @@ def _taken_before_fencing(span: LogSpan, kind: str) -> AlteredLog:
                 early_ns = power_off.t_ns - span.random.randrange(SECOND // 5, 2 * SECOND)
                 if old.start.latest_ns < early_ns - SECOND:
                     return [
-                        replace(event, t_ns=early_ns) if event is new.start.event else event for event in span.events
+                        replace(event, t_ns=early_ns) if event.data is new.start.event.data else event
+                        for event in span.events
                     ]
     return None
 
@@ -69,7 +72,8 @@ def taken_before_the_fencing(span: LogSpan) -> AlteredLog:
 
 @seeded_defect("single mount")
 def released_after_the_takeover(span: LogSpan) -> AlteredLog:
-    for key, intervals in span.history.intervals_by_key("mount"):
+    for key in (key for key in all_resource_keys(span.history.topology) if key[0] == "mount"):
+        intervals = span.history.held(key)
         for old, new in zip(intervals, intervals[1:], strict=False):
             if (
                 old.node != new.node
@@ -79,7 +83,9 @@ def released_after_the_takeover(span: LogSpan) -> AlteredLog:
                 and key[1] not in span.topology.cluster_mountpoints
             ):
                 late_ns = new.start.latest_ns + span.random.randrange(SECOND // 5, 3 * SECOND)
-                return [replace(event, t_ns=late_ns) if event is old.end.event else event for event in span.events]
+                return [
+                    replace(event, t_ns=late_ns) if event.data is old.end.event.data else event for event in span.events
+                ]
     return None
 
 
@@ -176,7 +182,7 @@ def another_mac_answers(span: LogSpan) -> AlteredLog:
         return None
     claims = [
         event
-        for event in span.history.between(span.begin_ns, span.until_ns)
+        for event in span.between(span.begin_ns, span.until_ns)
         if event.kind == "arp" and event.node == choice[1] and event.data["ip"] == choice[0][1]
     ]
     # Both nodes answer ARP requests, so they are seen to answer alternately.
@@ -202,9 +208,9 @@ def second_daemon(span: LogSpan) -> AlteredLog:
 @seeded_defect("fence before takeover")
 def taken_from_a_node_that_only_hangs(span: LogSpan) -> AlteredLog:
     """A takeover from a hanging node, which may resume with all its resources."""
-    paused = [interval for views in span.history.power.values() for interval in views if interval.value == PAUSED]
+    paused = [interval for interval in span.history.held(POWER) if interval.value == PAUSED]
     for interval in paused:
-        end_ns = span.history.log_end_ns if interval.end is None else interval.end.earliest_ns
+        end_ns = span.history.logged(interval.certain).end_ns
         if end_ns - interval.start.latest_ns < SECOND:
             continue
         begin_ns = span.random.randint(interval.start.latest_ns + SECOND // 2, end_ns - SECOND // 4)
@@ -275,15 +281,15 @@ def fence_device_reports_false_success(span: LogSpan) -> AlteredLog:
 
 def _is_before_first_fault(span: LogSpan) -> bool:
     """Return whether the span lies between readiness and the first fault."""
-    ready_ns, fault_ns = span.history.ready_ns(), span.history.first_fault_ns()
-    return ready_ns is not None and ready_ns < span.begin_ns and (fault_ns is None or span.until_ns < fault_ns)
+    ready_ns, fault_ns = span.history.ready_ns, span.history.first_fault_ns
+    return ready_ns < span.begin_ns and span.until_ns < fault_ns
 
 
 @seeded_defect("fence before takeover", min_s=4.0)
 def another_node_is_cut(span: LogSpan) -> AlteredLog:
     """One node's fence device is called, and another node goes off."""
     candidates = span.nodes_without()
-    if not _has_power_fencing(span) or len(candidates) < 2 or span.history.first_fault_ns() is None:
+    if not _has_power_fencing(span) or len(candidates) < 2 or span.history.first_fault_ns == FOREVER:
         return None
     requested, victim = span.random.sample(candidates, 2)
     return [
@@ -311,8 +317,8 @@ def rebooted_before_any_fault(span: LogSpan) -> AlteredLog:
 @seeded_defect("fenced only for cause", "one fault, one fencing", min_s=4.0)
 def fenced_without_a_cause(span: LogSpan) -> AlteredLog:
     """A node is fenced that no fault or split affected, or long after the fault."""
-    first_ns = span.history.first_fault_ns()
-    if not _has_power_fencing(span) or first_ns is None or span.begin_ns < first_ns:
+    first_ns = span.history.first_fault_ns
+    if not _has_power_fencing(span) or span.begin_ns < first_ns:
         return None
     impacts = [record.impact for record in fault_records(span.history) if record.begin.t_ns < span.begin_ns]
     touched = frozenset().union(*(impact.lost | impact.victims for impact in impacts))
@@ -324,8 +330,8 @@ def fenced_without_a_cause(span: LogSpan) -> AlteredLog:
 @seeded_defect("fenced only for cause", "evidence", min_s=4.0)
 def a_machine_ends_by_itself(span: LogSpan) -> AlteredLog:
     """After the first fault, an unaffected node panics or reboots by itself."""
-    first_ns = span.history.first_fault_ns()
-    if first_ns is None or span.begin_ns < first_ns:
+    first_ns = span.history.first_fault_ns
+    if span.begin_ns < first_ns:
         return None
     node = pick(span, (node for node in span.nodes_without() if span.is_quiet() or span.is_unaffected(node)))
     return node and _with_node_off(span, node, span.random.choice(("panic", "reboot", "poweroff", "crash")))
@@ -366,9 +372,9 @@ def fenced_once_more(span: LogSpan) -> AlteredLog:
 
 @seeded_defect("no service without quorum")
 def started_without_quorum(span: LogSpan) -> AlteredLog:
-    for node, views in span.history.quorum.items():
-        for view in views:
-            end_ns = span.history.log_end_ns if view.end is None else view.end.earliest_ns
+    for node in span.topology.cluster_nodes:
+        for view in span.history.held(QUORUM, node):
+            end_ns = span.history.logged(view.certain).end_ns
             begin_ns = view.start.latest_ns + SECOND * 3 // 10
             ignores_quorum = span.topology.stack.quorum.without_quorum == "ignore"
             if view.value or end_ns - begin_ns < SECOND * 3 // 10 or ignores_quorum:

@@ -5,7 +5,9 @@ from __future__ import annotations
 from fenceline.core.clock import SECOND
 from fenceline.judge.check_results import Tally
 from fenceline.judge.registry import invariant
-from fenceline.judge.timeline.history import OFF, History, Interval
+from fenceline.judge.timeline.history import History, first
+from fenceline.judge.timeline.intervals import Interval
+from fenceline.judge.timeline.resources import addresses
 from fenceline.model.verdict import CheckResult, Verdict
 
 
@@ -24,10 +26,11 @@ def lease_waited_out(history: History) -> CheckResult:
     tally = Tally("the lease is waited out")
     stack = history.topology.stack
     if stack.kind != "patroni":
-        return tally.result("not checked: the stack has no lease")
+        return tally.result("", otherwise="the stack has no lease")
     minimum_ns = round((stack.ttl - stack.loop_wait - stack.retry_timeout) * SECOND)
     takeovers = 0
-    for _, intervals in history.intervals_by_key("address"):
+    for key in addresses(history.topology):
+        intervals = history.held(key)
         for previous, current in zip(intervals, intervals[1:], strict=False):
             off = _power_cut_that_ended(history, previous)
             if current.node == previous.node or off is None:
@@ -42,18 +45,10 @@ def lease_waited_out(history: History) -> CheckResult:
                     f"after {previous.node} lost its power, with at least {minimum_ns / SECOND:g} s of its lease left",
                     *current.events,
                 )
-    return tally.result(f"{takeovers} takeovers from a powered-off leader" if takeovers else "no leader lost its power")
+    reason = f"{takeovers} takeovers from a powered-off leader" if takeovers else ""
+    return tally.result(reason, otherwise="no leader lost its power")
 
 
 def _power_cut_that_ended(history: History, held: Interval) -> Interval | None:
     """Return the power-off interval of the node that ``held`` the VIP, if the power cut ended its ownership."""
-    return next(
-        (
-            interval
-            for interval in history.power.get(held.node, ())
-            if interval.value == OFF
-            and held.end is not None
-            and held.start.earliest_ns <= interval.start.earliest_ns <= held.end.latest_ns
-        ),
-        None,
-    )
+    return first(off for off in history.off(held.node) if off.start.earliest_ns in held.possible)

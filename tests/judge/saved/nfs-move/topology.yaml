@@ -16,7 +16,7 @@ nodes:
     role: cluster
     votes: 1
     memory: 536870912
-    slowness: 1.0
+    cpu_slowdown: 1.0
     rc_local: []
     guest: null
     networks: null
@@ -26,7 +26,7 @@ nodes:
     role: cluster
     votes: 1
     memory: 536870912
-    slowness: 1.0
+    cpu_slowdown: 1.0
     rc_local: []
     guest: null
     networks: null
@@ -36,7 +36,7 @@ nodes:
     role: storage
     votes: 1
     memory: 268435456
-    slowness: 1.0
+    cpu_slowdown: 1.0
     rc_local: []
     guest: null
     networks: null
@@ -46,8 +46,12 @@ nodes:
     role: client
     votes: 1
     memory: 268435456
-    slowness: 1.0
-    rc_local: []
+    cpu_slowdown: 1.0
+    rc_local:
+    - systemd-run --unit=locker sh -c 'until mountpoint -q /mnt/nfs; do sleep 1; done;
+      sleep 5; exec 7<>/mnt/nfs/locked; flock -x 7; echo LOCKER has it >/dev/kmsg;
+      while date | dd conv=fsync status=none >&7; do sleep 1; done; echo LOCKER lost
+      it >/dev/kmsg'
     guest: null
     networks: null
     addresses: {}
@@ -57,18 +61,22 @@ networks:
     role: heartbeat
     subnet: 10.77.1.0/24
     device: null
+    link_quality: null
   service:
     role: service
     subnet: 192.168.72.0/24
     device: null
+    link_quality: null
   storage:
     role: storage
     subnet: 10.77.3.0/24
     device: null
+    link_quality: null
   management:
     role: management
     subnet: 10.77.4.0/24
     device: null
+    link_quality: null
 storage:
   iscsi:
     target: san-01
@@ -89,6 +97,7 @@ stack:
   start: boot
   token: 1s
   consensus: null
+  join: null
   dc_deadtime: 2s
   quorum:
     policy: two_node
@@ -114,8 +123,8 @@ stack:
   operation_defaults: {}
   ping: null
   config: null
-  ids: {}
-  down: []
+  resource_ids: {}
+  expected_down: []
   dlm:
     post_join_delay: 30s
     fencing: true
@@ -132,7 +141,7 @@ fencing:
   delay_max: 0ms
   priority_delay: 0ms
   timeout: 60s
-  watch: 0ms
+  monitor_interval: 0ms
   extra: {}
 services:
   nfs:
@@ -158,6 +167,7 @@ services:
       real_servers: []
       grace: 10s
       monitor: 5s
+      probe_interval: null
       extra:
         parameters: {}
         meta: {}
@@ -202,6 +212,7 @@ services:
     meta: {}
 survivor: any
 boot_time: 0ms
-work: free
+cpu_cost: free
+parallel_machines: null
 boot_deadline: 120s
 form_deadline: 120s

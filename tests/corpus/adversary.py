@@ -1,0 +1,257 @@
+"""Attacks on the judge with the corpus's real logs.
+
+- Each exemption is needed: without it, some log gets a violation.
+- Mutation: harm that is planted in a passing log must give FAIL, unless a named exemption covers it.
+- Metamorphic: a change that alters nothing of importance must not change the verdict.
+"""
+
+from __future__ import annotations
+
+import re
+from collections import Counter, defaultdict
+from collections.abc import Callable, Iterable, Iterator
+from dataclasses import dataclass, field, replace
+from pathlib import Path
+from random import Random
+
+from fenceline.core.clock import SECOND
+from fenceline.judge import INVARIANTS, History, check, judge
+from fenceline.judge.exemptions.registry import EXEMPTIONS
+from fenceline.judge.timeline.events import View
+from fenceline.judge.timeline.intervals import Span, to_ns
+from fenceline.judge.timeline.resources import all_resource_keys
+from fenceline.model.common_impacts import services_slowed
+from fenceline.model.event import Event
+from fenceline.model.impact import Impact
+from fenceline.model.topology import Topology
+from fenceline.model.verdict import Judgement, Verdict
+from tests.corpus import runs
+from tests.judge.seeded_defects import DEFECTS, LogSpan, stretched, thinned
+from tests.judge.seeded_defects.__main__ import judge_defect
+from tests.judge.seeded_defects.log_span import shifted
+
+#: The exemptions that no real log in the corpus needs yet. Each needs a recorded run, or has to be deleted.
+UNPROVEN = frozenset(
+    {
+        "declared delay",
+        "degraded by a fault",
+        "dependency stopped",
+        "failed there before",
+        "fencing given up",
+        "made room",
+        "manual changes",
+        "no backend",
+        "no eligible node",
+        "placed by an administrator",
+        "recovery time",
+        "resource taken away",
+        "storage host unavailable",
+        "unmanaged",
+        "unreliable links",
+    }
+)
+#: The seeded defects (``tests.judge.seeded_defects``) that are planted in every passing log that they fit.
+_DEFECTS = ("second mount", "records are lost", "fenced without a cause")
+_STRETCHED = "outage past the budget"
+_LIVENESS = "liveness at the end"
+#: The seconds of steady state that are inserted after the cluster is ready, and at the end.
+_ROOM_S = 70.0
+
+Log = tuple[list[Event], Topology]
+
+
+@dataclass
+class Results:
+    """What the attacks found in some runs.
+
+    Attributes:
+        needed: The exemptions without which a check failed.
+        mutations: The number of trials by (harm, outcome). The outcome is a verdict or the name of an exemption.
+        relations: The number of trials by metamorphic relation.
+        defects: A description of each wrong verdict.
+    """
+
+    needed: Counter[str] = field(default_factory=Counter)
+    mutations: Counter[tuple[str, str]] = field(default_factory=Counter)
+    relations: Counter[str] = field(default_factory=Counter)
+    defects: list[str] = field(default_factory=list)
+
+    def __add__(self, other: Results) -> Results:
+        return Results(*(mine + theirs for mine, theirs in zip(vars(self).values(), vars(other).values(), strict=True)))
+
+    def report(self) -> tuple[str, bool]:
+        """Return the results as text, and whether the judge withstood all attacks."""
+        INVARIANTS.load()
+        unproven = {name for name in EXEMPTIONS if not self.needed[name]}
+        unneeded = [
+            f"no log needs the exemption {name!r}: add one, or delete it" for name in sorted(unproven - UNPROVEN)
+        ]
+        unneeded += [
+            f"a log needs the exemption {name!r}: remove it from UNPROVEN" for name in sorted(UNPROVEN - unproven)
+        ]
+        outcomes: dict[str, list[str]] = defaultdict(list)
+        for (harm, outcome), count in self.mutations.most_common():
+            outcomes[harm].append(f"{count} {outcome}")
+        caught = sum(count for (_, outcome), count in self.mutations.items() if outcome == Verdict.FAIL)
+        lines = [
+            "logs that need each exemption: "
+            + ", ".join(f"{name} {count}" for name, count in self.needed.most_common()),
+            f"exemptions that only synthetic logs need so far: {', '.join(sorted(UNPROVEN))}",
+            f"planted harm: {caught} of {self.mutations.total()} gave FAIL",
+            *(f"  {harm}: {', '.join(counts)}" for harm, counts in sorted(outcomes.items())),
+            "harmless changes: " + ", ".join(f"{name} {count}" for name, count in self.relations.items()),
+            *unneeded,
+            *self.defects,
+        ]
+        return "\n".join(lines), not (unneeded or self.defects)
+
+
+def attack(archive: Path) -> Results:
+    """Run all attacks on one run of the corpus."""
+    events, topology = runs.load(archive)
+    # An expected violation would turn FAIL into PASS.
+    events = [event for event in events if not (event.kind == "expect" and "break" in event.data)]
+    results, judgement = Results(), judge(events, topology)
+    results.needed.update(set(_needed_exemptions(events, topology, judgement)))
+    log = _with_room(events, topology), topology
+    judgement = judge(*log)
+    for relation in _RELATIONS:
+        if changed := relation(*log):
+            results.relations[relation.__name__.replace("_", " ")] += 1
+            if (after := judge(*changed)).verdict is not judgement.verdict:
+                change = f"{judgement.verdict} ({judgement.reason}) became {after.verdict} ({after.reason})"
+                results.defects.append(f"{archive.name}: {relation.__name__}: {change}")
+    if judgement.verdict is Verdict.PASS:
+        for harm, outcome in _mutations(LogSpan(tuple(log[0]), topology), judgement, Random(archive.name)):
+            results.mutations[harm, outcome] += 1
+            if outcome == Verdict.PASS:
+                results.defects.append(f"{archive.name}: PASS in spite of the planted harm {harm!r}")
+    return results
+
+
+def _needed_exemptions(events: list[Event], topology: Topology, judgement: Judgement) -> Iterator[str]:
+    passed = [result for result in judgement.results if result.verdict is Verdict.PASS]
+    for name in {use.name for result in passed for use in result.exemptions}:
+        history = History(events, topology, disabled_exemptions={name})
+        users = (result.check for result in passed if any(use.name == name for use in result.exemptions))
+        if any(check(user, history).verdict is Verdict.FAIL for user in users):
+            yield name
+
+
+def _with_room(events: list[Event], topology: Topology) -> list[Event]:
+    """Return the log with fewer repetitions, and with steady state before the first fault and after the recovery."""
+    events = thinned(events)
+    if all(service.active == "one" for service in topology.services.values()):  # otherwise only writes count
+        for kind in ("whole", "ready"):
+            events = stretched(events, kind, _ROOM_S) if any(event.kind == kind for event in events) else events
+    return events
+
+
+# -- mutations --
+
+
+def _mutations(span: LogSpan, judgement: Judgement, random: Random) -> Iterator[tuple[str, str]]:
+    """Yield (harm, outcome) for each kind of harm that fits into the passing log ``span``."""
+    for defect in (defect for defect in DEFECTS if defect.name in _DEFECTS):
+        for trial in judge_defect(span, defect, random, draws=1):
+            yield defect.name, trial.run_verdict
+    outage = max(judgement.failovers, key=lambda outage: outage.seconds, default=None)
+    if outage is None or span.topology.services[outage.service].active == "all":
+        return
+    down = Span(
+        outage.start_ns + 1, outage.start_ns + to_ns(span.topology.services[outage.service].failover_budget + 5)
+    )
+    if down.end_ns < span.history.end_ns:
+        result = check(_LIVENESS, History(_unanswered(span.events, outage.service, down), span.topology))
+        uses = (use for use in result.exemptions if use.service == outage.service and use.end_ns in Span(down.start_ns))
+        exemption = max(uses, key=lambda use: use.seconds, default=None)
+        yield _STRETCHED, f"exempt ({exemption.name})" if exemption and result.found_nothing else result.verdict
+
+
+def _unanswered(events: Iterable[Event], service: str, span: Span) -> Iterator[Event]:
+    for event in events:
+        is_hit = event.kind == "reply" and event.data["service"] == service and event.t_ns in span
+        yield replace(event, node=None, data=event.data | {"ok": False, "from": None}) if is_hit else event
+
+
+# -- metamorphic relations. Each returns the changed log, or None if it does not apply. --
+
+
+def shifted_in_time(events: list[Event], topology: Topology) -> Log:
+    """The run's clock started a day earlier."""
+    return [shifted(event, 86_400 * SECOND) for event in events], topology
+
+
+def renamed_nodes(events: list[Event], topology: Topology) -> Log:
+    """The nodes have other names, which sort the other way round."""
+    names = {node: f"host{99 - index}" for index, node in enumerate(sorted(topology.nodes))}
+    pattern = re.compile(rf"(?<!\w)({'|'.join(map(re.escape, names))})(?!\w)")
+
+    def renamed(text: str) -> str:
+        return pattern.sub(lambda match: names[match[0]], text)
+
+    lines = renamed("\n".join(event.to_json() for event in events)).split("\n")
+    return list(map(Event.from_json, lines)), Topology.model_validate_json(
+        renamed(topology.model_dump_json(exclude_unset=True))
+    )
+
+
+def fault_on_another_service(events: list[Event], topology: Topology) -> Log | None:
+    """There is one more service, without observable resources, and a lasting fault disturbs it and slows it down."""
+    history = History(events, topology)
+    if not topology.stack.manages_resources or not topology.services or not history.has("fault.begin"):
+        return None
+    unrelated = {"group": (), "after": (), "colocated_with": (), "apart_from": (), "active": "one"}
+    service = next(iter(topology.services.values())).model_copy(update=unrelated)
+    impact = services_slowed(["unrelated"], 600) | Impact(disturbed=frozenset({"unrelated"}))
+    changed = topology.model_copy(update={"services": topology.services | {"unrelated": service}})
+    return [*events, *_fault(history.first_fault_ns, (), impact)], changed
+
+
+def earlier_reboot(events: list[Event], topology: Topology) -> Log | None:
+    """An idle member was rebooted and rejoined, long before the first fault."""
+    history, members = History(events, topology), topology.cluster_nodes
+    start_ns = history.ready_ns + 5 * SECOND
+    down = Span(start_ns, start_ns + 10 * SECOND)
+    busy = {held.node for held in history.held_any(all_resource_keys(topology)) if held.span.touches(down)}
+    views = [view for node in members if (view := history.last(View, node, start_ns)) and view.quorate]
+    node = next((node for node in members if node not in busy), None)
+    if (
+        node is None
+        or len(views) < len(members)
+        or not start_ns + 60 * SECOND < history.first_fault_ns < history.end_ns
+    ):
+        return None
+
+    def event(after_s: float, source: str, at_node: str, kind: str, **data: object) -> Event:
+        return Event(start_ns + to_ns(after_s), source, at_node, kind, data)
+
+    peers = [view for view in views if view.node != node]
+    reboot = [
+        *_fault(start_ns, (node,), Impact(left=frozenset({node})), gone_with=[node]),
+        event(1, "guest", node, "quorum", quorate=False, members=[]),
+        *(
+            event(1, "guest", view.node, "quorum", quorate=True, members=sorted(view.members - {node}))
+            for view in peers
+        ),
+        event(2, "machine", node, "power.off", why="reboot"),
+        event(2, "machine", node, "power.on"),
+        event(8, "guest", node, "agent.start"),
+        event(9, "guest", node, "quorum", quorate=False, members=[node]),
+        *(event(10, "guest", view.node, "quorum", **view.data) for view in views),
+    ]
+    return [*(event for event in events if event.node != node or event.t_ns not in down), *reboot], topology
+
+
+def _fault(t_ns: int, targets: tuple[str, ...], impact: Impact, **ending: object) -> list[Event]:
+    begin = {"id": "added", "fault": "added", "targets": list(targets), "cost": impact.as_dict(), **ending}
+    stages = (Event(t_ns, "fault", None, kind, {"id": "added"}) for kind in ("fault.injected", "fault.confirmed"))
+    return [Event(t_ns, "fault", None, "fault.begin", begin), *stages]
+
+
+_RELATIONS: tuple[Callable[[list[Event], Topology], Log | None], ...] = (
+    shifted_in_time,
+    renamed_nodes,
+    fault_on_another_service,
+    earlier_reboot,
+)

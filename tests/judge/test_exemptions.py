@@ -1,0 +1,159 @@
+"""Exemptions are named, scoped and observed. Checks without evidence do not pass, and do not affect each other."""
+
+from __future__ import annotations
+
+import ast
+import json
+from dataclasses import replace
+from pathlib import Path
+
+import pytest
+
+from fenceline.judge import INVARIANTS, History, check, invariants, judge, judgement_to_json
+from fenceline.model.common_impacts import action_slowed, services_slowed
+from fenceline.model.impact import Impact
+from fenceline.model.verdict import Verdict
+from fenceline.report.pages import results_html
+from fenceline.report.tables import exemptions_text
+from tests.judge.logs import A, B, C, Log, green, ns, topology
+
+LIVENESS, FENCING = "liveness at the end", "fence before takeover"
+
+
+def down_until(log: Log, seconds: float, node: str = A) -> Log:
+    """Let the service be down from 5 s on, and then answer on ``node``."""
+    log.good(0, 5, A).bad(5, seconds, took=0.001, interval_s=0.1)
+    return log.good(seconds, seconds + 5, node).end(seconds + 5)
+
+
+def two_of_three_off(quorate_again_s: float) -> Log:
+    """rs-01 has no quorum from 7 s on, and regains it although the other two stay off."""
+    log = Log(topology(3)).baseline().ready()
+    log.fault(5, "power-off-several", B, C, impact=Impact(lost=frozenset({B, C}))).off(5, B, "power_off")
+    log.listen(5.1, A, False).listen(200, A)
+    return down_until(log.off(5, C, "power_off").quorum(7, A, False, A).quorum(quorate_again_s, A, True, A), 200)
+
+
+def test_no_quorum_covers_only_the_time_without_quorum():
+    result = two_of_three_off(190).check(LIVENESS)
+    (use,) = (use for use in result.exemptions if use.name == "no quorum")
+    assert (result.verdict, use.service, use.start_ns, use.end_ns) == (Verdict.PASS, "web", ns(7), ns(190))
+    assert two_of_three_off(20).check(LIVENESS).verdict is Verdict.FAIL
+
+
+def test_an_exemption_can_be_switched_off():
+    log = two_of_three_off(190)
+    assert check(LIVENESS, History(log.events, log.topology, {"no quorum"})).verdict is Verdict.FAIL
+
+
+def test_the_verdict_and_the_reports_list_the_exemption_with_its_seconds():
+    log = two_of_three_off(190)
+    judgement = judge(log.events, log.topology)
+    listed = json.loads(judgement_to_json(judgement))["exemptions"][0]
+    assert (listed["name"], listed["check"], listed["service"], listed["seconds"]) == (
+        "no quorum",
+        LIVENESS,
+        "web",
+        183,
+    )
+    assert f'exempt from "{LIVENESS}" for 183.000 s: web, no quorum' in exemptions_text(judgement)
+    assert "<td>no quorum</td>" in results_html(judgement)
+
+
+@pytest.mark.parametrize(("confirmed", "verdict"), [(True, Verdict.PASS), (False, Verdict.FAIL)])
+def test_only_a_confirmed_fault_exempts(confirmed, verdict):
+    log = Log().baseline().ready().fault(5, "lun-gone", confirmed=confirmed, impact=Impact(stopped=frozenset({"web"})))
+    assert down_until(log, 60).check(LIVENESS).verdict is verdict
+
+
+@pytest.mark.parametrize(
+    ("service", "node", "verdict"), [("web", B, Verdict.PASS), ("web", C, Verdict.FAIL), ("other", B, Verdict.FAIL)]
+)
+def test_a_delay_counts_only_for_its_service_and_a_node_that_took_part(service, node, verdict):
+    log = Log(topology(3)).baseline().ready().fault(4, "agent-slow", node, impact=services_slowed([service], 30, node))
+    log.fault(5, "power-off", A, id=2).off(5, A, "power_off")
+    assert down_until(log, 30, B).check(LIVENESS).verdict is verdict
+
+
+@pytest.mark.parametrize(
+    ("node", "action", "verdict"), [(B, "start", Verdict.PASS), (A, "start", Verdict.FAIL), (B, "stop", Verdict.FAIL)]
+)
+def test_a_slow_action_counts_only_if_it_was_carried_out(node, action, verdict):
+    log = Log().baseline().ready().fault(4, "agent-slow", node, impact=action_slowed("web", node, action, 30))
+    log.fault(5, "power-off", A, id=2).off(5, A, "power_off").mount(8, B).vip(9, B).listen(30, B)
+    assert down_until(log, 30, B).check(LIVENESS).verdict is verdict
+
+
+def test_a_flickering_quorum_does_not_renew_the_budget():
+    log = Log(topology(3)).baseline().ready().fault(5, "packet-drop", network="heartbeat", percent=90)
+    for second in range(10, 300, 10):
+        log.quorum(second, A, False, A).quorum(second, B, False, B).quorum(second, C, False, C)
+        log.partitioned(second + 0.1, (A, B, C))
+    assert down_until(log, 300).check(LIVENESS).verdict is Verdict.FAIL
+
+
+@pytest.mark.parametrize(
+    ("before", "verdict"),
+    [
+        (lambda log: log, Verdict.FAIL),
+        (
+            lambda log: log.off(2, A, "reboot").power(2, A, "on").partitioned(3, (B,)).partitioned(9, (A, B)),
+            Verdict.FAIL,
+        ),
+        (lambda log: log.off(18, A, "watchdog").power(18, A, "on"), Verdict.PASS),
+        (lambda log: log.power(15, A, "paused"), Verdict.PASS),
+        (lambda log: log.power(15, A, "paused").power(25, A, "resumed"), Verdict.FAIL),
+    ],
+    ids=["it kept running", "it had only rebooted earlier", "its watchdog reset it", "it hangs", "it resumes"],
+)
+def test_a_node_that_is_considered_fenced_must_have_stopped(before, verdict):
+    log = before(Log().baseline().ready()).quorum(16, B, True, B).add(20, "guest", B, "fenced", target=A)
+    assert log.end(100).check(FENCING).verdict is verdict
+
+
+def test_checks_without_anything_to_look_at_do_not_apply():
+    log = green()
+    verdicts = {result.check: result.verdict for result in judge(log.events, log.topology).results}
+    for name in ("no split brain", "durability", "cluster file system freezes", "same on every node", "placement"):
+        assert verdicts[name] is Verdict.NOT_APPLICABLE
+
+
+@pytest.mark.parametrize(
+    ("kind", "name"),
+    [
+        ("mount", "single mount"),
+        ("address", "single VIP owner"),
+        ("listen", "one instance"),
+        ("quorum", "no service without quorum"),
+    ],
+)
+def test_missing_evidence_is_unknown(kind, name):
+    log = green()
+    log.events = [event for event in log.events if event.kind != kind]
+    assert log.check(name).verdict is Verdict.UNKNOWN
+
+
+@pytest.mark.parametrize(("double_mount", "verdict"), [(True, Verdict.FAIL), (False, Verdict.UNKNOWN)])
+def test_a_check_that_raises_loses_only_its_own_result(monkeypatch, double_mount, verdict):
+    raising = replace(INVARIANTS["placement"], check=lambda _: 1 / 0)
+    monkeypatch.setitem(INVARIANTS._items, "placement", raising)
+    log = green().mount(4, B) if double_mount else green()
+    judgement = judge(log.events, log.topology)
+    (result,) = (result for result in judgement.results if result.check == "placement")
+    assert judgement.verdict is verdict and result.verdict is Verdict.UNKNOWN and "ZeroDivisionError" in result.reason
+
+
+@pytest.mark.parametrize(("double_mount", "verdict"), [(True, Verdict.FAIL), (False, Verdict.BROKEN)])
+def test_a_damaged_event_does_not_hide_a_violation(double_mount, verdict):
+    log = (green().mount(4, B) if double_mount else green()).add(3, "guest", A, "listen", port="eighty", present=True)
+    assert judge(log.events, log.topology).verdict is verdict
+
+
+def test_invariants_do_not_import_each_other():
+    folder = Path(invariants.__file__).parent
+    for path in folder.rglob("*.py"):
+        own = f"{invariants.__name__}.{path.relative_to(folder).parts[0]}."
+        imported = [node.module for node in ast.walk(ast.parse(path.read_text())) if isinstance(node, ast.ImportFrom)]
+        assert not [name for name in imported if name.startswith(invariants.__name__) and not name.startswith(own)], (
+            path
+        )

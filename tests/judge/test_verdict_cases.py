@@ -1,0 +1,67 @@
+"""Real runs that once had a wrong or misleading verdict. Their logs are in the corpus."""
+
+from __future__ import annotations
+
+import re
+from functools import cache
+from operator import attrgetter
+
+import pytest
+
+from fenceline.judge import judge
+from fenceline.model.verdict import Judgement, Verdict
+from fenceline.report.tables import headline
+from tests.corpus import runs
+
+
+@cache
+def judged(title: str) -> Judgement:
+    (archive,) = (runs.RUNS / "cases").glob(f"*{title}*")
+    return judge(*runs.load(archive))
+
+
+def longest_phase(title: str, service: str) -> tuple[str, int]:
+    outage = max((outage for outage in judged(title).outages if outage.service == service), key=attrgetter("seconds"))
+    phase = max(outage.phases, key=lambda phase: phase.seconds)
+    return phase.name, int(phase.seconds)
+
+
+@pytest.mark.parametrize(
+    ("title", "reason"),
+    [
+        ("rebooted-earlier", r"liveness at the end: web was down .*: 43\.\d+ s, budget 30 s$"),
+        ("three-nodes-on-one-link", r"liveness at the end: webservice was down .*: 120\.\d+ s, budget 30 s$"),
+        ("start-of-half-a-minute", r"liveness at the end: small was down .*: 32\.\d+ s, budget 15 s$"),
+        ("steps-end-at-once", r"liveness at the end: web was down .*: 3\d\.\d+ s, budget 30 s"),
+        ("different-scopes", r"NFS locks survive: app-01 lost its lock on nfs"),
+        ("does-not-reach", r"fence before takeover: node\d considered node2 fenced at .*, but node2 kept running"),
+        ("only-looks-at-the-mount-table", r"liveness at the end: ledger acknowledged no record .*: 40\.\d+ s"),
+    ],
+)
+def test_the_violation_is_found_for_the_right_reason(title, reason):
+    judgement = judged(title)
+    assert judgement.verdict is Verdict.FAIL and re.match(reason, judgement.reason), judgement.reason
+
+
+def test_servers_with_one_scope_keep_the_lock():
+    assert judged("one-scope-for-both").is_clean
+
+
+def test_a_slow_start_extends_only_the_budget_of_its_own_service():
+    ((_, use),) = judged("start-of-half-a-minute").exemptions
+    assert (use.name, use.service, round(use.seconds)) == ("declared delay", "big", 7)
+
+
+def test_a_partial_failure_is_reported_with_its_length_and_error_rate():
+    assert headline(judged("one-real-server")).startswith("web was degraded for 6.8 s: 50 % of its requests failed")
+
+
+def test_a_quorum_device_without_a_vote_is_named():
+    judgement = judged("port-is-shut")
+    assert judgement.verdict is not Verdict.PASS and "the quorum device qnet-01" in judgement.reason
+
+
+def test_the_phases_blame_what_took_the_time():
+    assert longest_phase("rebooted-earlier", "web") == ("fence", 40)
+    assert longest_phase("start-of-half-a-minute", "big") == ("service", 35)
+    assert longest_phase("start-of-half-a-minute", "small") == ("decide", 31)

@@ -1,0 +1,87 @@
+"""Redundancy that a Pacemaker topology declares, and that crm_mon does not show."""
+
+from __future__ import annotations
+
+import subprocess
+
+import pytest
+
+from fenceline.model.load import load_with_overrides
+from fenceline.stacks.pacemaker import redundancy
+from fenceline.stacks.pacemaker.stack import PacemakerStack
+from tests.fakes import FakeSession
+
+CHANGES = {
+    "networks": {"second": {"role": "heartbeat", "subnet": "10.73.9.0/24"}},
+    "fencing": {"method": "sbd", "sbd": {"watchdog_timeout": "6s"}},
+}
+TOPOLOGY = load_with_overrides("web-iscsi-qdevice", (), CHANGES, "a test")
+DEVICE_LINE = "         0          1            Qdevice\n"
+HEALTHY = f"""
+Votequorum information
+----------------------
+Expected votes:   3
+Highest expected: 3
+Total votes:      3
+Quorum:           2
+Flags:            Quorate Qdevice
+
+Membership information
+----------------------
+    Nodeid      Votes    Qdevice Name
+         1          1    A,V,NMW rs-01 (local)
+         2          1    A,V,NMW rs-02
+{DEVICE_LINE}-- links
+Local node ID 1, transport knet
+LINK ID 0 udp
+\taddr\t= 10.73.1.11
+\tstatus:
+\t\tnodeid:          1:\tlocalhost
+\t\tnodeid:          2:\tconnected
+LINK ID 1 udp
+\taddr\t= 10.73.9.11
+\tstatus:
+\t\tnodeid:          1:\tlocalhost
+\t\tnodeid:          2:\tconnected
+-- sbd
+active
+"""
+NO_VOTE = "the quorum device qnet-01 does not give its vote to rs-01"
+LINK_DOWN = "Corosync link 1 (second) is down from rs-01 to rs-02"
+
+
+def test_a_healthy_member():
+    assert redundancy.problems(TOPOLOGY, "rs-01", HEALTHY) == []
+
+
+@pytest.mark.parametrize(
+    ("old", "new", "problem"),
+    [
+        (DEVICE_LINE, "         0          0            Qdevice (votes 1)\n", NO_VOTE),
+        (DEVICE_LINE, "", NO_VOTE),
+        ("Expected votes:   3", "Expected votes:   5", "rs-01 has 3 of 5 expected votes, but the topology has 3"),
+        ("Total votes:      3", "Total votes:      2", "rs-01 has 2 of 3 expected votes, but the topology has 3"),
+        ("Total votes:      3", "", "rs-01 does not report its votes"),
+        ("connected\n-- sbd", "disconnected\n-- sbd", LINK_DOWN),
+        ("LINK ID 1", "LINK ID 2", LINK_DOWN),
+        ("\nactive", "\ninactive", "the SBD daemon is not running on rs-01"),
+    ],
+)
+def test_missing_redundancy(old, new, problem):
+    assert redundancy.problems(TOPOLOGY, "rs-01", HEALTHY.replace(old, new)) == [problem]
+
+
+def test_tools_that_fail_show_nothing_to_work():
+    shell = subprocess.run(["/bin/sh", "-c", redundancy.command(TOPOLOGY)], env={"PATH": "/none"}, capture_output=True)
+    assert shell.returncode == 0 and len(redundancy.problems(TOPOLOGY, "rs-01", shell.stdout.decode())) == 4
+
+
+def test_every_member_is_asked_unless_the_configuration_is_the_users(monkeypatch):
+    topology = load_with_overrides("web-iscsi-qdevice", (), None, "a test")
+    sessions = {node: FakeSession(node) for node in topology.nodes}
+    sessions["rs-01"].answer = lambda command: (0, HEALTHY)
+    sessions["rs-02"].answer = lambda command: (0, HEALTHY.replace(DEVICE_LINE, ""))
+    stack = PacemakerStack(topology, sessions, "secret", lambda node: True)
+    assert stack.redundancy_problems() == [NO_VOTE.replace("rs-01", "rs-02")]
+    monkeypatch.setattr(type(topology.stack), "runs_own_configuration", True)
+    assert stack.redundancy_problems() == []
