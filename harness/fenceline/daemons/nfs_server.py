@@ -162,7 +162,7 @@ def seed_client(topology: Topology, node: str, seed: SeedDisk) -> None:
             # The arguments are: file, port, PID file, whether to sync, whether other nodes write to the file too.
             f"setsid python3 -S {PROGRAM} {client.mountpoint}/{FILE} {client.port} /run/ledger-{name}.pid "
             f"{int(client.sync)} 0 </dev/null >>/var/log/fenceline-ledger.log 2>&1 &",
-            # Restart it, because whoever remounts the export must first kill the processes that use it.
+            # The loop restarts the lock holder: a remount of the export first kills the processes that use it.
             f"setsid sh -c 'while :; do python3 -S {_LOCK_HOLDER} {name} {client.mountpoint}; sleep 1; done' "
             f"</dev/null >>{lock_holder.REPORT_FILE} 2>/dev/null &",
         ]

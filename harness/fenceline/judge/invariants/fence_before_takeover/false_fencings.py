@@ -61,7 +61,7 @@ def _kept_running(history: History, claim: ConsideredFenced) -> bool:
         history.of(Resumed, node, Span(claim.t_ns)) if history.power_at(node, claim.t_ns) == PAUSED else ()
     ):
         afterwards = Span(resumed.t_ns, resumed.t_ns + history.scaled_ns(fencing_within_s(topology)))
-        was_stopped = was_stopped or bool(_was_off(history, node, Span(claim.t_ns, resumed.t_ns)))
+        was_stopped = was_stopped or _was_off(history, node, Span(claim.t_ns, resumed.t_ns))
     is_running = afterwards.end_ns <= history.log_end_ns and history.ran_throughout(node, afterwards)
     return is_running and not (was_stopped or is_declared)
 
