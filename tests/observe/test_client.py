@@ -6,6 +6,7 @@ import contextlib
 import socket
 import threading
 import time
+from itertools import pairwise
 from types import SimpleNamespace
 from types import SimpleNamespace as Thing
 
@@ -228,6 +229,20 @@ def test_a_fault_waits_only_briefly_and_only_for_an_idle_client(simulation, answ
     answered.is_up, start_s = False, simulation.clock.now()
     answered.client.prepare_for_change()
     assert simulation.clock.now() - start_s == pytest.approx(delay_s, abs=5e-4)
+
+
+def test_probes_stay_frequent_throughout_a_long_outage(simulation, answered):
+    simulation.clock.sleep(1)
+    answered.is_up = False
+    simulation.clock.sleep(14)
+    assert max(after - before for before, after in pairwise(answered.sent_ns[-100:])) < 10e6
+
+
+def test_an_idle_client_probes_often_for_a_moment_after_a_fence_agent_asks_for_the_status(simulation, answered):
+    simulation.clock.sleep(15.13)
+    asked = simulation.log.record("bmc", "n1", "bmc.request", {"action": "status"})
+    simulation.clock.sleep(2)
+    assert len([ns for ns in answered.sent_ns if ns >= asked.t_ns]) == pytest.approx(0.5 * 125 + 1.5 * 5, abs=3)
 
 
 def test_a_power_cut_is_probed_at_once(simulation, answered):

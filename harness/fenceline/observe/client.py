@@ -12,6 +12,7 @@ import os
 import socket
 import struct
 from collections.abc import Callable, Iterable
+from math import inf
 from typing import cast
 
 from fenceline.core.errors import HostError, Timeout
@@ -39,6 +40,10 @@ INTERVAL_SLOW_S = 0.020
 INTERVAL_ROUTED_S = 0.250
 #: Seconds between probes before the first good reply, in virtual time. No outage can begin before that.
 INTERVAL_STARTUP_S = 0.050
+#: The longest time between probes during an outage, or just before a possible fencing, however idle the cluster is.
+INTERVAL_ALERT_S = 0.008
+#: A fence agent asks for the power status at most this long before it cuts the power.
+_FENCING_FOLLOWS_NS = 500_000_000
 SLOW_AFTER_S = 0.050  # a reply that takes longer marks the service as slow
 DOWN_AFTER_S = 0.030  # a connection that takes longer marks the service as down
 PROBE_TIMEOUT_S = 1.0  # the time that a reply may take
@@ -116,6 +121,7 @@ class ClientObserver(TimedObserver):
         self._refused: set[Target] = set()  # targets whose latest probe got no connection
         self._was_good = dict.fromkeys(self._open_probes, False)
         self._has_answered = False
+        self._fencing_until_ns = 0
 
     def _targets_in(self, topology: Topology) -> dict[str, list[Target]]:
         return all_targets(topology)
@@ -222,6 +228,9 @@ class ClientObserver(TimedObserver):
     def _on_event(self, event: Event) -> None:
         if event.kind in _SUDDEN_KINDS:
             self._loop.call_soon(lambda: self._probe_at_once(self._open_probes))
+        if event.kind == "bmc.request":
+            self._fencing_until_ns = event.t_ns + _FENCING_FOLLOWS_NS
+            self._wake_up()
         super()._on_event(event)
 
     def _probe_at_once(self, targets: Iterable[Target]) -> None:
@@ -248,7 +257,11 @@ class ClientObserver(TimedObserver):
                 probes[-1].follows_good_reply = follows_good_reply
 
     def _current_idle_interval_s(self) -> float:
-        return super()._current_idle_interval_s() if self._has_answered else INTERVAL_STARTUP_S
+        if not self._has_answered:
+            return INTERVAL_STARTUP_S
+        is_any_down = not all(any(map(self._was_good.get, targets)) for targets in self._targets.values())
+        is_fencing_possible = self._log.clock.now_ns() < self._fencing_until_ns
+        return min(super()._current_idle_interval_s(), INTERVAL_ALERT_S if is_any_down or is_fencing_possible else inf)
 
     def _note_activity(self, ns: int) -> None:
         if self._has_answered:
@@ -256,12 +269,12 @@ class ClientObserver(TimedObserver):
 
     def _interval_for(self, target: Target) -> float:
         """Return the seconds until the next probe, depending on whether the service seems slow, down or fine."""
-        if self._idle_interval_s:
-            return max(self._idle_interval_s, self._usual_interval_s[target.service])
         oldest = next(iter(self._open_probes[target]), None)
         waited_s = (self._log.clock.now_ns() - oldest.sent_ns) / 1e9 if oldest else 0.0
         if oldest and oldest.connected and waited_s > SLOW_AFTER_S:
-            return max(INTERVAL_SLOW_S, self._usual_interval_s[target.service])
+            return max(INTERVAL_SLOW_S, self._idle_interval_s, self._usual_interval_s[target.service])
+        if self._idle_interval_s:
+            return max(self._idle_interval_s, self._usual_interval_s[target.service])
         is_connecting_too_long = oldest is not None and not oldest.connected and waited_s > DOWN_AFTER_S
         if target in self._refused or is_connecting_too_long:
             return max(INTERVAL_DOWN_S, self._usual_interval_s[target.service] / 2)

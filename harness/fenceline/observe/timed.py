@@ -66,6 +66,10 @@ class TimedObserver:
 
     def _note_activity(self, ns: int) -> None:
         self._activity_ns = ns
+        self._wake_up()
+
+    def _wake_up(self) -> None:
+        """Tick at once if ticks have slowed down, and choose their interval again."""
         if self._idle_interval_s:
             self._idle_interval_s = 0.0
             self._loop.call_soon(self._resume_full_rate)
