@@ -690,3 +690,14 @@ def test_a_node_still_down_when_maintenance_ends_may_be_fenced(since, until, bac
     )
     log.fault(10, "software-stop", B, id=2, healed=back, impact=Impact(left=frozenset({B})))
     assert fence_and_rejoin(log, fenced, B).end(60).check(CAUSE).verdict is verdict
+
+
+@pytest.mark.parametrize(("peer_restarted", "verdict"), [(True, PASS), (False, FAIL)])
+def test_a_node_that_left_cleanly_may_be_fenced_only_by_a_peer_that_never_saw_it(peer_restarted, verdict):
+    log = (
+        base().fault(10, "shutdown", A, impact=Impact(left=frozenset({A}))).quorum(11, A, False).off(12, A, "poweroff")
+    )
+    if peer_restarted:
+        log.quorum(13, B, False)
+    result = end_and_check(log.quorum(14, B, True, B).bmc(18, A), CAUSE)
+    assert result.verdict is verdict, result.reason

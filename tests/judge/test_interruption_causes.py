@@ -616,6 +616,15 @@ def test_a_lifted_move_allows_a_failback(failback, healed, verdict):
     assert result.verdict is verdict, result.reason
 
 
+@pytest.mark.parametrize(("healing_s", "verdict"), [(3, PASS), (0.5, FAIL)])
+def test_a_failback_may_begin_before_the_healing_is_confirmed(healing_s, verdict):
+    log = with_service_settings(domain={"nodes": [A, B], "failback": True})
+    log.fault(10, "standby", A, impact=Impact(ineligible=frozenset({A})))
+    log.add(32, "fault", None, "fault.healed", id=1, seconds=healing_s)
+    result = end_and_check(moved(moved(log, 11, A, B), 31, B, A))
+    assert result.verdict is verdict, result.reason
+
+
 @pytest.mark.parametrize(("lost", "verdict"), [(("www1",), FAIL), (("www1", "www2"), PASS)])
 def test_a_lost_real_server_justifies_no_move_while_another_remains(lost, verdict):
     log = Log(load_topology("haproxy-keepalived")).baseline("lb1").ready(1)

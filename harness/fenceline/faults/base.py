@@ -322,6 +322,7 @@ class FaultControl:
         if active.healed:
             return
         log = self._cluster.log
+        start_s = log.clock.now()
         try:
             others = self._claims().remaining_holders(active)
             if others:
@@ -335,7 +336,8 @@ class FaultControl:
         active.healed = True
         self.active.remove(active)
         self._cluster.journal.done(active.entry)
-        log.record("fault", None, "fault.healed", {"id": active.id, "evidence": evidence})
+        seconds = round(log.clock.now() - start_s, 3)
+        log.record("fault", None, "fault.healed", {"id": active.id, "evidence": evidence, "seconds": seconds})
 
     def _heal_and_confirm(self, fault: Fault) -> dict[str, Any]:
         """Heal a fault and return the evidence.

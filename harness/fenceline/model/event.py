@@ -78,7 +78,7 @@ fault.begin        fault     {id, fault, targets: [node, ...], params, cost: its
 fault.injected     fault     {id}
 fault.confirmed    fault     {id, evidence: {...}}
 fault.unconfirmed  fault     {id, reason}; {undone: true} if it was a command that the cluster did not carry out
-fault.healed       fault     {id}
+fault.healed       fault     {id, seconds}: ``seconds`` is how long the healing and its confirmation took
 fault.unhealed     fault     {id, reason}
 scenario.begin     scenario  {name, feature, tags, seed}
 ready              scenario  {service, roles, slowdown}: the precondition held: the cluster is healthy, answers and

@@ -2,13 +2,14 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 
 from fenceline.judge.exemptions.availability import NO_QUORUM, cannot_run
 from fenceline.judge.exemptions.fencing import frozen_file_system
 from fenceline.judge.exemptions.registry import Exemption
 from fenceline.judge.timeline.causes import causes_of
-from fenceline.judge.timeline.events import Resumed, View
+from fenceline.judge.timeline.events import FaultStage, Resumed, View
+from fenceline.judge.timeline.fault_records import FaultRecord, fault_records
 from fenceline.judge.timeline.history import History
 from fenceline.judge.timeline.interruption_causes import faults_behind
 from fenceline.judge.timeline.intervals import Edge, Ended, Span, to_ns
@@ -150,7 +151,7 @@ def return_ns(history: History, interruption: Interruption, node: str) -> int | 
     """Return when ``node`` last came back while the old owner ran or was acquiring the service, or None."""
     times = [
         *(event.t_ns for event in (*history.boots(node), *history.of(Resumed, node))),
-        *(cause.record.healed_ns for cause in causes_of(history).faults if node in cause.record.begin.targets),
+        *_healing_times_ns(history, lambda record: node in record.begin.targets),
         *(
             loss.back_ns
             for loss in member_losses(history)
@@ -163,9 +164,16 @@ def return_ns(history: History, interruption: Interruption, node: str) -> int | 
 
 def _move_undone_ns(history: History, interruption: Interruption) -> int | None:
     related = coupled_services(history.topology, interruption.service)
-    times = (cause.record.healed_ns for cause in causes_of(history).faults if cause.impact.disturbed & related)
+    times = _healing_times_ns(history, lambda record: related & record.impact.disturbed)
     owned = Span(interruption.owned_since_ns + 1, interruption.start_ns)
-    return max((ns for ns in times if ns is not None and ns in owned), default=None)
+    return max((ns for ns in times if ns in owned), default=None)
+
+
+def _healing_times_ns(history: History, applies: Callable[[FaultRecord], object]) -> Iterator[int]:
+    """Yield when the healing of each such fault began and ended. The cluster may react at any time in between."""
+    ids = {record.begin.id for record in fault_records(history) if applies(record)}
+    for healed in (healed for healed in history.of(FaultStage, kind="fault.healed") if healed.id in ids):
+        yield from (healed.t_ns - to_ns(healed.seconds), healed.t_ns)
 
 
 def _forgotten_failure_ns(history: History, interruption: Interruption, node: str) -> int | None:

@@ -46,6 +46,7 @@ def fenced_only_for_cause(history: History) -> CheckResult:
     - Faults left it without quorum, and it must then reset itself (diskless SBD, or the policy ``suicide``).
     - It lost power for one of these reasons, and is not yet a quorate member again.
     - It left in maintenance mode with a cluster file system mounted, or was still down when maintenance ended.
+    - It left cleanly, but the members have all restarted since and do not know that.
     - A fault made it unclean while all its peers were down, and none has been back long enough to fence it.
     """
     tally, causes, after_fault = Tally("fenced only for cause"), causes_of(history), Span(history.first_fault_ns)

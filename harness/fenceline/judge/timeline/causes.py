@@ -17,7 +17,7 @@ from fenceline.judge.timeline.events import LinkChange, Paused, Unclean
 from fenceline.judge.timeline.fault_records import FaultRecord, fault_records, faults_during
 from fenceline.judge.timeline.history import History, once_per_run
 from fenceline.judge.timeline.intervals import FOREVER, Span, to_ns
-from fenceline.judge.timeline.views import returned_ns, was_loss_detected
+from fenceline.judge.timeline.views import is_unknown_to_members, returned_ns, was_loss_detected
 from fenceline.model.impact import Impact
 from fenceline.model.survivability import connected_partitions, has_quorum, poorly_connected, possible_survivors
 from fenceline.model.topology import Topology
@@ -145,7 +145,12 @@ class Causes:
 
     def targeting_faults(self, node: str, ns: int) -> list[Cause]:
         """Return the faults for which ``node`` may be fenced directly at ``ns``, latest first."""
-        faults = (cause for cause in reversed(self.faults) if node in cause.impact.lost | cause.impact.victims)
+        is_unseen = is_unknown_to_members(self._history, node, ns)  # then its clean departure is unknown too
+        faults = (
+            cause
+            for cause in reversed(self.faults)
+            if node in cause.impact.lost | cause.impact.victims or (is_unseen and node in cause.impact.left)
+        )
         return [cause for cause in faults if self.applies_to(cause, node, ns) or self._waited_for_peer(cause, node, ns)]
 
     def _waited_for_peer(self, cause: Cause, node: str, ns: int) -> bool:

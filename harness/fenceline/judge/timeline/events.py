@@ -373,10 +373,14 @@ class Thinned(Event):
 
 @event_type("fault.injected", "fault.confirmed", "fault.unconfirmed", "fault.healed", "fault.unhealed")
 class FaultStage(Event):
-    """A fault reached a stage. ``was_ignored`` marks a command that the cluster did not carry out."""
+    """A fault reached a stage. ``was_ignored`` marks a command that the cluster did not carry out.
+
+    A healing began ``seconds`` before its event, which follows the confirmation.
+    """
 
     id: str
     reason: str = ""
+    seconds: float = 0.0
     was_ignored: bool = False
 
 

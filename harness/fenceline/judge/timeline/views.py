@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from itertools import takewhile
+
 from fenceline.judge.timeline.events import AgentStart, PowerOff, View
 from fenceline.judge.timeline.history import History, first_ns
 from fenceline.judge.timeline.intervals import FOREVER, Span, to_ns
@@ -22,6 +24,21 @@ def current_views(history: History, ns: int) -> dict[str, View]:
         if view and history.power_at(node, ns) == ON and not history.of(PowerOff, node, Span(view.t_ns, ns)):
             views[node] = view
     return views
+
+
+def is_unknown_to_members(history: History, node: str, ns: int) -> bool:
+    """Return whether there are quorate members at ``ns``, and none has seen ``node`` since its own stack started.
+
+    They then have to fence it before they start anything (``startup-fencing`` in Pacemaker Explained).
+    """
+    others = [other for other, view in current_views(history, ns).items() if view.quorate and other != node]
+    since_start = (
+        view
+        for other in others
+        for view in takewhile(lambda view: view.members, reversed(history.of(View, other, Span(end_ns=ns))))
+    )
+    is_member = node in history.topology.cluster_nodes
+    return is_member and bool(others) and not any(node in view.members for view in since_start)
 
 
 def was_member(history: History, node: str, span: Span) -> bool:
