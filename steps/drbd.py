@@ -54,7 +54,7 @@ def is_behind(context: ScenarioContext, count: str, seconds: str) -> None:
 _PEER_FENCED = (4, 5, 7)
 
 
-@when(phrase(rf"the cluster has been told that the peer of {_DRBD} is behind within <seconds>"))
+@when(phrase(rf"DRBD has fenced the peer of {_DRBD} within <seconds>"))
 @needs("DRBD resource {drbd}", "DRBD fencing")
 def peer_fenced(context: ScenarioContext, drbd: str, seconds: str) -> None:
     """Wait until DRBD's fence-peer handler has made sure that Pacemaker does not promote the peer."""

@@ -4,8 +4,14 @@ name: gfs2-drbd
 description: Two nodes; a ledger on GFS2 (DLM) on dual-primary DRBD, active on both; Pacemaker, fence_ipmilan
 
 nodes:
-  gfs-01: {}
-  gfs-02: {}
+  gfs-01:
+    # Otherwise a shutdown unmounts the cluster file system while Pacemaker is still stopping its users.
+    rc_local: &after-remote-fs
+      - mkdir -p /run/systemd/system/resource-agents-deps.target.d
+      - printf '[Unit]\nAfter=remote-fs.target\n' >/run/systemd/system/resource-agents-deps.target.d/remote-fs.conf
+      - systemctl daemon-reload
+      - systemctl start remote-fs.target
+  gfs-02: {rc_local: *after-remote-fs}
 
 networks:
   heartbeat:  {role: heartbeat,  subnet: 10.87.1.0/24}
@@ -24,6 +30,8 @@ stack:
   token: 1s
   quorum: {policy: two_node, without_quorum: freeze}
   dlm: {post_join_delay: 3s}  # the default of 30 s is for nodes that start one by one
+  # Otherwise a start that failed during a short storage outage keeps the service off that node until a cleanup.
+  resource_defaults: {failure-timeout: 30s}
 
 fencing:
   method: ipmi

@@ -4,8 +4,14 @@ name: gfs2-iscsi
 description: Two nodes and a storage host; a ledger on GFS2 (DLM) on iSCSI, active on both; Pacemaker, fence_ipmilan
 
 nodes:
-  gfs-01: {}
-  gfs-02: {}
+  gfs-01:
+    # Otherwise a shutdown unmounts the cluster file system while Pacemaker is still stopping its users.
+    rc_local: &after-remote-fs
+      - mkdir -p /run/systemd/system/resource-agents-deps.target.d
+      - printf '[Unit]\nAfter=remote-fs.target\n' >/run/systemd/system/resource-agents-deps.target.d/remote-fs.conf
+      - systemctl daemon-reload
+      - systemctl start remote-fs.target
+  gfs-02: {rc_local: *after-remote-fs}
   san-01: {role: storage, memory: 256M}
 
 networks:
@@ -25,6 +31,8 @@ stack:
   token: 1s
   quorum: {policy: two_node, without_quorum: freeze}
   dlm: {post_join_delay: 3s}  # the default of 30 s is for nodes that start one by one
+  # Otherwise a start that failed during a short storage outage keeps the service off that node until a cleanup.
+  resource_defaults: {failure-timeout: 30s}
 
 fencing:
   method: ipmi
@@ -34,7 +42,8 @@ fencing:
 services:
   farm:
     group:
-      - {kind: filesystem, lun: shared, mountpoint: /srv/shared, monitor_depth: 0}
+      # At depth 0, the monitor would not notice that a node has lost the disk.
+      - {kind: filesystem, lun: shared, mountpoint: /srv/shared, monitor_depth: 10}
       - {kind: daemon, name: ledger, agent: "ocf:fenceline:ledger"}
     active: all
     failover_budget: 30s

@@ -26,6 +26,11 @@ stack:
   kind: pacemaker
   token: 1s
   quorum: {policy: two_node}
+  # Otherwise a start that failed during a short storage outage keeps the service off that node until a cleanup.
+  resource_defaults: {failure-timeout: 30s}
+  # Otherwise no monitor notices that a node has lost the service network. dampen waits for the results of all
+  # nodes, so that nothing moves for one lost ping or if the pinged host itself is down.
+  ping: {hosts: [client], rule: relocate, attempts: 1, monitor: 5s, dampen: 8s}
 
 fencing:
   method: ipmi
@@ -39,7 +44,8 @@ services:
       # Each monitor operation costs the resource agent a second of CPU time.
       - {kind: daemon, name: nfs-server, monitor: 5s}
       - {kind: export}
-      - {kind: vip, address: 192.168.72.244}
+      # Without nic, a stop leaves the address on an interface that is down.
+      - {kind: vip, address: 192.168.72.244, extra: {parameters: {nic: eth1}}}
     client: {node: app-01}
     domain: {nodes: [nfs-01, nfs-02], ordered: true, failback: false}
     failover_budget: 45s

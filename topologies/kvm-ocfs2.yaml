@@ -5,8 +5,14 @@ name: kvm-ocfs2
 description: Two hosts and a storage host; OCFS2 (DLM) on iSCSI on both, a container each; Pacemaker, fence_ipmilan
 
 nodes:
-  host-01: {}
-  host-02: {}
+  host-01:
+    # Otherwise a shutdown unmounts the cluster file system while Pacemaker is still stopping its users.
+    rc_local: &after-remote-fs
+      - mkdir -p /run/systemd/system/resource-agents-deps.target.d
+      - printf '[Unit]\nAfter=remote-fs.target\n' >/run/systemd/system/resource-agents-deps.target.d/remote-fs.conf
+      - systemctl daemon-reload
+      - systemctl start remote-fs.target
+  host-02: {rc_local: *after-remote-fs}
   san-01: {role: storage, memory: 256M}
 
 networks:
@@ -26,6 +32,11 @@ stack:
   token: 1s
   quorum: {policy: two_node, without_quorum: freeze}
   dlm: {post_join_delay: 3s}
+  # Otherwise a start that failed during a short storage outage keeps the service off that node until a cleanup.
+  resource_defaults: {failure-timeout: 30s}
+  # Otherwise no monitor notices that a node has lost the service network. dampen waits for the results of all
+  # nodes, so that nothing moves for one lost ping or if the pinged host itself is down.
+  ping: {hosts: [client], rule: relocate, attempts: 1, monitor: 5s, dampen: 8s}
 
 fencing:
   method: ipmi
@@ -37,10 +48,12 @@ services:
     active: all
     group:
       # OCFS2 has no barriers by default, so a power cut would lose the target's cached writes.
-      - {kind: filesystem, lun: images, mountpoint: /srv/images, monitor_depth: 0, options: barrier=1}
+      # At depth 0, the monitor would not notice that a node has lost the disk.
+      - {kind: filesystem, lun: images, mountpoint: /srv/images, monitor_depth: 10, options: barrier=1}
   guest-1:
     group:
-      - {kind: vip, address: 192.168.86.201}
+      # Without nic, a stop leaves the address on an interface that is down.
+      - {kind: vip, address: 192.168.86.201, extra: {parameters: {nic: eth1}}}
       - {kind: daemon, name: ledger, agent: "ocf:fenceline:container", document_root: /srv/images/guest-1, port: 8081}
     domain: {nodes: [host-01, host-02], failback: true}
     after: [images]
@@ -48,7 +61,7 @@ services:
     failover_budget: 45s
   guest-2:
     group:
-      - {kind: vip, address: 192.168.86.202}
+      - {kind: vip, address: 192.168.86.202, extra: {parameters: {nic: eth1}}}
       - {kind: daemon, name: ledger, agent: "ocf:fenceline:container", document_root: /srv/images/guest-2, port: 8082}
     domain: {nodes: [host-02, host-01], failback: true}
     after: [images]

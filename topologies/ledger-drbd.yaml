@@ -15,14 +15,20 @@ networks:
 
 storage:
   drbd:
-    # The defaults of drbd.conf are 6, 10 and 10 s.
-    - {name: r0, size: 64M, filesystem: ext4, protocol: C, resync_rate: 10M, timeout: 2s, connect_int: 3s,
-       ping_int: 3s}
+    # Without fencing, Pacemaker promotes a replica that has missed writes. The defaults of drbd.conf for the times
+    # are 6, 10 and 10 s.
+    - {name: r0, size: 64M, filesystem: ext4, protocol: C, fencing: resource-and-stonith, resync_rate: 10M,
+       timeout: 2s, connect_int: 3s, ping_int: 3s}
 
 stack:
   kind: pacemaker
   token: 1s
   quorum: {policy: two_node}
+  # Otherwise a start that failed during a short storage outage keeps the service off that node until a cleanup.
+  resource_defaults: {failure-timeout: 30s}
+  # Otherwise no monitor notices that a node has lost the service network. dampen waits for the results of all
+  # nodes, so that nothing moves for one lost ping or if the pinged host itself is down.
+  ping: {hosts: [client], rule: relocate, attempts: 1, monitor: 5s, dampen: 8s}
 
 fencing:
   method: ipmi
@@ -33,7 +39,8 @@ services:
   ledger:
     group:
       - {kind: filesystem, drbd: r0, mountpoint: /srv/ledger}
-      - {kind: vip, address: 192.168.75.244}
+      # Without nic, a stop leaves the address on an interface that is down.
+      - {kind: vip, address: 192.168.75.244, extra: {parameters: {nic: eth1}}}
       - {kind: daemon, name: ledger, agent: "ocf:fenceline:ledger"}
     domain: {nodes: [node1, node2], ordered: true, failback: false}
     # A fenced node reboots within 3 s here, and its rejoining delays the start of the group.

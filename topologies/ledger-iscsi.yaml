@@ -24,6 +24,11 @@ stack:
   kind: pacemaker
   token: 1s
   quorum: {policy: two_node}
+  # Otherwise a start that failed during a short storage outage keeps the service off that node until a cleanup.
+  resource_defaults: {failure-timeout: 30s}
+  # Otherwise no monitor notices that a node has lost the service network. dampen waits for the results of all
+  # nodes, so that nothing moves for one lost ping or if the pinged host itself is down.
+  ping: {hosts: [client], rule: relocate, attempts: 1, monitor: 5s, dampen: 8s}
 
 fencing:
   method: ipmi
@@ -34,7 +39,8 @@ services:
   ledger:
     group:
       - {kind: filesystem, lun: data, mountpoint: /srv/ledger}
-      - {kind: vip, address: 192.168.97.244}
+      # Without nic, a stop leaves the address on an interface that is down.
+      - {kind: vip, address: 192.168.97.244, extra: {parameters: {nic: eth1}}}
       - {kind: daemon, name: ledger, agent: "ocf:fenceline:ledger"}
     domain: {nodes: [rs-01, rs-02], ordered: true, failback: false}
     failover_budget: 30s

@@ -24,6 +24,11 @@ stack:
   kind: pacemaker
   token: 1s
   quorum: {policy: two_node}
+  # Otherwise a start that failed during a short storage outage keeps the service off that node until a cleanup.
+  resource_defaults: {failure-timeout: 30s}
+  # Otherwise no monitor notices that a node has lost the service network. dampen waits for the results of all
+  # nodes, so that nothing moves for one lost ping or if the pinged host itself is down.
+  ping: {hosts: [client], rule: relocate, attempts: 1, monitor: 5s, dampen: 8s}
 
 fencing:
   method: ipmi
@@ -33,7 +38,8 @@ fencing:
 services:
   mysql:
     group:
-      - {kind: vip, address: 192.168.61.150}
+      # Without nic, a stop leaves the address on an interface that is down.
+      - {kind: vip, address: 192.168.61.150, extra: {parameters: {nic: eth1}}}
       - {kind: filesystem, lun: data, mountpoint: /data}
       - {kind: daemon, name: mariadb}
     domain: {nodes: [node1, node2], ordered: true, failback: false}

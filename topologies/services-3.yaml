@@ -17,6 +17,11 @@ stack:
   kind: pacemaker
   token: 1s
   quorum: {policy: majority}
+  # Otherwise a start that failed for a passing reason keeps the service off that node until a cleanup.
+  resource_defaults: {failure-timeout: 30s}
+  # Otherwise no monitor notices that a node has lost the service network. dampen waits for the results of all
+  # nodes, so that nothing moves for one lost ping or if the pinged host itself is down.
+  ping: {hosts: [client], rule: relocate, attempts: 1, monitor: 5s, dampen: 8s}
 
 fencing:
   method: ipmi
@@ -25,13 +30,15 @@ fencing:
 services:
   web:
     group:
-      - {kind: vip, address: 192.168.77.200}
-      - {kind: daemon, name: nginx, document_root: /srv/web}
+      # Without nic, a stop leaves the address on an interface that is down.
+      - {kind: vip, address: 192.168.77.200, extra: {parameters: {nic: eth1}}}
+      # Without the deep monitor, an nginx that hangs or has no workers counts as healthy.
+      - {kind: daemon, name: nginx, document_root: /srv/web, deep_monitor: 10s}
     domain: {nodes: [node1, node2, node3], ordered: true, failback: false}
     failover_budget: 30s
   app:
     group:
-      - {kind: vip, address: 192.168.77.201}
-      - {kind: daemon, name: nginx, port: 8080, document_root: /srv/app}
+      - {kind: vip, address: 192.168.77.201, extra: {parameters: {nic: eth1}}}
+      - {kind: daemon, name: nginx, port: 8080, document_root: /srv/app, deep_monitor: 10s}
     domain: {ordered: false}
     failover_budget: 30s

@@ -43,6 +43,8 @@ stack:
   join: 500ms  # with the default, fifteen nodes that miss one member exchange 4500 messages a second
   # In an even split, the half with rs-01 keeps quorum.
   quorum: {policy: majority, auto_tie_breaker: lowest}
+  # Otherwise a start that failed during a short storage outage keeps the service off that node until a cleanup.
+  resource_defaults: {failure-timeout: 30s}
 
 fencing:
   method: ipmi
@@ -52,7 +54,10 @@ services:
   web:
     group:
       - {kind: filesystem, lun: www, mountpoint: /srv/www}
-      - {kind: vip, address: 192.168.76.244}
-      - {kind: daemon, name: nginx, probe_interval: 50ms}  # precise enough for a failover budget of 75 s
+      # Without nic, a stop leaves the address on an interface that is down.
+      - {kind: vip, address: 192.168.76.244, extra: {parameters: {nic: eth1}}}
+      # Without the deep monitor, an nginx that hangs or has no workers counts as healthy. The probes are precise
+      # enough for a failover budget of 75 s.
+      - {kind: daemon, name: nginx, probe_interval: 50ms, deep_monitor: 10s}
     domain: {nodes: [rs-01, rs-02, rs-03, rs-16], ordered: true, failback: false}
     failover_budget: 75s

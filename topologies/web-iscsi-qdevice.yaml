@@ -25,6 +25,11 @@ stack:
   kind: pacemaker
   token: 1s
   quorum: {policy: qdevice, device: qnet-01, algorithm: ffsplit}
+  # Otherwise a start that failed during a short storage outage keeps the service off that node until a cleanup.
+  resource_defaults: {failure-timeout: 30s}
+  # Otherwise no monitor notices that a node has lost the service network. dampen waits for the results of all
+  # nodes, so that nothing moves for one lost ping or if the pinged host itself is down.
+  ping: {hosts: [client], rule: relocate, attempts: 1, monitor: 5s, dampen: 8s}
 
 fencing:
   method: ipmi
@@ -34,7 +39,9 @@ services:
   web:
     group:
       - {kind: filesystem, lun: www, mountpoint: /srv/www}
-      - {kind: vip, address: 192.168.99.244}
-      - {kind: daemon, name: nginx}
+      # Without nic, a stop leaves the address on an interface that is down.
+      - {kind: vip, address: 192.168.99.244, extra: {parameters: {nic: eth1}}}
+      # Without the deep monitor, an nginx that hangs or has no workers counts as healthy.
+      - {kind: daemon, name: nginx, deep_monitor: 10s}
     domain: {nodes: [rs-01, rs-02], ordered: true, failback: false}
     failover_budget: 45s

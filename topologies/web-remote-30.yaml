@@ -47,6 +47,8 @@ stack:
   kind: pacemaker
   token: 3s
   quorum: {policy: majority}
+  # Otherwise a start that failed for a passing reason keeps the service off that node until a cleanup.
+  resource_defaults: {failure-timeout: 30s}
 
 fencing:
   method: ipmi
@@ -55,7 +57,9 @@ fencing:
 services:
   web:
     group:
-      - {kind: vip, address: 192.168.84.200}
-      - {kind: daemon, name: nginx, document_root: /srv/web}
+      # Without nic, a stop leaves the address on an interface that is down.
+      - {kind: vip, address: 192.168.84.200, extra: {parameters: {nic: eth1}}}
+      # Without the deep monitor, an nginx that hangs or has no workers counts as healthy.
+      - {kind: daemon, name: nginx, document_root: /srv/web, deep_monitor: 10s}
     domain: {nodes: [remote-01, remote-02, node1], ordered: true, failback: false}
     failover_budget: 60s

@@ -17,6 +17,11 @@ stack:
   kind: pacemaker
   token: 1s
   quorum: {policy: two_node}
+  # Otherwise a start that failed for a passing reason keeps the service off that node until a cleanup.
+  resource_defaults: {failure-timeout: 30s}
+  # Otherwise no monitor notices that a node has lost the service network. dampen waits for the results of all
+  # nodes, so that nothing moves for one lost ping or if the pinged host itself is down.
+  ping: {hosts: [client], rule: relocate, attempts: 1, monitor: 5s, dampen: 8s}
 
 fencing:
   method: ipmi
@@ -25,7 +30,9 @@ fencing:
 services:
   web:
     group:
-      - {kind: vip, address: 192.168.78.200}
-      - {kind: daemon, name: nginx, document_root: /srv/web}
+      # Without nic, a stop leaves the address on an interface that is down.
+      - {kind: vip, address: 192.168.78.200, extra: {parameters: {nic: eth1}}}
+      # Without the deep monitor, an nginx that hangs or has no workers counts as healthy.
+      - {kind: daemon, name: nginx, document_root: /srv/web, deep_monitor: 10s}
     domain: {nodes: [remote1, node1, node2], ordered: true, failback: false}
     failover_budget: 60s

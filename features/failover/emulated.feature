@@ -6,7 +6,7 @@ Feature: Heartbeat loss on libvirt machines
   Scenario: Heartbeat cut triggers fence then relocate on libvirt
     Given the topology "web-iscsi" is up and "web" is answering, with
       """
-      stack: {token: 5s, dc_deadtime: 10s}
+      stack: {token: 5s, dc_deadtime: 10s, ping: null}
       fencing: {delay: {rs-02: 20s}, timeout: 120s}
       services:
         web:

@@ -6,7 +6,7 @@ Feature: Faults on libvirt machines
   Scenario: Short network faults, pauses and resource shortages are tolerated
     Given the topology "web-iscsi" is up and "web" is answering, with
       """
-      stack: {token: 10s, dc_deadtime: 10s}
+      stack: {token: 10s, dc_deadtime: 10s, ping: null}
       fencing: {timeout: 120s}
       services: {web: {failover_budget: 150s}}
       """
@@ -45,7 +45,7 @@ Feature: Faults on libvirt machines
   Scenario: The standby recovers from power loss, panic and reset
     Given the topology "web-iscsi" is up and "web" is answering, with
       """
-      stack: {token: 5s, dc_deadtime: 10s}
+      stack: {token: 5s, dc_deadtime: 10s, ping: null}
       fencing: {timeout: 120s}
       services: {web: {failover_budget: 150s}}
       """
@@ -67,7 +67,7 @@ Feature: Faults on libvirt machines
   Scenario: The cluster recovers from shutdown, reboot and total power loss
     Given the topology "web-iscsi" is up and "web" is answering, with
       """
-      stack: {token: 5s, dc_deadtime: 10s}
+      stack: {token: 5s, dc_deadtime: 10s, ping: null}
       fencing: {timeout: 120s}
       services: {web: {failover_budget: 150s}}
       """

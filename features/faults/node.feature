@@ -31,7 +31,15 @@ Feature: Faults of nodes, processes, resources and clocks
     And the file system was never mounted on two nodes
 
   Scenario: A monitor that checks only the process misses a hung service
-    Given the topology "web-iscsi" is up and "web" is answering
+    Given the topology "web-iscsi" is up and "web" is answering, with
+      """
+      services:
+        web:
+          group:
+            - {kind: filesystem, lun: www, mountpoint: /srv/www}
+            - {kind: vip, address: 192.168.98.244}
+            - {kind: daemon, name: nginx}
+      """
     And an outage of "web" is expected: the resource agent asks for the process, not for an answer
     When the process of "web" hangs
     Then "web" stops answering within 5 seconds

@@ -70,6 +70,27 @@ Feature: Cluster file system without effective fencing
     Then "guest-1" relocates to the standby within 60 seconds
     And the invariant "fence before takeover" is violated within 30 seconds
 
+  @known_bad @storage
+  Scenario: A monitor that checks only the mount table misses a lost disk
+    Given the topology "gfs2-iscsi" is up and "farm" is answering, with
+      """
+      services:
+        farm:
+          group:
+            - {kind: filesystem, lun: shared, mountpoint: /srv/shared, monitor_depth: 0}
+            - {kind: daemon, name: ledger, agent: "ocf:fenceline:ledger"}
+      """
+    And the invariant "liveness at the end" is expected to be violated
+    When the iSCSI session of the second node is ended
+    Then the invariant "liveness at the end" is violated within 90 seconds
+
+  @control @storage @fencing
+  Scenario: A monitor that reads the disk gets the node fenced that has lost it
+    Given the topology "gfs2-iscsi" is up and "farm" is answering
+    When the iSCSI session of the second node is ended
+    Then the second node is fenced within 30 seconds
+    And "farm" is written through the first node again within 60 seconds
+
   @virtual @known_bad @storage
   Scenario: OCFS2 without barriers loses records in a power cut
     Given the topology "kvm-ocfs2" is up and "guest-1" is answering, with

@@ -3,7 +3,11 @@ Feature: Diverging DRBD replicas
 
   @known_bad @fencing
   Scenario: A stale replica is promoted without resource fencing and loses records
-    Given the topology "ledger-drbd" is up and "ledger" is answering
+    Given the topology "ledger-drbd" is up and "ledger" is answering, with
+      """
+      storage:
+        drbd: [{name: r0, fencing: dont-care, resync_rate: 10M, timeout: 2s, connect_int: 3s, ping_int: 3s}]
+      """
     And the invariant "durability" is expected to be violated
     When the replication link of "r0" is cut
     And the replica is 5 blocks behind within 30 seconds
@@ -13,10 +17,21 @@ Feature: Diverging DRBD replicas
     And acknowledged records of "ledger" are lost
     And every acknowledged record of "ledger" that is lost was written by the active node
 
+  @control @fencing
+  Scenario: Resource fencing keeps a stale replica from being promoted
+    Given the topology "ledger-drbd" is up and "ledger" is answering
+    When the replication link of "r0" is cut
+    And the replica is 5 blocks behind within 30 seconds
+    And the power of the active node is cut
+    Then "ledger" answers within 120 seconds
+    And no acknowledged record of "ledger" is lost
+
   @known_bad
   Scenario: Cutting heartbeat and replication without fencing causes a split brain
     Given the topology "ledger-drbd" is up and "ledger" is answering, with
       """
+      storage:
+        drbd: [{name: r0, fencing: dont-care, resync_rate: 10M, timeout: 2s, connect_int: 3s, ping_int: 3s}]
       fencing: {method: none, delay: {}}
       """
     And the invariant "single mount" is expected to be violated

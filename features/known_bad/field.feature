@@ -44,17 +44,17 @@ Feature: Incidents reported from the field
   # The IP address agent checks that the address is configured, not that it is reachable.
   @known_bad
   Scenario: Without a ping resource a service network cut goes unnoticed
-    Given the topology "web-iscsi" is up and "web" is answering
+    Given the topology "web-iscsi" is up and "web" is answering, with
+      """
+      stack: {ping: null}
+      """
     And the invariant "liveness at the end" is expected to be violated
     When the service network of the active node is cut
     Then the invariant "liveness at the end" is violated within 60 seconds
 
   @control
   Scenario: A ping resource moves the service after a service network cut
-    Given the topology "web-iscsi" is up and "web" is answering, with
-      """
-      stack: {ping: {hosts: [client]}}
-      """
+    Given the topology "web-iscsi" is up and "web" is answering
     When the service network of the active node is cut
     Then "web" relocates to the standby within 45 seconds
     And nobody is fenced
@@ -105,6 +105,7 @@ Feature: Incidents reported from the field
       """
       boot_deadline: 60s
       form_deadline: 30s
+      stack: {resource_defaults: {}}
       fencing: {monitor_interval: 10s}
       """
     And the invariant "recovery" is expected to be violated
@@ -115,7 +116,6 @@ Feature: Incidents reported from the field
   Scenario: A fence device resource restarts when its failures expire
     Given the topology "web-iscsi" is up and "web" is answering, with
       """
-      stack: {resource_defaults: {failure-timeout: 20s}, properties: {cluster-recheck-interval: 15s}}
       fencing: {monitor_interval: 10s}
       """
     When the fencing device of the active node stops answering
@@ -201,7 +201,16 @@ Feature: Incidents reported from the field
   # succeeds.
   @known_bad
   Scenario: An interface that was down comes back with a VIP that has moved
-    Given the topology "web-iscsi" is up and "web" is answering
+    Given the topology "web-iscsi" is up and "web" is answering, with
+      """
+      stack: {ping: null}
+      services:
+        web:
+          group:
+            - {kind: filesystem, lun: www, mountpoint: /srv/www}
+            - {kind: vip, address: 192.168.98.244}
+            - {kind: daemon, name: nginx}
+      """
     And the invariant "single VIP owner" is expected to be violated
     And the invariant "fence before takeover" is expected to be violated
     When the interface of the active node in the service network is taken down
@@ -211,16 +220,7 @@ Feature: Incidents reported from the field
 
   @control
   Scenario: With nic set and a ping resource the VIP leaves an interface that is down
-    Given the topology "web-iscsi" is up and "web" is answering, with
-      """
-      stack: {ping: {hosts: [client]}}
-      services:
-        web:
-          group:
-            - {kind: filesystem, lun: www, mountpoint: /srv/www}
-            - {kind: vip, address: 192.168.98.244, extra: {parameters: {nic: eth1}}}
-            - {kind: daemon, name: nginx}
-      """
+    Given the topology "web-iscsi" is up and "web" is answering
     When the interface of the active node in the service network is taken down
     Then "web" relocates to the standby within 40 seconds
     When all faults are healed

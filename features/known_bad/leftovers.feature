@@ -6,7 +6,7 @@ Feature: Forgotten changes and values that are too small
   Scenario: Without failure-timeout a service that failed on each node stays down
     Given the topology "web-iscsi" is up and "web" is answering, with
       """
-      stack: {migration_threshold: 1}
+      stack: {migration_threshold: 1, resource_defaults: {}}
       """
     And the invariant "liveness at the end" is expected to be violated
     When the process of "web" is killed
@@ -19,23 +19,19 @@ Feature: Forgotten changes and values that are too small
     Given the topology "web-iscsi" is up and "web" is answering, with
       """
       stack: {migration_threshold: 1}
-      services: {web: {failover_budget: 120s}}
-      nodes:
-        rs-01:
-          rc_local:
-            - >-
-              (until crm_resource -Q -r web -W; do sleep 1; done;
-              crm_attribute -n cluster-recheck-interval -v 10s;
-              crm_resource -r web --meta -p failure-timeout -v 10s) >/dev/null 2>&1 &
+      services: {web: {failover_budget: 60s}}
       """
     When the process of "web" is killed
     Then "web" relocates to the standby within 40 seconds
     When the process of "web" is killed
-    Then "web" answers within 120 seconds
+    Then "web" answers within 60 seconds
 
   @known_bad @storage
   Scenario: Without failure-timeout a short disk outage stops the service permanently
-    Given the topology "web-iscsi" is up and "web" is answering
+    Given the topology "web-iscsi" is up and "web" is answering, with
+      """
+      stack: {resource_defaults: {}}
+      """
     And the invariant "liveness at the end" is expected to be violated
     When the iscsi packets on the storage network are dropped
     And 8 seconds pass
@@ -44,10 +40,7 @@ Feature: Forgotten changes and values that are too small
 
   @control @storage
   Scenario: With failure-timeout the service recovers from a short disk outage
-    Given the topology "web-iscsi" is up and "web" is answering, with
-      """
-      services: {web: {meta: {failure-timeout: 20s}, failover_budget: 100s}}
-      """
+    Given the topology "web-iscsi" is up and "web" is answering
     When the iscsi packets on the storage network are dropped
     And 8 seconds pass
     And all faults are healed
@@ -168,7 +161,10 @@ Feature: Forgotten changes and values that are too small
   # (last-rc-change, in pe__is_newer_op of lib/pengine). After the clock is set back, "running" still looks more recent.
   @known_bad
   Scenario: A failed service is not recovered if the clock was set back after its start
-    Given the topology "web-iscsi" is up and "web" is answering
+    Given the topology "web-iscsi" is up and "web" is answering, with
+      """
+      stack: {resource_defaults: {}}
+      """
     And the invariant "liveness at the end" is expected to be violated
     When the clock of the standby jumps forward by 300 seconds
     And "web" is moved to the standby
@@ -179,7 +175,10 @@ Feature: Forgotten changes and values that are too small
 
   @control
   Scenario: A failed service is recovered if the clock was set back before its start
-    Given the topology "web-iscsi" is up and "web" is answering
+    Given the topology "web-iscsi" is up and "web" is answering, with
+      """
+      stack: {resource_defaults: {}}
+      """
     When the clock of the standby jumps forward by 300 seconds
     And the fault "clock-step" is healed
     And "web" is moved to the standby

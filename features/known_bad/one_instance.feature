@@ -35,6 +35,19 @@ Feature: Applications that run outside the cluster's control
     And the active node is rebooted
     Then the invariant "one instance" is violated within 60 seconds
 
+  # The stop takes 13 s. The restart fails, because the workers still have the port.
+  @known_bad
+  Scenario: A deep monitor moves a hung nginx, whose workers stay behind
+    Given the topology "web-iscsi" is up and "web" is answering, with
+      """
+      services: {web: {failover_budget: 45s}}
+      """
+    And the invariant "one instance" is expected to be violated
+    And the invariant "fence before takeover" is expected to be violated
+    When the process of "web" hangs
+    Then "web" relocates to the standby within 45 seconds
+    And the invariant "one instance" is violated within 50 seconds
+
   @control
   Scenario: The workers of a healthy nginx exit when it stops
     Given the topology "web-iscsi" is up and "web" is answering

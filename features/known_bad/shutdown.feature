@@ -4,7 +4,10 @@ Feature: Shutdown that does not wait for Pacemaker
 
   @known_bad @storage @fencing
   Scenario: systemd unmounts the cluster file system under running containers
-    Given the topology "kvm-ocfs2" is up and "guest-1" is answering
+    Given the topology "kvm-ocfs2" is up and "guest-1" is answering, with
+      """
+      nodes: {host-01: {rc_local: []}}
+      """
     And the invariant "placement" is expected to be violated
     And the invariant "fenced only for cause" may also be violated
     When the active node is rebooted
@@ -12,16 +15,7 @@ Feature: Shutdown that does not wait for Pacemaker
 
   @control @storage
   Scenario: Ordering Pacemaker after remote-fs.target gives a clean shutdown
-    Given the topology "kvm-ocfs2" is up and "guest-1" is answering, with
-      """
-      nodes:
-        host-01:
-          rc_local:
-            - mkdir -p /run/systemd/system/resource-agents-deps.target.d
-            - printf '[Unit]\nAfter=remote-fs.target\n' >/run/systemd/system/resource-agents-deps.target.d/remote-fs.conf
-            - systemctl daemon-reload
-            - systemctl start remote-fs.target
-      """
+    Given the topology "kvm-ocfs2" is up and "guest-1" is answering
     When the active node is rebooted
     Then "guest-1" relocates to the standby within 60 seconds
     And nobody is fenced

@@ -90,7 +90,7 @@ Feature: Replicated disk
       """
     And an outage of "ledger" is expected: the replica of the standby is behind
     When the replication link of "r0" is cut
-    And the cluster has been told that the peer of "r0" is behind within 30 seconds
+    And DRBD has fenced the peer of "r0" within 30 seconds
     Then 20 more records are acknowledged by "ledger" within 30 seconds
     When the power of the active node is cut
     Then the standby does not become primary of "r0" for 20 seconds
@@ -104,7 +104,11 @@ Feature: Replicated disk
 
   @storage @known_bad
   Scenario: A split brain is reported and repaired by hand
-    Given the topology "ledger-drbd" is up and "ledger" is answering
+    Given the topology "ledger-drbd" is up and "ledger" is answering, with
+      """
+      storage:
+        drbd: [{name: r0, fencing: dont-care, resync_rate: 10M, timeout: 2s, connect_int: 3s, ping_int: 3s}]
+      """
     And the invariant "single writer" is expected to be violated
     And the invariant "no split brain" is expected to be violated
     When 20 records have been acknowledged by "ledger" within 30 seconds

@@ -117,7 +117,7 @@ def main() -> int:
         subparser.set_defaults(command=command)
         if command is record:
             subparser.add_argument(
-                "names", nargs="*", metavar="NAME", help="only these: tour, known-bad, or a topology's chaos episodes"
+                "names", nargs="*", metavar="NAME", help=f"only these: {', '.join(recording.SCENARIOS)}, or a topology"
             )
         if command is findings:
             subparser.add_argument("paths", nargs="*", type=Path, metavar="RUN", help="these archives or run folders")

@@ -17,7 +17,11 @@ from fenceline.observe.client import ClientObserver
 from tests.corpus import ROOT, runs
 
 #: pytest's arguments for each group of scenarios. features/known_bad has the controls too.
-SCENARIOS = {"tour": ("features", "-m", "tour"), "known-bad": ("features/known_bad",)}
+SCENARIOS = {
+    "tour": ("features", "-m", "tour"),
+    "known-bad": ("features/known_bad",),
+    "exemptions": ("features/faults/exemptions.feature",),
+}
 TOPOLOGIES = sorted(path.stem for path in (ROOT / "topologies").glob("*.yaml"))
 _USUAL_EPISODES = 16
 #: An episode takes from a few seconds with keepalived to many minutes on the largest clusters.

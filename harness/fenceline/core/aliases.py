@@ -13,6 +13,7 @@ STEP_TEXTS = {
     'the promise "{}" is expected to break': 'the invariant "{}" is expected to be violated',
     'the promise "{}" may break, too': 'the invariant "{}" may also be violated',
     'the promise "{}" is broken within {}': 'the invariant "{}" is violated within {}',
+    'the cluster has been told that the peer of "{}" is behind within {}': 'DRBD has fenced the peer of "{}" within {}',
     "the cluster is whole again within {}": "the cluster has recovered within {}",
     "the cluster software is restarted on {}, whole again within {} each "
     "time": "the cluster software is restarted on {}, recovering within {} each time",

@@ -41,7 +41,10 @@ class Nginx(DaemonKind):
             seed_real_server(cast(Topology, topology), node, seed)
 
     def parameters(self, name: str, service: Service) -> dict[str, str]:
-        return {"configfile": NGINX_CONF.format(service=name)}
+        daemon = service.builtin_daemon
+        # The agent's defaults are for a status page, which this configuration lacks.
+        page = {"status10url": f"http://127.0.0.1:{daemon.port}/", "status10regex": "."} if daemon.deep_monitor else {}
+        return {"configfile": NGINX_CONF.format(service=name)} | page
 
 
 DAEMON_KINDS.register(Nginx.name, Nginx())

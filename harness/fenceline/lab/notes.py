@@ -11,7 +11,7 @@ import threading
 from typing import Any
 
 from fenceline.core.errors import ClusterError
-from fenceline.model.common_impacts import manual_changes
+from fenceline.model.common_impacts import changed_by_hand
 from fenceline.observe.log import EventLog
 
 _NAME = re.compile(r"\S(.{0,78}\S)?")
@@ -51,7 +51,7 @@ class Notes:
                 targets=[],
                 params={},
                 outsider=True,  # not injected by Fenceline
-                cost=manual_changes(self._cluster.topology).as_dict(),  # the fault's impact
+                cost=changed_by_hand(self._cluster.topology).as_dict(),  # the fault's impact
             )
             self._record("fault.injected", fault_id)
             self._record("fault.confirmed", fault_id, evidence={"note": "somebody said so"})

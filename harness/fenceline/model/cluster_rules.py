@@ -33,9 +33,9 @@ def _service_problems(topology: TopologyFields, path: str, service: Service) -> 
         resource_path = f"{path}.group.{index}"
         if resource.kind == "filesystem":
             fstype = topology.filesystem_type(resource)
-            if fstype in CLUSTER_FILESYSTEMS and resource.monitor_depth:
+            if fstype in CLUSTER_FILESYSTEMS and resource.monitor_depth == 20:
                 problems.append(
-                    f"{resource_path}.monitor_depth: set it to 0: a monitor that reads or writes would mistake a "
+                    f"{resource_path}.monitor_depth: set it to 10 or 0: a monitor that writes would mistake a "
                     "frozen file system for a failed one"
                 )
             if service.active == "all" and fstype not in {None, *CLUSTER_FILESYSTEMS}:

@@ -65,7 +65,7 @@ def services_on(topology: Topology, disk: str) -> frozenset[str]:
     )
 
 
-def eligible_nodes(topology: Topology, services: Iterable[str]) -> frozenset[str]:
+def domain_nodes(topology: Topology, services: Iterable[str]) -> frozenset[str]:
     """Return the nodes that may run any of ``services``."""
     return frozenset(node for service in services for node in topology.preferred_nodes(service))
 
@@ -98,7 +98,7 @@ def machine_lost(topology: Topology, node: str) -> Impact:
     impact = Impact(
         lost=frozenset({node}),
         quorum_device=node == topology.stack.quorum.device,
-        victims=eligible_nodes(topology, services_of(topology, node)),
+        victims=domain_nodes(topology, services_of(topology, node)),
     )
     if services_of(topology, node):
         impact |= _io_blocked(topology)
@@ -169,7 +169,7 @@ def node_paused(topology: Topology, node: str, seconds: float) -> Impact:
     )
 
 
-def manual_changes(topology: Topology) -> Impact:
+def changed_by_hand(topology: Topology) -> Impact:
     """Return the impact of changes from outside Fenceline, which may repeatedly stop or move services and fence
     nodes."""
     services, nodes = frozenset(topology.services), frozenset(topology.service_nodes)
@@ -258,7 +258,7 @@ def fence_device_failed(topology: Topology, node: str, device: str) -> Impact:
 def _storage_host_unreachable(topology: Topology, host: str, machines: frozenset[str]) -> Impact:
     """Return the impact of ``machines`` being unable to reach the storage host ``host``."""
     nodes = machines & frozenset(topology.service_nodes)
-    if nodes and nodes >= eligible_nodes(topology, topology.services):
+    if nodes and nodes >= domain_nodes(topology, topology.services):
         return replace(machine_lost(topology, host), lost=frozenset(), ineligible=frozenset({host}))
     return path_lost(topology, host, nodes)
 
@@ -268,7 +268,7 @@ def path_lost(topology: Topology, host: str, nodes: frozenset[str]) -> Impact:
     services = services_of(topology, host)
     impact = (_io_blocked(topology) if nodes else Impact()) | Impact(
         ineligible_for=frozenset((service, node) for service in services for node in nodes),
-        victims=nodes & eligible_nodes(topology, services),
+        victims=nodes & domain_nodes(topology, services),
     )
     if not any(kind.is_scsi for kind in _kinds_on(topology, host)):
         return impact
@@ -333,13 +333,13 @@ def disk_delayed(topology: Topology, services: frozenset[str], seconds: float, n
     monitors_fail = MONITOR_TRIPS * seconds >= MONITOR_TIMEOUT_S
     return services_slowed(services, TAKEOVER_TRIPS * seconds, node) | Impact(
         disturbed=services if monitors_fail else frozenset(),
-        victims=eligible_nodes(topology, services) if monitors_fail else frozenset(),
+        victims=domain_nodes(topology, services) if monitors_fail else frozenset(),
     )
 
 
 def storage_lost(topology: Topology, services: frozenset[str]) -> Impact:
     """Return the impact of all nodes losing the disk or export of ``services``. A stop may fail where it is mounted."""
-    impact = Impact(stopped=services, victims=eligible_nodes(topology, services))
+    impact = Impact(stopped=services, victims=domain_nodes(topology, services))
     return impact | _io_blocked(topology) if services else impact
 
 

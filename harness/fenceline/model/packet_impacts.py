@@ -11,6 +11,7 @@ from functools import reduce
 from operator import or_
 from typing import TYPE_CHECKING
 
+from fenceline.model.addressing import ping_address
 from fenceline.model.common_impacts import (
     FENCING_COMMANDS,
     TAKEOVER_TRIPS,
@@ -78,7 +79,14 @@ def packets_lost(
     if percent <= TOLERATED_PERCENT and burst_length < 2:
         return Impact()
     unreliable = links_unreliable(topology, links, percent if burst_length < 2 else 0)
-    return unreliable | _retransmissions(topology, network, percent, node)
+    return unreliable | _retransmissions(topology, network, percent, node) | _pings_unreliable(topology, network)
+
+
+def _pings_unreliable(topology: Topology, network: str) -> Impact:
+    """Return the impact of losing some pings in ``network``: services may move to a node that has lost none."""
+    addresses = filter(None, (ping_address(topology, host) for host in topology.stack.pinged))
+    is_pinged = any(address in topology.networks[network].subnet for address in addresses)
+    return Impact(disturbed=frozenset(topology.services if is_pinged else ()))
 
 
 def nodes_fenced_over(topology: Topology, network: str) -> frozenset[str]:

@@ -47,7 +47,7 @@ class Filesystem(_OnADisk):
     options: str = "noatime"
     monitor: Duration = 5.0
     monitor_depth: Literal[0, 10, 20] = Field(
-        20, description="OCF_CHECK_LEVEL: 10 reads the device, 20 writes a file; 0 for a cluster file system"
+        20, description="OCF_CHECK_LEVEL: 10 reads the device, 20 writes a file (not on a cluster file system)"
     )
     extra: Extra = Extra()
 
@@ -103,6 +103,13 @@ class Daemon(Strict):
     monitor: Duration = Field(
         2.0, description="the monitor interval; haproxy also checks its real servers at this interval"
     )
+    deep_monitor: Duration = Field(
+        0.0,
+        description=(
+            "ocf:heartbeat:nginx: the interval and timeout of a second monitor, which requests the page "
+            "(OCF_CHECK_LEVEL 10); 0: none"
+        ),
+    )
     probe_interval: ProbeInterval = None
     extra: Extra = Extra()
 
@@ -112,6 +119,14 @@ class Daemon(Strict):
         if not isinstance(raw, dict) or (kind := DAEMON_KINDS.get(raw.get("name", default_daemon()))) is None:
             return raw
         return {"agent": kind.agent, "port": kind.port} | raw
+
+    @model_validator(mode="after")
+    def _check_deep_monitor(self) -> Daemon:
+        if self.deep_monitor and self.agent != "ocf:heartbeat:nginx":
+            raise ValueError(f"deep_monitor: {self.agent} has no such monitor; remove it")
+        if self.deep_monitor and self.deep_monitor == self.monitor:
+            raise ValueError("deep_monitor: Pacemaker tells monitors apart by their interval; choose another one")
+        return self
 
     @property
     def daemon_kind(self) -> DaemonKind:

@@ -216,6 +216,11 @@ class StackModel(Strict):
         """Seconds that members wait for the quorum device during a membership change, or 0 without a device."""
         return 0.0
 
+    @property
+    def pinged(self) -> tuple[str, ...]:
+        """The machines that the members ping to check their connectivity."""
+        return ()
+
     def stopped_without(self, topology: TopologyView, pinged: Collection[str]) -> frozenset[str]:
         """Return the services that must stop if no member reaches any of the ping nodes ``pinged``."""
         return frozenset()

@@ -354,11 +354,9 @@ def coupled_services(topology: Topology, service: str) -> frozenset[str]:
 
 
 def is_independent(topology: Topology, name: str) -> bool:
-    """Return whether the service ``name`` runs on one node, and no other service or ping affects its placement."""
-    stack, service = topology.stack, topology.services[name]
-    stack_may_move_it = stack.displaces_services or stack.ping_loss_timeout_s
+    """Return whether the service ``name`` runs on one node, and no other service affects its placement."""
     is_tied = apart_services(topology, name) or coupled_services(topology, name) != {name}
-    return service.active == "one" and not stack_may_move_it and not is_tied
+    return topology.services[name].active == "one" and not topology.stack.displaces_services and not is_tied
 
 
 def apart_services(topology: Topology, service: str) -> list[str]:

@@ -57,7 +57,7 @@ class Node(Strict):
         description="the factor by which its CPU is slower, as on an old standby; virtual time only",
     )
     rc_local: tuple[str, ...] = Field(
-        (), description="shell commands that run at the end of each boot, for seeding defects that real clusters have"
+        (), description="shell commands that run at the end of each boot: local settings, or seeded defects"
     )
     guest: Guest | None = Field(
         None, description="overrides for the topology's guest: another release, more packages, files, ..."

@@ -99,7 +99,7 @@ _TOPICS = {
     "particular point. `where it belongs` is about placement and ordering constraints, `a history of its own` is a "
     "DRBD split brain, and `announced itself` means gratuitous ARP.",
     _DATA: "These steps need a service to which a client writes numbered records, as in the topology `ledger-iscsi`.",
-    _DRBD: "`the cluster has been told that the peer ... is behind` waits until DRBD's `fence-peer` handler has "
+    _DRBD: "`DRBD has fenced the peer` waits until DRBD's `fence-peer` handler has "
     "succeeded. In `blocks behind`, a block is 4 KiB.",
     _CLUSTER_FS: "A client appends numbered records to one file through every node. A service is *frozen* "
     "on a node that answers but acknowledges no record, and *written through* a node that acknowledges records. "

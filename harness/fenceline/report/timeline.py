@@ -38,7 +38,7 @@ def timeline_svg(events: Iterable[Event], topology: Topology | None, judgement: 
     for outage in judgement.outages:
         _draw_outage_edges(frame, outage)
     _draw_outages(frame, judgement)
-    for service in lanes.services_of(ordered, topology):
+    for service in lanes.services_in_log(ordered, topology):
         draw_client(frame, ordered, service)
     for node, is_member in lanes.shown_nodes(ordered, topology):
         draw_node(frame, ordered, node, lanes.resource_lanes(ordered, topology) if is_member else [], is_member)

@@ -304,7 +304,7 @@ def fault_spans(events: Sequence[Event], end_ns: int) -> list[FaultSpan]:
     return sorted(spans, key=lambda span: span.start_ns)
 
 
-def services_of(events: Iterable[Event], topology: Topology | None) -> list[str]:
+def services_in_log(events: Iterable[Event], topology: Topology | None) -> list[str]:
     """Return the services that get a client lane: those of the topology, then any others with replies in the log."""
     seen = [str(event.data.get("service")) for event in events if event.kind == "reply"]
     return list(dict.fromkeys([*(topology.services if topology else ()), *seen]))

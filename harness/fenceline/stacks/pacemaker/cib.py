@@ -239,6 +239,9 @@ def _add_group_member(group: ET.Element, topology: Topology, name: str, service:
         if is_shared and op.get("name") == "monitor":
             op.set("on-fail", "fence")
     override_operations(operations, identity, resource.extra.operations)
+    if isinstance(resource, Daemon) and (seconds := resource.deep_monitor):
+        policy = on_fail(service.recovery, "monitor").get("on-fail")
+        add_operation(operations, identity, "monitor", seconds, seconds, depth=10, on_fail=policy)
 
 
 def _add_primitive(

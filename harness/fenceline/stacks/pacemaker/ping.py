@@ -12,6 +12,8 @@ from fenceline.stacks.pacemaker.settings import settings_of
 
 NAME = "ping"
 _ATTRIBUTE = "pingd"  # the agent's default
+#: Outweighs the stickiness of a group of four resources, and their sum stays below Pacemaker's INFINITY (1,000,000).
+_CONNECTED_SCORE = 500_000
 
 
 def add_ping(resources: ET.Element, constraints: ET.Element, topology: Topology) -> None:
@@ -51,7 +53,9 @@ def _add_rule(constraints: ET.Element, service: str, resource: str, topology: To
         rule = ET.SubElement(constraint, "rule", {"id": f"{identity}-rule", "score-attribute": _ATTRIBUTE})
         ET.SubElement(rule, "expression", {"id": f"{identity}-known", "attribute": _ATTRIBUTE, "operation": "defined"})
         return
-    rule = ET.SubElement(constraint, "rule", {"id": f"{identity}-rule", "score": "-INFINITY", "boolean-op": "or"})
+    # A node that has just joined has no attribute until ``dampen`` has passed.
+    score, comparison = ("-INFINITY", "lt") if ping.rule == "must" else (str(_CONNECTED_SCORE), "gte")
+    rule = ET.SubElement(constraint, "rule", {"id": f"{identity}-rule", "score": score, "boolean-op": "or"})
     ET.SubElement(
         rule, "expression", {"id": f"{identity}-unknown", "attribute": _ATTRIBUTE, "operation": "not_defined"}
     )
@@ -59,9 +63,9 @@ def _add_rule(constraints: ET.Element, service: str, resource: str, topology: To
         rule,
         "expression",
         {
-            "id": f"{identity}-few",
+            "id": f"{identity}-few" if ping.rule == "must" else f"{identity}-enough",
             "attribute": _ATTRIBUTE,
-            "operation": "lt",
+            "operation": comparison,
             "value": str(ping.min_reachable * ping.multiplier),
             "type": "number",
         },

@@ -33,11 +33,12 @@ class Ping(Strict):
     hosts: tuple[Name, ...] = Field(
         min_length=1, description="the machines to ping; 'client' is Fenceline's own address in the service network"
     )
-    rule: Literal["must", "prefer"] = Field(
+    rule: Literal["must", "prefer", "relocate"] = Field(
         "must",
         description=(
             "must: a service does not run on a node that reaches fewer than `min_reachable` hosts, even if no "
-            "other node does; prefer: a service prefers nodes that reach more hosts"
+            "other node does; prefer: a service prefers nodes that reach more hosts; relocate: a service leaves such a "
+            "node only if there is a better one, and a node that has not reported yet counts as connected"
         ),
     )
     min_reachable: int = Field(1, ge=1)
@@ -175,12 +176,11 @@ class PacemakerSettings(StackModel):
 
     @property
     def pinged(self) -> tuple[str, ...]:
-        """The machines that the members ping."""
         return () if self.ping is None else self.ping.hosts
 
     def stopped_without(self, topology: TopologyView, pinged: Collection[str]) -> frozenset[str]:
         ping = self.ping
-        if ping is None or ping.rule == "prefer" or len(set(ping.hosts) - set(pinged)) >= ping.min_reachable:
+        if ping is None or ping.rule != "must" or len(set(ping.hosts) - set(pinged)) >= ping.min_reachable:
             return frozenset()
         return frozenset(ping.services or topology.services)
 
@@ -199,7 +199,8 @@ class PacemakerSettings(StackModel):
         def interval_and_timeout_s(resource: Any) -> float:
             options = {**self.operation_defaults, **resource.extra.operations.get("monitor", {})}
             timeout_s = _seconds(options.get("timeout"), MONITOR_TIMEOUT_S)
-            return _seconds(options.get("interval"), resource.monitor) + timeout_s
+            deep_s = 2 * getattr(resource, "deep_monitor", 0.0)
+            return max(_seconds(options.get("interval"), resource.monitor) + timeout_s, deep_s)
 
         monitored = (resource for resource in topology.services[service].group if hasattr(resource, "monitor"))
         ping = self.ping

@@ -209,7 +209,7 @@ class StandaloneConverter(CibConverter):
             if resource := self._convert_primitive(primitive, group, everywhere=True):
                 group.append(resource)
                 if resource["kind"] == "filesystem":
-                    resource["monitor_depth"] = 0  # a read test would mistake a frozen file system for a failed one
+                    resource["monitor_depth"] = 0  # a write test would mistake a frozen file system for a failed one
         return self.draft.service(clone, location, group, {}, everywhere=True)
 
     def _note_meta_attributes(self, element: Element) -> None:

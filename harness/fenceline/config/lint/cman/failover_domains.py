@@ -51,12 +51,12 @@ def check_restricted_domains(config: SourceConfig, _budget: float) -> Iterator[D
     if config.cluster_conf is None or len(config.members) < 2:
         return
     source, root = config.cluster_conf
-    eligible_nodes = {
+    domain_nodes = {
         element.get("name"): {node.get("name") for node in element.all("failoverdomainnode")} & set(config.members)
         for element in root.walk()
         if element.tag == "failoverdomain" and element.get("restricted") == "1"
     }
-    single_node_domains = {name for name, nodes in eligible_nodes.items() if len(nodes) < 2}
+    single_node_domains = {name for name, nodes in domain_nodes.items() if len(nodes) < 2}
     pinned = [
         service
         for service in root.walk()
@@ -64,9 +64,9 @@ def check_restricted_domains(config: SourceConfig, _budget: float) -> Iterator[D
     ]
     kinds = {id(service): sorted(resource.tag for resource in service.walk()) for service in pinned}
     for service in pinned:
-        nodes = eligible_nodes[service.get("domain")]
+        nodes = domain_nodes[service.get("domain")]
         if not any(
-            kinds[id(service)] == kinds[id(other)] and eligible_nodes[other.get("domain")] != nodes for other in pinned
+            kinds[id(service)] == kinds[id(other)] and domain_nodes[other.get("domain")] != nodes for other in pinned
         ):
             unknown_nodes = [
                 node
