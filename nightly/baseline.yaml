@@ -13,10 +13,8 @@
     single VIP owner:
     - 'ADDRESS was configured on two running nodes: ACTIVE from N s to N s and STANDBY from N s to N s'
     - MEMBER (MAC) claimed ADDRESS at N s, though MEMBER had claimed it at N s and MEMBER had not reacquired it
-    - further problems, which the check result does not list
     fence before takeover:
     - 'STANDBY took ADDRESS at N s while ACTIVE, which had it since N s, kept running: it never released it'
-    - further problems, which the check result does not list
 
 # Evidence: features/known_bad/vrrp_mistakes.feature, and chaos on haproxy-keepalived with seed 3622473201
 - reason: VRRP has no fencing. A master without CPU time sends no advertisements, but keeps the address.

@@ -7,14 +7,14 @@ from collections.abc import Collection, Sequence
 from dataclasses import asdict
 from typing import cast
 
-from fenceline.core.errors import ClusterSilent
+from fenceline.core.errors import ClusterSilent, Undecided
 from fenceline.faults.admin.cluster_software import configuration_digests
 from fenceline.guest import audit
 from fenceline.judge.registry import INVARIANTS
 from fenceline.machines.protocol import Power
 from fenceline.model.event import Event, good_reply, is_event, is_fencing
 from fenceline.model.topology import Daemon
-from fenceline.model.verdict import Outage
+from fenceline.model.verdict import Outage, Verdict
 from fenceline.scenario.context import ScenarioContext
 from fenceline.scenario.step_requirements import needs
 from fenceline.scenario.timed_assertions import DeadlineMissed
@@ -373,9 +373,16 @@ def outage_at_most(context: ScenarioContext, service: str, seconds: str) -> None
     assert longest <= float(seconds), f"{service} was down for {longest:.2f} s, at most {seconds} s were allowed"
 
 
-def assert_invariant(context: ScenarioContext, invariant: str) -> None:
-    """Wait until the check of an invariant is decided, and raise ``AssertionError`` unless it passes."""
+def assert_invariant(context: ScenarioContext, invariant: str, *, may_be_vacuous: bool = False) -> None:
+    """Wait until the check of an invariant is decided, and require that it passes.
+
+    Raises:
+        Undecided: If the check had nothing to look at, unless it ``may_be_vacuous``.
+        AssertionError: If it found a violation, or could not rule one out.
+    """
     result = context.judge.decided_check(invariant)
+    if result.verdict is Verdict.NOT_APPLICABLE and not may_be_vacuous:
+        raise Undecided(f"{invariant}: nothing was checked ({result.reason}); remove the step, or change the scenario")
     if not result.found_nothing:
         # Not `assert`, because pytest would add all the evidence to the message.
         raise AssertionError(f"{invariant}: {result.reason}")

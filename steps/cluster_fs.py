@@ -115,7 +115,7 @@ def frozen(context: ScenarioContext, service: str, node: str, seconds: str) -> N
 
 @then("the cluster file system froze until the lost node was fenced")
 def froze(context: ScenarioContext) -> None:
-    assert_invariant(context, "cluster file system freezes")
+    assert_invariant(context, "cluster file system freezes", may_be_vacuous=True)  # checked below
     history = History(context.run.log.events(), context.cluster.topology)
     losses = cluster_fs_losses(history)
     if not losses:

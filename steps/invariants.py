@@ -15,7 +15,7 @@ def invariant_step(invariant: Invariant) -> Callable[[ScenarioContext], None]:
     """Return a step function that asserts that an invariant holds."""
 
     def step(context: ScenarioContext) -> None:
-        assert_invariant(context, invariant.name)
+        assert_invariant(context, invariant.name, may_be_vacuous=invariant.may_be_vacuous)
 
     step.__module__, step.__name__ = __name__, invariant.name
     return needs(*invariant.needs)(step)

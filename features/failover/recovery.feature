@@ -46,5 +46,6 @@ Feature: Recovery policies
     Given an outage of "web" is expected: it is disabled when it fails
     When the process of "web" is killed
     Then "web" stops answering within 5 seconds
-    And "web" does not answer for 15 seconds
+    # This is longer than the topology's failure-timeout.
+    And "web" does not answer for 40 seconds
     And the file system was never mounted on two nodes

@@ -72,7 +72,7 @@ Feature: Exemptions
     When the storage host is switched on
     Then "web" answers within 90 seconds
 
-  # dependency stopped, placed by an administrator
+  # dependency stopped, placement overridden
   Scenario: A service restarts when the service that it comes after moves
     Given the topology "services-3" is up and "web" is answering, with
       """

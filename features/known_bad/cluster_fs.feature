@@ -72,24 +72,22 @@ Feature: Cluster file system without effective fencing
 
   @known_bad @storage
   Scenario: A monitor that checks only the mount table misses a lost disk
-    Given the topology "gfs2-iscsi" is up and "farm" is answering, with
+    Given the topology "kvm-ocfs2" is up and "guest-1" is answering, with
       """
       services:
-        farm:
-          group:
-            - {kind: filesystem, lun: shared, mountpoint: /srv/shared, monitor_depth: 0}
-            - {kind: daemon, name: ledger, agent: "ocf:fenceline:ledger"}
+        images:
+          group: [{kind: filesystem, lun: images, mountpoint: /srv/images, monitor_depth: 0, options: barrier=1}]
+        guest-1: {failover_budget: 25s}
       """
     And the invariant "liveness at the end" is expected to be violated
-    When the iSCSI session of the second node is ended
-    Then the invariant "liveness at the end" is violated within 90 seconds
+    When the iSCSI session of the active node is ended
+    Then the invariant "liveness at the end" is violated within 40 seconds
 
   @control @storage @fencing
-  Scenario: A monitor that reads the disk gets the node fenced that has lost it
-    Given the topology "gfs2-iscsi" is up and "farm" is answering
-    When the iSCSI session of the second node is ended
-    Then the second node is fenced within 30 seconds
-    And "farm" is written through the first node again within 60 seconds
+  Scenario: A monitor that reads the disk moves the services off a node that has lost it
+    Given the topology "kvm-ocfs2" is up and "guest-1" is answering
+    When the iSCSI session of the active node is ended
+    Then "guest-1" relocates to the standby within 25 seconds
 
   @virtual @known_bad @storage
   Scenario: OCFS2 without barriers loses records in a power cut

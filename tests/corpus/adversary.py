@@ -30,26 +30,6 @@ from tests.judge.seeded_defects import DEFECTS, LogSpan, stretched, thinned
 from tests.judge.seeded_defects.__main__ import judge_defect
 from tests.judge.seeded_defects.log_span import shifted
 
-#: The exemptions that no real log in the corpus needs yet. Each needs a recorded run, or has to be deleted.
-UNPROVEN = frozenset(
-    {
-        "declared delay",
-        "degraded by a fault",
-        "dependency stopped",
-        "failed there before",
-        "fencing given up",
-        "made room",
-        "manual changes",
-        "no backend",
-        "no eligible node",
-        "placed by an administrator",
-        "recovery time",
-        "resource taken away",
-        "storage host unavailable",
-        "unmanaged",
-        "unreliable links",
-    }
-)
 #: The seeded defects (``tests.judge.seeded_defects``) that are planted in every passing log that they fit.
 _DEFECTS = ("second mount", "records are lost", "fenced without a cause")
 _STRETCHED = "outage past the budget"
@@ -82,13 +62,8 @@ class Results:
     def report(self) -> tuple[str, bool]:
         """Return the results as text, and whether the judge withstood all attacks."""
         INVARIANTS.load()
-        unproven = {name for name in EXEMPTIONS if not self.needed[name]}
-        unneeded = [
-            f"no log needs the exemption {name!r}: add one, or delete it" for name in sorted(unproven - UNPROVEN)
-        ]
-        unneeded += [
-            f"a log needs the exemption {name!r}: remove it from UNPROVEN" for name in sorted(UNPROVEN - unproven)
-        ]
+        unproven = sorted(name for name in EXEMPTIONS if not self.needed[name])
+        unneeded = [f"no log needs the exemption {name!r}: add one, or delete it" for name in unproven]
         outcomes: dict[str, list[str]] = defaultdict(list)
         for (harm, outcome), count in self.mutations.most_common():
             outcomes[harm].append(f"{count} {outcome}")
@@ -96,7 +71,6 @@ class Results:
         lines = [
             "logs that need each exemption: "
             + ", ".join(f"{name} {count}" for name, count in self.needed.most_common()),
-            f"exemptions that only synthetic logs need so far: {', '.join(sorted(UNPROVEN))}",
             f"planted harm: {caught} of {self.mutations.total()} gave FAIL",
             *(f"  {harm}: {', '.join(counts)}" for harm, counts in sorted(outcomes.items())),
             "harmless changes: " + ", ".join(f"{name} {count}" for name, count in self.relations.items()),

@@ -248,6 +248,30 @@ def test_a_service_must_move_to_the_preferred_node_of_its_domain(case, build, ve
     assert result.verdict is verdict, result.reason
 
 
+def test_a_crash_on_the_old_owner_does_not_exempt_the_choice_of_the_new_one():
+    crash = Impact(disturbed=frozenset({"web"}))
+    run_log = taken_over(C, before=lambda log: log.fault(59, "process-kill", A, id=2, impact=crash))
+    assert run_log.check("placement").verdict is FAIL
+
+
+@pytest.mark.parametrize(
+    ("kind", "node", "resource", "verdict"),
+    [
+        ("monitor.failed", B, "web-daemon", PASS),
+        ("start.begin", B, "web-vip", PASS),
+        ("monitor.failed", A, "web-daemon", FAIL),
+        ("monitor.failed", B, "other-daemon", FAIL),
+        ("stop.begin", B, "web-daemon", FAIL),
+    ],
+)
+def test_only_a_logged_failure_lets_a_service_skip_its_preferred_node(kind, node, resource, verdict):
+    ban = Impact(ineligible_for=frozenset({("web", B)}))
+    run_log = taken_over(C, before=lambda log: log.fault(20, "ban", B, id=2, healed=25, impact=ban))
+    run_log.add(22, "guest", node, kind, resource=resource).add(64, "guest", C, "start.begin", resource="web-vip")
+    result = run_log.check("placement")
+    assert result.verdict is verdict, result.reason
+
+
 @pytest.mark.parametrize(
     ("group", "left", "verdict"), [(["web", "shop"], None, PASS), (["web", "shop"], "shop", FAIL), (None, "shop", PASS)]
 )

@@ -7,6 +7,7 @@ from xml.etree import ElementTree as ET
 import pytest
 
 from fenceline.model.load import TOPOLOGY_DIR, load_topology, load_with_overrides, parse_topology
+from fenceline.model.service import Daemon
 from fenceline.stacks.pacemaker.cib import cib_xml
 from tests.model.sample import raw
 
@@ -240,17 +241,38 @@ def test_services_that_depend_on_each_other():
     [
         ("restart", None, None, {}),
         ("relocate", None, None, {"migration-threshold": "1", "failure-timeout": "60s"}),
-        ("restart-disable", "stop", None, {}),
-        ("disable", "stop", "stop", {}),
+        ("restart-disable", "stop", None, {"failure-timeout": "0"}),
+        ("disable", "stop", "stop", {"failure-timeout": "0"}),
     ],
 )
 def test_recovery_policies(recovery, start, monitor, meta):
     root = cib_with_services(web={"recovery": recovery})
     for resource_id in ("web-vip", "web-daemon"):
-        values = {op.get("name"): op.get("on-fail") for op in primitive(root, resource_id).iter("op")}
-        assert values == {"monitor": monitor, "start": start, "stop": None}
+        values = {(op.get("name"), op.get("on-fail")) for op in primitive(root, resource_id).iter("op")}
+        assert values == {("monitor", monitor), ("start", start), ("stop", None)}
     group = root.find(".//group[@id='web']/meta_attributes")
     assert {name: value for name, value in pairs(group).items() if name != "resource-stickiness"} == meta
+
+
+def test_a_deep_monitor_requests_the_page():
+    daemon = primitive(cib(load_topology("web-iscsi")), "web-daemon")
+    deep = daemon.find("operations/op[instance_attributes]")
+    assert (deep.get("name"), pairs(deep.find("instance_attributes"))) == ("monitor", {"OCF_CHECK_LEVEL": "10"})
+    assert pairs(daemon.find("instance_attributes"))["status10url"] == "http://127.0.0.1:80/"
+
+
+@pytest.mark.parametrize(
+    ("settings", "message"), [({"agent": "systemd:nginx"}, "has no such monitor"), ({"monitor": 10}, "another one")]
+)
+def test_an_impossible_deep_monitor_is_refused(settings, message):
+    with pytest.raises(ValueError, match=message):
+        Daemon.model_validate({"kind": "daemon", "name": "nginx", "deep_monitor": 10} | settings)
+
+
+def test_the_ping_rule_relocate_bans_no_node():
+    rule = cib(load_topology("web-iscsi")).find(".//rsc_location/rule")
+    assert int(rule.get("score")) > 0
+    assert [expression.get("operation") for expression in rule] == ["not_defined", "gte"]
 
 
 class TestActiveOnAll:

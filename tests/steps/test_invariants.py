@@ -62,11 +62,27 @@ BROKEN = {
 }
 
 
+def passing_log(name: str) -> logs.Log:
+    """Return a log in which the invariant ``name`` has something to look at, and holds."""
+    return test_placement.apart().app(20, logs.B).end(40) if name == "placement" else logs.green().write(5, logs.A)
+
+
+@pytest.mark.parametrize("name", ["single writer", "placement", "new owner announces itself"])
+def test_a_step_that_checked_nothing_does_not_pass(judged, name):
+    with pytest.raises(Undecided, match=f"{name}: nothing was checked"):
+        invariant_holds(name)(judged(steady_log().end(40)))
+
+
+@pytest.mark.parametrize("name", ["fence before takeover", "no service without quorum"])
+def test_a_step_that_asks_for_nothing_to_happen_passes_in_a_steady_cluster(judged, name):
+    green(invariant_holds(name), judged(steady_log().end(40)))
+
+
 @pytest.mark.parametrize("name", BROKEN)
 def test_invariant_step(judged, name):
     step = invariant_holds(name)
     log, match = BROKEN[name]
-    green(step, judged(logs.green()))
+    green(step, judged(passing_log(name)))
     red(step, judged(log()), match=match)
 
 
@@ -75,7 +91,7 @@ def test_expected_violation_still_fails_the_step(judged, name):
     """The step says "never", which is false even if the scenario expected the violation."""
     log, match = BROKEN[name]
     red(invariant_holds(name), judged(log().expect_break(match.partition(":")[0])), match=match)
-    green(invariant_holds(name), judged(logs.green().expect_break(match.partition(":")[0])))
+    green(invariant_holds(name), judged(passing_log(name).expect_break(match.partition(":")[0])))
 
 
 def test_undecided_check_does_not_pass(judged):

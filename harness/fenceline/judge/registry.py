@@ -35,6 +35,7 @@ class Invariant:
         needs: The capabilities that a topology must offer for that step (see ``fenceline.stacks.capabilities``).
         needs_status: A violation shows only if the harness queries the cluster's status.
         needs_healing: A violation shows only after the scenario's faults have been healed.
+        may_be_vacuous: The step passes if the check is N/A, because "it never happened" is what the step asks for.
     """
 
     name: str
@@ -46,6 +47,7 @@ class Invariant:
     needs: tuple[str, ...] = ()
     needs_status: bool = False
     needs_healing: bool = False
+    may_be_vacuous: bool = False
 
 
 #: All invariants, by name.
@@ -62,6 +64,7 @@ def invariant(
     needs: tuple[str, ...] = (),
     needs_status: bool = False,
     needs_healing: bool = False,
+    may_be_vacuous: bool = False,
 ) -> Callable[[Check], Check]:
     """Return a decorator that registers a check function as the invariant ``name``.
 
@@ -72,9 +75,8 @@ def invariant(
     """
 
     def register(check: Check) -> Check:
-        INVARIANTS.register(
-            name, Invariant(name, check, order, violated_when, safety, step_text, needs, needs_status, needs_healing)
-        )
+        options = safety, step_text, needs, needs_status, needs_healing, may_be_vacuous
+        INVARIANTS.register(name, Invariant(name, check, order, violated_when, *options))
         return check
 
     return register

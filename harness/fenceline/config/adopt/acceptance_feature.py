@@ -219,7 +219,8 @@ def _active_passive_scenarios(topology: Topology, name: str, service: Service, b
         f'Then "{name}" relocates to the standby {within}' if can_fail_over else f'Then "{name}" answers {within}'
     )
     owner_check = ("Then the VIP never had two owners",) if service.vip else ()
-    mount = ("Then the file system was never mounted on two nodes",) if service.filesystem else ()
+    is_exclusive = service.filesystem and service.filesystem.mountpoint not in topology.cluster_mountpoints
+    mount = ("Then the file system was never mounted on two nodes",) if is_exclusive else ()
     fenced = ("Then nothing was taken over before the fencing",) if "fencing" in capabilities else ()
     safety_checks = (*fenced, *owner_check, *mount)
     recovery_s = _recovery_deadline_s(topology, budget)

@@ -6,7 +6,7 @@ from itertools import product
 
 from fenceline.core.clock import SECOND
 from fenceline.judge.check_results import Tally
-from fenceline.judge.exemptions.placement import administered, failed_there
+from fenceline.judge.exemptions.placement import failed_there, placement_overridden
 from fenceline.judge.exemptions.scenario import manual_changes
 from fenceline.judge.registry import invariant
 from fenceline.judge.timeline.eligibility import eligible_nodes
@@ -143,7 +143,7 @@ def _judge_preference(history: History, tally: Tally, move: Interruption) -> Non
     for node in eligible_nodes(history, move, span):
         if not domain.prefers(node, move.new_owner) or (view and node not in view.members):
             continue
-        if not tally.use(administered(history, move)[:1] or failed_there(history, move, node)):
+        if not tally.use(placement_overridden(history, move)[:1] or failed_there(history, move, node)):
             reason = (
                 f"{name} left {move.old_owner} at {history.at(move.start_ns)} and moved to {move.new_owner} at "
                 f"{history.at(arrived_ns)}, though its failover domain prefers {node}, which was eligible all the time"

@@ -23,6 +23,7 @@ from fenceline.model.verdict import CheckResult, ExemptionUse, Verdict
     order=70,
     safety=True,
     step_text="no service ran without quorum",
+    may_be_vacuous=True,
     needs=("quorum",),
     violated_when=(
         "A node without quorum started a resource, or still ran one after `stop_within` seconds. A node that wrongly "

@@ -18,6 +18,8 @@ RELOCATE_FAILURE_TIMEOUT = "60s"
 
 def recovery_meta(recovery: str) -> dict[str, str]:
     """Return the meta attributes of a group with this recovery policy. "relocate" is a migration-threshold of 1."""
+    if recovery in ("restart-disable", "disable"):
+        return {"failure-timeout": "0"}  # a default from rsc_defaults would start the disabled service again
     return {"migration-threshold": "1", "failure-timeout": RELOCATE_FAILURE_TIMEOUT} if recovery == "relocate" else {}
 
 

@@ -30,6 +30,7 @@ _END_TEXTS = {
     order=60,
     safety=True,
     step_text="nothing was taken over before the fencing",
+    may_be_vacuous=True,
     violated_when=(
         "A node took over a mount, VIP or application from a node that had neither released it nor been fenced. Or "
         "fencing did not work: a fence device reported success while the machine kept running, it cut another node's "
