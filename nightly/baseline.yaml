@@ -32,3 +32,58 @@
   symptoms:
     moved only for cause:
     - 'web was interrupted on MEMBER at N s and was on MEMBER from N s, without a cause: MEMBER had returned at N s, and its failover domain has no failback'
+
+- reason: This Heartbeat pair has no STONITH, like the deployment that it models. A paused node resumes beside its successor.
+  topologies:
+  - mysql-drbd-heartbeat
+  causes:
+  - stun node=active
+  symptoms:
+    durability:
+    - N acknowledged records of mysql were lost (N to N), acknowledged by ACTIVE from N s to N s, missing at N s; protocol C may lose none
+    fence before takeover:
+    - 'ACTIVE opened port N at N s while STANDBY, which had it since N s, was only paused, not fenced: it never released it'
+    - 'STANDBY mounted /data at N s while ACTIVE, which had it since N s, was only paused, not fenced: it never released it'
+    - 'STANDBY took ADDRESS at N s while ACTIVE, which had it since N s, was only paused, not fenced: it never released it'
+    no split brain:
+    - the replicas of r had diverged when they connected at N s, as DRBD on STANDBY and ACTIVE reports
+    one instance:
+    - 'mariadb of mysql (port N) ran on two nodes: ACTIVE from N s to N s and STANDBY from N s to N s'
+    single VIP owner:
+    - ACTIVE (MAC) claimed ADDRESS at N s, though STANDBY had claimed it at N s and ACTIVE had not reacquired it
+    - 'ADDRESS was configured on two running nodes: ACTIVE from N s to N s and STANDBY from N s to N s'
+    - STANDBY (MAC) claimed ADDRESS at N s, though ACTIVE had claimed it at N s and STANDBY had not reacquired it
+    - STANDBY answered a client of mysql at N s, though ACTIVE had answered at N s and STANDBY had not reacquired the address
+    single mount:
+    - '/data was mounted on two nodes: ACTIVE from N s to N s and STANDBY from N s to N s'
+    single writer:
+    - r was primary on ACTIVE and STANDBY at once, at N s
+
+- reason: This Heartbeat pair has no STONITH, like the deployment that it models. Both sides of a split run the service.
+  topologies:
+  - web-nfs-heartbeat
+  causes:
+  - network-cut networks=heartbeat node=standby
+  symptoms:
+    fence before takeover:
+    - 'ACTIVE opened port N at N s while STANDBY, which had it since N s, kept running: it never released it'
+    - 'STANDBY mounted /var/www/html at N s while ACTIVE, which had it since N s, kept running: it never released it'
+    - 'STANDBY took ADDRESS at N s while ACTIVE, which had it since N s, kept running: it never released it'
+    one instance:
+    - 'nginx of web (port N) ran on two nodes: STANDBY from N s to N s and ACTIVE from N s to N s'
+    single VIP owner:
+    - ACTIVE (MAC) claimed ADDRESS at N s, though STANDBY had claimed it at N s and ACTIVE had not reacquired it
+    - 'ADDRESS was configured on two running nodes: ACTIVE from N s to N s and STANDBY from N s to N s'
+    - STANDBY (MAC) claimed ADDRESS at N s, though ACTIVE had claimed it at N s and STANDBY had not reacquired it
+    - STANDBY answered a client of web at N s, though ACTIVE had answered at N s and STANDBY had not reacquired the address
+    single mount:
+    - '/var/www/html was mounted on two nodes: ACTIVE from N s to N s and STANDBY from N s to N s'
+
+- reason: Heartbeat with haresources does not monitor its resources.
+  topologies:
+  - web-nfs-heartbeat
+  causes:
+  - service-kill node=active service=web
+  symptoms:
+    liveness at the end:
+    - 'web was down from N s to the end: N s, budget N s'

@@ -109,15 +109,12 @@ Feature: Exemptions
     Then "web" relocates to the second standby within 30 seconds
 
   # unreliable links
+  # With some seeds, a node may rejoin and take over without fencing (docs/reference/defects.md).
   @fencing
   Scenario: The membership keeps changing while heartbeats are lost
-    Given the topology "web-iscsi" is up and "web" is answering, with
-      """
-      # A node that rejoins over such a network may take over without fencing (docs/reference/defects.md).
-      fencing: {action: "off"}
-      """
+    Given the topology "web-iscsi" is up and "web" is answering
     When 25 % of the packets on the heartbeat network are dropped
-    And 30 seconds pass
+    And 40 seconds pass
     And all faults are healed
     Then "web" answers within 30 seconds
 

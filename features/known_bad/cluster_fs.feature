@@ -82,8 +82,11 @@ Feature: Cluster file system without effective fencing
     And the invariant "liveness at the end" is expected to be violated
     When the iSCSI session of the active node is ended
     Then the invariant "liveness at the end" is violated within 40 seconds
+    # The records can be read back only on the other node.
+    When the power of the active node is cut
+    Then "guest-1" relocates to the standby within 25 seconds
 
-  @control @storage @fencing
+  @control @storage
   Scenario: A monitor that reads the disk moves the services off a node that has lost it
     Given the topology "kvm-ocfs2" is up and "guest-1" is answering
     When the iSCSI session of the active node is ended

@@ -144,11 +144,11 @@ def test_guided_actions_during_a_takeover_target_the_surviving_node(web):
     )
     targeted = [
         schedule.actions[1]
-        for seed in range(60)
+        for seed in range(200)
         if len((schedule := Guide().schedule(generator, seed, 20)).actions) > 1
         and schedule.actions[0].fault == "power-off"
         and "rs-02" in (schedule.actions[1].after or "")
-        and schedule.actions[0].parameters["node"] != "rs-02"
+        and schedule.actions[0].parameters["node"] not in ("rs-02", "san-01")  # without storage, none survives
         and sum(a.fault == "power-off" for a in schedule.actions) == 1
     ]
     assert targeted and {action.parameters["node"] for action in targeted} == {"rs-02"}

@@ -15,6 +15,8 @@ from fenceline.chaos.schedule import (
     topology_key,
     topology_of,
 )
+from fenceline.model.load import parse_topology
+from tests.model import sample
 
 HANDWRITTEN = """\
 topology: web-iscsi
@@ -120,7 +122,8 @@ def test_only_node_parameters_are_resolved_as_roles(handwritten):
     }
 
 
-def test_a_new_field_with_its_default_does_not_change_the_topology_key(web):
+def test_a_new_field_with_its_default_does_not_change_the_topology_key():
     """Regression: after two fields were added, no saved schedule matched its topology."""
+    web = parse_topology(sample.raw(), "a test")
     assert topology_key(web) == "2b296e8038c4"
     assert topology_key(web.model_copy(update={"parallel_machines": True})) != topology_key(web)

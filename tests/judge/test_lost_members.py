@@ -46,6 +46,7 @@ def test_a_lost_standby_that_is_not_fenced_fails():
             lambda log: log.off(5.1, C, "power_off").bmc(8, C, "status"),
             PASS,
         ),
+        ("only the harness tested its device", lambda log: log.off(5.1, C, "power_off").bmc(8, C, "identify"), FAIL),
         ("its device refused", lambda log: log.bmc(7, C, ok=False), FAIL),
         ("its device was asked, and says that it is on", lambda log: log.bmc(7, C, "status"), FAIL),
         (

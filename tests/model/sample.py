@@ -14,12 +14,14 @@ GONE = object()
 
 
 def raw(**changes: Any) -> dict[str, Any]:
-    """Return web-iscsi with ``changes``.
+    """Return web-iscsi with ``changes``, and without its optional Pacemaker settings, so that any stack fits.
 
     Each key is a field path joined with ``__``, in which numbers are indices and rs_01 is the node rs-01. Each value is
     the new value, or GONE to delete the field.
     """
     topology = copy.deepcopy(yaml.safe_load((TOPOLOGY_DIR / "web-iscsi.yaml").read_text()))
+    _, vip, daemon = topology["services"]["web"]["group"]
+    del topology["stack"]["ping"], topology["stack"]["resource_defaults"], vip["extra"], daemon["deep_monitor"]
     for path, value in changes.items():
         parent: Any = topology
         keys = [re.sub("^rs_", "rs-", key) for key in path.split("__")]

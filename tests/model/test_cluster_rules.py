@@ -45,7 +45,7 @@ def lun(**change):
             filesystem(options="noatime,localflocks"),
             "services.farm.group.0.options: localflocks: the ledger's locks would hold on one node only",
         ),
-        (filesystem(monitor_depth=20), "services.farm.group.0.monitor_depth: set it to 0"),
+        (filesystem(monitor_depth=20), "services.farm.group.0.monitor_depth: set it to 10 or 0"),
         (
             changed(
                 "services",

@@ -122,8 +122,8 @@ def test_no_fence_devices_without_fencing():
     assert not [element for element in root.iter("primitive") if element.get("class") == "stonith"]
 
 
-def test_group_keeps_its_order(web):
-    root = cib(web)
+def test_group_keeps_its_order():
+    root = changed()
     assert [element.get("id") for element in root.find(".//group[@id='web']").findall("primitive")] == [
         "web-filesystem",
         "web-vip",

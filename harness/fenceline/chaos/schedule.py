@@ -143,14 +143,15 @@ def topology_key(topology: Topology) -> str:
     schedule as before. For the same reason, renamed keys are hashed under their former names.
     """
     raw = with_former_keys(json.loads(topology.model_dump_json()), TOPOLOGY_KEYS)
-    newer_fields = [(raw, "side_by_side")] + [
-        (resource, "every")
+    newer_fields = [(raw, "side_by_side", None)] + [
+        (resource, name, unset)
         for service in raw["services"].values()
         for resource in service["group"]
         if resource["kind"] == "daemon"
+        for name, unset in (("every", None), ("deep_monitor", "0ms"))
     ]
-    for mapping, name in newer_fields:
-        if mapping[name] is None:
+    for mapping, name, unset in newer_fields:
+        if mapping[name] == unset:
             del mapping[name]
     return hashlib.sha256(yaml.safe_dump(raw, sort_keys=False).encode()).hexdigest()[:12]
 

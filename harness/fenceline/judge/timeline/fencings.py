@@ -123,9 +123,8 @@ def fencing_outcome(history: History, node: str, during: Span) -> tuple[bool, st
     power-cycle such a node.
     """
     refusals = cut_replies(history, node, during, ok=False)
-    was_found_off = not refusals and any(
-        reply.ok and history.power_at(node, reply.t_ns) == OFF for reply in history.of(DeviceReply, node, during)
-    )
+    queries = (reply for reply in history.of(DeviceReply, node, during) if reply.ok and reply.action == "status")
+    was_found_off = not refusals and any(history.power_at(node, reply.t_ns) == OFF for reply in queries)
     is_fenced = bool(fencing_events(history, node, during) or cut_replies(history, node, during) or was_found_off)
     return is_fenced, "" if is_fenced or not refusals else f': its fence device replied "{refusals[-1].error}"'
 

@@ -31,6 +31,10 @@ stack:
   kind: pacemaker
   token: 1s                    # Corosync declares a silent node lost after this time
   quorum: {policy: two_node}   # or majority, or qdevice
+  # Otherwise a start that failed during a short storage outage keeps the service off that node until a cleanup.
+  resource_defaults: {failure-timeout: 30s}
+  # Otherwise no monitor notices that a node has lost the service network.
+  ping: {hosts: [client], rule: relocate, attempts: 1, monitor: 5s, dampen: 8s}
 
 # Every node has a virtual BMC for fence_ipmilan. Try `method: none` to see what happens without fencing.
 fencing:
@@ -44,7 +48,9 @@ services:
   web:
     group:
       - {kind: filesystem, lun: www, mountpoint: /srv/www}
-      - {kind: vip, address: 192.168.98.244}
-      - {kind: daemon, name: nginx}
+      # Without nic, a stop leaves the address on an interface that is down.
+      - {kind: vip, address: 192.168.98.244, extra: {parameters: {nic: eth1}}}
+      # Without the deep monitor, an nginx that hangs or has no workers counts as healthy.
+      - {kind: daemon, name: nginx, deep_monitor: 10s}
     domain: {nodes: [rs-01, rs-02], ordered: true, failback: false}
     failover_budget: 30s
