@@ -97,6 +97,7 @@ from fenceline.model.common_impacts import member_timeout_s
 from fenceline.stacks.base import make_stack
 from fenceline.stacks.capabilities import capabilities_of
 raw = yaml.safe_load(find_topology("web-iscsi").read_text()) | {"stack": {"kind": "coffee", "cup": "3s"}}
+del raw["services"]["web"]["group"][1]["extra"]
 topology = parse_topology(raw, "here")
 problem = ""
 try:
@@ -405,7 +406,7 @@ from fenceline.guest.seed import SeedDisk
 from fenceline.model.load import TopologyError, find_topology, parse_topology
 raw = yaml.safe_load(find_topology("web-iscsi").read_text())
 group = raw["services"]["web"]["group"]
-group[2]["name"] = "grinder"
+group[2] = {"kind": "daemon", "name": "grinder"}
 topology, seed = parse_topology(raw, "here"), SeedDisk()
 service = topology.services["web"]
 seed_daemon(seed, "web", service)

@@ -222,7 +222,7 @@ Feature: Failures that the failover budget does not reveal
       services: {web: {failover_budget: 300s}}
       """
     And the invariant "one fault, one fencing" is expected to be violated
-    And an outage of "web" is expected: who was shot is told so once it is back, and shot again
+    And an outage of "web" is expected: the node learns of its fencing after it has rejoined, and is fenced again
     # The device's last reply must arrive after the node has rejoined, and fence_ipmilan allows no longer delay. On a
     # loaded host the node has not rejoined by then. Pacemaker learns that it was fenced and stops (fence-reaction), so
     # there is no second fencing and the scenario fails. Run it again on an idle host.

@@ -204,7 +204,7 @@ PINGED = {"stack": {"ping": {"hosts": ["client"], "dampen": "10s", "monitor": "2
         ("daemon-stop", {"node": "rs-01", "daemon": "corosync"}, None, {"gone_with": ["rs-01"]}),
         ("stun-again", {"node": "rs-01"}, None, {}),  # a fenced node is paused again
         ("disk-full", {"node": "rs-01"}, None, {}),  # the filler file survives a reboot
-        ("ping-lost", {"pinged": "client"}, None, {}),
+        ("ping-lost", {"pinged": "client"}, {"stack": {"ping": None}}, {}),
         ("ping-lost", {"pinged": "client"}, PINGED, {"borne_s": 6}),
     ],
 )

@@ -116,6 +116,7 @@ def test_the_stream_is_followed_and_its_end_is_reported():
         reported.append(line)
         if line is None:
             ended.set()
+            threading.Event().wait()  # the daemon thread would otherwise start its command again during later tests
 
     DrbdWatch(report, (sys.executable, "-c", "print('exists -')")).start()
     assert ended.wait(WAIT_TIMEOUT_S)

@@ -111,6 +111,20 @@ def test_a_node_that_is_considered_fenced_must_have_stopped(before, verdict):
     assert log.end(100).check(FENCING).verdict is verdict
 
 
+@pytest.mark.parametrize(
+    ("why", "was_reported", "verdict"),
+    [("fence", False, Verdict.PASS), ("fence", True, Verdict.FAIL), ("watchdog", False, Verdict.FAIL)],
+)
+def test_a_power_cut_by_a_fence_device_may_be_reported_late_but_only_once(why, was_reported, verdict):
+    log = Log().baseline().ready().off(3, A, why).power(4, A, "on").partitioned(4, (B,)).partitioned(9, (A, B))
+    if why == "fence":
+        log.bmc(2.9, A)
+    if was_reported:
+        log.add(5, "guest", B, "fenced", target=A)
+    log.quorum(16, B, True, B).add(20, "guest", B, "fenced", target=A)
+    assert log.end(100).check(FENCING).verdict is verdict
+
+
 def test_checks_without_anything_to_look_at_do_not_apply():
     log = green()
     verdicts = {result.check: result.verdict for result in judge(log.events, log.topology).results}

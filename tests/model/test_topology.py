@@ -872,7 +872,7 @@ def test_found_by_path_and_by_name(tmp_path):
     path.write_text(yaml.safe_dump(raw()))
     assert find_topology("mine", [tmp_path]) == path
     assert find_topology(str(path)) == path
-    assert load_topology("web-iscsi") == load_topology(str(path))
+    assert load_topology("web-iscsi") == load_topology(str(TOPOLOGY_DIR / "web-iscsi.yaml"))
 
 
 def test_the_stable_name_of_an_unnamed_file_is_its_absolute_path(tmp_path, monkeypatch):

@@ -250,7 +250,8 @@ def test_the_daemons_are_those_that_run():
 
 def test_drbd_is_offered_where_it_is():
     ledger = load_topology("ledger-drbd")
-    assert {"DRBD", "DRBD resource r0"} <= capabilities_of(ledger) and "DRBD fencing" not in capabilities_of(ledger)
+    assert {"DRBD", "DRBD resource r0", "DRBD fencing"} <= capabilities_of(ledger)
+    assert "DRBD fencing" not in capabilities_of(load_topology("mysql-drbd-heartbeat"))
     assert "no DRBD resource r7" in missing_capabilities_reason(ledger, ["DRBD resource r7"])
     assert "no DRBD" in missing_capabilities_reason(load_topology("web-iscsi"), ["DRBD"])
 

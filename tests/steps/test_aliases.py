@@ -47,6 +47,7 @@ FORMER_STEPS = [
     ("when", 'nobody hears who announces the VIP of "web"', "garp-drop", ["web"]),
     ("when", 'the fault "hang" comes with node=rs-01', "fault_is_injected", ["hang", "node=rs-01"]),
     ("when", "all that was to come has come within 9 seconds", "scheduled_steps_have_run", ["9"]),
+    ("when", 'the cluster has been told that the peer of "r0" is behind within 9 seconds', "peer_fenced", ["r0", "9"]),
     ("then", 'DRBD tells of a split brain of "r0" within 9 seconds', "split_brain_reported", ["r0", "9"]),
     ("then", 'at most 3 acknowledged records of "web" are lost, as its protocol may', "lost_at_most", ["3", "web"]),
     (

@@ -38,8 +38,8 @@ def test_device_port_and_network(ledger):
     assert ledger.storage_host("ledger") is None  # it is on the nodes' own disks
 
 
-def test_the_resource_file(ledger):
-    text = drbd.resource_file(ledger, "r0", "abc")
+def test_the_resource_file():
+    text = drbd.resource_file(parse_topology(changed(fencing="dont-care"), "x"), "r0", "abc")
     assert "on node1 { address 10.75.3.11:7788; }" in text and "on node2 { address 10.75.3.12:7788; }" in text
     for line in (
         "protocol C;",

@@ -63,7 +63,14 @@ def _kept_running(history: History, claim: ConsideredFenced) -> bool:
         afterwards = Span(resumed.t_ns, resumed.t_ns + history.scaled_ns(fencing_within_s(topology)))
         was_stopped = was_stopped or _was_off(history, node, Span(claim.t_ns, resumed.t_ns))
     is_running = afterwards.end_ns <= history.log_end_ns and history.ran_throughout(node, afterwards)
-    return is_running and not (was_stopped or is_declared)
+    return is_running and not (was_stopped or is_declared or _is_late_confirmation(history, claim, recently))
+
+
+def _is_late_confirmation(history: History, claim: ConsideredFenced, recently: Span) -> bool:
+    """Return whether ``claim`` is the first report of a power cut. With a slow device, its target may be back."""
+    earlier = history.of(ConsideredFenced, during=recently.widened(after_ns=-DEVICE_TOLERANCE_NS))
+    reported_ns = max((other.t_ns for other in earlier if other.target == claim.target), default=recently.start_ns)
+    return bool(cut_replies(history, claim.target, Span(reported_ns, claim.t_ns)))
 
 
 def _judge_device(history: History, tally: Tally, reply: DeviceReply) -> None:
