@@ -1,5 +1,5 @@
 # The findings that script/nightly accepts on the shipped topologies. docs/reference/chaos-files.md describes the format.
-# Add only what a saved run shows and no configuration can fix. If a setting fixes a finding, change the topology.
+# Add only what a saved run shows. If a setting fixes a finding, change the topology, unless it lacks that on purpose.
 # A campaign prints the command that adds an entry. `script/corpus findings` does the same for the corpus's episodes.
 
 # Evidence: features/known_bad/directors.feature, and the corpus's episode with seed 10009
@@ -33,6 +33,7 @@
     moved only for cause:
     - 'web was interrupted on MEMBER at N s and was on MEMBER from N s, without a cause: MEMBER had returned at N s, and its failover domain has no failback'
 
+# Evidence: the corpus's episode with seed 12001
 - reason: This Heartbeat pair has no STONITH, like the deployment that it models. A paused node resumes beside its successor.
   topologies:
   - mysql-drbd-heartbeat
@@ -59,6 +60,7 @@
     single writer:
     - r was primary on ACTIVE and STANDBY at once, at N s
 
+# Evidence: the corpus's episode with seed 23015
 - reason: This Heartbeat pair has no STONITH, like the deployment that it models. Both sides of a split run the service.
   topologies:
   - web-nfs-heartbeat
@@ -79,6 +81,7 @@
     single mount:
     - '/var/www/html was mounted on two nodes: ACTIVE from N s to N s and STANDBY from N s to N s'
 
+# Evidence: the corpus's episode with seed 23000
 - reason: Heartbeat with haresources does not monitor its resources.
   topologies:
   - web-nfs-heartbeat

@@ -27,9 +27,8 @@ stack:
   quorum: {policy: two_node}
   # Otherwise a start that failed during a short storage outage keeps the service off that node until a cleanup.
   resource_defaults: {failure-timeout: 30s}
-  # Otherwise no monitor notices that a node has lost the service network. dampen waits for the results of all
-  # nodes, so that nothing moves for one lost ping or if the pinged host itself is down.
-  ping: {hosts: [client], rule: relocate, attempts: 1, monitor: 5s, dampen: 8s}
+  # There is no ping resource: an update of its attribute during msgwait aborts the transition. The next one waits
+  # for the fenced node, which is pending until delay_start has passed.
 
 fencing:
   method: sbd

@@ -30,6 +30,11 @@ class Fencing:
     was_off: bool = False
 
     @property
+    def was_requested(self) -> bool:
+        """Whether a request to a fence device or a poison pill was seen before the node stopped."""
+        return len(self.events) > 1
+
+    @property
     def span(self) -> Span:
         """The time from the first request to the effect."""
         return Span(self.requested_ns, self.at_ns)

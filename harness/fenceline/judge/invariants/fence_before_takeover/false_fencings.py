@@ -12,6 +12,7 @@ from fenceline.judge.timeline.fencings import (
     cut_requests,
     fencing_events,
     fencing_within_s,
+    fencings,
 )
 from fenceline.judge.timeline.history import History, first
 from fenceline.judge.timeline.intervals import Span, to_ns
@@ -67,10 +68,12 @@ def _kept_running(history: History, claim: ConsideredFenced) -> bool:
 
 
 def _is_late_confirmation(history: History, claim: ConsideredFenced, recently: Span) -> bool:
-    """Return whether ``claim`` is the first report of a power cut. With a slow device, its target may be back."""
+    """Return whether ``claim`` is the first report of a fencing that took effect. Its target may be back by then."""
     earlier = history.of(ConsideredFenced, during=recently.widened(after_ns=-DEVICE_TOLERANCE_NS))
     reported_ns = max((other.t_ns for other in earlier if other.target == claim.target), default=recently.start_ns)
-    return bool(cut_replies(history, claim.target, Span(reported_ns, claim.t_ns)))
+    unreported = Span(reported_ns + DEVICE_TOLERANCE_NS, claim.t_ns)
+    requested = (fencing for fencing in fencings(history) if fencing.was_requested)
+    return any(fencing.node == claim.target and fencing.at_ns in unreported for fencing in requested)
 
 
 def _judge_device(history: History, tally: Tally, reply: DeviceReply) -> None:
