@@ -47,7 +47,7 @@ stack:
   kind: pacemaker
   token: 3s
   quorum: {policy: majority}
-  # Otherwise a start that failed for a passing reason keeps the service off that node until a cleanup.
+  # Otherwise a start that failed for a transient reason keeps the service off that node until a cleanup.
   resource_defaults: {failure-timeout: 30s}
 
 fencing:

@@ -17,7 +17,7 @@ stack:
   kind: pacemaker
   token: 1s
   quorum: {policy: two_node}
-  # Otherwise a start that failed for a passing reason keeps the service off that node until a cleanup.
+  # Otherwise a start that failed for a transient reason keeps the service off that node until a cleanup.
   resource_defaults: {failure-timeout: 30s}
   # Otherwise no monitor notices that a node has lost the service network. dampen waits for the results of all
   # nodes, so that nothing moves for one lost ping or if the pinged host itself is down.

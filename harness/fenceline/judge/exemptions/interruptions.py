@@ -170,7 +170,7 @@ def _move_undone_ns(history: History, interruption: Interruption) -> int | None:
 
 
 def _healing_times_ns(history: History, applies: Callable[[FaultRecord], object]) -> Iterator[int]:
-    """Yield when the healing of each such fault began and ended. The cluster may react at any time in between."""
+    """Yield when the healing of each fault that ``applies`` began and ended. The cluster may react in between."""
     ids = {record.begin.id for record in fault_records(history) if applies(record)}
     for healed in (healed for healed in history.of(FaultStage, kind="fault.healed") if healed.id in ids):
         yield from (healed.t_ns - to_ns(healed.seconds), healed.t_ns)

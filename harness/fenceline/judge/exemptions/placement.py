@@ -37,12 +37,12 @@ def failed_there(history: History, interruption: Interruption, node: str) -> lis
     start_was_tried = any(ns in interruption.span.widened(-1, -1) for ns in starts_ns)
     # The result of a remote node's monitor is logged by a member.
     are_operations_logged = history.has("start.begin") and node in history.topology.cluster_nodes
-    has_failed = _logged_failure if are_operations_logged else _may_have_failed
+    has_failed = _has_logged_failure if are_operations_logged else _may_have_failed
     applies = start_was_tried or has_failed(history, name, node, since)
     return FAILED_THERE.over(history, interruption.span, service=name, nodes=[node]) if applies else []
 
 
-def _logged_failure(history: History, service: str, node: str, span: Span) -> bool:
+def _has_logged_failure(history: History, service: str, node: str, span: Span) -> bool:
     names, timeout_ns = resource_names(history.topology, [service]), to_ns(history.topology.stack.action_timeout_s)
     completed = [held.span.widened(timeout_ns) for held in ownership_intervals(history, service, node)]
     starts = resource_actions(history, "start.begin", node, names, span)

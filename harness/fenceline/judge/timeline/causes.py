@@ -145,7 +145,8 @@ class Causes:
 
     def targeting_faults(self, node: str, ns: int) -> list[Cause]:
         """Return the faults for which ``node`` may be fenced directly at ``ns``, latest first."""
-        is_unseen = is_unknown_to_members(self._history, node, ns)  # then its clean departure is unknown too
+        # Members that have never seen the node cannot know that it left cleanly.
+        is_unseen = is_unknown_to_members(self._history, node, ns)
         faults = (
             cause
             for cause in reversed(self.faults)

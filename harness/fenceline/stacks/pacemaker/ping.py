@@ -12,7 +12,8 @@ from fenceline.stacks.pacemaker.settings import settings_of
 
 NAME = "ping"
 _ATTRIBUTE = "pingd"  # the agent's default
-#: Outweighs the stickiness of a group of four resources, and their sum stays below Pacemaker's INFINITY (1,000,000).
+#: Outweighs the stickiness of a group of four resources. Colocation adds scores, and two of these reach Pacemaker's
+#: INFINITY (1,000,000), which a move cannot outweigh.
 _CONNECTED_SCORE = 500_000
 
 

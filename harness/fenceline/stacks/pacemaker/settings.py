@@ -199,7 +199,7 @@ class PacemakerSettings(StackModel):
         def interval_and_timeout_s(resource: Any) -> float:
             options = {**self.operation_defaults, **resource.extra.operations.get("monitor", {})}
             timeout_s = _seconds(options.get("timeout"), MONITOR_TIMEOUT_S)
-            deep_s = 2 * getattr(resource, "deep_monitor", 0.0)
+            deep_s = 2 * getattr(resource, "deep_monitor", 0.0)  # its timeout equals its interval
             return max(_seconds(options.get("interval"), resource.monitor) + timeout_s, deep_s)
 
         monitored = (resource for resource in topology.services[service].group if hasattr(resource, "monitor"))
