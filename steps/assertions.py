@@ -377,12 +377,14 @@ def assert_invariant(context: ScenarioContext, invariant: str, *, may_be_vacuous
     """Wait until the check of an invariant is decided, and require that it passes.
 
     Raises:
-        Undecided: If the check had nothing to look at, unless it ``may_be_vacuous``.
-        AssertionError: If it found a violation, or could not rule one out.
+        Undecided: If the check is UNKNOWN, or had nothing to look at, unless it ``may_be_vacuous``.
+        AssertionError: If it found a violation.
     """
     result = context.judge.decided_check(invariant)
     if result.verdict is Verdict.NOT_APPLICABLE and not may_be_vacuous:
         raise Undecided(f"{invariant}: nothing was checked ({result.reason}); remove the step, or change the scenario")
+    if result.verdict is Verdict.UNKNOWN:
+        raise Undecided(f"{invariant}: {result.reason}")
     if not result.found_nothing:
         # Not `assert`, because pytest would add all the evidence to the message.
         raise AssertionError(f"{invariant}: {result.reason}")

@@ -46,6 +46,21 @@ def test_a_lost_standby_that_is_not_fenced_fails():
             lambda log: log.off(5.1, C, "power_off").bmc(8, C, "status"),
             PASS,
         ),
+        (
+            "only the monitor of its device saw that it is off",
+            lambda log: log.add(1, "guest", A, "unclean.watch").off(5.1, C, "power_off").bmc(8, C, "status"),
+            FAIL,
+        ),
+        (
+            "its device answered that it is off already, and the cluster logged the fencing",
+            lambda log: (
+                log.add(1, "guest", A, "unclean.watch")
+                .off(5.1, C, "power_off")
+                .bmc(8, C, "status")
+                .add(9, "guest", A, "fenced", target=C)
+            ),
+            PASS,
+        ),
         ("only the harness tested its device", lambda log: log.off(5.1, C, "power_off").bmc(8, C, "identify"), FAIL),
         ("its device refused", lambda log: log.bmc(7, C, ok=False), FAIL),
         ("its device was asked, and says that it is on", lambda log: log.bmc(7, C, "status"), FAIL),

@@ -5,9 +5,9 @@ from __future__ import annotations
 from dataclasses import dataclass
 
 from fenceline.core.clock import SECOND
-from fenceline.judge.timeline.events import DeviceReply, DeviceRequest, DiskWrite, NodeEvent, PowerOff, ScsiKey
-from fenceline.judge.timeline.history import ALWAYS, History, first, once_per_run
-from fenceline.judge.timeline.intervals import Span, to_ns
+from fenceline.judge.timeline.events import ConsideredFenced, DeviceReply, DeviceRequest, DiskWrite, NodeEvent, PowerOff, ScsiKey
+from fenceline.judge.timeline.history import ALWAYS, History, first, first_ns, once_per_run
+from fenceline.judge.timeline.intervals import FOREVER, Span, to_ns
 from fenceline.judge.timeline.node_states import OFF
 from fenceline.model.event import Event, is_fencing
 from fenceline.model.topology import Topology
@@ -124,14 +124,21 @@ def poison_pills(history: History, node: str, during: Span) -> list[DiskWrite]:
 def fencing_outcome(history: History, node: str, during: Span) -> tuple[bool, str]:
     """Return whether the cluster can consider ``node`` fenced within the span, and a remark on any last refusal.
 
-    A fence agent first queries the status, and accepts a node that is already off. But a device may refuse to
-    power-cycle such a node.
+    A fence agent accepts a node that is already off. But a device may refuse to power-cycle such a node.
     """
     refusals = cut_replies(history, node, during, ok=False)
-    queries = (reply for reply in history.of(DeviceReply, node, during) if reply.ok and reply.action == "status")
-    was_found_off = not refusals and any(history.power_at(node, reply.t_ns) == OFF for reply in queries)
+    was_found_off = not refusals and _was_confirmed_off(history, node, during)
     is_fenced = bool(fencing_events(history, node, during) or cut_replies(history, node, during) or was_found_off)
     return is_fenced, "" if is_fenced or not refusals else f': its fence device replied "{refusals[-1].error}"'
+
+
+def _was_confirmed_off(history: History, node: str, during: Span) -> bool:
+    """Return whether a fencing found ``node`` off. The device's monitor sends the same query, and fences nothing."""
+    queries = (reply for reply in history.of(DeviceReply, node, during) if reply.ok and reply.action == "status")
+    off_ns = first_ns(query for query in queries if history.power_at(node, query.t_ns) == OFF)
+    if not history.has("unclean.watch"):  # the stack's log is not followed
+        return off_ns < FOREVER
+    return any(claim.target == node for claim in history.of(ConsideredFenced, during=during & Span(off_ns)))
 
 
 def describe_fencing(history: History, fencing: Fencing) -> str:
