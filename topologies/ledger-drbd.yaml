@@ -26,6 +26,9 @@ stack:
   quorum: {policy: two_node}
   # Otherwise a start that failed during a short storage outage keeps the service off that node until a cleanup.
   resource_defaults: {failure-timeout: 30s}
+  # Otherwise no monitor notices that a node has lost the service network. dampen waits for the results of all
+  # nodes, so that nothing moves for one lost ping or if the pinged host itself is down.
+  ping: {hosts: [client], rule: relocate, attempts: 1, monitor: 5s, dampen: 8s}
 
 fencing:
   method: ipmi

@@ -190,10 +190,10 @@ def test_a_migration_threshold():
 @pytest.mark.parametrize(
     ("mistakes", "order", "meta"),
     [
-        ([], ["filesystem", "vip", "daemon"], {"resource-stickiness": "100000"}),
-        (["vip-first"], ["vip", "filesystem", "daemon"], {"resource-stickiness": "100000"}),
+        ([], ["filesystem", "vip", "daemon"], {"resource-stickiness": "10000"}),
+        (["vip-first"], ["vip", "filesystem", "daemon"], {"resource-stickiness": "10000"}),
         (["not-sticky"], ["filesystem", "vip", "daemon"], {"resource-stickiness": "0"}),
-        (["not-together"], ["filesystem", "vip", "daemon"], {"resource-stickiness": "100000", "collocated": "false"}),
+        (["not-together"], ["filesystem", "vip", "daemon"], {"resource-stickiness": "10000", "collocated": "false"}),
     ],
 )
 def test_seeded_defects(mistakes, order, meta):
@@ -207,7 +207,7 @@ def test_sticky_defect_prevents_failback():
         group = changed(services__web__domain__failback=True, services__web__mistakes=list(mistakes)).find(".//group")
         return pairs(group.find("meta_attributes"))["resource-stickiness"]
 
-    assert (stickiness(), stickiness("sticky")) == ("0", "100000")
+    assert (stickiness(), stickiness("sticky")) == ("0", "10000")
 
 
 def test_not_announced_defect_sets_send_arp_opts():
@@ -273,6 +273,17 @@ def test_the_ping_rule_relocate_bans_no_node():
     rule = cib(load_topology("web-iscsi")).find(".//rsc_location/rule")
     assert int(rule.get("score")) > 0
     assert [expression.get("operation") for expression in rule] == ["not_defined", "gte"]
+
+
+@pytest.mark.parametrize("name", ["web-iscsi", "ledger-drbd", "kvm-machines", "services-3"])
+def test_the_ping_rule_relocate_outweighs_stickiness_but_not_a_move(name):
+    root, total = cib(load_topology(name)), 0
+    for group in root.iterfind("configuration/resources/group"):
+        connected = int(root.find(f".//rsc_location[@id='{group.get('id')}-by-ping']/rule").get("score"))
+        stickiness = len(group.findall("primitive")) * int(pairs(group.find("meta_attributes"))["resource-stickiness"])
+        assert connected > stickiness
+        total += connected + stickiness
+    assert 0 < 2 * total < 1_000_000  # Pacemaker's INFINITY; a promoted clone counts its dependants' scores again
 
 
 class TestActiveOnAll:

@@ -37,13 +37,12 @@ from fenceline.stacks.pacemaker.fencing import add_devices, add_levels
 from fenceline.stacks.pacemaker.ping import add_ping
 from fenceline.stacks.pacemaker.placement import migration_orders, on_fail, recovery_meta, service_constraints
 from fenceline.stacks.pacemaker.remote import add_connections
+from fenceline.stacks.pacemaker.scores import NO_FAILBACK_STICKINESS, PREFERENCE_STEP
 from fenceline.stacks.pacemaker.settings import settings_of
 from fenceline.storage.mounting import mount_of
 
 SCHEMA = "pacemaker-3.9"
 PREPARE_TIMEOUT_S = 120.0  # for the one-time creation of an application's files on a new disk
-_PREFERENCE_STEP = 100  # score difference between consecutive nodes in a service's ordered list of nodes
-_NO_FAILBACK_STICKINESS = 100_000  # outweighs every preference in such a list, even of 100 nodes
 
 
 def resource_name(service: str, resource: Resource, group: tuple[Resource, ...] = ()) -> str:
@@ -202,7 +201,7 @@ def _add_group(resources: ET.Element, topology: Topology, name: str, service: Se
     group = ET.SubElement(resources, "group", {"id": name})
     mistakes = service.mistakes
     fails_back = "not-sticky" in mistakes or (service.domain.failback and "sticky" not in mistakes)
-    meta = {"resource-stickiness": "0" if fails_back else str(_NO_FAILBACK_STICKINESS)}
+    meta = {"resource-stickiness": "0" if fails_back else str(NO_FAILBACK_STICKINESS)}
     if "not-together" in mistakes:
         meta["collocated"] = "false"
     add_attributes(group, "meta_attributes", f"{name}-meta", meta | recovery_meta(service.recovery) | service.meta)
@@ -302,7 +301,7 @@ def _add_domain_constraints(constraints: ET.Element, topology: Topology, name: s
     """Add the location constraints for the service's failover domain: the nodes that it prefers or is limited to."""
     domain = service.domain
     for index, node in enumerate(domain.nodes):
-        score = _PREFERENCE_STEP * (len(domain.nodes) - index) if domain.ordered else _PREFERENCE_STEP
+        score = PREFERENCE_STEP * (len(domain.nodes) - index) if domain.ordered else PREFERENCE_STEP
         add_location(constraints, name, node, str(score))
     if domain.restricted:
         for node in topology.service_nodes:

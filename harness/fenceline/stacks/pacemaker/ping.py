@@ -8,13 +8,11 @@ from fenceline.model.addressing import ping_address
 from fenceline.model.topology import Topology
 from fenceline.model.units import format_duration
 from fenceline.stacks.pacemaker.elements import add_attributes, add_clone, add_operation, resource_of
+from fenceline.stacks.pacemaker.scores import outweighing_score
 from fenceline.stacks.pacemaker.settings import settings_of
 
 NAME = "ping"
 _ATTRIBUTE = "pingd"  # the agent's default
-#: Outweighs the stickiness of a group of four resources. Colocation adds scores, and two of these reach Pacemaker's
-#: INFINITY (1,000,000), which a move cannot outweigh.
-_CONNECTED_SCORE = 500_000
 
 
 def add_ping(resources: ET.Element, constraints: ET.Element, topology: Topology) -> None:
@@ -55,7 +53,8 @@ def _add_rule(constraints: ET.Element, service: str, resource: str, topology: To
         ET.SubElement(rule, "expression", {"id": f"{identity}-known", "attribute": _ATTRIBUTE, "operation": "defined"})
         return
     # A node that has just joined has no attribute until ``dampen`` has passed.
-    score, comparison = ("-INFINITY", "lt") if ping.rule == "must" else (str(_CONNECTED_SCORE), "gte")
+    connected_score = str(outweighing_score(topology.services[service]))
+    score, comparison = ("-INFINITY", "lt") if ping.rule == "must" else (connected_score, "gte")
     rule = ET.SubElement(constraint, "rule", {"id": f"{identity}-rule", "score": score, "boolean-op": "or"})
     ET.SubElement(
         rule, "expression", {"id": f"{identity}-unknown", "attribute": _ATTRIBUTE, "operation": "not_defined"}
