@@ -7,9 +7,8 @@ from __future__ import annotations
 
 from typing import cast
 
-from fenceline.faults.storage.drbd import DrbdSplitBrain, is_in_sync, repair_split_brain
+from fenceline.faults.storage.drbd import DrbdSplitBrain, is_in_sync, repair_split_brain, reports_split_brain
 from fenceline.judge import History
-from fenceline.judge.invariants.split_brain import SPLIT_BRAIN
 from fenceline.judge.timeline.events import Request
 from fenceline.judge.timeline.records import lost_records
 from fenceline.model.event import is_event
@@ -20,12 +19,6 @@ from fenceline.steps.assertions import assert_invariant
 from fenceline.steps.patterns import phrase, then, when
 
 _DRBD = r'"(?P<drbd>[^"]+)"'
-
-
-def _split_brain(drbd: str):
-    return lambda event: (
-        event.kind == "drbd.helper" and event.data["resource"] == drbd and event.data["helper"] in SPLIT_BRAIN
-    )
 
 
 @when(phrase(rf"the split brain of {_DRBD} is repaired, and what <node> wrote is thrown away"))
@@ -96,9 +89,11 @@ def in_sync(context: ScenarioContext, drbd: str, seconds: str) -> None:
 @needs("DRBD resource {drbd}")
 def split_brain_reported(context: ScenarioContext, drbd: str, seconds: str) -> None:
     # The replicas may have reconnected while the preceding heal was still being confirmed.
-    if any(_split_brain(drbd)(event) for event in context.run.log.events()):
+    if any(reports_split_brain(drbd)(event) for event in context.run.log.events()):
         return
-    context.since_fault.expect_event(_split_brain(drbd), float(seconds), f"DRBD reporting a split brain of {drbd}")
+    context.since_fault.expect_event(
+        reports_split_brain(drbd), float(seconds), f"DRBD reporting a split brain of {drbd}"
+    )
 
 
 @then(phrase(rf"<node> becomes primary of {_DRBD} within <seconds>"))

@@ -213,9 +213,7 @@ STORAGE_ALLOWED = {
     "harness/fenceline/faults/storage/reservation.py": "faults of a LUN's reservation",
     "harness/fenceline/faults/storage/iscsi.py": "faults of the iSCSI session",
     "harness/fenceline/judge/timeline/replica_states.py": "the states of DRBD replicas",
-    "harness/fenceline/judge/invariants/split_brain.py": "an invariant of DRBD",
     "harness/fenceline/judge/invariants/single_writer.py": "DRBD allows only one primary",
-    "harness/fenceline/judge/exemptions/replication.py": "what DRBD's protocols may lose",
     "harness/fenceline/machines/virtual/kind.py": "lists the storage that virtual time does not support",
 }
 

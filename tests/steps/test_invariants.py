@@ -94,8 +94,9 @@ def test_expected_violation_still_fails_the_step(judged, name):
     green(invariant_holds(name), judged(passing_log(name).expect_break(match.partition(":")[0])))
 
 
-def test_undecided_check_does_not_pass(judged):
-    red(invariant_holds("single mount"), judged(doubtful_mount()), match="single mount: ")
+def test_undecided_check_leaves_the_step_undecided(judged):
+    with pytest.raises(Undecided, match="single mount: "):
+        invariant_holds("single mount")(judged(doubtful_mount()))
 
 
 def test_step_waits_for_a_pending_decision(judged):
@@ -103,7 +104,8 @@ def test_step_waits_for_a_pending_decision(judged):
     log = logs.Log().baseline().ready(2.0).ticks(0.1, 20, logs.A, logs.B).good(0.1, 20, logs.A)
     log.topology = log.topology.model_copy(update={"stack": Keepalived(kind="keepalived", advert_interval=0.2)})
     context = judged(log.vip(20, logs.B))
-    red(invariant_holds("single VIP owner"), context, match="single VIP owner: .*may have been configured")
+    with pytest.raises(Undecided, match=r"single VIP owner: .*may have been configured"):
+        invariant_holds("single VIP owner")(context)
     released = logs.Log(log.topology).vip(20.1, logs.A, False).events[-1]
     context.clock.soon(0.3, context.cluster.log.emit, released)
     green(invariant_holds("single VIP owner"), context)

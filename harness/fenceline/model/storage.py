@@ -21,6 +21,7 @@ from fenceline.model.impact import Impact, Link
 from fenceline.model.managed_resources import ManagedResource, Promotable
 from fenceline.model.strict import Name, Strict
 from fenceline.model.topology_view import MountedResource, TopologyView
+from fenceline.model.verdict import ExemptionUse
 
 
 @dataclass(frozen=True, slots=True)
@@ -203,6 +204,21 @@ class StorageKind:
     def resync_s(self, cluster: Any) -> float:
         """Return the longest time in seconds that a current resync in ``cluster`` may still take, or 0 if none runs."""
         return 0.0
+
+    # -- judging -------------------------------------------------------------------------------------------
+
+    def allowed_loss(
+        self, history: Any, name: str, service: str, lost: list[Any], acknowledged: list[Any]
+    ) -> tuple[list[ExemptionUse], str]:
+        """Return the exemptions by which the disk ``name`` may have lost writes, or else why there are none.
+
+        Args:
+            history: The run (``fenceline.judge.History``).
+            service: The service that acknowledged the writes.
+            lost: Its acknowledged writes that were not read back, as ``Request`` events.
+            acknowledged: All its acknowledged writes.
+        """
+        return [], ""
 
 
 #: All kinds of storage, by name.

@@ -6,6 +6,7 @@ Each is confirmed by DRBD's event stream in the guest, not by the command that i
 from __future__ import annotations
 
 import contextlib
+from collections.abc import Callable
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any, ClassVar
 
@@ -16,11 +17,12 @@ from fenceline.faults.network.bridge_rule import BridgeRule
 from fenceline.faults.node import is_up_after_boot
 from fenceline.faults.parameters import DrbdResource
 from fenceline.faults.step_text import StepText
-from fenceline.judge.invariants.split_brain import SPLIT_BRAIN
 from fenceline.machines.network.packets import Drop, Packets
 from fenceline.model import common_impacts
+from fenceline.model.event import Event
 from fenceline.model.impact import Impact
 from fenceline.storage.drbd import resources as drbd
+from fenceline.storage.drbd.judging.split_brain import SPLIT_BRAIN
 from fenceline.storage.drbd.kind import DrbdKind
 from fenceline.storage.drbd.model import Drbd
 
@@ -77,6 +79,13 @@ def is_in_sync(cluster: ClusterHandle, resource: str) -> bool:
         return state.get("connection") == "Connected" and has_current_disks and state.get("kib") == 0
 
     return len(states) == 2 and all(is_up_to_date(state) for state in states)
+
+
+def reports_split_brain(resource: str) -> Callable[[Event], bool]:
+    """Return a predicate for the events in which DRBD reports a split brain of ``resource``."""
+    return lambda event: (
+        event.kind == "drbd.helper" and event.data["resource"] == resource and event.data["helper"] in SPLIT_BRAIN
+    )
 
 
 def repair_split_brain(cluster: ClusterHandle, resource: str, victim: str) -> None:
@@ -257,11 +266,7 @@ class DrbdSplitBrain(_ReplicaFault):
         config = resource_settings(cluster, self.resource)
         waited = wait_for_event(
             cluster,
-            lambda event: (
-                event.kind == "drbd.helper"
-                and event.data["resource"] == self.resource
-                and event.data["helper"] in SPLIT_BRAIN
-            ),
+            reports_split_brain(self.resource),
             2 * config.connect_int + _NOTICE_MARGIN_S,
             f"DRBD to report a split brain of {self.resource}",
             since_ns,

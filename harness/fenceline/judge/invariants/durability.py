@@ -8,7 +8,6 @@ from typing import Any
 
 from fenceline.core.clock import SECOND
 from fenceline.judge.check_results import Tally
-from fenceline.judge.exemptions.replication import allowed_loss
 from fenceline.judge.registry import invariant
 from fenceline.judge.timeline.events import ReadBack, Request, Thinned
 from fenceline.judge.timeline.history import History
@@ -22,7 +21,8 @@ from fenceline.judge.timeline.records import (
     writes_to,
 )
 from fenceline.model.event import Event
-from fenceline.model.verdict import CheckResult, Verdict
+from fenceline.model.storage import storage_kinds
+from fenceline.model.verdict import CheckResult, ExemptionUse, Verdict
 
 #: The timestamps of a power-off and of a request come from different threads, and may differ by this much.
 SLACK_NS = SECOND // 10
@@ -131,7 +131,7 @@ class _Read:
     def _judge_missing(self) -> None:
         history, service = self._history, self._service
         if lost := missing_from(history, self._read):
-            uses, why_not = allowed_loss(history, service, lost, acknowledged_before(history, self._read))
+            uses, why_not = self._allowed_loss(lost)
             nodes = ", ".join(sorted({str(write.sender) for write in lost}))
             reason = (
                 f"{len(lost)} acknowledged records of {service} were lost ({_ids(lost)}), acknowledged by {nodes} "
@@ -147,6 +147,14 @@ class _Read:
                 reason = f"{len(ids)} acknowledged records of {service} were lost ({_id_range(ids)})"
                 reason += f", acknowledged before {history.at(thinned.t_ns)}, missing at {self._read_at}"
                 self._fail(thinned.t_ns, reason, thinned)
+
+    def _allowed_loss(self, lost: list[Request]) -> tuple[list[ExemptionUse], str]:
+        """Return the exemptions that the service's storage gives for the ``lost`` writes, or why there are none."""
+        history, filesystem = self._history, self._history.topology.services[self._service].filesystem
+        for kind in storage_kinds():
+            if filesystem and (disk := filesystem.disks.get(kind.disk_field)):
+                return kind.allowed_loss(history, disk, self._service, lost, acknowledged_before(history, self._read))
+        return [], ""
 
     def _judge_order(self) -> None:
         """Check that a record precedes every record that was sent after its acknowledgement."""

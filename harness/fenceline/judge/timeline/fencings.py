@@ -5,7 +5,15 @@ from __future__ import annotations
 from dataclasses import dataclass
 
 from fenceline.core.clock import SECOND
-from fenceline.judge.timeline.events import ConsideredFenced, DeviceReply, DeviceRequest, DiskWrite, NodeEvent, PowerOff, ScsiKey
+from fenceline.judge.timeline.events import (
+    ConsideredFenced,
+    DeviceReply,
+    DeviceRequest,
+    DiskWrite,
+    NodeEvent,
+    PowerOff,
+    ScsiKey,
+)
 from fenceline.judge.timeline.history import ALWAYS, History, first, first_ns, once_per_run
 from fenceline.judge.timeline.intervals import FOREVER, Span, to_ns
 from fenceline.judge.timeline.node_states import OFF

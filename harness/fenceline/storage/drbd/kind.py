@@ -17,6 +17,7 @@ from fenceline.model.impact import Impact, Link
 from fenceline.model.managed_resources import AgentOperation, ManagedResource, Promotable
 from fenceline.model.stack import stacks_with
 from fenceline.model.storage import STORAGE, Disk, Mount, StorageKind, duplicate_problems
+from fenceline.model.verdict import ExemptionUse
 from fenceline.storage.drbd.model import Drbd
 
 if TYPE_CHECKING:
@@ -187,6 +188,14 @@ class DrbdKind(StorageKind):
             for node in cluster.topology.cluster_nodes
             if (state := cluster.agents.drbd_of(node, drbd.name)).get("replication") == "SyncTarget"
         )
+
+    def allowed_loss(
+        self, history: Any, name: str, service: str, lost: list[Any], acknowledged: list[Any]
+    ) -> tuple[list[ExemptionUse], str]:
+        from fenceline.storage.drbd.judging.lost_writes import allowed_loss
+
+        drbd = next(drbd for drbd in self.settings(history.topology) if drbd.name == name)
+        return allowed_loss(history, drbd, service, lost, acknowledged)
 
 
 def _managed_resource(drbd: Drbd) -> ManagedResource:

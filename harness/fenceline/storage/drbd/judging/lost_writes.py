@@ -8,6 +8,7 @@ from fenceline.judge.timeline.events import PowerOff, Request
 from fenceline.judge.timeline.history import History, first_ns
 from fenceline.judge.timeline.intervals import FOREVER, Span, to_ns
 from fenceline.model.verdict import ExemptionUse
+from fenceline.storage.drbd.model import Drbd
 
 ASYNCHRONOUS_REPLICATION = Exemption(
     "asynchronous replication",
@@ -20,16 +21,11 @@ _SLACK_NS = SECOND
 
 
 def allowed_loss(
-    history: History, service: str, lost: list[Request], acknowledged: list[Request]
+    history: History, drbd: Drbd, service: str, lost: list[Request], acknowledged: list[Request]
 ) -> tuple[list[ExemptionUse], str]:
-    """Return the exemptions for the ``lost`` writes out of all ``acknowledged`` ones, or else why there are none.
-
-    The reason is empty if the service is not on DRBD.
-    """
-    filesystem, topology = history.topology.services[service].filesystem, history.topology
-    drbd = next((drbd for drbd in topology.storage.drbd if filesystem and drbd.name == filesystem.drbd), None)
-    if drbd is None or drbd.protocol == "C":
-        return [], "protocol C may lose none" if drbd else ""
+    """Return the exemptions for the ``lost`` writes out of all ``acknowledged`` ones, or else why there are none."""
+    if drbd.protocol == "C":
+        return [], "protocol C may lose none"
     uses, window_ns, lost_ids = [], to_ns(drbd.timeout) + _SLACK_NS, {write.id for write in lost}
     for node in dict.fromkeys(str(write.sender) for write in lost):
         times_ns = [write.t_ns for write in lost if str(write.sender) == node]
@@ -43,7 +39,9 @@ def allowed_loss(
         if kept := sum(write.id not in lost_ids for write in later):
             return [], f"{kept} later records that {node} acknowledged are there: a replica has no holes"
         cuts = history.of(PowerOff, during=Span(span.end_ns, span.end_ns).widened(window_ns, window_ns))
-        if drbd.protocol == "B" and not {cut.node for cut in cuts}.intersection(topology.cluster_nodes) - {node}:
+        if drbd.protocol == "B" and not {cut.node for cut in cuts}.intersection(history.topology.cluster_nodes) - {
+            node
+        }:
             return [], "protocol B may lose none while the peer has power"
         detail = f"protocol {drbd.protocol} lost the last {len(times_ns)} records that {node} acknowledged"
         uses += ASYNCHRONOUS_REPLICATION.over(history, span, detail, service=service, nodes=[node])
