@@ -635,6 +635,25 @@ def test_a_lost_real_server_justifies_no_move_while_another_remains(lost, verdic
     assert result.verdict is verdict, result.reason
 
 
+@pytest.mark.parametrize(
+    ("case", "sender", "healed", "released", "verdict"),
+    [
+        ("the backup missed the master's advertisements", "lb1", None, 20.01, PASS),
+        ("only the backup's packets are lost", "lb2", None, 20.01, FAIL),
+        ("the loss had long ended", "lb1", 12, 20.01, FAIL),
+        ("the master gave the address up by itself", "lb1", None, 19, FAIL),
+    ],
+)
+def test_lost_advertisements_explain_a_takeover(case, sender, healed, released, verdict):
+    log = Log(load_topology("lvs-keepalived")).baseline("lb1").ready(1)
+    link = ("heartbeat", sender, "lb2" if sender == "lb1" else "lb1")
+    log.fault(10, "link-loss", sender, healed=healed, impact=Impact(lossy_links=frozenset({link})))
+    for t, node, present in ((5, "lb1", True), (20, "lb2", True), (released, "lb1", False)):
+        log.add(t, "guest", node, "address", ip="192.168.70.200", present=present)
+    result = end_and_check(log)
+    assert result.verdict is verdict, result.reason
+
+
 @pytest.mark.parametrize("again", [False, True])
 @pytest.mark.parametrize(("pulled", "verdict"), [(("lb1", "lb2"), PASS), (("lb1",), FAIL)])
 def test_a_director_may_release_the_address_if_its_own_cable_is_cut_too(pulled, verdict, again):

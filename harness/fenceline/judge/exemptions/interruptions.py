@@ -5,11 +5,11 @@ from __future__ import annotations
 from collections.abc import Callable, Iterator
 
 from fenceline.judge.exemptions.availability import NO_QUORUM, cannot_run
-from fenceline.judge.exemptions.fencing import frozen_file_system
+from fenceline.judge.exemptions.fencing import LOSSY_LINKS, frozen_file_system
 from fenceline.judge.exemptions.registry import Exemption
 from fenceline.judge.timeline.causes import causes_of
 from fenceline.judge.timeline.events import FaultStage, Resumed, View
-from fenceline.judge.timeline.fault_records import FaultRecord, fault_records
+from fenceline.judge.timeline.fault_records import FaultRecord, fault_records, faults_during
 from fenceline.judge.timeline.history import History
 from fenceline.judge.timeline.interruption_causes import faults_behind
 from fenceline.judge.timeline.intervals import Edge, Ended, Span, to_ns
@@ -61,6 +61,8 @@ def interruption_exemptions(history: History, interruption: Interruption) -> Ite
     for other in _displacing_services(history, interruption):
         yield from _over(history, MADE_ROOM, interruption, f"{other} came to {owner}")
     yield from frozen_file_system(history, owner, interruption.start_ns, name)
+    for title in _faults_hiding_owner(history, interruption):
+        yield from _over(history, LOSSY_LINKS, interruption, title)
 
 
 def only_paused(history: History, interruption: Interruption) -> list[ExemptionUse]:
@@ -96,6 +98,20 @@ def _lost_quorum(history: History, interruption: Interruption) -> bool:
         for view in views
         if view.members and not view.quorate and Edge.of(view).earliest_ns <= interruption.start_ns
     )
+
+
+def _faults_hiding_owner(history: History, interruption: Interruption) -> Iterator[str]:
+    """Yield the titles of the faults whose packet loss may have made the new owner consider the old one dead.
+
+    A cluster without fencing then takes the service over before the old owner has released it.
+    """
+    if history.topology.fencing.method != "none" or interruption.span.length_ns:
+        return
+    recently = Span(interruption.start_ns - history.scaled_ns(history.topology.stack.notice_s), interruption.start_ns)
+    for record in faults_during(history, recently):
+        directions = {(sender, receiver) for _, sender, receiver in record.impact.lossy_links}
+        if (interruption.old_owner, interruption.new_owner) in directions and not record.unconfirmed:
+            yield record.title
 
 
 def _stopped_dependencies(history: History, interruption: Interruption) -> Iterator[str]:
