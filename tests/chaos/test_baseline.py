@@ -109,12 +109,31 @@ def test_a_file_that_is_no_list_is_refused():
         ("hang node=active + dns-gone node=active", False),
         ("hang", False),
         ("hang node=*", False),
+        ("hang node=any", True),
+        ("hang node=any + later stun node=any", True),
+        ("later stun node=any", False),
+        ("stun node=any", False),
+        ("hang other=any", False),
+        ("hang node=any networks=any", False),
         ("no fault", False),
     ],
 )
 def test_a_cause_must_be_among_the_suspects(cause, is_accepted):
     entry = ENTRY.replace("hang node=active", cause).replace("single mount: [twice]", "liveness at the end: [down]")
     assert baseline_of(entry).accepts(Finding("web-iscsi", OUTAGE)) is is_accepted
+
+
+@pytest.mark.parametrize(
+    ("violation", "is_accepted"),
+    [
+        (replace(MOUNT, symptom="three times"), True),
+        (replace(MOUNT, symptom=""), False),
+        (replace(MOUNT, invariant="durability"), False),
+        (replace(MOUNT, suspects=("stun node=active",)), False),
+    ],
+)
+def test_any_symptom_is_accepted_only_for_its_invariant_and_cause(violation, is_accepted):
+    assert baseline_of(ENTRY.replace("twice", "any")).accepts(Finding("web-iscsi", violation)) is is_accepted
 
 
 def test_an_id_is_stable_and_depends_on_every_field():

@@ -12,7 +12,7 @@ import pytest
 from fenceline.chaos.episode import outcome_of
 from fenceline.chaos.findings.baseline import Baseline, Entry
 from fenceline.chaos.findings.finding import Finding, Violation, cause_text
-from fenceline.chaos.findings.violations import violations_of
+from fenceline.chaos.findings.violations import AFTERMATH, violations_of
 from fenceline.chaos.outcome import checked_outcome, outcome_to_json
 from fenceline.core.clock import SECOND
 from fenceline.model.event import Event
@@ -152,6 +152,13 @@ def test_a_fault_that_prolongs_an_outage_is_part_of_the_cause():
 def test_a_fault_just_after_a_safety_violation_or_a_fencing_is_no_suspect():
     run = cut(20.05).fault("hang", 10, node=A).double_mount(20).fenced(B, 20, f"hang on {A}")
     assert [violation.suspects for violation in run.violations] == [("hang node=active",)] * 2
+
+
+def test_an_outage_after_a_safety_violation_belongs_to_its_cause():
+    aftermath = cut(10, 30).double_mount(20).fault("hang", 60, node=A).outage(60)
+    assert aftermath.violations[1] == Violation(LIVENESS, AFTERMATH, aftermath.violations[0].suspects)
+    assert not is_absorbed(aftermath, cut().double_mount(20))
+    assert not is_absorbed(cut().outage(10).double_mount(20), aftermath)
 
 
 def test_a_second_double_mount_has_the_faults_of_its_own_time():

@@ -22,6 +22,8 @@ from fenceline.model.strict import SingleLine, Strict, single_line
 
 #: The default baseline, in the project's folder.
 BASELINE_FILE = "baseline.yaml"
+#: Stands for every symptom of an invariant, or every value of a fault's parameter.
+ANY = "any"
 
 
 class BaselineError(FencelineError):
@@ -75,9 +77,10 @@ class Entry(Strict):
     def matches(self, finding: Finding) -> bool:
         """Return whether the entry describes ``finding``, whether or not it has expired."""
         violation = finding.violation
+        symptoms = self.symptoms.get(violation.invariant, ())
         return (
             finding.topology in self.topologies
-            and violation.symptom in self.symptoms.get(violation.invariant, ())
+            and bool(violation.symptom and (violation.symptom in symptoms or ANY in symptoms))
             and any(_explains(_suspects_of(cause), frozenset(violation.suspects)) for cause in self.causes)
         )
 
@@ -87,7 +90,16 @@ def _explains(cause: frozenset[str], suspects: frozenset[str]) -> bool:
     if not suspects:
         return not cause
     initial = {suspect for suspect in suspects if not suspect.startswith(LATER)} or suspects
-    return cause <= suspects and not cause.isdisjoint(initial)
+    named = [{suspect for suspect in suspects if _is_named_by(suspect, pattern)} for pattern in cause]
+    return all(named) and any(initial & matches for matches in named)
+
+
+def _is_named_by(suspect: str, pattern: str) -> bool:
+    """Return whether ``suspect`` equals ``pattern``, in which a parameter may have the value ``ANY``."""
+    words, patterns = suspect.split(), pattern.split()
+    return len(words) == len(patterns) and all(
+        expected in (word, f"{word.partition('=')[0]}={ANY}") for word, expected in zip(words, patterns, strict=True)
+    )
 
 
 @dataclass(frozen=True)

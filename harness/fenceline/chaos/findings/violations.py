@@ -8,6 +8,7 @@ from __future__ import annotations
 import re
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
+from operator import attrgetter
 
 from fenceline.chaos.findings.finding import EARLIER, LATER, UNCONFIRMED, Violation
 from fenceline.chaos.states import StateTracker
@@ -21,6 +22,8 @@ from fenceline.model.topology import Topology
 from fenceline.model.verdict import CheckResult, Judgement, Verdict
 from fenceline.report.untrusted import printable
 
+#: The symptom of whatever else goes wrong in a cluster that has run a service twice or has lost data.
+AFTERMATH = "after a safety violation"
 #: A fault counts as just healed for this long.
 _JUST_HEALED_NS = 5 * SECOND
 #: An outage starts at the last good reply, which may precede its fault by this much.
@@ -47,6 +50,11 @@ class _Problem:
     begin_ns: int
     end_ns: int
 
+    @property
+    def is_safety(self) -> bool:
+        """Whether it violates a safety invariant."""
+        return self.invariant in INVARIANTS and INVARIANTS[self.invariant].safety
+
 
 def violations_of(judgement: Judgement, events: Sequence[Event], topology: Topology) -> tuple[Violation, ...]:
     """Return the distinct violations of a judged run: at least one for each check that failed."""
@@ -67,16 +75,15 @@ def violations_of(judgement: Judgement, events: Sequence[Event], topology: Topol
     roles_at = _roles_before(moments_ns, events, topology)
     faults = [(record, _describe_fault(record, roles_at[record.begin.t_ns])) for record in records]
     titles = [record.title for record in records]
-    return tuple(
-        dict.fromkeys(
-            Violation(
-                problem.invariant,
-                _symptom(problem.text, titles, roles_at[problem.begin_ns]),
-                _suspects(problem, faults),
-            )
-            for problem in problems
-        )
-    )
+    unsafe = min((problem for problem in problems if problem.is_safety), key=attrgetter("begin_ns"), default=None)
+
+    def violation(problem: _Problem) -> Violation:
+        if unsafe and not problem.is_safety and problem.begin_ns > unsafe.begin_ns:
+            return Violation(problem.invariant, AFTERMATH, _suspects(unsafe, faults))
+        symptom = _symptom(problem.text, titles, roles_at[problem.begin_ns])
+        return Violation(problem.invariant, symptom, _suspects(problem, faults))
+
+    return tuple(dict.fromkeys(map(violation, problems)))
 
 
 def _problems_of(history: History, result: CheckResult) -> Iterator[_Problem]:
@@ -90,8 +97,7 @@ def _problems_of(history: History, result: CheckResult) -> Iterator[_Problem]:
 def _suspects(problem: _Problem, faults: Sequence[tuple[FaultRecord, str]]) -> tuple[str, ...]:
     """Return the faults that may have caused ``problem``. ``faults`` has each record with its description."""
     # A safety violation is complete when it begins. Any other may be the result of a fault that prolongs it.
-    is_safety = problem.invariant in INVARIANTS and INVARIANTS[problem.invariant].safety
-    onset_ns = problem.begin_ns if is_safety else min(problem.end_ns, problem.begin_ns + _OUTAGE_LEAD_NS)
+    onset_ns = problem.begin_ns if problem.is_safety else min(problem.end_ns, problem.begin_ns + _OUTAGE_LEAD_NS)
     earlier, current, later = set(), set(), set()
     for record, description in faults:
         if record.begin.t_ns > problem.end_ns:
@@ -102,7 +108,7 @@ def _suspects(problem: _Problem, faults: Sequence[tuple[FaultRecord, str]]) -> t
             current.add(description)
         else:
             earlier.add(EARLIER + description)
-    return *sorted(current or earlier), *(() if is_safety and current else sorted(later))
+    return *sorted(current or earlier), *(() if problem.is_safety and current else sorted(later))
 
 
 def _roles_before(moments_ns: Iterable[int], events: Sequence[Event], topology: Topology) -> dict[int, dict[str, str]]:
