@@ -41,6 +41,26 @@ def test_no_quorum_covers_only_the_time_without_quorum():
     assert two_of_three_off(20).check(LIVENESS).verdict is Verdict.FAIL
 
 
+@pytest.mark.parametrize(
+    "impact", [Impact(stopped=frozenset({"web"})), Impact(ineligible=frozenset({B}))], ids=["resource", "node"]
+)
+@pytest.mark.parametrize(
+    ("case", "healed", "fails_again", "verdict"),
+    [
+        ("the service ran although the fault lasted", None, False, Verdict.FAIL),
+        ("it ran once the fault was healed", 42, False, Verdict.PASS),
+        ("it did not keep running", None, True, Verdict.PASS),
+    ],
+)
+def test_an_obstacle_in_spite_of_which_the_service_runs_is_no_exemption(impact, case, healed, fails_again, verdict):
+    log = Log().baseline().ready().fault(2, "a fault", healed=healed, impact=impact)
+    log.fault(5, "power-off", A, id=2, impact=Impact(lost=frozenset({A}))).off(5, A, "power_off").quorum(7, B, True, B)
+    log.mount(44, B).vip(44.5, B).listen(45, B).good(0, 5, A).bad(5, 45, took=0.001, interval_s=0.1).good(45, 50, B)
+    log = log.bad(50, 55, took=0.001) if fails_again else log.good(50, 55, B)
+    result = log.end(55).check(LIVENESS)
+    assert result.verdict is verdict, result.reason
+
+
 def test_an_exemption_can_be_switched_off():
     log = two_of_three_off(190)
     assert check(LIVENESS, History(log.events, log.topology, {"no quorum"})).verdict is Verdict.FAIL

@@ -6,7 +6,7 @@ import pytest
 
 from fenceline.model.impact import Impact
 from fenceline.model.verdict import Verdict
-from tests.judge.logs import A, B, Log
+from tests.judge.logs import SAN, A, B, Log
 
 PASS, FAIL = Verdict.PASS, Verdict.FAIL
 
@@ -30,3 +30,34 @@ def test_a_persistent_share_of_failures_violates_liveness(case, until, share, im
     result = log.end(61).check("liveness at the end")
     assert result.verdict is verdict, result.reason
     assert verdict is PASS or " requests from " in result.reason
+
+
+@pytest.mark.parametrize(("until", "verdict"), [(8, PASS), (13, FAIL)])
+def test_without_a_fault_the_share_of_failures_counts_as_downtime(until, verdict):
+    log = Log().baseline().ready(1)
+    for step in range(400):
+        sent = 1 + step / 20
+        is_good = not 5 < sent < until or step % 2 == 0
+        log.request(sent, 0.004, is_good, A if is_good else None)
+    result = log.end(21).check("liveness at the end")
+    assert result.verdict is verdict, result.reason
+    assert verdict is PASS or "no fault was active" in result.reason
+
+
+@pytest.mark.parametrize(
+    ("case", "has_fault", "fails", "reason"),
+    [
+        ("once, within the budget", True, lambda sent: 5 < sent < 13, ""),
+        ("three times after one fault", True, lambda sent: 5 < sent < 40 and sent % 12 < 8, "in total"),
+        ("once, without a fault", False, lambda sent: 5 < sent < 13, "no fault was active"),
+        ("every second one", True, lambda sent: 5 < sent < 40 and round(sent * 20) % 2, "requests from"),
+    ],
+)
+def test_failing_writes_are_judged_like_failing_probes(case, has_fault, fails, reason):
+    log = Log().baseline().ready(1).good(1, 45, A, interval_s=0.1)
+    if has_fault:
+        log.fault(5, "a fault", SAN, impact=Impact(lost=frozenset({"real"})))
+    for number in range(880):
+        log.append(1 + number / 20, number, A, ok=not fails(1 + number / 20))
+    result = log.end(45).check("liveness at the end")
+    assert (result.verdict, reason in result.reason) == (FAIL if reason else PASS, True), result.reason

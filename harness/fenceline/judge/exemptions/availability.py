@@ -4,14 +4,17 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 from dataclasses import replace
+from itertools import takewhile
 
+from fenceline.core.clock import SECOND
 from fenceline.judge.check_results import TimeLimit
 from fenceline.judge.exemptions.registry import Exemption, exempt_times
 from fenceline.judge.timeline.fencings import cut_requests, fencing_events
-from fenceline.judge.timeline.history import History, once_per_run, times_of
+from fenceline.judge.timeline.history import History, first, once_per_run, times_of
 from fenceline.judge.timeline.impairment import impairments
 from fenceline.judge.timeline.intervals import Ended, IntervalSet, Span, to_ns
 from fenceline.judge.timeline.observed_impact import Situation, situations
+from fenceline.judge.timeline.outages import client_outages, write_outages
 from fenceline.judge.timeline.ownership import interruptions_during, ownership_intervals, resource_intervals
 from fenceline.judge.timeline.resource_actions import resource_actions, resource_names
 from fenceline.model.common_impacts import MONITOR_TIMEOUT_S
@@ -120,7 +123,30 @@ def outage_exemptions(history: History, outage: Outage) -> list[ExemptionUse]:
                 history, situation.span, _with_faults("it was unmanaged", situation), service=name
             )
         uses += obstacle
-    return uses
+    refuted = _refuted(history, outage, uses)
+    return [use for use in uses if use not in refuted]
+
+
+def _refuted(history: History, outage: Outage, uses: list[ExemptionUse]) -> list[ExemptionUse]:
+    """Return those ``uses`` whose obstacle did not keep the service from running after all.
+
+    The obstacle still applied when the cluster started the service, and the service then kept running. For example, a
+    reboot had cleared the fault that made a node ineligible, or the bad sectors of a disk held no data.
+    """
+    name, span = outage.service, history.span_of(outage)
+    if not uses or outage.end_ns is None or uses[-1].end_ns < span.end_ns:
+        return []
+    lasting = list(takewhile(lambda use: use.name == uses[-1].name, reversed(uses)))
+    # The node's report of the start may arrive after the first reply.
+    during = Span(lasting[-1].start_ns, span.end_ns + SECOND)
+    if not any(stop.span.end_ns in during for stop in interruptions_during(history, name, span)):
+        return []
+    later = situations(history, Span(span.end_ns, history.log_end_ns + 1))
+    same = (use for now in later for use in obstacle_in(history, name, now, False) if use.name == uses[-1].name)
+    afterwards = first(part for part in exempt_times(same) if part.start_ns == span.end_ns)
+    outages = (*client_outages(history, name), *write_outages(history, name))
+    down = IntervalSet(map(history.span_of, outages)) - [Span(end_ns=during.end_ns)]
+    return lasting if afterwards and not down & [afterwards] else []
 
 
 def required_parts(history: History, outage: Outage) -> list[tuple[Span, TimeLimit]]:

@@ -117,10 +117,22 @@ def outage_gaps(requests: Sequence[Request], end_ns: int) -> list[Gap]:
 def degraded_periods(history: History, service: str) -> list[DegradedPeriod]:
     """Return the periods of at least a second in which a share of the requests kept failing between good replies.
 
-    For example, a director still sends clients to a dead real server. Failures during a full outage, without a good
-    reply for a second, are left out.
+    For example, a director still sends clients to a dead real server, or only some writes succeed. Failures during a
+    full outage, without a good reply for a second, are left out.
     """
-    requests = [request for request in availability_requests(history, service) if request.sent_ns > history.ready_ns]
+    periods = _degraded_periods(history, service, availability_requests(history, service))
+    known = IntervalSet(Span(period.start_ns, period.end_ns) for period in periods)
+    writes = requests_of(history, service, WRITES) if history.topology.services[service].active == "one" else []
+    of_writes = _degraded_periods(history, service, writes)
+    # A period of failing writes is mostly the same incident as one of failing probes.
+    outlasting = (
+        period for period in of_writes if (IntervalSet([Span(period.start_ns, period.end_ns)]) - known).seconds >= 1
+    )
+    return sorted([*periods, *outlasting], key=lambda period: period.start_ns)
+
+
+def _degraded_periods(history: History, service: str, all_requests: list[Request]) -> list[DegradedPeriod]:
+    requests = [request for request in all_requests if request.sent_ns > history.ready_ns]
     good = [request.t_ns for request in requests if not is_lost(request)]
 
     def is_between_replies(ns: int) -> bool:

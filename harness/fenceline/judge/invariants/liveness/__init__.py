@@ -13,7 +13,11 @@ from fenceline.judge.check_results import Tally, TimeLimit, judge_duration
 from fenceline.judge.exemptions.availability import budget, degraded_by_fault, outage_exemptions, required_parts
 from fenceline.judge.exemptions.registry import exempt_times
 from fenceline.judge.exemptions.scenario import expected_outage, split_expected
-from fenceline.judge.invariants.liveness.unexplained import judge_each_node, judge_unexplained_outages
+from fenceline.judge.invariants.liveness.unexplained import (
+    judge_each_node,
+    judge_unexplained_degradation,
+    judge_unexplained_outages,
+)
 from fenceline.judge.registry import invariant
 from fenceline.judge.timeline.events import View
 from fenceline.judge.timeline.fault_records import fault_records
@@ -30,6 +34,7 @@ from fenceline.model.verdict import CheckResult, DegradedPeriod, Outage, Verdict
 
 #: If the last request to a service ended longer than this before the end, its final state is unknown.
 _FRESH_NS = 2 * SECOND
+_DOWN, _NO_WRITES = "was down", "acknowledged no record"
 
 
 @invariant(
@@ -61,16 +66,18 @@ def liveness(history: History) -> CheckResult:
 
 def _judge_probed(history: History, tally: Tally, name: str) -> list[str]:
     """Judge a service that clients probe, and return notes for the result's text."""
-    required = _judge_outages(history, tally, client_outages(history, name), "was down")
-    _judge_outages(history, tally, write_outages(history, name), "acknowledged no record")
+    required = _judge_outages(history, tally, client_outages(history, name), _DOWN)
+    unwritable = _judge_outages(history, tally, write_outages(history, name), _NO_WRITES)
     _judge_outages(history, tally, ownership_outages(history, name), "was fully running on no node")
-    _judge_incidents(history, tally, name, required)
-    judge_unexplained_outages(history, tally, required)
+    for outages, symptom in ((required, _DOWN), (unwritable, _NO_WRITES)):
+        _judge_incidents(history, tally, name, outages, symptom)
+        judge_unexplained_outages(history, tally, outages, symptom)
     if history.topology.services[name].active == "all":
         judge_each_node(history, tally, name)
     periods = degraded_periods(history, name)
     for period in periods:
         _judge_degraded(history, tally, period)
+        judge_unexplained_degradation(history, tally, period)
     last_ns = max((request.t_ns for request in availability_requests(history, name)), default=history.start_ns)
     if (unobserved := Span(last_ns, history.end_ns)).length_ns > _FRESH_NS:
         reason = f"it is unknown whether {name} answered at the end: the last request ended at {history.at(last_ns)}"
@@ -128,7 +135,7 @@ def _unfenced_remark(history: History, outage: Outage, part: Span) -> str:
     return f"; its owner {node} was lost and never fenced{refused}" if was_lost and not is_fenced else ""
 
 
-def _judge_incidents(history: History, tally: Tally, name: str, required: list[Outage]) -> None:
+def _judge_incidents(history: History, tally: Tally, name: str, required: list[Outage], symptom: str) -> None:
     """Check that the outages after one fault are within one budget in total, because clients see a single incident."""
     coupled = coupled_services(history.topology, name)
     harmful = [
@@ -151,7 +158,7 @@ def _judge_incidents(history: History, tally: Tally, name: str, required: list[O
         tally.use(limit.used_until(limit.start_ns + to_ns(seconds)))
         verdict, remark = judge_duration(history, spans, limit.seconds, error_s)
         reason = (
-            f"{name} was down {len(incident)} times {history.from_to(Span(spans[0].start_ns, spans[-1].end_ns))}, "
+            f"{name} {symptom} {len(incident)} times {history.from_to(Span(spans[0].start_ns, spans[-1].end_ns))}, "
             f"after one fault: {seconds:.3f} s in total (error {error_s:.3f} s), budget {limit.seconds:g} s{remark}"
         )
         tally.add(verdict, limit.start_ns, reason)

@@ -13,17 +13,17 @@ from fenceline.judge.timeline.ownership import instance_interruptions, interrupt
 from fenceline.judge.timeline.requests import LONG_GAP_NS, SLOW_NS, outage_gaps, writes_or_probes
 from fenceline.model.survivability import affects_service, coupled_services, legitimate_victims, spans_nodes
 from fenceline.model.topology import Topology
-from fenceline.model.verdict import Outage
+from fenceline.model.verdict import DegradedPeriod, Outage
 
 #: The longest total downtime that a service may have without a cause.
 MAX_UNEXPLAINED_S = 2.0
 
 
-def judge_unexplained_outages(history: History, tally: Tally, outages: list[Outage]) -> None:
+def judge_unexplained_outages(history: History, tally: Tally, outages: list[Outage], symptom: str) -> None:
     """Check the outages in which the service stayed on its node and no related fault was active or had just ended.
 
     They are limited to ``MAX_UNEXPLAINED_S``, both singly and in total. "moved only for cause" checks services that
-    stopped or moved.
+    stopped or moved. ``symptom`` describes the outages, such as "was down".
     """
     allowed_s = history.scaled_s(MAX_UNEXPLAINED_S)
     short: list[tuple[Span, list[Cause]]] = []
@@ -41,16 +41,29 @@ def judge_unexplained_outages(history: History, tally: Tally, outages: list[Outa
         if _is_explained(history, outage, soon, nearby) or tally.use(cannot_run(history, outage.service, soon)):
             continue
         if certain.seconds > allowed_s:
-            subject = f"{outage.service} was down from {history.at(span.start_ns)} for {span.seconds:.3f} s"
+            subject = f"{outage.service} {symptom} from {history.at(span.start_ns)} for {span.seconds:.3f} s"
             _report(history, tally, subject, [certain], allowed_s, nearby)
         else:
             short.append((certain, nearby))
     if spans := [span for span, _ in short]:
         period, seconds = Span(spans[0].start_ns, spans[-1].end_ns), sum(span.seconds for span in spans)
         subject = (
-            f"{outages[0].service} was down {len(spans)} times {history.from_to(period)}, {seconds:.3f} s in total"
+            f"{outages[0].service} {symptom} {len(spans)} times {history.from_to(period)}, {seconds:.3f} s in total"
         )
         _report(history, tally, subject, spans, allowed_s, [cause for _, nearby in short for cause in nearby])
+
+
+def judge_unexplained_degradation(history: History, tally: Tally, period: DegradedPeriod) -> None:
+    """Check a degraded period that began without a related fault. Its share of failures counts as downtime."""
+    name, span, allowed_s = period.service, Span(period.start_ns, period.end_ns), history.scaled_s(MAX_UNEXPLAINED_S)
+    lost = Span(span.start_ns, span.start_ns + span.length_ns * period.failed // period.requests)
+    soon = Span(span.start_ns, span.start_ns + to_ns(allowed_s))
+    nearby = _nearby_faults(history, soon)
+    if lost.seconds <= allowed_s or any(_may_disturb(history.topology, name, {None}, cause) for cause in nearby):
+        return
+    if not (interruptions_during(history, name, soon) or tally.use(expected_outage(history, name, span))):
+        subject = f"{name} failed {period.failed} of {period.requests} requests {history.from_to(span)}"
+        _report(history, tally, subject, [lost], allowed_s, nearby)
 
 
 def _is_explained(history: History, outage: Outage, soon: Span, nearby: list[Cause]) -> bool:
