@@ -80,3 +80,22 @@
   - service-stop node=active service=any
   symptoms:
     liveness at the end: [any]
+
+# -- Defects of the cluster software; see docs/reference/defects.md --
+
+# Evidence: features/known_bad/one_instance.feature
+- reason: The nginx agent needs 13 s to stop a hung nginx, and leaves its workers running with the port open.
+  topologies:
+  - services-3
+  - web-iscsi
+  - web-iscsi-3
+  - web-iscsi-levels
+  - web-iscsi-qdevice
+  - web-iscsi-sbd
+  - web-remote
+  - web-upgrade
+  causes: [service-stop node=active service=any, service-stop node=active-remote service=any]
+  symptoms:
+    fence before takeover: [any]
+    liveness at the end: [any]
+    one instance: [any]
