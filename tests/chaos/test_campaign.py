@@ -382,6 +382,7 @@ def test_a_plan_alternates_topologies_and_is_deterministic():
         ("topologies: []\n", "topologies:"),
         ("topologies: [a]\ntime: never\n", "time: 'never' is not a duration"),
         ("topologies: [a]\nclusters: 0\n", "clusters:"),
+        ("topologies: [a]\nprofiles: {admin: 0}\n", "profiles: give at least one"),
         ("topologies: [a]\nnights: 3\n", "nights:"),
         ("topologies: [a]\ndisk: much\n", "disk: 'much' is not a size"),
     ],

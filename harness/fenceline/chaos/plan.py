@@ -101,6 +101,13 @@ class Plan(Strict):
                 raise ValueError(f"no driver {name!r}: there are {', '.join(drivers.driver_names())}")
         return value
 
+    @field_validator("profiles")
+    @classmethod
+    def _check_weights(cls, weights: dict[str, float]) -> dict[str, float]:
+        if not any(weight > 0 for weight in weights.values()):
+            raise ValueError("give at least one profile a weight above 0")
+        return weights
+
     @property
     def key(self) -> str:
         """A hash that detects a resumption with a different plan."""
