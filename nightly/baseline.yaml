@@ -24,6 +24,7 @@
   - packet-kind-drop kind=any network=heartbeat
   - packet-loss-bursts network=heartbeat node=any
   - partition groups=any networks=heartbeat
+  - rate-limit network=heartbeat node=any
   symptoms: &two-owners
     durability: [any]
     fence before takeover: [any]
@@ -76,6 +77,7 @@
 - reason: Heartbeat with haresources does not monitor its resources.
   topologies: [mysql-drbd-heartbeat, web-nfs-heartbeat]
   causes:
+  - nfs-stale
   - service-kill node=active service=any
   - service-stop node=active service=any
   symptoms:
@@ -99,3 +101,11 @@
     fence before takeover: [any]
     liveness at the end: [any]
     one instance: [any]
+
+# Evidence: the corpus's runs selected/web-remote-chaos-everything and cases/web-iscsi-3-three-nodes-on-one-link
+- reason: If only large packets are lost, the members keep their quorum, but Pacemaker neither fences nor recovers anything.
+  topologies: [web-iscsi-3, web-remote]
+  causes: [packet-size-drop network=heartbeat]
+  symptoms:
+    liveness at the end: [any]
+    lost member is fenced: [any]

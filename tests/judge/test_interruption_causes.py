@@ -654,6 +654,16 @@ def test_lost_advertisements_explain_a_takeover(case, sender, healed, released, 
     assert result.verdict is verdict, result.reason
 
 
+@pytest.mark.parametrize(("lost_at", "verdict"), [(18, PASS), (5, FAIL), (None, FAIL)])
+def test_lossy_links_explain_a_clean_move_only_after_a_lost_membership(lost_at, verdict):
+    log = Log(topology(fencing="none")).baseline().ready(1)
+    log.fault(10, "packet-delay", A, impact=Impact(lossy_links=frozenset({("heartbeat", A, B)})))
+    if lost_at:
+        log.quorum(lost_at, A, True, A).quorum(lost_at + 1, A, True, A, B)
+    result = end_and_check(moved(log, 20, A, B))
+    assert result.verdict is verdict, result.reason
+
+
 @pytest.mark.parametrize("again", [False, True])
 @pytest.mark.parametrize(("pulled", "verdict"), [(("lb1", "lb2"), PASS), (("lb1",), FAIL)])
 def test_a_director_may_release_the_address_if_its_own_cable_is_cut_too(pulled, verdict, again):

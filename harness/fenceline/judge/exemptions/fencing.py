@@ -28,9 +28,9 @@ FROZEN_FILE_SYSTEM = Exemption(
 LOSSY_LINKS = Exemption(
     "unreliable links",
     "While heartbeats are lost intermittently, the membership may change repeatedly. Each loss is a new cause for a "
-    "fencing, up to the number that the loss rate explains. Without fencing, a standby may take a service over.",
-    "The fault was confirmed. For a takeover: it drops the owner's heartbeats to that standby, which took the service "
-    "before the owner released it.",
+    "fencing, up to the number that the loss rate explains. Without fencing, a service may move.",
+    "The fault was confirmed. For a move: the owner and a peer lost each other since the service came to the owner, or "
+    "that peer took the service before the owner released it.",
 )
 FENCE_RACE = Exemption(
     "fence race",

@@ -61,7 +61,7 @@ def interruption_exemptions(history: History, interruption: Interruption) -> Ite
     for other in _displacing_services(history, interruption):
         yield from _over(history, MADE_ROOM, interruption, f"{other} came to {owner}")
     yield from frozen_file_system(history, owner, interruption.start_ns, name)
-    for title in _faults_hiding_owner(history, interruption):
+    for title in _lossy_link_faults(history, interruption):
         yield from _over(history, LOSSY_LINKS, interruption, title)
 
 
@@ -100,17 +100,21 @@ def _lost_quorum(history: History, interruption: Interruption) -> bool:
     )
 
 
-def _faults_hiding_owner(history: History, interruption: Interruption) -> Iterator[str]:
-    """Yield the titles of the faults whose packet loss may have made the new owner consider the old one dead.
+def _lossy_link_faults(history: History, interruption: Interruption) -> Iterator[str]:
+    """Yield the titles of the faults whose packet loss cut the owner off from a peer, in a cluster without fencing.
 
-    A cluster without fencing then takes the service over before the old owner has released it.
+    Either a membership shows that loss, or the peer took the service before the owner had released it.
     """
-    if history.topology.fencing.method != "none" or interruption.span.length_ns:
+    if history.topology.fencing.method != "none":
         return
-    recently = Span(interruption.start_ns - history.scaled_ns(history.topology.stack.notice_s), interruption.start_ns)
+    owner, at_ns = interruption.old_owner, interruption.start_ns
+    recently = Span(at_ns - history.scaled_ns(history.topology.stack.notice_s), at_ns)
     for record in faults_during(history, recently):
-        directions = {(sender, receiver) for _, sender, receiver in record.impact.lossy_links}
-        if (interruption.old_owner, interruption.new_owner) in directions and not record.unconfirmed:
+        peers = {receiver for _, sender, receiver in record.impact.lossy_links if sender == owner}
+        since = Span(max(record.begin.t_ns, interruption.owned_since_ns), at_ns)
+        losses = ({loss.survivor, loss.lost} for loss in member_losses(history) if loss.seen.t_ns in since)
+        was_taken = interruption.new_owner in peers and not interruption.span.length_ns
+        if was_taken or any(owner in pair and pair & peers for pair in losses):
             yield record.title
 
 
