@@ -83,6 +83,15 @@
   symptoms:
     liveness at the end: [any]
 
+# -- Two-node clusters without a quorum device --
+
+# Evidence: the corpus's run selected/kvm-ocfs2-chaos-load
+- reason: A node that resumes just after it was declared lost has quorum alone, and wins the fence race if the delay favours it.
+  topologies: [kvm-ocfs2]
+  causes: [stun node=active, stun-again node=active]
+  symptoms:
+    fenced only for cause: ['ACTIVE was fenced at N s, which FAULT does not justify']
+
 # -- Defects of the cluster software; see docs/reference/defects.md --
 
 # Evidence: features/known_bad/one_instance.feature

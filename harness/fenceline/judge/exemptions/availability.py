@@ -136,6 +136,8 @@ def _refuted(history: History, outage: Outage, uses: list[ExemptionUse]) -> list
     name, span = outage.service, history.span_of(outage)
     if not uses or outage.end_ns is None or uses[-1].end_ns < span.end_ns:
         return []
+    if any(name in now.impact.unmanaged for now in situations(history, Span(span.end_ns - 1, span.end_ns))):
+        return []  # an administrator started it, not the cluster
     lasting = list(takewhile(lambda use: use.name == uses[-1].name, reversed(uses)))
     # The node's report of the start may arrive after the first reply.
     during = Span(lasting[-1].start_ns, span.end_ns + SECOND)

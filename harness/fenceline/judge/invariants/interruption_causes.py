@@ -16,7 +16,7 @@ from fenceline.judge.registry import invariant
 from fenceline.judge.timeline.causes import Cause, Split, causes_of, describe_causes
 from fenceline.judge.timeline.events import LinkChange
 from fenceline.judge.timeline.history import History
-from fenceline.judge.timeline.interruption_causes import faults_behind, splits_behind
+from fenceline.judge.timeline.interruption_causes import faults_behind, splits_behind, was_moved_by_hand
 from fenceline.judge.timeline.intervals import Span
 from fenceline.judge.timeline.ownership import Interruption, instance_interruptions, interruptions
 from fenceline.judge.timeline.resources import ownership_keys, resource_key
@@ -95,8 +95,10 @@ class _Account:
             must_leave = not left or lost_carrier or _had_two_owners(self._history, interruption)
         else:
             must_leave = cause.displaces(interruption.service, owner)
-        # After a restart in place, the service may still leave an affected node. It may not leave the same node twice.
-        is_allowed = owner not in left and (must_leave or not (left or was_restarted))
+        # After a restart in place, the service may still leave an affected node. It may not leave the same node twice,
+        # unless an administrator has moved it back there.
+        is_first_time = owner not in left or was_moved_by_hand(self._history, interruption)
+        is_allowed = is_first_time and (must_leave or not (left or was_restarted))
         left |= {owner} if is_allowed else set()
         return is_allowed
 

@@ -28,7 +28,10 @@ def faults_behind(history: History, interruption: Interruption) -> Iterator[Caus
     topology, causes, owner, at_ns = history.topology, causes_of(history), interruption.old_owner, interruption.start_ns
     related = (required_services if interruption.is_in_place else coupled_services)(topology, interruption.service)
     machines = {owner, *filter(None, map(topology.storage_host, related))}
-    can_move = topology.services[interruption.service].active == "one"
+    # By choosing a node, the cluster shows that it has finished with the faults that had ended there.
+    was_chosen = topology.services[interruption.service].active == "one" and not was_moved_by_hand(
+        history, interruption
+    )
 
     def is_affected(impact: Impact) -> bool:
         return any(
@@ -43,10 +46,19 @@ def faults_behind(history: History, interruption: Interruption) -> Iterator[Caus
         elsewhere = {name: getattr(impact, name) - {owner} for name in ("lost", "left", "ineligible")}
         hang_ns = monitor_timeout_ns(topology) if is_affected(replace(impact, **elsewhere)) else 0
         since_ns = max(cause.span.start_ns, stop_begun_ns(history, interruption) - hang_ns)
-        ended_before_move = can_move and cause.record.span.end_ns <= interruption.moving_since_ns
+        ended_before_move = was_chosen and cause.record.span.end_ns <= interruption.moving_since_ns
         is_recent = not ended_before_move and any(causes.applies_to(cause, node, since_ns) for node in machines)
         if is_affected(impact) and (is_recent or _was_deferred(causes, related, cause, at_ns)):
             yield cause
+
+
+def was_moved_by_hand(history: History, interruption: Interruption) -> bool:
+    """Return whether an administrator's move had brought the service to the node on which it was interrupted."""
+    arrival_ns = interruption.owned_since_ns
+    return any(
+        cause.is_move_to(interruption.service, interruption.old_owner) and arrival_ns in cause.record.span
+        for cause in causes_of(history).active_at(arrival_ns)
+    )
 
 
 def _was_deferred(causes: Causes, related: frozenset[str], cause: Cause, ns: int) -> bool:
