@@ -627,7 +627,7 @@ def test_a_lifted_move_allows_a_failback(failback, healed, verdict):
 def test_a_service_may_leave_a_faulty_node_again_after_a_manual_move_back(case, by_hand, leaves_at, verdict):
     """From a real run: the ping attribute of a node stays at 0 for a while after its link is back."""
     log = moved(base().fault(10, "link-flap", A, healed=18, impact=Impact(ineligible=frozenset({A}))), 11, A, B)
-    log.fault(19, *(("move", A) if by_hand else ("standby", B)), healed=25.5, impact=WEB)
+    log.fault(19, *(("move", A) if by_hand else ("standby", B)), id=2, healed=25.5, impact=WEB)
     result = end_and_check(moved(moved(log, 19.5, B, A), leaves_at, A, B))
     assert result.verdict is verdict, result.reason
 
