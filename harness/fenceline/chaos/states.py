@@ -15,7 +15,7 @@ from fenceline.core.clock import SECOND
 from fenceline.faults.base import affected_part_of
 from fenceline.judge.timeline.events import POWER_CUT_ACTIONS
 from fenceline.judge.timeline.resources import resource_key
-from fenceline.model.event import Event, is_fencing
+from fenceline.model.event import DECISION_SOURCE, Event, is_fencing
 from fenceline.model.topology import Topology
 
 #: A membership counts as forming for this long after its last change.
@@ -104,7 +104,7 @@ class StateTracker:
         elif kind == "ready":
             self._ready = True
         # These change no state: a guest agent's sign of life, a log line, and the time spent waiting for a host CPU.
-        if kind not in ("tick", "log", "host.waited"):
+        if kind not in ("tick", "log", "host.waited") and event.source != DECISION_SOURCE:
             self._record_state()
 
     def _server(self, reply: dict[str, Any]) -> str | None:

@@ -2,11 +2,16 @@
 
 from __future__ import annotations
 
+import contextlib
 import os
 from pathlib import Path
 from typing import Any
 
 from fenceline.core.errors import FencelineError
+from fenceline.core.paths import create_file
+from fenceline.observe.node_logs import CLUSTER_FOLDER
+
+_DUMP_TIMEOUT_S, _MAX_DUMP_ATTEMPTS = 3, 3
 
 
 class GuestLogs:
@@ -22,6 +27,23 @@ class GuestLogs:
             link = folder / f"{node}.log"
             if not link.exists():
                 link.symlink_to(os.path.relpath(self._cluster.consoles / f"{node}.log", folder))
+
+    def dump_configuration(self, folder: Path, moment: str) -> None:
+        """Save the cluster's configuration and status in the run ``folder``, such as cluster/cib-MOMENT.xml.
+
+        The first member that answers provides them. Nothing is saved if none does, or if the stack has no such dump.
+        """
+        cluster, dump = self._cluster, self._cluster.topology.stack.log_format.dump
+        if dump is None:
+            return
+        name, command = Path(dump[0]), list(dump[1])
+        for node in [node for node in cluster.topology.cluster_nodes if cluster.is_running(node)][:_MAX_DUMP_ATTEMPTS]:
+            with contextlib.suppress(FencelineError, OSError):
+                text = cluster.stack.command(command, node, within=_DUMP_TIMEOUT_S)
+                create_file(folder, f"{CLUSTER_FOLDER}/{name.stem}-{moment}{name.suffix}", text)
+                if cluster.log.node_logs is not None:
+                    cluster.log.node_logs.add_dump(node, text)
+                return
 
     def collect(self, folder: Path) -> None:
         """Copy the guests' cluster logs into ``folder``/NODE/. If that fails for a node, missing.txt there says why.
@@ -39,7 +61,7 @@ class GuestLogs:
             target = folder / node
             target.mkdir(parents=True, exist_ok=True)
             if node not in cluster.machines or not cluster.is_running(node):
-                (target / "missing.txt").write_text(f"{node} is not running\n")
+                (target / "missing.txt").write_text(f"{node} is not running; `fenceline logs` has its last lines\n")
                 continue
             session = cluster.session(node)
             try:

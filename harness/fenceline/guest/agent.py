@@ -10,7 +10,8 @@ also sends a tick, a line without data, which shows that the node is running and
 Usage: agent.py [CONFIG], where CONFIG is a JSON file (default /etc/fenceline/agent.json):
 
     {"device": null, "mountpoints": ["/srv/www"], "addresses": ["192.168.98.244"], "ports": [80],
-     "logs": ["/var/log/corosync/corosync.log"],
+     "logs": {"files": ["/var/log/corosync/corosync.log"], "kernel": true, "omitted": "debug:",
+              "saved_files": {"/var/lib/pacemaker/pengine": "pe-input-.*"}},
      "lines": {"unclean": ["/var/log/pacemaker/pacemaker.log", "node (?P<target>\S+) will be fenced: (?P<why>.+)"]},
      "keys": {"disks": {"www": "/sys/kernel/config/target/core/iblock_0/www/pr"},
               "initiators": {"iqn.2026-01.io.fenceline:web:node1": "node1"}},
@@ -19,11 +20,15 @@ Usage: agent.py [CONFIG], where CONFIG is a JSON file (default /etc/fenceline/ag
 Without a "device", the agent uses the serial line that the machine's driver provides.
 
 The kernel or Corosync pushes changes of mounts, addresses, quorum and DRBD states. Listening ports and, on the target,
-persistent reservation keys are polled every 100 ms. Log files and DRBD's out-of-sync count are polled every 250 ms. If
-the kernel signals changes of its listening sockets, ports are polled only after such a signal.
+persistent reservation keys are polled every 100 ms. The patterns in "lines" and DRBD's out-of-sync count are polled
+every 250 ms. If the kernel signals changes of its listening sockets, ports are polled only after such a signal.
+
+The "logs" are streamed as they are written, so that the last lines of a node that is fenced survive.
 """
 
+import binascii
 import contextlib
+import ctypes
 import errno
 import json
 import os
@@ -41,9 +46,14 @@ CONFIG = "/etc/fenceline/agent.json"
 LISTENERS_FILE = "/sys/kernel/tcp_listeners"  # exists only in virtual time (kernel patch 0017)
 TICK_S = 0.250
 PORT_POLL_S = 0.100
-LOG_LINES_PER_S = 200
+KERNEL_LOG = "/dev/kmsg"
+LOG_SIZES_FILE = "/run/fenceline-log-sizes"  # the output of `wc -c` for the log files, at the start of this boot
+LOG_PAUSE_S = 0.020  # between two reads of the logs, so that a burst of lines does not wake the agent for each
+LOG_BYTES_PER_S, LOG_BURST_BYTES = 64 * 1024, 1024 * 1024  # lines beyond these limits are dropped
+LOG_CHUNK_BYTES = 1500  # an observation waits on the serial line for one such piece at most
+IN_MODIFY, IN_CLOSE_WRITE = 0x2, 0x8  # sys/inotify.h
 LOG_LINE_LENGTH = 500  # characters
-SOFT_LIMIT = 64 * 1024  # queued bytes above which ticks and log lines are dropped
+SOFT_LIMIT = 64 * 1024  # queued bytes above which ticks and notes are dropped
 HARD_LIMIT = 4 * SOFT_LIMIT  # queued bytes above which everything is dropped, and reported again later
 RTMGRP_IPV4_IFADDR = 0x10
 NLMSG_ERROR, NLMSG_DONE = 2, 3
@@ -162,7 +172,7 @@ def parse_registered(text, initiators):
 class Outbox:
     """The queue of lines for the serial port. It never blocks.
 
-    If the host does not read, ticks and log lines are dropped first. Eventually everything is dropped and ``lost`` is
+    If the host does not read, ticks and notes are dropped first. Eventually everything is dropped and ``lost`` is
     set, which means that the whole state must be reported again.
     """
 
@@ -211,21 +221,20 @@ class Outbox:
 
 
 class LogTail:
-    """Follows a file across rotation and truncation, starting at its current end."""
+    """Follows a file across rotation and truncation, starting at the byte ``offset`` or else at its current end."""
 
-    def __init__(self, path):
+    def __init__(self, path, offset=None):
         self.path = path
         self._fd = -1
         self._rest = b""
-        self._open(at_end=True)
+        self._open(offset)
 
-    def _open(self, at_end=False):
+    def _open(self, offset=0):
         with contextlib.suppress(OSError):
             self._fd = os.open(self.path, os.O_RDONLY | os.O_NONBLOCK)
             self._inode = os.fstat(self._fd).st_ino
             self._rest = b""
-            if at_end:
-                os.lseek(self._fd, 0, os.SEEK_END)
+            os.lseek(self._fd, offset or 0, os.SEEK_END if offset is None else os.SEEK_SET)
 
     def read(self):
         """Return the complete lines that were added since the last call."""
@@ -258,6 +267,140 @@ class LogTail:
         return lines
 
 
+class KernelTail:
+    """Follows the kernel log, to which journald forwards the journal. It starts at the boot, or else at the end."""
+
+    path = KERNEL_LOG
+
+    def __init__(self, from_boot):
+        self.fd = os.open(KERNEL_LOG, os.O_RDONLY | os.O_NONBLOCK)
+        self._is_booting = from_boot
+        if not from_boot:
+            os.lseek(self.fd, 0, os.SEEK_END)
+
+    def read(self):
+        """Return the new records. Of the kernel's hundreds of boot messages, only warnings and errors are returned."""
+        records = []
+        while len(records) < 4096:
+            try:
+                record = os.read(self.fd, 8192).partition(b"\n")[0].decode("utf-8", "replace")
+            except BrokenPipeError:  # records were overwritten
+                continue
+            except BlockingIOError:
+                break
+            if not (self._is_booting and record[:2] in ("5,", "6,", "7,")):
+                records.append(record[:LOG_LINE_LENGTH])
+        self._is_booting = False
+        return records
+
+
+class LogStream:
+    """Cuts the new lines of the node's logs, and the files that the cluster saves, into small reports.
+
+    ``config`` is the entry "logs" of the agent's configuration. Call ``read`` when one of ``fds`` is readable.
+    """
+
+    def __init__(self, config):
+        self.pending = deque()
+        sizes = take_log_sizes()
+        self._tails = [LogTail(path, None if sizes is None else sizes.get(path, 0)) for path in config.get("files", [])]
+        self._omitted = re.compile(config.get("omitted") or "(?!)")
+        self._saved_files = config.get("saved_files", {})
+        self._libc = ctypes.CDLL(None)
+        self._inotify = self._libc.inotify_init1(os.O_NONBLOCK)
+        self._unwatched = {os.path.dirname(tail.path): IN_MODIFY for tail in self._tails}
+        self._unwatched.update(dict.fromkeys(self._saved_files, IN_CLOSE_WRITE))
+        self._folders = {}  # by watch descriptor
+        self.fds = [self._inotify]
+        if config.get("kernel"):
+            self._tails.append(KernelTail(from_boot=sizes is not None))
+            self.fds.append(self._tails[-1].fd)
+        self._read_at, self._budget = 0.0, LOG_BURST_BYTES
+
+    def watch_new_folders(self):
+        """Watch the folders that did not exist before. Return whether there were any."""
+        count = len(self._unwatched)
+        for folder, mask in list(self._unwatched.items()):
+            descriptor = self._libc.inotify_add_watch(self._inotify, os.fsencode(folder), mask)
+            if descriptor >= 0:
+                self._folders[descriptor] = folder
+                del self._unwatched[folder]
+        return len(self._unwatched) < count
+
+    def read(self):
+        """Queue everything new."""
+        now, since = time.monotonic(), self._read_at
+        self._read_at, self._budget = now, min(LOG_BURST_BYTES, self._budget + (now - since) * LOG_BYTES_PER_S)
+        written = self._written_files()
+        for tail in self._tails:
+            lines = self._within_budget([line for line in tail.read() if line and not self._omitted.search(line)])
+            chunk, size = [], 0
+            for number, line in enumerate(lines, 1):
+                chunk.append(line)
+                size += len(line)
+                if size >= LOG_CHUNK_BYTES or number == len(lines):
+                    self.pending.append(("log.lines", {"file": tail.path, "text": "\n".join(chunk)}, (now, since)))
+                    chunk, size = [], 0
+        for path in written:
+            with contextlib.suppress(OSError), open(path, "rb") as file:
+                self._queue_file(os.path.basename(path), file.read(LOG_BURST_BYTES))
+
+    def _within_budget(self, lines):
+        if len(self.pending) * LOG_CHUNK_BYTES > 4 * LOG_BURST_BYTES:  # the host does not read
+            return []
+        for number, line in enumerate(lines):
+            if len(line) > self._budget:
+                return [*lines[:number], f"[fenceline: {len(lines) - number} lines dropped]"]
+            self._budget -= len(line)
+        return lines
+
+    def _written_files(self):
+        try:
+            data = os.read(self._inotify, 65536)
+        except BlockingIOError:
+            return []
+        paths, offset = [], 0
+        while offset < len(data):  # struct inotify_event
+            descriptor, _, _, length = struct.unpack_from("=iIII", data, offset)
+            folder, name = self._folders.get(descriptor), data[offset + 16 : offset + 16 + length].rstrip(b"\0")
+            if folder in self._saved_files and re.fullmatch(self._saved_files[folder], os.fsdecode(name)):
+                paths.append(os.path.join(folder, os.fsdecode(name)))
+            offset += 16 + length
+        return paths
+
+    def _queue_file(self, name, content):
+        if len(content) > self._budget or len(self.pending) * LOG_CHUNK_BYTES > 4 * LOG_BURST_BYTES:
+            return
+        self._budget -= len(content)
+        for offset in range(0, len(content), LOG_CHUNK_BYTES):
+            text = binascii.b2a_base64(content[offset : offset + LOG_CHUNK_BYTES], newline=False).decode()
+            self.pending.append(("file.part", {"name": name, "offset": offset, "content": text}, None))
+
+    def take(self):
+        """Return the next report as (kind, data).
+
+        Lines come with ``clock_s``, the present reading of the clock that timestamped them, and with ``age_s``, the
+        least and the greatest age that they can have.
+        """
+        kind, data, read_times = self.pending.popleft()
+        if read_times:
+            now, wall = time.monotonic(), time.time()
+            clock_s = now if data["file"] == KERNEL_LOG else (wall + time.localtime(wall).tm_gmtoff) % 86400
+            data.update(clock_s=round(clock_s, 4), age_s=[round(now - read_at, 4) for read_at in read_times])
+        return kind, data
+
+
+def take_log_sizes():
+    """Return {log file: its size when the machine booted}, or None if an earlier agent of this boot has taken them."""
+    try:
+        with open(LOG_SIZES_FILE) as file:
+            sizes = {path: int(size) for size, path in (line.strip().split(None, 1) for line in file)}
+        os.unlink(LOG_SIZES_FILE)
+    except OSError:
+        return None
+    return sizes
+
+
 # The agent
 
 
@@ -269,7 +412,8 @@ class Agent:
         self.mountpoints = config.get("mountpoints", [])
         self.addresses = set(config.get("addresses", []))
         self.ports = {int(port) for port in config.get("ports", [])}
-        self.tails = [LogTail(path) for path in config.get("logs", [])]
+        self.logs = LogStream(config.get("logs", {}))
+        self._logs_paused_until = None  # the logs are not watched before this time
         self.lines = {}  # {file: (its tail, {kind: pattern})}
         for kind, (path, pattern) in config.get("lines", {}).items():
             if path not in self.lines:
@@ -279,7 +423,6 @@ class Agent:
         self.registered = {}  # {(disk, node): (its key is registered, it may write)}
         self.mounts, self.devices, self.listening, self.quorum = {}, {}, None, None
         self._dump, self._is_first_dump = None, True
-        self._line_budget = float(LOG_LINES_PER_S)
         self._pending = deque()
         self._poll = select.poll()
         self._wake_in, self._wake_out = os.pipe()
@@ -344,6 +487,8 @@ class Agent:
     def run(self):
         """Watch the node forever."""
         self.report_all()
+        self.logs.watch_new_folders()
+        self.check_logs()
         next_tick = next_ports = time.monotonic()
         while True:
             self.out.flush()
@@ -351,15 +496,20 @@ class Agent:
                 self.out.lost = False
                 self.report_all()
                 continue
-            if self.out.size:
+            if self.out.size or self.logs.pending:
                 self._poll.register(self.out.fd, select.POLLOUT)
             else:
                 with contextlib.suppress(KeyError):
                     self._poll.unregister(self.out.fd)
             needs_polling = self.ports and self._ports_may_have_changed or self.keys["disks"]
             due = min(next_tick, next_ports) if needs_polling else next_tick
+            due = min(due, self._logs_paused_until or due)
             self._dispatch(self._poll.poll(max(0.0, (due - time.monotonic()) * 1000)))
             now = time.monotonic()
+            if self._logs_paused_until and now >= self._logs_paused_until:
+                self._logs_paused_until = None
+                for fd in self.logs.fds:
+                    self._poll.register(fd, select.POLLIN)
             if not needs_polling:
                 # Wait a little: programs like `nginx -t` listen briefly without serving.
                 next_ports = now + PORT_POLL_S / 2
@@ -369,7 +519,8 @@ class Agent:
                 next_ports = now + PORT_POLL_S
             if now >= next_tick:
                 self.out.put("tick", {})
-                self.check_logs()
+                if self.logs.watch_new_folders():
+                    self.check_logs()
                 self.check_lines()
                 self.check_drbd()
                 next_tick = now + TICK_S
@@ -389,8 +540,12 @@ class Agent:
                 while self._pending:
                     action, *arguments = self._pending.popleft()
                     action(*arguments)
+            elif fd in self.logs.fds:
+                self.check_logs()
             elif events & (select.POLLERR | select.POLLHUP):
                 time.sleep(0.05)  # the serial port has no host; avoid spinning
+            elif self.logs.pending and not self.out.size:  # the port is idle, and no observation is waiting
+                self.out.put(*self.logs.take())
 
     def _read_mounts(self):
         os.lseek(self._mountinfo, 0, os.SEEK_SET)
@@ -518,15 +673,10 @@ class Agent:
                     )
 
     def check_logs(self):
-        self._line_budget = min(float(LOG_LINES_PER_S), self._line_budget + LOG_LINES_PER_S * TICK_S)
-        for tail in self.tails:
-            lines = tail.read()
-            allowance = int(self._line_budget)
-            for line in lines[:allowance]:
-                self.out.put("log", {"file": tail.path, "line": line})
-            self._line_budget -= min(len(lines), allowance)
-            if len(lines) > allowance:
-                self.out.put("log", {"file": tail.path, "line": f"[fenceline: {len(lines) - allowance} lines dropped]"})
+        self.logs.read()
+        self._logs_paused_until = time.monotonic() + LOG_PAUSE_S
+        for fd in self.logs.fds:
+            self._poll.register(fd, 0)
 
     def check_lines(self):
         for tail, patterns in self.lines.values():

@@ -7,6 +7,7 @@ The files and boot commands go on the node's ``SeedDisk``, a configuration disk 
 from __future__ import annotations
 
 import json
+import shlex
 from collections.abc import Mapping, Sequence
 from pathlib import Path
 from types import MappingProxyType
@@ -27,6 +28,7 @@ _ALLOW_SERVICE_STARTS = (
     "mv -f /usr/sbin/start-stop-daemon.REAL /usr/sbin/start-stop-daemon"
 )
 _AGENT = Path(__file__).with_name("agent.py")
+_LOG_SIZES_FILE = "/run/fenceline-log-sizes"
 _RC_FAILED = "/run/fenceline-rc-failed"
 #: Records each command of the topology's ``rc_local`` that fails with an unchecked exit status. These do not count as
 #: failures: a command ended by a signal (status above 128) or by shutdown; a command whose object already exists in the
@@ -75,6 +77,10 @@ def create_seed_disk(
     seed.setup.append("[ -e /dev/ubda ] || modprobe -q pvpanic-mmio")
     seed.setup += _network_commands(topology, node)
     seed.units += ["ssh.service", "fenceline-agent.service"]
+    # The agent starts at the same time as the cluster software, and must know where this boot's lines begin.
+    seed.setup.append(f"wc -c /dev/null {shlex.join(_log_files(topology, node))} >{_LOG_SIZES_FILE} 2>/dev/null || :")
+    # The agent reads the journal from the kernel log, which needs no further process.
+    seed.add("/etc/systemd/journald.conf.d/forward.conf", "[Journal]\nForwardToKMsg=yes\nMaxLevelKMsg=info\n")
     if topology.journal == "persistent":
         seed.add("/etc/systemd/journald.conf.d/persistent.conf", "[Journal]\nStorage=persistent\nSystemMaxUse=64M\n")
         # journald writes to memory until it is flushed.
@@ -127,6 +133,7 @@ def _virtual_machine_settings(service: Service) -> dict[str, Any]:
 def _agent_settings(topology: Topology, node: str) -> dict:
     """Return the configuration of the guest agent on ``node``. The keys are described in ``agent.py``."""
     is_member = topology.nodes[node].role == "cluster"
+    log_format = topology.stack.log_format
     all_services = topology.services if node in topology.service_nodes else {}
     services = [service for service in all_services.values() if not is_virtual_machine(service)]
     return {
@@ -139,7 +146,12 @@ def _agent_settings(topology: Topology, node: str) -> dict:
             for name, service in all_services.items()
             if is_virtual_machine(service)
         },
-        "logs": [topology.stack.log_file] if is_member else [],
+        "logs": {
+            "files": _log_files(topology, node),
+            "kernel": True,
+            "omitted": log_format.omitted,
+            "saved_files": dict(log_format.saved_files) if is_member else {},
+        },
         "lines": _log_patterns(topology, node),
         "membership": {
             "kind": topology.stack.kind,
@@ -150,6 +162,10 @@ def _agent_settings(topology: Topology, node: str) -> dict:
         if is_member and topology.stack.membership is not None
         else None,
     }
+
+
+def _log_files(topology: Topology, node: str) -> list[str]:
+    return list(topology.stack.log_format.files) if node in topology.service_nodes else []
 
 
 def _log_patterns(topology: Topology, node: str) -> dict[str, tuple[str, str]]:

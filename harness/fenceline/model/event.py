@@ -48,7 +48,7 @@ drbd.oos           guest     {resource, kib}: the amount that DRBD counts as out
 drbd.helper        guest     {resource, helper: split-brain | fence-peer | ..., status}: DRBD called the handler
                              (status None), or the handler has exited
 tick               guest     {}: the guest agent was scheduled (4 per second)
-log                guest     {file, line}
+log                guest     {file, line}: a note of the guest agent. The nodes' logs are in ``model.node_logs``
 unclean.watch      guest     {}: from here on, node reports when its cluster software wants to fence a node
 unclean            guest     {target, why}: it wants to fence target, for the logged reason; repeated with each log line
 fenced             guest     {target}: node's cluster software logged that it considers target fenced
@@ -104,6 +104,33 @@ chaos.end          scenario  {course: [state, ...]}: all actions of the schedule
 scenario.end       scenario  {}
 broken             scenario  {reason}: the harness or its host failed
 =================  ========  ===============================================================================
+
+The events below are the stack's decisions, as ``node`` logged them. Their source is ``log``. They explain a run, and
+the judge ignores them. Each also has {program, line}, its log line, and is timed by the line's age in the guest.
+An ``end`` event repeats the data of its ``begin`` event, and has the ``seconds`` since then.
+
+=================  =========================================================================================
+kind               data
+=================  =========================================================================================
+member.lost        {member}
+dc.elected         {}: node became the DC
+transition.action  {plan}: one action of the transition that the scheduler is calculating
+transition.begin   {id, input: the name of the saved scheduler input}
+transition.end     {id, result}
+operation.begin    {resource, action, on: the node on which it runs, transition}
+operation.end      {resource, action, on, result}
+placement.refused  {resource, why}: the resource may no longer run on some node
+fencing.decided    {target, why}
+fencing.withheld   {target, why}: target is unclean, but will not be fenced
+fencing.disabled   {setting}: the cluster has no fencing, because of that setting if one is given
+fencing.begin      {target, action}
+fencing.delayed    {target, delay: seconds}
+fencing.end        {target, action, result}
+vrrp.state         {instance, state: MASTER | BACKUP | FAULT}
+vrrp.timeout       {instance}: the master's advertisements have stopped
+vrrp.priority      {instance, priority}
+check.failed       {check}: a track script or the health check of a real server failed
+=================  =========================================================================================
 """
 
 from __future__ import annotations
@@ -118,6 +145,8 @@ from fenceline.model.documents import parse_json
 
 #: Values of ``why`` in ``power.off`` that mean fencing: by a fence device, the watchdog or an SBD poison pill.
 FENCING_REASONS = frozenset({"fence", "watchdog", "sysrq"})
+#: The source of the events that record the stack's decisions.
+DECISION_SOURCE = "log"
 
 
 @dataclass(frozen=True, slots=True)

@@ -17,6 +17,7 @@ from pydantic import Field
 
 from fenceline.core.errors import HostError
 from fenceline.core.registry import Registry, stale_checkout
+from fenceline.model.log_format import LogFormat
 from fenceline.model.strict import Name, Strict
 from fenceline.model.topology_view import TopologyView
 from fenceline.model.units import Duration
@@ -152,8 +153,8 @@ class StackModel(Strict):
     membership: ClassVar[Path | None] = None
     #: Additional Debian packages for the guest image.
     packages: ClassVar[frozenset[str]] = frozenset()
-    #: The log file on a member, which the guest agent follows.
-    log_file: ClassVar[str] = ""
+    #: The stack's logs, which the guest agent streams to the host.
+    log_format: ClassVar[LogFormat] = LogFormat()
     #: (file, pattern with the groups ``target`` and ``why``) for the log lines in which a member wants to fence a node.
     #: None if the stack logs no such line.
     unclean_log: ClassVar[tuple[str, str] | None] = None

@@ -35,6 +35,8 @@ _REQUIRED_KEYS = {
     "listen": ("port", "present"),
     "quorum": ("quorate", "members"),
     "log": ("file", "line"),
+    "log.lines": ("file", "text", "clock_s", "age_s"),
+    "file.part": ("name", "offset", "content"),
     "unclean.watch": (),
     "unclean": ("target", "why"),
     "fenced": ("target",),
@@ -83,7 +85,7 @@ class GuestObserver:
     ("listen", port), ("quorum",) and ("drbd.role", resource). It is cleared when the power goes off or the agent
     restarts. Each change replaces the dictionary, so that a reader in any thread sees a consistent snapshot.
 
-    The events' ``late_ns`` is 20 ms for what the kernel pushes, 120 ms for ports and 270 ms for log lines. If the
+    The events' ``late_ns`` is 20 ms for what the kernel pushes, 120 ms for ports and 270 ms for log patterns. If the
     agent, which ticks 4 times per second, was silent for more than 500 ms, that silence is added.
     """
 
@@ -161,7 +163,9 @@ class GuestObserver:
     def _handle_line(self, line: bytes, arrived_ns: int, silence_ns: int) -> None:
         try:
             kind, data = parse_line(line)
-        except ValueError as error:
+            if self._pass_to_node_logs(kind, data, arrived_ns):
+                return
+        except (ValueError, TypeError, OverflowError) as error:
             self.garbage += 1
             if self.garbage == 1:  # log only the first; ``garbage`` counts the rest
                 self._log.record("guest", self.name, "log", {"file": "agent", "line": f"[fenceline: {error}]"})
@@ -169,6 +173,18 @@ class GuestObserver:
         self._update_state(kind, data)
         late = late_ns(kind, data) + silence_ns
         self._record(kind, data, arrived_ns, late)
+
+    def _pass_to_node_logs(self, kind: str, data: dict[str, Any], arrived_ns: int) -> bool:
+        """Pass a report on to the run's node logs, if there are any. Return whether it was meant only for them."""
+        node_logs = self._log.node_logs
+        if node_logs is not None:
+            if kind == "log.lines":
+                node_logs.add_lines(self.name, data, arrived_ns)
+            elif kind == "file.part":
+                node_logs.add_file_part(self.name, data)
+            elif kind == "agent.start":
+                node_logs.forget_begun(self.name)
+        return kind in ("log.lines", "file.part")
 
     def _record(self, kind: str, data: dict[str, Any], at_ns: int | None, late: int) -> None:
         """Record a report. A storage target's ``scsi.key`` belongs to the key's node, and all else to this guest."""

@@ -9,13 +9,16 @@ from __future__ import annotations
 import threading
 from collections.abc import Callable, Iterable
 from pathlib import Path
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 from fenceline.core.clock import HOST_CLOCK, Clock
 from fenceline.core.errors import Timeout
 from fenceline.core.wait import Deadline
 from fenceline.model.event import Event
 from fenceline.observe.log_file import LogFile
+
+if TYPE_CHECKING:
+    from fenceline.observe.node_logs import NodeLogs
 
 Predicate = Callable[[Event], bool]
 Listener = Callable[[Event], None]
@@ -39,6 +42,8 @@ class EventLog:
         self.clock = clock
         self.listeners: list[Listener] = []
         self.path: Path | None = None
+        #: Where the nodes' own logs go during this segment. They are discarded while this is None.
+        self.node_logs: NodeLogs | None = None
         self._changed = threading.Condition()
         self._events: list[Event] = []
         self._segment = 0

@@ -18,7 +18,7 @@ from pathlib import Path
 from typing import Any
 
 from fenceline.core.clock import HOST_CLOCK, SECOND, Clock
-from fenceline.model.event import Event
+from fenceline.model.event import DECISION_SOURCE, Event
 from fenceline.observe.log import EventLog, Predicate
 
 #: Everything is kept for this long before and after a change. The judge looks at the 3 s before an outage
@@ -61,7 +61,8 @@ _STEADY_KINDS = ("reply", "reply.routed", "tick")  # these never pause in a heal
 
 def _is_informational(event: Event) -> bool:
     """Return whether ``event`` is always kept but is no change: a log line or a status query."""
-    return event.kind in ("log", "state") or (event.kind.startswith("bmc.") and event.data.get("action") == "status")
+    is_status_query = event.kind.startswith("bmc.") and event.data.get("action") == "status"
+    return event.kind in ("log", "state") or event.source == DECISION_SOURCE or is_status_query
 
 
 #: What a repeated event is about: its kind, and an identity whose type depends on the kind.

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from fenceline.model.event import Event
+from fenceline.model.event import DECISION_SOURCE, Event
 from fenceline.observe.log import EventLog
 from fenceline.observe.loop import ObserverLoop, Timer
 
@@ -61,7 +61,7 @@ class TimedObserver:
 
     def _on_event(self, event: Event) -> None:
         is_fence_device_monitor = event.kind.startswith("bmc.") and event.data.get("action") == "status"
-        if event.kind not in ROUTINE_KINDS and not is_fence_device_monitor:
+        if event.kind not in ROUTINE_KINDS and event.source != DECISION_SOURCE and not is_fence_device_monitor:
             self._note_activity(event.t_ns)
 
     def _note_activity(self, ns: int) -> None:

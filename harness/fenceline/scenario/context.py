@@ -160,6 +160,8 @@ class ScenarioContext:
             except Exception as failure:  # no error may cost the run its verdict
                 self.run.broken(failure)
         judgement = self.run.end()
+        if self._cluster is not None:  # after the log is closed, so that a cluster that hangs cannot lengthen it
+            self._cluster.guest_logs.dump_configuration(self.run.folder, "after")
         if self.run.bursts:
             self.progress(
                 f"a guest computed for so long that host time was added to its virtual time ({self.run.bursts} times), "
@@ -171,6 +173,7 @@ class ScenarioContext:
         """End the run at once, without a verdict. Collecting the logs of a large cluster would take a minute."""
         self.run.broken(error)
         self.run.log.seal()
+        self.run.close_node_logs()
         self.progress(f"interrupted and not judged; the partial log is in {self.run.folder}")
         self._cluster = None
         self.pool.close()

@@ -1,7 +1,7 @@
 """One run of a scenario on a cluster: its folder, its event log and its verdict.
 
 The folder holds everything needed to judge and inspect the run: ``run.json`` (scenario, host, versions, seed),
-``topology.yaml``, ``events.jsonl``, ``verdict.json``, ``timeline.svg``, ``consoles/`` and ``logs/``.
+``topology.yaml``, ``events.jsonl``, ``verdict.json``, the nodes' logs and the cluster's own files.
 """
 
 from __future__ import annotations
@@ -27,6 +27,7 @@ from fenceline.model.load import dump_topology
 from fenceline.model.topology import Topology
 from fenceline.model.verdict import CheckResult, Judgement, Verdict
 from fenceline.observe.log import EventLog
+from fenceline.observe.node_logs import NodeLogs
 
 
 def software_fingerprint(driver: str, topology: Topology) -> dict[str, Any]:
@@ -99,6 +100,8 @@ class Run:
         """Switch the log to this run's events.jsonl, and write topology.yaml and run.json."""
         self.topology = topology
         self.log.switch(self.folder / "events.jsonl")
+        self.close_node_logs()
+        self.log.node_logs = NodeLogs(self.folder, topology.stack.log_format, self.log)
         replace_file(self.folder / "topology.yaml", dump_topology(topology))
         # write this now, so that a cluster that never comes up can be reproduced too
         fingerprint = software_fingerprint(self.info.driver, topology) if self.log.clock.is_repeatable else {}
@@ -142,7 +145,8 @@ class Run:
         replace_file(path, json.dumps(json.loads(path.read_text()) | facts, indent=1) + "\n")
 
     def start_captures(self, cluster: Any) -> None:
-        """Start the packet captures, and record the driver and the versions of the running ``cluster``."""
+        """Start the packet captures, and record the driver, versions and configuration of the running ``cluster``."""
+        cluster.guest_logs.dump_configuration(self.folder, "before")
         cluster.capture.start(self.folder / "captures")
         self.note(driver_used=cluster.driver.name, versions=cluster.versions())
 
@@ -175,6 +179,12 @@ class Run:
         awaited = {"awaited": True} if isinstance(error, ClusterError | Timeout) else {}
         self.log.record("scenario", None, "broken", {"reason": message, **awaited})
 
+    def close_node_logs(self) -> None:
+        """Stop keeping the nodes' logs, and save them. Idempotent."""
+        node_logs, self.log.node_logs = self.log.node_logs, None
+        if node_logs is not None:
+            node_logs.close()
+
     def end(self) -> Judgement:
         """Close the scenario, judge the whole log and save the verdict.
 
@@ -186,6 +196,7 @@ class Run:
         assert self.topology is not None
         with uninterrupted():
             events = self.log.seal()
+            self.close_node_logs()
             judgement = judge(events, self.topology)
             if (failure := self.log.write_failure) is not None:
                 judgement = _without_evidence(judgement, failure)

@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING, Any, ClassVar, Literal
 
 from pydantic import Field
 
+from fenceline.model.log_format import LogFormat
 from fenceline.model.stack import STACKS, Quorum, StackModel
 from fenceline.model.units import Duration
 
@@ -27,7 +28,7 @@ class Patroni(StackModel):
     known_daemons: ClassVar[Mapping[str, str]] = {"patroni": "patroni", "etcd": "etcd"}
     base_units: ClassVar[tuple[str, ...]] = ("etcd", "patroni")
     first_process: ClassVar[str] = "patroni"
-    log_file: ClassVar[str] = "/var/log/patroni/patroni.log"
+    log_format: ClassVar[LogFormat] = LogFormat(files=("/var/log/patroni/patroni.log",))
     membership: ClassVar[Path] = Path(__file__).with_name("membership.py")
     packages: ClassVar[frozenset[str]] = frozenset({"patroni", "etcd-server", "etcd-client", "postgresql-15"})
 

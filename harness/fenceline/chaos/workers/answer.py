@@ -15,7 +15,7 @@ from fenceline.report.untrusted import printable, safe_svg
 #: The ``origin`` of a job that runs scenarios, as opposed to an episode.
 PYTEST_ORIGIN = "pytest"
 #: Names of files that neither a browser nor pytest runs. pytest collects test*.txt as doctests.
-_DATA_FILE = re.compile(r"[^.]*|.*\.(jsonl?|yaml|log|csv|png|pcap\d*)|(?!test).*\.txt")
+_DATA_FILE = re.compile(r"[^.]*|.*\.(jsonl?|jsonl\.gz|yaml|log|csv|png|bz2|pcap\d*)|(?!test).*\.txt")
 
 
 def failure(job: Job, reason: str) -> WorkerMessage:

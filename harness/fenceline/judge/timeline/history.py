@@ -13,7 +13,7 @@ from fenceline.judge.timeline.events import EVENT_TYPES, E, LinkChange, PowerOn,
 from fenceline.judge.timeline.intervals import FOREVER, Edge, Interval, IntervalSet, Key, Span, by_start, to_ns
 from fenceline.judge.timeline.node_states import OFF, ON, POWER, QUORUM, node_intervals
 from fenceline.judge.timeline.resources import all_resource_keys
-from fenceline.model.event import Event
+from fenceline.model.event import DECISION_SOURCE, Event
 from fenceline.model.topology import Topology
 from fenceline.model.verdict import Outage
 
@@ -62,7 +62,7 @@ class History:
 
     def __init__(self, events: Iterable[Event], topology: Topology, disabled_exemptions: Collection[str] = ()) -> None:
         self.topology, self.disabled_exemptions = topology, disabled_exemptions
-        self.events = tuple(sorted(events, key=_timestamp))
+        self.events = tuple(sorted((event for event in events if event.source != DECISION_SOURCE), key=_timestamp))
         self.cache: dict[Hashable, Any] = {}
         self._malformed: list[tuple[Event, str]] = []
         self._indexes: dict[str, list[int]] = defaultdict(list)

@@ -10,10 +10,12 @@ from typing import ClassVar, Literal, cast
 from pydantic import Field
 
 from fenceline.model.declared_daemons import OptionValue
+from fenceline.model.log_format import LogFormat
 from fenceline.model.stack import NO_QUORUM, Quorum, StackModel
 from fenceline.model.strict import Name
 from fenceline.model.topology_view import TopologyView
 from fenceline.model.units import Duration
+from fenceline.stacks.heartbeat.logs import LOG_FORMAT
 
 
 class HeartbeatSettings(StackModel):
@@ -29,7 +31,7 @@ class HeartbeatSettings(StackModel):
     optional_daemons: ClassVar[frozenset[str]] = frozenset({"ipfail"})
     base_units: ClassVar[tuple[str, ...]] = ("heartbeat",)
     first_process: ClassVar[str] = "heartbeat"
-    log_file: ClassVar[str] = "/var/log/ha-log"
+    log_format: ClassVar[LogFormat] = LOG_FORMAT
 
     kind: Literal["heartbeat"]
     keepalive: Duration = Field(0.5, ge=0.05, description="time between two heartbeats")

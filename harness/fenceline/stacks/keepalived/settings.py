@@ -10,10 +10,12 @@ from typing import ClassVar, Literal, cast
 from pydantic import Field
 
 from fenceline.model.declared_daemons import Options
+from fenceline.model.log_format import LogFormat
 from fenceline.model.stack import NO_QUORUM, Quorum, StackModel
 from fenceline.model.strict import Name, Strict
 from fenceline.model.topology_view import TopologyView
 from fenceline.model.units import Duration
+from fenceline.stacks.keepalived.logs import LOG_FORMAT
 
 
 class TrackScript(Strict):
@@ -61,7 +63,7 @@ class KeepalivedSettings(StackModel):
     serving_daemons: ClassVar[frozenset[str]] = frozenset({"haproxy"})
     base_units: ClassVar[tuple[str, ...]] = ("keepalived",)
     first_process: ClassVar[str] = "keepalived"
-    log_file: ClassVar[str] = "/var/log/keepalived.log"
+    log_format: ClassVar[LogFormat] = LOG_FORMAT
 
     kind: Literal["keepalived"]
     advert_interval: Duration = Field(

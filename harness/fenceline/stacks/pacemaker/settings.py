@@ -10,10 +10,12 @@ from pydantic import Field
 
 from fenceline.model.common_impacts import MONITOR_TIMEOUT_S
 from fenceline.model.declared_daemons import Options
+from fenceline.model.log_format import LogFormat
 from fenceline.model.stack import Quorum, StackModel
 from fenceline.model.strict import Name, SingleLine, Strict
 from fenceline.model.topology_view import TopologyView
 from fenceline.model.units import Duration, parse_duration
+from fenceline.stacks.pacemaker.logs import LOG_FORMAT, PACEMAKER_LOG
 
 
 class Dlm(Strict):
@@ -96,26 +98,26 @@ class PacemakerSettings(StackModel):
     remote_units: ClassVar[tuple[str, ...]] = ("pacemaker_remote",)
     base_units: ClassVar[tuple[str, ...]] = ("corosync", "pacemaker")
     first_process: ClassVar[str] = "pacemakerd"
-    log_file: ClassVar[str] = "/var/log/corosync/corosync.log"
+    log_format: ClassVar[LogFormat] = LOG_FORMAT
     membership: ClassVar[Path] = Path(__file__).with_name("membership.py")
     #: The message that the DC's scheduler logs in each transition (pe_fence_node in lib/pengine/unpack.c).
     unclean_log: ClassVar[tuple[str, str]] = (
-        "/var/log/pacemaker/pacemaker.log",
+        PACEMAKER_LOG,
         r"(?:Cluster|Remote) node (?P<target>\S+) (?:will be fenced|is unclean): (?P<why>.+)",
     )
     #: The message that the executor logs (log_execute in daemons/execd/execd_commands.c).
     start_log: ClassVar[tuple[str, str]] = (
-        unclean_log[0],
+        PACEMAKER_LOG,
         r"executing - rsc:(?P<resource>\S+) action:(?:start|promote) ",
     )
-    stop_log: ClassVar[tuple[str, str]] = (unclean_log[0], r"executing - rsc:(?P<resource>\S+) action:stop ")
+    stop_log: ClassVar[tuple[str, str]] = (PACEMAKER_LOG, r"executing - rsc:(?P<resource>\S+) action:stop ")
     #: The messages that the controller logs (log_executor_event in daemons/controld/controld_execd.c, and
     #: handle_fence_notification in controld_fencing.c).
     failure_log: ClassVar[tuple[str, str]] = (
-        unclean_log[0],
+        PACEMAKER_LOG,
         r"Result of monitor operation for (?P<resource>\S+) on \S+: (?:not running|error|Timed Out)",
     )
-    fenced_log: ClassVar[tuple[str, str]] = (unclean_log[0], r"Peer (?P<target>\S+) was terminated \(")
+    fenced_log: ClassVar[tuple[str, str]] = (PACEMAKER_LOG, r"Peer (?P<target>\S+) was terminated \(")
     #: The default of dc-deadtime.
     election_s: ClassVar[float] = 20.0
     #: Pacemaker tries to move, stop and start the connection, and then fences the node (measured: 107 s).

@@ -19,13 +19,13 @@ from fenceline.stacks.base import SessionStack
 from fenceline.stacks.pacemaker import crm_mon, custom_config, dlm, redundancy, sbd
 from fenceline.stacks.pacemaker.cib import cib_xml
 from fenceline.stacks.pacemaker.corosync import AUTHKEY_BYTES, corosync_conf
+from fenceline.stacks.pacemaker.logs import COROSYNC_LOG, PACEMAKER_LOG
 from fenceline.stacks.pacemaker.remote import seed_authkey, seed_remote
 from fenceline.stacks.pacemaker.settings import settings_of
 from fenceline.stacks.state import ClusterState
 
 #: crm_resource's exit status when it needs one active node and finds several (crm_exit_t).
 _CRM_EX_MULTIPLE = 109
-LOGS = ("/var/log/corosync/corosync.log", "/var/log/pacemaker/pacemaker.log")
 _NEW_MEMBER_FLAG = "/run/fenceline-new-member"
 #: On the first boot, wait up to 30 s for quorum before Pacemaker starts. Otherwise Corosync spins for seconds on a
 #: single CPU while Pacemaker's messages wait for the first membership. With our short dc-deadtime a node can then
@@ -34,15 +34,15 @@ _NEW_MEMBER_FLAG = "/run/fenceline-new-member"
 #: node.
 _AWAIT_FIRST_QUORUM = (
     f'[ ! -e {_NEW_MEMBER_FLAG} ] || timeout 30 bash -c \'grep -qm1 "is within the primary component" '
-    f"< <(exec tail --pid=$$ -n +1 -F {LOGS[0]} 2>/dev/null)' || true"
+    f"< <(exec tail --pid=$$ -n +1 -F {COROSYNC_LOG} 2>/dev/null)' || true"
 )
 #: On the first boot, give the CIB manager top priority until it listens. Pacemaker starts its daemons together, and
 #: those that find no CIB manager sleep for a second. On a single CPU the CIB manager is always late, because it must
 #: read the schema. The log texts come from pacemakerd's start_child and the CIB manager's main, in Pacemaker 2.1 and
 #: 3.0.
 _CIB_MANAGER_FIRST = f"""\
-: >>{LOGS[1]}  # for a file that is not there, tail looks once a second
-exec < <(exec tail --pid=$$ -n 0 -F {LOGS[1]} 2>/dev/null)
+: >>{PACEMAKER_LOG}  # for a file that is not there, tail looks once a second
+exec < <(exec tail --pid=$$ -n 0 -F {PACEMAKER_LOG} 2>/dev/null)
 forked='Forked (child|process) ([0-9]+) .*pacemaker-based'
 until [[ $line =~ $forked ]]; do read -r line || exit; done
 pid=${{BASH_REMATCH[2]}}
@@ -57,7 +57,7 @@ class PacemakerStack(SessionStack):
     """Configures, queries and controls a Pacemaker cluster over SSH."""
 
     name = "pacemaker"
-    logs = LOGS
+    logs = (COROSYNC_LOG, PACEMAKER_LOG)
 
     def __init__(
         self,
@@ -108,7 +108,7 @@ class PacemakerStack(SessionStack):
             return
         if self.topology.stack.quorum.policy == "qdevice":
             seed.late.append("systemctl start corosync-qdevice.service")
-        if self.topology.stack.quorum.wait_for_all and LOGS[0] in conf:
+        if self.topology.stack.quorum.wait_for_all and COROSYNC_LOG in conf:
             seed.add(_CIB_MANAGER_FIRST_PATH, _CIB_MANAGER_FIRST)
             seed.late += [
                 f"[ ! -e {_NEW_MEMBER_FLAG} ] || timeout 60 nice -n -20 bash {_CIB_MANAGER_FIRST_PATH} >/dev/null &",

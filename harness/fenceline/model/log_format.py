@@ -1,0 +1,79 @@
+"""How a stack formats its logs, and which of their messages report a decision."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterator, Mapping
+from dataclasses import dataclass, field
+from pathlib import Path
+
+#: The levels of a line, most severe first.
+LEVELS = ("error", "warning", "notice", "info")
+KERNEL_LOG = "/dev/kmsg"
+_LEVEL_BY_PREFIX = {"eme": 0, "ale": 0, "cri": 0, "err": 0, "war": 1, "not": 2}
+#: The index in ``LEVELS`` of each syslog severity (RFC 5424, 6.2.1).
+_LEVEL_BY_SEVERITY = (0, 0, 0, 0, 1, 2, 3, 3)
+_TIME_OF_DAY = re.compile(r"(\d\d):(\d\d):(\d\d)(\.\d+)?")
+#: A record of /dev/kmsg (Linux, Documentation/ABI/testing/dev-kmsg). journald adds "PROGRAM[PID]: " to its messages.
+_KERNEL_RECORD = re.compile(r"(\d{1,4}),\d+,(\d{1,18}),[^;]*;(?:([\w.@-]+)\[\d+\]: )?(.*)")
+
+
+@dataclass(frozen=True, slots=True)
+class ParsedLine:
+    """A log line without its prefix.
+
+    Attributes:
+        clock_s: The latest reading of the guest's clock that fits the line's timestamp, or None without a timestamp.
+            It counts from midnight in a file, and from the boot in the kernel log.
+    """
+
+    source: str
+    level: str
+    message: str
+    clock_s: float | None
+
+
+@dataclass(frozen=True)
+class LogFormat:
+    """What the logs of a stack look like. All patterns are regular expressions.
+
+    Attributes:
+        files: The log files in the guests.
+        prefixes: Each matches the start of one form of line, with the optional groups ``source`` and ``level``.
+        decisions: (event kind, pattern) for the messages that become events. The named groups are the event's data.
+        omitted: Matches the lines that are too bulky to be streamed.
+        saved_files: {folder in the guests: pattern of file names} for files that are saved whenever they are written.
+        dump: (file name, command) for printing the cluster's configuration and status, or None.
+    """
+
+    files: tuple[str, ...] = ()
+    prefixes: tuple[str, ...] = ()
+    decisions: tuple[tuple[str, str], ...] = ()
+    omitted: str = ""
+    saved_files: Mapping[str, str] = field(default_factory=dict)
+    dump: tuple[str, tuple[str, ...]] | None = None
+
+    def parse(self, file: str, line: str) -> ParsedLine:
+        """Split ``line`` of ``file``. A line of an unknown form is kept whole, with the file's name as its source."""
+        if file == KERNEL_LOG and (record := _KERNEL_RECORD.fullmatch(line)):
+            level = LEVELS[_LEVEL_BY_SEVERITY[int(record[1]) % 8]]
+            return ParsedLine(record[3] or "kernel", level, record[4], int(record[2]) / 1e6)
+        prefix = next(filter(None, (re.match(pattern, line) for pattern in self.prefixes)), None)
+        groups = prefix.groupdict() if prefix else {}
+        level = LEVELS[_LEVEL_BY_PREFIX.get((groups.get("level") or "").lower()[:3], 3)]
+        message = line[prefix.end() :].strip() if prefix else line
+        return ParsedLine(groups.get("source") or Path(file).stem, level, message, _time_of_day_s(line))
+
+    def decisions_in(self, message: str) -> Iterator[tuple[str, dict[str, str]]]:
+        """Yield (event kind, data) for each decision that ``message`` reports."""
+        for kind, pattern in self.decisions:
+            if match := re.match(pattern, message):
+                yield kind, {key: " ".join(value.split()) for key, value in match.groupdict().items() if value}
+
+
+def _time_of_day_s(line: str) -> float | None:
+    time = _TIME_OF_DAY.search(line, 0, 40)
+    if time is None:
+        return None
+    # A timestamp without a fraction may be up to a second old.
+    return int(time[1]) * 3600 + int(time[2]) * 60 + int(time[3]) + float(time[4] or 1)

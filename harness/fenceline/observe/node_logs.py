@@ -1,0 +1,138 @@
+"""Keeps the log lines and files that the guest agents stream, and records the stack's decisions as events."""
+
+from __future__ import annotations
+
+import base64
+import contextlib
+import gzip
+import re
+import threading
+from collections import defaultdict
+from pathlib import Path
+from typing import Any
+
+from fenceline.core.clock import SECOND
+from fenceline.core.paths import create_file, replace_file
+from fenceline.model.event import DECISION_SOURCE, Event
+from fenceline.model.log_format import KERNEL_LOG, LogFormat
+from fenceline.model.node_logs import FILE, OPEN_FILE
+from fenceline.observe.log import EventLog
+
+#: The subfolder of a run folder for the cluster's own files, such as the CIB and the scheduler's inputs.
+CLUSTER_FOLDER = "cluster"
+_MAX_FILES_BYTES = 64 * 2**20
+_MAX_LINE_LENGTH = 1000
+_DAY_S = 86_400
+#: The error bound of a line's time: the delay of the serial line, and a guest clock that advances in steps of 10 ms.
+_LATE_NS = 30_000_000
+
+
+class NodeLogs:
+    """The logs of all nodes during the run in ``folder``. Decisions go to ``events``, the run's event log.
+
+    Attributes:
+        lines: The lines so far, in the form that ``fenceline.model.node_logs`` describes.
+
+    Raises:
+        HostError: If the file cannot be created.
+    """
+
+    def __init__(self, folder: Path, log_format: LogFormat, events: EventLog) -> None:
+        self.lines = EventLog(folder / OPEN_FILE, events.clock)
+        self._folder, self._format, self._events = folder, log_format, events
+        self._lock = threading.Lock()
+        self._is_closed = False
+        self._begun: dict[tuple[str, str], list[Event]] = defaultdict(list)  # by (node, kind without its stage)
+        self._files: list[tuple[str, str, bytearray]] = []  # (node, name, content)
+        self._files_bytes = 0
+
+    def add_lines(self, node: str, report: dict[str, Any], arrived_ns: int) -> None:
+        """Add the lines of an agent's ``log.lines`` report.
+
+        A line's timestamp is converted by its age on the guest's clock. The agent's bounds on that age keep a clock
+        that was set from displacing the line.
+
+        Raises:
+            ValueError, TypeError, OverflowError: If the report is malformed.
+        """
+        file, clock_s = str(report["file"]), float(report["clock_s"])
+        min_age_s, max_age_s = (min(max(float(age), 0.0), _DAY_S) for age in report["age_s"])
+        for text in str(report["text"]).split("\n"):
+            line = self._format.parse(file, text[:_MAX_LINE_LENGTH])
+            age_s = 0.0 if line.clock_s is None else clock_s - line.clock_s
+            if file != KERNEL_LOG:
+                age_s = (age_s + _DAY_S / 2) % _DAY_S - _DAY_S / 2  # across midnight
+            t_ns = arrived_ns - round(min(max(age_s, min_age_s), max_age_s) * SECOND)
+            with self._lock:
+                if self._is_closed:
+                    return
+                self.lines.record(line.source, node, "log", {"level": line.level, "line": line.message}, t_ns)
+            self._record_decisions(node, line.source, line.message, t_ns)
+
+    def _record_decisions(self, node: str, source: str, message: str, t_ns: int) -> None:
+        for kind, groups in self._format.decisions_in(message):
+            data: dict[str, Any] = groups
+            subject, _, stage = kind.rpartition(".")
+            begun = self._begun[node, subject]
+            if stage == "end" and (begin := _matching_begin(begun, groups)):
+                begun.remove(begin)
+                data = begin.data | groups | {"seconds": round(max(t_ns - begin.t_ns, 0) / SECOND, 3)}
+            data = data | {"program": source, "line": message}
+            event = self._events.record(DECISION_SOURCE, node, kind, data, t_ns, _LATE_NS)
+            if stage == "begin":
+                begun.append(event)
+                del begun[:-1000]
+
+    def forget_begun(self, node: str) -> None:
+        """Forget the operations in progress on ``node``, because it has booted."""
+        for (begun_on, _), begun in self._begun.items():
+            if begun_on == node:
+                begun.clear()
+
+    def add_file_part(self, node: str, report: dict[str, Any]) -> None:
+        """Add a piece of a file from an agent's ``file.part`` report. Files that the stack does not name are ignored.
+
+        Raises:
+            ValueError, TypeError: If the report is malformed.
+        """
+        name, content = str(report["name"]), base64.b64decode(report["content"])
+        self._files_bytes += len(content) + 1024  # empty files are not free either
+        is_named = any(re.fullmatch(pattern, name) for pattern in self._format.saved_files.values())
+        if not is_named or self._files_bytes > _MAX_FILES_BYTES:
+            return
+        if report["offset"] == 0:
+            self._files.append((node, name, bytearray()))
+        for file_node, file_name, so_far in reversed(self._files):
+            if (file_node, file_name, len(so_far)) == (node, name, report["offset"]):
+                so_far += content
+                return
+
+    def add_dump(self, node: str, text: str) -> None:
+        """Record the decisions that the stack's configuration ``text``, read from ``node``, implies."""
+        for line in text.splitlines():
+            self._record_decisions(node, "configuration", line.strip()[:_MAX_LINE_LENGTH], self._events.clock.now_ns())
+
+    def close(self) -> None:
+        """Compress the lines, and save the files. Idempotent. If the disk is full, the uncompressed lines stay."""
+        with self._lock:
+            if self._is_closed:
+                return
+            self._is_closed = True
+        self.lines.close()
+        with contextlib.suppress(OSError):
+            replace_file(self._folder / FILE, gzip.compress((self._folder / OPEN_FILE).read_bytes(), 6, mtime=0))
+            (self._folder / OPEN_FILE).unlink()
+            counts: dict[tuple[str, str], int] = defaultdict(int)
+            for node, name, content in self._files:
+                # A node that lost its power may use a name again.
+                counts[node, name] += 1
+                prefix = f"{counts[node, name]}-" if counts[node, name] > 1 else ""
+                create_file(self._folder, f"{CLUSTER_FOLDER}/{node}/{prefix}{name}", bytes(content))
+
+
+def _matching_begin(begun: list[Event], end: dict[str, str]) -> Event | None:
+    """Return the latest of the events ``begun`` that agrees with the data ``end`` wherever both have a value."""
+    return next(
+        (begin for begin in reversed(begun) if all(begin.data.get(key, value) == value for key, value in end.items())),
+        None,
+    )

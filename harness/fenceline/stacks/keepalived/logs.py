@@ -1,0 +1,17 @@
+"""The log of keepalived. The messages are those of version 2.2."""
+
+from __future__ import annotations
+
+from fenceline.model.log_format import LogFormat
+
+LOG_FORMAT = LogFormat(
+    files=("/var/log/keepalived.log",),
+    prefixes=(r"\w{3} \w{3} +\d+ [\d:.]+ \d{4}:(?: (?P<level>WARNING|NOTICE)(?::| -))?",),
+    decisions=(
+        ("vrrp.state", r"\((?P<instance>[^)]+)\) Entering (?P<state>\w+) STATE"),
+        ("vrrp.timeout", r"\((?P<instance>[^)]+)\) Receive advertisement timeout"),
+        ("vrrp.priority", r"\((?P<instance>[^)]+)\) Changing effective priority from \d+ to (?P<priority>\d+)"),
+        ("check.failed", r"VRRP_Script\((?P<check>[^)]+)\) (?:failed|timed_out)"),
+        ("check.failed", r"Removing service (?P<check>\S+) (?:from|to) VS"),
+    ),
+)
