@@ -1,4 +1,4 @@
-"""A step parser that also accepts the former step texts and invariant names in ``fenceline.core.aliases``."""
+"""Step parsers that also accept synonyms, and the former step texts and invariant names in ``core.aliases``."""
 
 from __future__ import annotations
 
@@ -8,6 +8,7 @@ import re
 from pytest_bdd import parsers
 
 from fenceline.core.aliases import STEP_TEXTS, current_invariant
+from fenceline.scenario.step_synonyms import standard_wording
 
 _FORMER_PATTERNS = [
     (re.compile("(.+?)".join(map(re.escape, former.split("{}")))), current) for former, current in STEP_TEXTS.items()
@@ -16,18 +17,27 @@ _FORMER_PATTERNS = [
 
 @functools.lru_cache(maxsize=1024)
 def current_text(text: str) -> str:
-    """Return the current wording of a step text. A text that is not an alias is returned unchanged."""
+    """Return the current wording of a step text. A text that is no alias or synonym is returned unchanged."""
     for pattern, current in _FORMER_PATTERNS:
         if match := pattern.fullmatch(text):
             return current.format(*match.groups())
-    return text
+    return standard_wording(text)
+
+
+class AliasingString(parsers.string):
+    """A parser for a fixed text that also accepts other wordings of its step."""
+
+    def is_matching(self, name: str) -> bool:
+        return self.name in (name, current_text(name))
 
 
 class AliasingParser(parsers.re):
-    """A regular expression parser that also accepts the former wording of its step."""
+    """A regular expression parser that also accepts other wordings of its step."""
 
     def _matching_text(self, text: str) -> str:
-        return text if super().is_matching(text) else current_text(text)
+        # The other wording comes first, because a placeholder for a node matches almost any words.
+        current = current_text(text)
+        return current if super().is_matching(current) else text
 
     def is_matching(self, name: str) -> bool:
         return super().is_matching(self._matching_text(name))

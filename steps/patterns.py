@@ -18,11 +18,11 @@ from fenceline.model.topology import Topology
 from fenceline.model.topology_fields import NetworkRole
 from fenceline.scenario.anchors import anchor_predicate
 from fenceline.scenario.feature_checks import readable_pattern
-from fenceline.steps.aliases import AliasingParser
+from fenceline.steps.aliases import AliasingParser, AliasingString
 
 #: A node, by role or name: "the active node", "the DC", "the node that serves \"web\" now", "node rs-01".
 NODE = (
-    r"(?P<node>the DC|the [a-z][A-Za-z0-9 ]*?|the node that serves \"[^\"]+\" now"
+    r"(?P<node>the DC|the [a-z][A-Za-z0-9 ]*?(?<! second)(?<! seconds)|the node that serves \"[^\"]+\" now"
     r"|(?:the member with the connection to )?(?:the )?node \"?[A-Za-z0-9-]+\"?)"
 )
 NUMBER = r"\d+(?:\.\d+)?"
@@ -107,6 +107,11 @@ def check_arguments(context: Any, arguments: Mapping[str, str]) -> None:
             raise FaultError(FAULTS.unknown_message(text))
         elif name in ("moment", "later_moment"):
             anchor_predicate(text, context.node)
+        elif name == "pattern":
+            try:
+                re.compile(text)
+            except re.error as error:
+                raise FaultError(f"{text!r} is not a regular expression: {error}") from None
 
 
 def _argument_checker(pattern: str | parsers.StepParser) -> Callable[[Any, Mapping[str, str]], None]:
@@ -122,14 +127,15 @@ def _argument_checker(pattern: str | parsers.StepParser) -> Callable[[Any, Mappi
 
 
 def _step(
-    keyword: Literal["given", "when", "then"], pattern: str | parsers.StepParser
+    keyword: Literal["given", "when", "then"], pattern: str | parsers.StepParser, stacklevel: int = 2
 ) -> Callable[[Callable], Callable]:
     def register(function: Callable[..., Any]) -> Callable[..., Any]:
         if isinstance(pattern, parsers.re):
             vars(pattern)["display"] = display_pattern(pattern.regex.pattern)  # the readable form, for lists of steps
         if not hasattr(function, "check_arguments"):
             vars(function)["check_arguments"] = _argument_checker(pattern)
-        pytest_bdd.step(pattern, keyword, stacklevel=2)(_with_context_fixture(function))
+        parser = AliasingString(pattern) if isinstance(pattern, str) else pattern
+        pytest_bdd.step(parser, keyword, stacklevel=stacklevel)(_with_context_fixture(function))
         return function
 
     return register
@@ -148,6 +154,20 @@ def when(pattern: str | parsers.StepParser) -> Callable[[Callable], Callable]:
 def then(pattern: str | parsers.StepParser) -> Callable[[Callable], Callable]:
     """Like ``pytest_bdd.then``, for a function whose first parameter is the ``ScenarioContext``."""
     return _step("then", pattern)
+
+
+def then_now_or_within(text: str) -> Callable[[Callable], Callable]:
+    """Register a Then step as the ``phrase`` ``text``, alone and followed by "within N seconds".
+
+    The function's parameter ``seconds`` must default to None.
+    """
+
+    def register(function: Callable[..., Any]) -> Callable[..., Any]:
+        for variant in (f"{text} within <seconds>", text):
+            _step("then", phrase(variant), stacklevel=3)(function)
+        return function
+
+    return register
 
 
 def networks(topology: Topology, text: str) -> tuple[str, ...]:

@@ -28,8 +28,8 @@ from fenceline.model.load import (
     load_run_topology,
     load_topology,
     load_with_overrides,
-    topology_schema,
 )
+from fenceline.model.topology_errors import topology_schema
 from fenceline.model.verdict import Verdict
 from fenceline.reference.commands import all_parsers
 from fenceline.report.history import topology_series_key

@@ -92,7 +92,8 @@ STACK_CHECK = """
 import json, sys, yaml
 from fenceline.faults import make_fault
 from fenceline.faults.compatibility import incompatibility
-from fenceline.model.load import TopologyError, find_topology, parse_topology, topology_schema
+from fenceline.model.load import TopologyError, find_topology, parse_topology
+from fenceline.model.topology_errors import topology_schema
 from fenceline.model.common_impacts import member_timeout_s
 from fenceline.stacks.base import make_stack
 from fenceline.stacks.capabilities import capabilities_of
@@ -302,7 +303,8 @@ STORAGE.register(TapeKind.name, TapeKind())
 STORAGE_CHECK = """
 import json, yaml
 from fenceline.model import common_impacts, packet_impacts
-from fenceline.model.load import TopologyError, find_topology, parse_topology, topology_schema
+from fenceline.model.load import TopologyError, find_topology, parse_topology
+from fenceline.model.topology_errors import topology_schema
 from fenceline.model.storage import storage_kinds_in
 from fenceline.stacks.capabilities import capabilities_of
 from fenceline.storage.mounting import mount_of

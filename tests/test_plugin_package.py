@@ -24,7 +24,8 @@ from fenceline.faults import FAULTS, make_fault
 from fenceline.faults.compatibility import incompatibility
 from fenceline.judge.registry import INVARIANTS
 from fenceline.model.declared_daemons import DAEMONS
-from fenceline.model.load import TopologyError, load_topology, parse_topology, topology_schema
+from fenceline.model.load import TopologyError, load_topology, parse_topology
+from fenceline.model.topology_errors import topology_schema
 from fenceline.stacks.capabilities import capabilities_of
 from pathlib import Path
 import yaml

@@ -29,14 +29,17 @@ from fenceline.core.disk_space import (
 from fenceline.core.errors import ClusterSilent, FencelineError, Undecided
 from fenceline.model.verdict import Verdict
 from fenceline.scenario.feature_file import FeatureFile, collect, group_by_cluster
-from fenceline.scenario.names import CONTEXT_FIXTURE, REPEAT, REPEAT_TAG
+from fenceline.scenario.gates import Gate, GateChecker, gates_of, option_gates
+from fenceline.scenario.names import CONTEXT_FIXTURE, GATE, REPEAT, REPEAT_TAG
 from fenceline.scenario.options import add_options, add_short_options, option, option_arguments, project_of
 from fenceline.scenario.result_output import (
+    FAILURE_TEXT,
     TerminalWriter,
     failover_times,
     record_in_history,
     report_result,
     reraise_interrupt,
+    show_failure_text,
 )
 
 if TYPE_CHECKING:
@@ -49,6 +52,7 @@ if TYPE_CHECKING:
 #: The feature tags that Fenceline interprets.
 _MARKERS = (
     f"{REPEAT}(N): run the scenario N times",
+    f"{GATE}(gate): a limit for a percentile of the failover time, from a tag such as @p95(10s)",
     "known_bad: the cluster has a seeded defect, and the named invariant must be violated",
     "control: a known_bad scenario without its defect; every invariant must hold",
     *(f"{former}: the former name of {current}" for former, current in TAGS.items()),
@@ -96,6 +100,9 @@ def pytest_configure(config: pytest.Config) -> None:
         config.pluginmanager.register(
             AllureBridge(config, lambda item: isinstance(item.parent, FeatureFile)), "fenceline-allure"
         )
+    option_gates(config)  # report a malformed one now
+    if not hasattr(config, "workerinput"):
+        config.pluginmanager.register(GateChecker(), "fenceline-gates")
     if _remote_target(config):
         _configure_remote_runs(config)
 
@@ -121,6 +128,7 @@ def _configure_remote_runs(config: pytest.Config) -> None:
         )
     target, allure, progress = _remote_target(config), config.getoption("--alluredir", None), TerminalWriter(config)
     options = option_arguments(config, "seed", "repeat", "rebuild", "release")
+    options += [f"--fenceline-gate={gate}" for gate in option(config, "gate")]  # they decide the test ids
     assert target is not None
     connect: Callable[[], Fleet | SshWorker]
     if option(config, "scheduler"):
@@ -161,11 +169,12 @@ def pytest_collect_file(file_path: Path, parent: pytest.Collector) -> FeatureFil
 def pytest_generate_tests(metafunc: pytest.Metafunc) -> None:
     """Repeat each scenario as often as ``--fenceline-repeat N``, or else its tag ``@repeat(N)``, says.
 
-    The repetitions reuse one cluster. In virtual time each has its own simulation and seed, unless
-    ``--fenceline-reuse`` is given.
+    A percentile gate may require more. The repetitions reuse one cluster. In virtual time each has its own simulation
+    and seed, unless ``--fenceline-reuse`` is given.
     """
     tag = metafunc.definition.get_closest_marker(REPEAT)
     count = option(metafunc.config, "repeat") or (tag.args[0] if tag else 1)
+    count = max([count, *(gate.min_runs for gate in gates_of(metafunc.definition))])
     if count > 1 and isinstance(metafunc.definition.parent, FeatureFile):
         metafunc.fixturenames.append(_REPETITION)
         metafunc.parametrize(_REPETITION, range(1, count + 1))
@@ -173,7 +182,10 @@ def pytest_generate_tests(metafunc: pytest.Metafunc) -> None:
 
 @pytest.hookimpl(tryfirst=True)  # pytest-bdd's own hook would take every tag
 def pytest_bdd_apply_tag(tag: str, function: Callable[..., object]) -> bool | None:
-    """Turn ``@repeat(N)`` into a marker with an argument. Leave all other tags to pytest-bdd."""
+    """Turn ``@repeat(N)`` and ``@p95(10s)`` into markers with an argument. Leave all other tags to pytest-bdd."""
+    if gate := Gate.parse(tag):
+        getattr(pytest.mark, GATE)(gate)(function)
+        return True
     match = re.fullmatch(REPEAT_TAG, tag)
     if match is None:
         return None
@@ -198,6 +210,7 @@ def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item
     if not features:
         return
     _end_on_sigterm(config)
+    GateChecker.announce(features)
     items[:] = group_by_cluster(items)
     driver = option(config, "driver")
     for item in features:
@@ -342,14 +355,21 @@ def fenceline_context(request: pytest.FixtureRequest, fenceline_pool: ClusterPoo
         option(config, "driver"),
         repetition,
         request.node.stash.get(_POINT, option(config, "point")),
+        callspec is not None and _REPETITION in callspec.params,
     )
     with reporting_full_disk(_runs_dir(config)):
         require_space(_runs_dir(config))
         run = Run(Run.new_folder(_runs_dir(config), title), info, fenceline_pool.log)
     context = ScenarioContext(run, fenceline_pool, project_of(config).topologies, option(config, "release"))
     request.node.stash[_CONTEXT] = context
+    request.node.stash[FAILURE_TEXT] = ""  # the reruns of a sweep share the item
     yield context
-    if context.has_cluster:
+    if context.has_cluster and request.node.stash[FAILURE_TEXT] and option(config, "keep-on-failure"):
+        from fenceline.lab.kept_cluster import keep_until_down
+
+        context.progress("\n" + request.node.stash[FAILURE_TEXT])
+        keep_until_down(context)
+    elif context.has_cluster:
         problems = fenceline_pool.release(context.cluster, context.run.judgement)
         if problems:
             context.cluster.progress(
@@ -417,8 +437,12 @@ def _hit_full_disk(item: pytest.Item, error: BaseException) -> bool:
 def pytest_runtest_makereport(
     item: pytest.Item, call: pytest.CallInfo[None]
 ) -> Generator[None, pytest.TestReport, pytest.TestReport]:
-    """Give each rerun of a sweep its own test id. Report a full disk in one line, and end the session."""
+    """Explain a failure, and give each rerun of a sweep its own test id.
+
+    Report a full disk in one line, and end the session."""
     report = yield
+    if report.failed and call.when == "call" and call.excinfo:
+        show_failure_text(item, report, call.excinfo.value)
     if (
         report.failed
         and call.excinfo
@@ -547,7 +571,8 @@ def pytest_bdd_step_error(request: pytest.FixtureRequest, step: Step, exception:
         status = "undecided"
     else:
         status = "error"
-    _record_step(request, step, status, str(exception))
+    # pytest appends the values of the failed expression to the message of an assert statement.
+    _record_step(request, step, status, str(exception).partition("\nassert ")[0])
 
 
 def _record_step(request: pytest.FixtureRequest, step: Step, status: str, error: str | None = None) -> None:

@@ -2,7 +2,8 @@
 
 import json
 
-from fenceline.model.load import TOPOLOGY_DIR, topology_schema
+from fenceline.model.load import TOPOLOGY_DIR
+from fenceline.model.topology_errors import topology_schema
 
 
 def test_the_exported_schema_is_up_to_date():

@@ -23,9 +23,9 @@ from fenceline.model.load import (
     load_with_overrides,
     parse_topology,
     stable_name,
-    topology_schema,
 )
 from fenceline.model.topology import Topology
+from fenceline.model.topology_errors import topology_schema
 from fenceline.stacks.heartbeat import validation as heartbeat_rules
 from fenceline.stacks.keepalived import validation as keepalived_rules
 from fenceline.stacks.pacemaker import validation as pacemaker_rules

@@ -9,10 +9,12 @@ import argparse
 import os
 import sys
 from collections.abc import Sequence
+from importlib.metadata import version
 
 from fenceline.cli.arguments import adopt, chaos, cluster, host, runs
-from fenceline.cli.arguments.base import Commands
+from fenceline.cli.arguments.base import Commands, GroupedHelp, Parser
 from fenceline.core import trust
+from fenceline.core.distribution import DISTRIBUTION
 from fenceline.core.errors import FencelineError
 
 _EPILOG = """\
@@ -23,15 +25,16 @@ Some commands have their own: see their --help. FENCELINE_DEBUG=1 shows the trac
 
 def make_parser() -> argparse.ArgumentParser:
     """Return the parser of ``fenceline``. In its result, ``run`` is the function of the chosen command."""
-    parser = argparse.ArgumentParser(
+    parser = Parser(
         prog="fenceline",
         epilog=_EPILOG,
-        formatter_class=argparse.RawDescriptionHelpFormatter,
+        formatter_class=GroupedHelp,
         allow_abbrev=False,
         description="Chaos and acceptance tests for high-availability clusters, on virtual machines.\n"
         "`pytest features/` runs the scenarios. This command sets up the host, starts clusters\n"
         "for experiments, checks configurations, and analyses saved runs.",
     )
+    parser.add_argument("--version", action="version", version=f"fenceline {version(DISTRIBUTION)}")
     trust.add_options(parser.add_argument_group("trust options, before or after any command").add_argument)
     commands = Commands(parser, "command_name")
     host.add_doctor(commands)
@@ -40,6 +43,7 @@ def make_parser() -> argparse.ArgumentParser:
     host.add_kernel(commands)
     cluster.add_cluster(commands)
     cluster.add_fault(commands)
+    runs.add_viewing(commands)
     runs.add_judge(commands)
     runs.add_replay(commands)
     chaos.add_sweep(commands)
@@ -47,6 +51,8 @@ def make_parser() -> argparse.ArgumentParser:
     chaos.add_chaos(commands)
     chaos.add_fleet(commands)
     host.add_reap(commands)
+    host.add_completion(commands)
+    runs.add_steps(commands)
     runs.add_topology(commands)
     adopt.add_lint(commands)
     adopt.add_import(commands)

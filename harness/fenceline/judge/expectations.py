@@ -36,7 +36,7 @@ def apply_expectations(result: CheckResult, history: History) -> CheckResult:
     named = (expectation for expectation in history.of(Expectation) if expectation.invariant)
     expectations = [expectation for expectation in named if current_invariant(expectation.invariant) == result.check]
     if expectations and result.verdict is Verdict.FAIL:
-        return replace(result, verdict=Verdict.PASS, reason=f"{VIOLATED_AS_EXPECTED}: {result.reason}", problems=())
+        return replace(result, verdict=Verdict.PASS, reason=f"{VIOLATED_AS_EXPECTED}: {result.reason}")
     if not result.found_nothing or not any(expectation.always for expectation in expectations):
         return result
     tally = Tally(result.check)

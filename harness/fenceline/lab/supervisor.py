@@ -28,7 +28,6 @@ from fenceline.lab.control import ClusterInfo, NameLock
 from fenceline.lab.launch import ClusterSpec, StartupPipe
 from fenceline.lab.main_thread import MainThread
 from fenceline.lab.manual_reboots import ManualRebootWatcher
-from fenceline.lab.notes import Notes
 from fenceline.lab.server import Server
 from fenceline.lab.status import cluster_status, fault_status
 from fenceline.machines.drivers import make_clock
@@ -38,6 +37,7 @@ from fenceline.model.topology import Topology
 from fenceline.model.verdict import Judgement, Verdict
 from fenceline.observe.log import EventLog
 from fenceline.observe.thin_log import ThinLog
+from fenceline.scenario.notes import Notes
 from fenceline.scenario.run import Run, RunInfo
 
 _FAULT_TIMEOUT_S = 60.0  # How long the shutdown waits for a fault that is being injected or healed.
@@ -102,15 +102,19 @@ class Supervisor:
             self._pipe.error(*_message_and_detail(error))
             return 1
         try:
-            with self._serving():
-                self._pipe.ready()
-                self._main.serve()
-                self._take_down()
+            self.serve(self._pipe.ready)
         except Exception as error:
             self._pipe.error(*_message_and_detail(error))
             self._remove()
             return 1
         return 1 if self._problems else 0
+
+    def serve(self, on_ready: Callable[[], None]) -> None:
+        """Answer requests until one asks for the shutdown, and then take the cluster down."""
+        with self._serving():
+            on_ready()
+            self._main.serve()
+            self._take_down()
 
     def _on_signal(self, number: int, frame: FrameType | None) -> None:
         # Use another thread. This one may hold the lock inside ``_shutdown_requested``, and would deadlock.

@@ -168,16 +168,38 @@ def read_mapping(path: Path, error: type[Exception], expected_keys: str) -> dict
     return raw
 
 
-def errors_text(
-    origin: str, error: ValidationError, reword: Callable[[Mapping[str, Any]], str | None] = lambda item: None
-) -> str:
-    """Format a validation ``error`` of the input ``origin``, with one line and one field path per problem.
+#: Plain words for pydantic's error types. They are formatted with the error's context.
+_MESSAGES = {
+    "missing": "is missing",
+    "extra_forbidden": "there is no such field",
+    "union_tag_not_found": "needs a field {discriminator}",
+    "too_short": "needs {min_length} or more entries",
+    "too_long": "may have at most {max_length} entries",
+    "string_pattern_mismatch": "must match the regular expression {pattern}",
+    "ip_v4_address": "must be an IPv4 address, such as 192.168.1.10",
+    "ip_v4_network": "must be the address of an IPv4 network with its prefix length, such as 192.168.1.0/24",
+    "greater_than_equal": "must be at least {ge}",
+    "less_than_equal": "must be at most {le}",
+    **dict.fromkeys(("tuple_type", "list_type", "frozen_set_type"), "must be a list, such as [a, b]"),
+    **dict.fromkeys(("dict_type", "model_type", "model_attributes_type"), "must be a mapping, such as {{key: value}}"),
+    **dict.fromkeys(("int_type", "int_parsing", "int_from_float"), "must be a whole number"),
+    **dict.fromkeys(("float_type", "float_parsing"), "must be a number"),
+    **dict.fromkeys(("bool_type", "bool_parsing"), "must be true or false"),
+    "string_type": "must be text, in quotes if it looks like a number",
+}
 
-    ``reword`` returns a better message than pydantic's for an item of the error, or None.
-    """
+
+def plain_message(item: Mapping[str, Any]) -> str:
+    """Return the message for one ``item`` of a validation error, without pydantic's vocabulary."""
+    if item["type"] in _MESSAGES:
+        return _MESSAGES[item["type"]].format(**item.get("ctx", {}))
+    return re.sub(r"^(?:Input|String|Value) should ", "must ", item["msg"].removeprefix("Value error, "))
+
+
+def errors_text(origin: str, error: ValidationError) -> str:
+    """Format a validation ``error`` of the input ``origin``, with one line and one field path per problem."""
     lines = []
     for item in error.errors():
         path = ".".join(str(part) for part in item["loc"])
-        message = reword(item) or item["msg"].removeprefix("Value error, ")
-        lines += [f"  {path + ': ' if path else ''}{line}" for line in message.splitlines()]
+        lines += [f"  {path + ': ' if path else ''}{line}" for line in plain_message(item).splitlines()]
     return f"{origin}: {len(lines)} error(s)\n" + "\n".join(lines)

@@ -85,6 +85,7 @@ ready              scenario  {service, roles, slowdown}: the precondition held: 
                              acknowledges writes. ``slowdown`` is the factor by which the machines are
                              slower than real ones
 step               scenario  {text, status: begin | passed | failed | undecided | error, error, seconds}
+command            scenario  {command, status}: a step ran the shell command on node
 expect             scenario  {break: invariant name, always: false if the violation is optional} or
                              {outage: service, why}
 settled            scenario  {seconds, waited_for: [...], after: steps | healing}: no check awaits further evidence
@@ -114,7 +115,7 @@ kind               data
 =================  =========================================================================================
 member.lost        {member}
 dc.elected         {}: node became the DC
-transition.action  {plan}: one action of the transition that the scheduler is calculating
+transition.action  {action, subject, detail}: one action of the transition that the scheduler is calculating
 transition.begin   {id, input: the name of the saved scheduler input}
 transition.end     {id, result}
 operation.begin    {resource, action, on: the node on which it runs, transition}

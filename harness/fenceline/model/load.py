@@ -2,10 +2,9 @@
 
 from __future__ import annotations
 
-import functools
 import json
 import os
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Iterable, Sequence
 from pathlib import Path
 from typing import Any
 
@@ -17,15 +16,12 @@ from fenceline.core.errors import FencelineError
 from fenceline.core.places import shipped
 from fenceline.core.trust import ALLOW_EXECUTABLE, ALLOW_PATH, NAMED_TOPOLOGIES
 from fenceline.model.declared_daemons import declare_folder
-from fenceline.model.documents import errors_text, read_mapping
+from fenceline.model.documents import read_mapping
 from fenceline.model.guest import resolve_guest_paths
 from fenceline.model.host_access import executable_fields, host_paths, is_inside, named_folders, path_problem
-from fenceline.model.pacemaker_options import field_for_option
 from fenceline.model.run_folder import run_file
-from fenceline.model.schema_fields import sibling_fields
-from fenceline.model.stack import STACKS
-from fenceline.model.storage import STORAGE
 from fenceline.model.topology import Topology
+from fenceline.model.topology_errors import topology_errors_text
 from fenceline.model.topology_fields import TopologyFields
 
 #: The folder of the shipped topologies.
@@ -117,7 +113,7 @@ def load_run_topology(folder: Path) -> Topology:
         path = run_file(folder, "topology.yaml")
     except OSError as error:
         raise TopologyError(f"{error.filename}: {error.strerror}") from error
-    return parse_topology(_read(path), str(path))
+    return parse_topology(_read(path), str(path), path)
 
 
 def _read(path: Path) -> dict[str, Any]:
@@ -232,8 +228,10 @@ def _resolve_paths(raw: dict[str, Any], folder: Path) -> dict[str, Any]:
     return raw
 
 
-def parse_topology(raw: dict[str, Any], origin: str) -> Topology:
-    """Validate ``raw`` and return the topology. ``origin`` names the input in errors.
+def parse_topology(
+    raw: dict[str, Any], origin: str, file: Path | None = None, overrides: dict[str, Any] | None = None
+) -> Topology:
+    """Validate ``raw`` and return the topology. The other arguments are those of ``topology_errors_text``.
 
     Raises:
         TopologyError: With all errors, each with the path to its field.
@@ -241,28 +239,7 @@ def parse_topology(raw: dict[str, Any], origin: str) -> Topology:
     try:
         return Topology.model_validate(raw)
     except ValidationError as error:
-        raise TopologyError(errors_text(origin, error, _friendly_message)) from error
-
-
-def _friendly_message(item: Mapping[str, Any]) -> str | None:
-    """Return a clearer message than pydantic's for a missing plug-in, an unknown field or a common slip, or None."""
-    match item:
-        case {"type": "extra_forbidden", "loc": ("storage", kind)}:
-            return STORAGE.not_installed_message(str(kind))
-        case {"type": "union_tag_invalid", "loc": ("stack",), "ctx": {"tag": kind}}:
-            return STACKS.not_installed_message(str(kind))
-        case {"type": "extra_forbidden", "loc": path}:
-            field = field_for_option(path)
-            valid_fields = ", ".join(sibling_fields(topology_schema(), path))
-            hint = f"; use {field}" if field else f"; there are {valid_fields}" if valid_fields else ""
-            return f"there is no such field{hint}"
-        case {"type": "dict_type", "loc": ("fencing", "delay")}:
-            return "must be set per node: {NODE: 5s}; delay_max applies to all nodes"
-        case {"type": "string_pattern_mismatch", "loc": (*_, "ping" | "hosts", int()), "input": str(given)} if (
-            given.replace(".", "").isdigit()
-        ):
-            return f"{given} is an address: use the machine's name, or client for Fenceline's own client address"
-    return None
+        raise TopologyError(topology_errors_text(raw, origin, file, overrides)) from error
 
 
 def merged(base: dict[str, Any], patch: dict[str, Any]) -> dict[str, Any]:
@@ -308,7 +285,7 @@ def load_with_overrides(
     if release and isinstance(guest, dict) and not {"release", "image"} & set(guest) and not raw.get("upgrade"):
         raw["guest"] = {**guest, "release": release}
     origin = f"topology {name!r} as {changed_by} changes it" if changes else str(path)
-    topology = parse_topology(raw, origin)
+    topology = parse_topology(raw, origin, path, changes)
     check_paths(host_paths(topology), folders, origin)
     return topology
 
@@ -316,9 +293,3 @@ def load_with_overrides(
 def dump_topology(topology: Topology) -> str:
     """Return ``topology`` as YAML from which ``load_topology`` reads an equal topology."""
     return yaml.safe_dump(json.loads(topology.model_dump_json()), sort_keys=False)
-
-
-@functools.cache
-def topology_schema() -> dict[str, Any]:
-    """The JSON Schema of a topology file, for editors. It is cached, as the message of every unknown field uses it."""
-    return Topology.model_json_schema(mode="validation")

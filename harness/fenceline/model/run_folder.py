@@ -6,6 +6,7 @@ The folder may be somebody else's, so no symbolic link in it is followed out of 
 from __future__ import annotations
 
 import errno
+import re
 from collections.abc import Iterator
 from contextlib import contextmanager
 from pathlib import Path
@@ -48,6 +49,7 @@ class _Facts(BaseModel):
     tags: list[str] = []
     seed: int | None = None
     repetition: int = Field(1, ge=1)
+    repeated: bool = False  # whether the test id ends with the number of the repetition
     point_ns: int = 0  # when this run performed the action of a step "at every moment between ..."
     versions: dict[str, str | None] | None = None
     given: _TopologyReference | None = None  # the topology and the overrides that the scenario named
@@ -106,3 +108,8 @@ def read_run_facts(folder: Path) -> dict[str, Any]:
     except ValidationError as error:
         raise ValueError(errors_text(str(folder / "run.json"), error)) from error
     return facts
+
+
+def without_repetition(test_id: str) -> str:
+    """Return the id of a repeated test without its number: test_x for test_x[2], test_x[web] for test_x[web-2]."""
+    return re.sub(r"\[\d+\]$|-\d+(?=\]$)", "", test_id)

@@ -37,11 +37,13 @@ def _children(node: Mapping[str, Any], key: str | int) -> Iterator[Mapping[str, 
 
 
 def sibling_fields(schema: Mapping[str, Any], path: Sequence[str | int]) -> tuple[str, ...]:
-    """Return the fields valid in place of ``path[-1]``, or the closest matches if there are many. Empty if unknown."""
+    """Return the fields valid in place of ``path[-1]``. Empty if they are unknown."""
     nodes = list(_alternatives(schema, schema))
     for key in path[:-1]:
         nodes = [option for node in nodes for child in _children(node, key) for option in _alternatives(schema, child)]
-    names = list(dict.fromkeys(name for node in nodes for name in node.get("properties", ())))
-    if len(names) <= _MAX_LISTED:
-        return tuple(names)
-    return tuple(difflib.get_close_matches(str(path[-1]), names, n=5, cutoff=0.4))
+    return tuple(dict.fromkeys(name for node in nodes for name in node.get("properties", ())))
+
+
+def closest_fields(given: str, names: Sequence[str]) -> Sequence[str]:
+    """Return all ``names``, or those most similar to ``given`` if there are many."""
+    return names if len(names) <= _MAX_LISTED else difflib.get_close_matches(given, names, n=5, cutoff=0.4)

@@ -31,6 +31,9 @@ This page lists every step that a scenario can use, by topic. Words in capitals 
   preceding group of `When` steps, even if faults were healed meanwhile.
 - **[Verdicts](../explanation/judging.md):** a `Then` step that does not hold gives FAIL. A fault without effect gives
   INVALID. A failure of the harness or its host gives BROKEN.
+- **Synonyms** are accepted: `NODE crashes` or `loses power` (its power is cut), `reboots`, `freezes`,
+  `is STONITHed`, `"SERVICE" fails over to NODE within N seconds`, `the downtime is less than N seconds`, and
+  `I run "COMMAND" on NODE`.
 - **Mistakes** are reported before anything runs. This covers unknown steps (with suggestions), and nodes, networks,
   services and disks that the topology does not have.
 """
@@ -39,6 +42,7 @@ _SETUP, _WAITING, _ANY_FAULT = "Cluster setup and expectations", "Waiting and sc
 _SERVICES, _CLUSTER = "Assertions about services", "Fencing, quorum and recovery"
 _INVARIANTS, _DATA, _DRBD = "Assertions of invariants", "Data durability", "DRBD"
 _CLUSTER_FS, _REMOTE, _OTHER = "Cluster file systems", "Remote nodes", "Other steps"
+_COMMANDS = "Commands, logs and fail counts"
 
 #: The topic of the faults in each sub-package of ``fenceline.faults``.
 _FAULT_TOPICS = {
@@ -64,12 +68,16 @@ _MODULE_TOPICS = {
     "drbd": _DRBD,
     "cluster_fs": _CLUSTER_FS,
     "remote_nodes": _REMOTE,
+    "failover": _SERVICES,
+    "commands": _COMMANDS,
 }
 #: Step functions whose topic is not that of their module.
 _FUNCTION_TOPICS = {
     "software_started_one_by_one": _FAULT_TOPICS["admin"],
     "cleaned_up": _FAULT_TOPICS["admin"],
     "lost_sight": _CLUSTER,
+    "is_fenced_within_budget": _CLUSTER,
+    "no_split_brain": _INVARIANTS,
     "somebody_is_fenced": _CLUSTER,
     "invariant_violated": _INVARIANTS,
     "holder_into_standby": _REMOTE,
@@ -93,7 +101,8 @@ _TOPICS = {
     "[virtual time](../explanation/virtual-time.md) and the tag `@virtual`. `the fault is over` waits until all "
     "faults with a duration have ended.",
     _SERVICES: "`saw no more than a pause` needs a client machine that mounts the service, as in the topology "
-    "`ha-nfs`. It checks that, since the scenario began, the client got no error and no pause above N seconds.",
+    "`ha-nfs`. It checks that, since the scenario began, the client got no error and no pause above N seconds. "
+    "`the service` is the one in the first `Given` step. A step without a deadline allows its `failover_budget`.",
     _CLUSTER: "",
     _INVARIANTS: "All [invariants](invariants.md) are checked in every scenario. These steps check one of them at a "
     "particular point. `where it belongs` is about placement and ordering constraints, `a history of its own` is a "
@@ -105,6 +114,12 @@ _TOPICS = {
     "on a node that answers but acknowledges no record, and *written through* a node that acknowledges records. "
     "The steps about reading compare the file's content as each node returns it.",
     _REMOTE: "",
+    _COMMANDS: "A command runs as root in a shell. In a `Given` or `When` step it must succeed, and is recorded as a "
+    "manual action: services may then stop or move and nodes may be fenced, and the verdict lists that exemption. "
+    "The safety invariants still apply. In a `Then` step the command must change nothing, and a check of its output "
+    "also requires exit status 0. The steps about logs search the cluster logs, the journal and the kernel log since "
+    "the cluster was ready, each line as `PROGRAM: MESSAGE`. The `info` lines of `pacemaker-based` are not among "
+    "them. The fail count of a service is the sum over its resources.",
     _OTHER: "",
 }
 _KEYWORDS = ("given", "when", "then")
@@ -147,6 +162,8 @@ def _placeholders() -> list[tuple[str, str]]:
         ("INVARIANT", "The name of an [invariant](invariants.md)."),
         ("FAULT, PARAMETERS", "The name of a [fault](faults.md), and its parameters as `name=value`."),
         ("MOMENT, LATER_MOMENT", _code(ANCHOR_EVENTS)),
+        ("COMMAND, PATTERN", "A shell command, and a Python regular expression. Both may contain quotes."),
+        ("PRIMITIVE", "The name of a service, or the cluster's name of one resource."),
         ("STEP_TEXT", "The text of any `When` step."),
         ("N, PERCENT, COUNT, ...", "A number, such as `20` or `0.5`."),
     ]

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import os
-import re
 from collections.abc import Callable
 from dataclasses import dataclass
 from pathlib import Path
@@ -19,6 +18,7 @@ from fenceline.machines.drivers import DRIVERS, is_repeatable, repeatable_driver
 from fenceline.model.host_access import image_paths, is_inside, named_folders
 from fenceline.model.load import check_executable, check_paths, load_run_topology
 from fenceline.model.run_folder import MAX_EVENT_LOG_BYTES, read_run_facts, read_run_file, run_file
+from fenceline.report.explanation.commands import pytest_options
 from fenceline.scenario.options import FEATURES_INI
 from fenceline.scenario.run import software_fingerprint
 
@@ -179,6 +179,8 @@ def _run_scenario(saved: SavedRun, project: Project, scratch: Path, watch: Calla
     class Watcher:
         """A pytest plugin that passes the cluster pool to ``watch`` as soon as it is created."""
 
+        was_ended = False
+
         @pytest.hookimpl(wrapper=True)
         def pytest_fixture_setup(self, fixturedef: Any) -> Any:
             value = yield
@@ -186,33 +188,34 @@ def _run_scenario(saved: SavedRun, project: Project, scratch: Path, watch: Calla
                 watch(value)
             return value
 
+        @pytest.hookimpl(wrapper=True)
+        def pytest_runtestloop(self) -> Any:
+            try:
+                return (yield)
+            except KeyboardInterrupt:  # pytest would print it with a traceback
+                self.was_ended = True
+                return True
+
     release = load_run_topology(saved.folder).guest.release
-    origin, repetition = saved.facts["origin"], saved.facts.get("repetition", 1)
-    # A repeated test has the repetition's number at the end of its id: test_x[2] or test_x[web-2].
-    options = [f"--fenceline-repeat={repetition}"] if re.search(rf"[\[-]{repetition}\]$", origin) else []
-    if "point_ns" in saved.facts:  # the moment that this run chose for a step "at every moment between ..."
-        options.append(f"--fenceline-point={saved.facts['point_ns']}")
+    origin = saved.facts["origin"]
     file, _, test = origin.partition("::")
     feature = _trusted_feature(file, project, saved.folder)
     os.chdir(project.root)
     status = pytest.main(
         [
             f"{feature}::{test}",
-            "-q",
+            "-qq",  # without the closing "no tests ran" of a replay that the user ended
             "-s",
-            "--no-header",
             "-p",
             "no:cacheprovider",
-            f"--fenceline-driver={saved.driver}",
-            *options,
+            *pytest_options(saved.facts),
             f"--fenceline-release={release}",
-            f"--fenceline-seed={saved.facts['seed'] - repetition + 1}",
             f"--fenceline-runs-dir={scratch}",
             f"--fenceline-history={scratch}/history.sqlite",
         ],
-        plugins=[Watcher()],
+        plugins=[watcher := Watcher()],
     )
-    if status == pytest.ExitCode.INTERRUPTED:
+    if watcher.was_ended or status == pytest.ExitCode.INTERRUPTED:
         raise KeyboardInterrupt
     if status in (pytest.ExitCode.USAGE_ERROR, pytest.ExitCode.NO_TESTS_COLLECTED):
         raise NotReplayableError(f"the scenario {origin} is not there: call this in the project that it belongs to")

@@ -10,25 +10,34 @@ Given step or a fixture, and after the verdicts UNKNOWN, INVALID and BROKEN.
 from __future__ import annotations
 
 import functools
+import json
+import os
 import re
 import sys
+from collections import defaultdict
 from collections.abc import Callable, Generator
 from contextlib import suppress
 from dataclasses import dataclass, field
+from importlib.metadata import version
 from pathlib import Path
 from typing import Any
+from urllib.parse import unquote, urlsplit
 
 import allure
 import allure_commons
 import pytest
-from allure_commons.model2 import Parameter, Status, StatusDetails, TestResult, TestStepResult
+from allure_commons.model2 import Label, Parameter, Status, StatusDetails, TestResult, TestStepResult
 from allure_commons.reporter import AllureReporter
 from allure_commons.types import AttachmentType, LabelType, Severity
-from allure_commons.utils import now, represent, uuid4
+from allure_commons.utils import md5, now, represent, uuid4
 from allure_pytest.utils import get_status, get_status_details
 
+from fenceline.core.distribution import DISTRIBUTION
+from fenceline.model.run_folder import read_run_facts
 from fenceline.model.verdict import Judgement, Verdict
+from fenceline.report.allure_metadata import write_metadata
 from fenceline.report.attachments import LOGGER, attach_run_files, is_active
+from fenceline.report.tables import worst_failover
 
 EXAMPLE = "_pytest_bdd_example"  # pytest-bdd's name for the row of an Examples table
 _TOPOLOGY = re.compile(r'topology "([^"]+)"')
@@ -37,10 +46,10 @@ _STATE = pytest.StashKey["_ScenarioState"]()
 _JUDGEMENTS: dict[str, Judgement] = {}  # by the uuid of Allure's test result
 
 
-def attach_run(folder: Path, judgement: Judgement) -> None:
+def attach_run(folder: Path, judgement: Judgement, explanation: str = "") -> None:
     """Attach the run in ``folder`` to the current Allure test, and let ``judgement`` decide between failed and broken.
 
-    This does nothing without ``--alluredir``, and never raises.
+    ``explanation`` says why the run did not pass. This does nothing without ``--alluredir``, and never raises.
     """
     try:
         if not is_active():
@@ -52,9 +61,22 @@ def attach_run(folder: Path, judgement: Judgement) -> None:
         if known is None or known.verdict is Verdict.PASS:
             _JUDGEMENTS[result.uuid] = judgement
         allure.dynamic.label("verdict", str(judgement.verdict))
+        if (outage := worst_failover(judgement)) is not None:  # excluded from the history id, like the seed
+            result.parameters.append(Parameter(name="failover time", value=f"{outage.seconds:.2f} s", excluded=True))
+        if explanation:
+            allure.attach(explanation, "why", AttachmentType.TEXT)
         attach_run_files(Path(folder), judgement)
     except Exception:
         LOGGER.warning("the run in %s is not in the report", folder, exc_info=True)
+
+
+def report_test(name: str, has_passed: bool, message: str) -> None:
+    """Add the result of a test that pytest did not run, such as a percentile gate. Without --alluredir, do nothing."""
+    status = Status.PASSED if has_passed else Status.FAILED if message.startswith(Verdict.FAIL) else Status.BROKEN
+    result = TestResult(uuid=uuid4(), name=name, fullName=name, historyId=md5(name), start=now(), stop=now())
+    result.status, result.statusDetails = status, StatusDetails(message=message)
+    result.labels.append(Label(LabelType.PARENT_SUITE, "percentile gates"))
+    allure_commons.plugin_manager.hook.report_result(result=result)
 
 
 def _current_test() -> TestResult | None:
@@ -290,12 +312,42 @@ class AllureBridge:
             _prepend_reason(result, "the set-up failed")
 
     @_never_raises
+    def pytest_sessionfinish(self) -> None:
+        """Describe the session, with the driver and the guests' software of its runs."""
+        results = self.config.getoption("--alluredir", None)
+        if not results or hasattr(self.config, "workerinput") or not (runs := _linked_runs(Path(results))):
+            return
+        environment: dict[str, object] = {
+            "fenceline": version(DISTRIBUTION),
+            "seed": self.config.getoption("fenceline_seed", None),
+        }
+        values = defaultdict(set)
+        for facts in runs:
+            driver = facts.get("driver_used") or facts.get("driver")
+            for name, value in {"driver": driver, "host": facts.get("host"), **(facts.get("versions") or {})}.items():
+                values[name].add(str(value))
+        environment |= {name: ", ".join(sorted(same_name)) for name, same_name in values.items()}
+        write_metadata(Path(results), environment, os.environ)
+
+    @_never_raises
     def pytest_terminal_summary(self, terminalreporter: Any) -> None:
         """Report what is missing from the Allure report."""
         if self.problems:
             terminalreporter.section("Allure report is not complete")
             for problem in dict.fromkeys(self.problems):
                 terminalreporter.write_line(problem)
+
+
+def _linked_runs(results: Path) -> list[dict[str, Any]]:
+    """Return the run.json of each run that a result in the folder ``results`` links to, wherever it ran."""
+    runs = []
+    for path in results.glob("*-result.json"):
+        with suppress(OSError, ValueError):
+            for link in json.loads(path.read_text()).get("links", ()):
+                if (url := urlsplit(link.get("url", ""))).scheme == "file":
+                    target = Path(unquote(url.path))
+                    runs.append(read_run_facts(target if target.is_dir() else target.parent))
+    return runs
 
 
 def severity_of(tags: set[str]) -> str:
@@ -326,8 +378,8 @@ def _title(step: Any) -> str:
 
 
 def _prepend_reason(result: TestResult, reason: str) -> None:
-    """Prepend ``reason`` to the test's status message, unless the message already contains it."""
+    """Make ``reason`` the start of the test's status message, by which the categories match."""
     details = result.statusDetails or StatusDetails(message="", trace="")
-    if reason not in (details.message or ""):
-        details.message = f"{reason}\n\n{details.message or ''}".rstrip()
+    message = details.message or ""
+    details.message = message[message.index(reason) :] if reason in message else f"{reason}\n\n{message}".rstrip()
     result.statusDetails = details

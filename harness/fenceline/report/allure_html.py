@@ -19,11 +19,18 @@ from urllib.parse import quote, unquote, urlsplit
 from fenceline.core.errors import FencelineError
 from fenceline.core.paths import confined
 from fenceline.core.places import cache_dir
+from fenceline.report.allure_metadata import categories
 
 VERSION = "3.18.0"
 INSTALL_TIMEOUT_S, GENERATE_TIMEOUT_S = 300, 300
 #: Allure embeds a tracking script in its page, which is removed.
 _ANALYTICS = re.compile(r'<script async\s+src="https://www\.googletagmanager\.com/[^"]*">\s*</script>')
+#: Allure has charts for test durations only, and no place for a link on its first page.
+_TREND_LINK = (
+    '<a href="{}" style="position: fixed; left: 50%; top: 6px; transform: translateX(-50%); z-index: 1000; '
+    'padding: 3px 14px; border-radius: 4px; background: #2a6f97; color: #fff; font: bold 14px sans-serif">'
+    "Failover times: the trend across runs</a>"
+)
 RESULTS = "allure-results"  # the conventional name of pytest's --alluredir
 
 
@@ -46,8 +53,8 @@ def results_folder(chosen: str | None, base: Path) -> Path:
     )
 
 
-def allure_html(results: Path, target: Path) -> Path:
-    """Generate the report ``target`` from ``results``, and return its path.
+def allure_html(results: Path, target: Path, trend: Path | None = None) -> Path:
+    """Generate the report ``target`` from ``results``, and return its path. Its first page links to the page ``trend``.
 
     The history for Allure's trends is kept next to it. Links to run folders are relative, so that both can be moved
     together.
@@ -62,6 +69,8 @@ def allure_html(results: Path, target: Path) -> Path:
     program = _installed_program()
     with tempfile.TemporaryDirectory(prefix="fl-allure-") as scratch:
         linked = _copy_with_relative_links(results, Path(scratch) / RESULTS, target.absolute().parent)
+        # Allure 3 reads categories from its configuration, and not from the results.
+        (Path(scratch) / "allurerc.json").write_text(json.dumps({"categories": categories()}))
         _run(
             [
                 node,
@@ -82,7 +91,11 @@ def allure_html(results: Path, target: Path) -> Path:
         page = Path(scratch) / "report" / "index.html"
         if not page.is_file():
             raise NoAllure(f"no Allure report: allure {VERSION} reported success, but wrote no index.html")
-        target.write_text(_ANALYTICS.sub("", page.read_text()))
+        text = _ANALYTICS.sub("", page.read_text())
+        if trend is not None:
+            link = _TREND_LINK.format(quote(os.path.relpath(trend, target.parent)))
+            text = re.sub("<body[^>]*>", lambda body: body[0] + link, text, count=1)
+        target.write_text(text)
     return target
 
 

@@ -87,7 +87,10 @@ def _guarded(attach: Callable[..., object], *arguments: object) -> None:
 
 def _link(folder: Path) -> None:
     page = folder / "report.html"
-    allure.dynamic.link((page if page.is_file() else folder).resolve().as_uri(), name=f"run folder {folder.name}")
+    allure.dynamic.link(
+        (page if page.is_file() else folder).resolve().as_uri(),
+        name=f"run {'viewer' if page.is_file() else 'folder'} {folder.name}",
+    )
 
 
 def _attach_tables(run: _RunAttachments, judgement: Judgement) -> None:

@@ -19,7 +19,7 @@ import yaml
 
 from fenceline.core.aliases import TOPOLOGY_KEYS, with_former_keys
 from fenceline.model.documents import parse_json, parse_yaml
-from fenceline.model.run_folder import read_run_facts, read_run_file
+from fenceline.model.run_folder import read_run_facts, read_run_file, without_repetition
 from fenceline.model.verdict import Verdict
 
 NAME = "history.sqlite"
@@ -35,6 +35,7 @@ CREATE TABLE IF NOT EXISTS outage (
     run INTEGER NOT NULL REFERENCES run(id) ON DELETE CASCADE, number INTEGER NOT NULL, service TEXT NOT NULL,
     seconds REAL NOT NULL, plus_minus REAL NOT NULL, finished INTEGER NOT NULL, phases TEXT NOT NULL,
     PRIMARY KEY (run, number));
+CREATE TABLE IF NOT EXISTS budget (run INTEGER PRIMARY KEY REFERENCES run(id) ON DELETE CASCADE, seconds REAL NOT NULL);
 CREATE INDEX IF NOT EXISTS run_key ON run (topology, scenario, driver, begun);
 """
 
@@ -71,6 +72,7 @@ class Figures:
     ``outage`` is the length of its longest outage in seconds, or 0 if it had none, and ``plus_minus`` is its error
     bound. ``phases`` holds (name, seconds) for that outage. ``is_over`` is false if its end was not observed, in which
     case it is not a failover time. ``begun`` is the run's start time, and ``versions`` maps packages to versions.
+    ``budget`` is the failover budget of the service with the longest outage, in seconds, if it was recorded.
     """
 
     series: Series
@@ -84,6 +86,7 @@ class Figures:
     host: str
     versions: dict[str, Any]
     is_over: bool = True
+    budget: float | None = None
 
     @property
     def failover(self) -> float | None:
@@ -166,7 +169,7 @@ def record_run(db: sqlite3.Connection, folder: Path | str) -> bool:
             str(folder),
             info["begun"],
             info["scenario"],
-            info["origin"],
+            without_repetition(info["origin"]) if info.get("repeated") else info["origin"],
             info["topology"],
             topology_series_key(topology),
             info.get("driver_used") or info["driver"],
@@ -199,7 +202,16 @@ def record_run(db: sqlite3.Connection, folder: Path | str) -> bool:
     db.executemany(
         "INSERT INTO outage VALUES (?, ?, ?, ?, ?, ?, ?)", [(inserted.lastrowid, *outage_row) for outage_row in outages]
     )
+    if outages and (budget := _budget_s(topology, max(outages, key=lambda outage: outage[2])[1])):
+        db.execute("INSERT INTO budget VALUES (?, ?)", (inserted.lastrowid, budget))
     return not replaced
+
+
+def _budget_s(topology: bytes, service: str) -> float | None:
+    """Return the failover budget of ``service`` in the content of a run's topology.yaml, or None."""
+    with suppress(yaml.YAMLError, ValueError, LookupError, TypeError, OverflowError):
+        return _seconds(parse_yaml(topology.decode())["services"][service]["failover_budget"])
+    return None
 
 
 def _seconds(value: Any) -> float:
@@ -233,6 +245,9 @@ def runs(db: sqlite3.Connection) -> list[Figures]:
     for run, raw, finished in db.execute("SELECT run, phases, finished FROM outage ORDER BY run, seconds"):
         phases[run] = tuple((name, seconds) for name, seconds, _ in json.loads(raw))  # the longest outage comes last
         is_over[run] = bool(finished)
+    budgets: dict[int, float] = {}
+    with suppress(sqlite3.OperationalError):  # an older file that is opened read-only has no such table
+        budgets = dict(db.execute("SELECT run, seconds FROM budget"))
     names = _SoftwareNames()
     # Virtual time is the same on every host.
     return [
@@ -254,6 +269,7 @@ def runs(db: sqlite3.Connection) -> list[Figures]:
             host,
             json.loads(versions),
             is_over.get(run_id, True),
+            budgets.get(run_id),
         )
         for (
             run_id,

@@ -2,10 +2,12 @@
 
 from __future__ import annotations
 
+import math
 import os
 from collections import Counter
-from collections.abc import Iterable, Sequence
+from collections.abc import Callable, Iterable, Sequence
 from html import escape
+from itertools import groupby
 from pathlib import Path
 from typing import Any
 from urllib.parse import quote
@@ -84,22 +86,25 @@ def _section(series: Series, runs: list[Figures], base: Path) -> dict[str, Any]:
 
 
 def _scatter_svg(runs: list[Figures], base: Path) -> str:
-    """Return an SVG with a dot and an error bar for each run in order, and their distribution on the right."""
-    top = max(run.outage + run.plus_minus for run in runs) * 1.08
+    """Return an SVG with a dot and an error bar for each run in order, the budget, and the distribution on the right.
+
+    The scale is logarithmic, because the budget is often many times the failover time.
+    """
+    top = max(max(run.outage + run.plus_minus, run.budget or 0.0) for run in runs) * 1.5
+    bottom = max(min(run.outage for run in runs) / 2, top / 1e6)
     plot_right = WIDTH - RIGHT - 110
 
     def y(seconds: float) -> float:
-        return 10 + (PLOT_HEIGHT - 20) * (1 - max(seconds, 0.0) / top)
+        return 10 + (PLOT_HEIGHT - 20) * math.log(top / max(seconds, bottom)) / math.log(top / bottom)
 
     step = (plot_right - LEFT) / max(len(runs), 1)
-    parts = [f'<svg viewBox="0 0 {WIDTH} {PLOT_HEIGHT + 6}" role="img" aria-label="failover time of each run">']
-    for tick in range(5):
-        seconds = top * tick / 4
+    parts = [f'<svg viewBox="0 0 {WIDTH} {PLOT_HEIGHT + 10}" role="img" aria-label="failover time of each run">']
+    for seconds in (tick for power in range(-3, 5) for tick in (10.0**power, 3 * 10.0**power) if bottom <= tick <= top):
         parts.append(
             f'<line x1="{LEFT}" x2="{plot_right}" y1="{y(seconds):.1f}" y2="{y(seconds):.1f}" stroke="#ddd"/>'
-            f'<text x="{LEFT - 6}" y="{y(seconds) + 4:.1f}" font-size="11" text-anchor="end">'
-            f"{seconds:.1f} s</text>"
+            f'<text x="{LEFT - 6}" y="{y(seconds) + 4:.1f}" font-size="11" text-anchor="end">{seconds:g} s</text>'
         )
+    parts += _budget_lines(runs, step, y) + _day_labels(runs, step)
     for index, run in enumerate(runs):
         x = LEFT + step * (index + 0.5)
         passed = run.verdict == "PASS"
@@ -128,6 +133,36 @@ def _scatter_svg(runs: list[Figures], base: Path) -> str:
         ]
     parts.append("</svg>")
     return "".join(parts)
+
+
+def _budget_lines(runs: list[Figures], step: float, y: Callable[[float], float]) -> list[str]:
+    """Return a dashed line for each series of runs with the same budget. Each run is ``step`` px wide."""
+    parts, left = [], float(LEFT)
+    for budget, same in groupby(run.budget for run in runs):
+        right = left + step * len(list(same))
+        if budget:
+            parts.append(
+                f'<line x1="{left:.1f}" x2="{right:.1f}" y1="{y(budget):.1f}" y2="{y(budget):.1f}" '
+                f'stroke="{palette.FLAG}" stroke-dasharray="6 3"/><text x="{right:.1f}" y="{y(budget) - 4:.1f}" '
+                f'font-size="11" text-anchor="end" fill="{palette.FLAG}">budget {budget:g} s</text>'
+            )
+        left = right
+    return parts
+
+
+def _day_labels(runs: list[Figures], step: float) -> list[str]:
+    """Return a label at the first run of each day, as far as there is room."""
+    parts, free, day = [], 0.0, ""
+    for index, run in enumerate(runs):
+        x = LEFT + step * index
+        if run.begun[:10] != day and x >= free:
+            parts.append(
+                f'<line x1="{x:.1f}" x2="{x:.1f}" y1="10" y2="{PLOT_HEIGHT + 6}" stroke="#ddd"/>'
+                f'<text x="{x + 3:.1f}" y="{PLOT_HEIGHT + 5}" font-size="11">{escape(run.begun[:10])}</text>'
+            )
+            free = x + 75
+        day = run.begun[:10]
+    return parts
 
 
 def _phases_svg(runs: list[Figures]) -> str:

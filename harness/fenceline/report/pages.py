@@ -14,7 +14,17 @@ from jinja2 import Environment, FileSystemLoader, StrictUndefined
 
 from fenceline.model.verdict import Judgement, Outage, Phase, Verdict
 from fenceline.report.drawing import palette
-from fenceline.report.tables import exemption_rows, gap_text, headline, outage_text, routed_texts, shown_seconds
+from fenceline.report.tables import (
+    exemption_rows,
+    gap_text,
+    headline,
+    outage_text,
+    routed_texts,
+    shown_seconds,
+    violations,
+)
+
+_TEMPLATES = Path(__file__).with_name("templates")
 
 
 def render(template: str, **values: Any) -> str:
@@ -24,6 +34,11 @@ def render(template: str, **values: Any) -> str:
         jinja2.UndefinedError: If the template uses a value that is not given.
     """
     return _ENVIRONMENT.get_template(template).render(values)
+
+
+def template_file(name: str) -> str:
+    """Return the text of a script or style sheet in ``templates/``."""
+    return (_TEMPLATES / name).read_text(encoding="utf-8")
 
 
 def results_html(judgement: Judgement) -> str:
@@ -57,7 +72,7 @@ def _shown_phases(outage: Outage) -> list[tuple[Phase, float]]:
 
 
 _ENVIRONMENT = Environment(
-    loader=FileSystemLoader(Path(__file__).with_name("templates")),
+    loader=FileSystemLoader(_TEMPLATES),
     autoescape=True,
     undefined=StrictUndefined,
     trim_blocks=True,
@@ -68,6 +83,7 @@ _ENVIRONMENT.filters |= {
     "outage_text": outage_text,
     "exemption_rows": exemption_rows,
     "gap_text": gap_text,
+    "violations": violations,
     "headline": headline,
     "routed_texts": routed_texts,
     "row_class": _row_class,

@@ -1,64 +1,100 @@
-"""The self-contained HTML page of one run. It needs only the run folder, so it can be generated at any time."""
+"""The run viewer, a self-contained HTML page. It needs only the run folder, so it can be generated at any time."""
 
 from __future__ import annotations
 
-from collections import Counter
+import base64
+import gzip
+import json
 from pathlib import Path
+from typing import Any
 
 from fenceline.core.paths import replace_file
-from fenceline.judge import judge, load_run
-from fenceline.model.event import Event
+from fenceline.model.load import dump_topology
+from fenceline.model.log_format import LEVELS
 from fenceline.report.drawing import lanes
-from fenceline.report.pages import render
-from fenceline.report.tables import closing_text, headline
+from fenceline.report.explanation.account import explain
+from fenceline.report.explanation.commands import next_commands
+from fenceline.report.merged_log import LogLine, merged_log
+from fenceline.report.pages import render, template_file
+from fenceline.report.run_record import RunRecord, load_run_record
+from fenceline.report.tables import closing_text, headline, lead_text, violations
 from fenceline.report.timeline import timeline_svg, write_timeline
+from fenceline.report.viewer.trace import TRACE_FILE, trace_of
+from fenceline.report.viewer.tracks import Track, step_bars, tracks_of
 
 PAGE = "report.html"
 
 
 def write_run_page(folder: Path | str) -> Path:
-    """Write the page and the timeline picture of the run in ``folder`` into that folder, and return the page's path.
+    """Write the viewer, the timeline picture and the trace file of the run in ``folder``. Return the viewer's path.
 
     Raises:
-        OSError, ValueError, fenceline.model.load.TopologyError: See ``fenceline.judge.load_run``.
+        OSError, ValueError, fenceline.model.load.TopologyError: See ``load_run_record``.
     """
-    folder = Path(folder)
-    events, topology = load_run(folder)
-    judgement = judge(events, topology)
-    picture = timeline_svg(events, topology, judgement)
-    write_timeline(folder, picture)
-    has_client = any(event.kind == "reply" for event in events)
-    return replace_file(
-        folder / PAGE,
-        render(
-            "run.html.j2",
-            name=str(lanes.scenario_of(events).get("name") or folder.name),
-            judgement=judgement,
-            picture=picture,
-            summary=[judgement.reason, headline(judgement, has_client), *closing_text(judgement).splitlines()],
-            faults=_fault_rows(events),
-            files=_files(folder),
-            counts=sorted(Counter(event.kind for event in events).items()),
-        ),
+    return write_run_files(load_run_record(Path(folder)))
+
+
+def write_run_files(run: RunRecord) -> Path:
+    """Like ``write_run_page``, for a run that is already loaded."""
+    history, judgement = run.history, run.judgement
+    picture = timeline_svg(history.events, history.topology, judgement)
+    write_timeline(run.folder, picture)
+    tracks, lines = tracks_of(run), merged_log(run)
+    replace_file(run.folder / TRACE_FILE, _compressed(trace_of(run, tracks, lines)))
+    lead = lead_text(judgement, history.has("reply"))
+    failover = headline(judgement, history.has("reply"))
+    page = render(
+        "run.html.j2",
+        run=run,
+        name=str(lanes.scenario_of(history.events).get("name") or run.folder.name),
+        lead=lead,
+        summary=[failover if failover != lead else judgement.reason, *closing_text(judgement).splitlines()],
+        account=explain(run),
+        is_violated=bool(violations(judgement)),
+        commands=next_commands(run),
+        steps=step_bars(run),
+        picture=picture,
+        topology=dump_topology(history.topology),
+        files=_files(run.folder),
+        data=base64.b64encode(_compressed(_viewer_data(run, tracks, lines))).decode(),
+        styles=template_file("uplot/uPlot.min.css") + template_file("viewer.css"),
+        scripts=[
+            f"/*\n{template_file('uplot/LICENSE')}*/\n{template_file('uplot/uPlot.iife.min.js')}",
+            template_file("viewer.js"),
+        ],
     )
+    return replace_file(run.folder / PAGE, page)
 
 
-def _fault_rows(events: list[Event]) -> list[tuple[str, ...]]:
-    """Return a row for each fault: name, targets, injection and healing time (seconds on the timeline), and a note."""
-    ordered = lanes.in_order(events)
-    if not ordered:
-        return []
-    window = lanes.Window(ordered[0].t_ns, ordered[0].t_ns, ordered[-1].t_ns, ordered[-1].t_ns)
-    return [
-        (
-            span.fault,
-            ", ".join(span.targets),
-            f"{window.seconds(span.start_ns):.2f}",
-            f"{window.seconds(span.end_ns):.2f}" if span.healed else "never",
-            span.note,
-        )
-        for span in lanes.fault_spans(ordered, window.end_ns)
-    ]
+def _viewer_data(run: RunRecord, tracks: list[Track], lines: list[LogLine]) -> dict[str, Any]:
+    """Return what viewer.js shows. Times are seconds since the start of the log."""
+
+    def seconds(t_ns: int) -> float:
+        return round(run.seconds(t_ns), 6)
+
+    window = lanes.window_of(run.history.events, run.judgement)
+    return {
+        "end": max(seconds(run.history.log_end_ns), 1.0),
+        "ready": seconds(run.history.ready_ns),
+        "view": [max(seconds(window.start_ns), 0.0), max(seconds(window.end_ns), 1.0)],
+        "tracks": [
+            {
+                "group": track.group,
+                "name": track.name,
+                "rows": [
+                    [(seconds(bar.start_ns), seconds(bar.end_ns), bar.label, *bar.colours, bar.detail) for bar in row]
+                    for row in track.rows
+                ],
+            }
+            for track in tracks
+        ],
+        "levels": LEVELS,
+        "lines": [(round(line.t_s, 6), line.node, line.source, LEVELS.index(line.level), line.text) for line in lines],
+    }
+
+
+def _compressed(value: object) -> bytes:
+    return gzip.compress(json.dumps(value, separators=(",", ":")).encode(), 6, mtime=0)
 
 
 def _files(folder: Path) -> list[str]:

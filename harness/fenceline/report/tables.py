@@ -7,9 +7,9 @@ from __future__ import annotations
 
 import math
 import textwrap
-from collections import defaultdict
+from collections import Counter, defaultdict
 
-from fenceline.model.verdict import ExemptionUse, Judgement, Outage
+from fenceline.model.verdict import VIOLATED_AS_EXPECTED, CheckResult, ExemptionUse, Judgement, Outage, Verdict
 
 TOLERANCE_S = 0.001  # the largest accepted difference between an outage and the sum of its phases
 TEXT_WIDTH = 110  # columns of the terminal's table
@@ -82,6 +82,31 @@ def headline(judgement: Judgement, has_client: bool = True) -> str:
     return outage_text(worst) + (f", and {more} more outage{'s' if more > 1 else ''}" if more else "")
 
 
+def violations(judgement: Judgement) -> list[CheckResult]:
+    """Return the violated checks, expected or not. Unexpected ones come first, and safety before liveness."""
+    failed = [result for result in judgement.results if result.verdict is Verdict.FAIL]
+    return failed + [result for result in judgement.results if result.reason.startswith(VIOLATED_AS_EXPECTED)]
+
+
+def violation_text(result: CheckResult) -> str:
+    """Describe the harm that ``result`` found, such as "50 acknowledged records were lost (invariant: durability)"."""
+    reason = result.reason.removeprefix(f"{VIOLATED_AS_EXPECTED}: ")
+    is_expected = reason != result.reason
+    if len(result.problems) > 1:
+        reason = f"{result.problems[0][1]}; and {len(result.problems) - 1} more"
+    if result.check == "steps":
+        return reason
+    return f"{reason} (invariant: {result.check}{', violated as expected' if is_expected else ''})"
+
+
+def lead_text(judgement: Judgement, has_client: bool = True) -> str:
+    """Return the most important fact about a run: the harm, why it is undecided, or else its failover time."""
+    if judgement.verdict not in (Verdict.PASS, Verdict.FAIL):
+        return judgement.reason
+    violated = violations(judgement)
+    return violation_text(violated[0]) if violated else headline(judgement, has_client)
+
+
 def exemption_rows(judgement: Judgement) -> list[tuple[str, str, str, str, str]]:
     """Return (exemption, check, scope, seconds, what was observed) for each exemption that a check used.
 
@@ -97,7 +122,7 @@ def exemption_rows(judgement: Judgement) -> list[tuple[str, str, str, str, str]]
 def exemptions_text(judgement: Judgement) -> str:
     """Return one line for each exemption that a check used."""
     return "\n".join(
-        _plain(f'exempt from "{check}" for {seconds} s: {scope}, {name}' + (f": {detail}" if detail else ""))
+        one_line(f'exempt from "{check}" for {seconds} s: {scope}, {name}' + (f": {detail}" if detail else ""))
         for name, check, scope, seconds, detail in exemption_rows(judgement)
     )
 
@@ -141,14 +166,14 @@ def outages_text(judgement: Judgement, limit: int = 4) -> str:
         return "\n".join([headline(judgement), *_longest_routed(judgement, limit)])
     outages = [gap for gap in judgement.outages if not any(period.includes(gap) for period in judgement.degraded)]
     longest = sorted(outages, key=lambda outage: -outage.seconds)[:limit]
-    lines = [_plain(str(period)) for period in judgement.degraded[:limit]]
+    lines = [one_line(str(period)) for period in judgement.degraded[:limit]]
     for outage in (outage for outage in outages if outage in longest):
         parts = [
-            f"{_plain(phase.name)} {seconds:.2f}"
+            f"{one_line(phase.name)} {seconds:.2f}"
             for phase, seconds in zip(outage.phases, shown_seconds(outage), strict=True)
             if seconds
         ]
-        lines.append(_plain(outage_text(outage)) + (f": {' + '.join(parts)}" if parts else ""))
+        lines.append(one_line(outage_text(outage)) + (f": {' + '.join(parts)}" if parts else ""))
     if len(outages) > limit:
         lines.append(f"and {len(outages) - limit} shorter")
     return "\n".join([*lines, *_longest_routed(judgement, limit)])
@@ -159,21 +184,25 @@ def _longest_routed(judgement: Judgement, limit: int) -> list[str]:
     lengths = [routed["seconds"] for routed in judgement.figures.get("routed_outages", ())]
     shown = sorted(sorted(range(len(texts)), key=lambda index: -lengths[index])[:limit])
     more = [f"and {len(texts) - limit} shorter for clients behind a router"] if len(texts) > limit else []
-    return [_plain(texts[index]) for index in shown] + more
+    return [one_line(texts[index]) for index in shown] + more
 
 
 def results_table_text(judgement: Judgement) -> str:
-    """Return the verdict and a table of all check results, wrapped to ``TEXT_WIDTH`` columns."""
-    lines = [_plain(f"{judgement.verdict}: {judgement.reason}")]
-    checks = [_plain(result.check) for result in judgement.results]
-    width = max([0, *map(len, checks)])
-    for check, result in zip(checks, judgement.results, strict=True):
-        head = f"  {result.verdict:<8} {check:<{width}}  "
-        reason = textwrap.wrap(_plain(result.reason), max(30, TEXT_WIDTH - len(head))) or [""]
+    """Return a table of the violated and undecided checks, wrapped to ``TEXT_WIDTH``, and one line for all others."""
+    violated = violations(judgement)
+    shown = violated + [result for result in judgement.results if not result.found_nothing and result not in violated]
+    width = max([0, *(len(one_line(result.check)) for result in shown)])
+    lines = []
+    for result in shown:
+        head = f"  {result.verdict:<8} {one_line(result.check):<{width}}  "
+        reason = textwrap.wrap(one_line(result.reason), max(30, TEXT_WIDTH - len(head))) or [""]
         lines += [(head + reason[0]).rstrip(), *(" " * len(head) + line for line in reason[1:])]
-    return "\n".join(lines if checks else [*lines, "  no check was made"])
+    counts = Counter(result.verdict for result in judgement.results if result not in shown)
+    if counts:
+        lines.append(f"  {counts[Verdict.PASS]} checks passed, and {counts[Verdict.NOT_APPLICABLE]} do not apply")
+    return "\n".join(lines or ["  no check was made"])
 
 
-def _plain(text: str) -> str:
+def one_line(text: str) -> str:
     """Return ``text`` on one line and without control characters, so that log text cannot move the cursor."""
     return "".join(char if char.isprintable() else "\ufffd" for char in " ".join(text.split()))

@@ -11,6 +11,7 @@ from collections.abc import Iterable
 from pathlib import Path
 
 from fenceline.core.paths import replace_file
+from fenceline.judge.timeline.history import History
 from fenceline.model.event import Event
 from fenceline.model.topology import Topology
 from fenceline.model.verdict import CheckResult, Judgement, Outage, Verdict
@@ -18,8 +19,8 @@ from fenceline.report.drawing import lanes, palette
 from fenceline.report.drawing.client_lanes import draw_client
 from fenceline.report.drawing.frame import LEFT, PLOT_WIDTH, RIGHT_EDGE, WIDTH, Frame
 from fenceline.report.drawing.node_lanes import draw_node
-from fenceline.report.drawing.svg import FONT, clean, fit, text_width, wrap
-from fenceline.report.tables import gap_text, headline, outage_text, shown_seconds
+from fenceline.report.drawing.svg import BOLD_FACTOR, FONT, clean, fit, text_width, wrap
+from fenceline.report.tables import gap_text, headline, lead_text, outage_text, shown_seconds
 
 MAX_FAULT_ROWS = 12
 MAX_OUTAGE_SUMS = 4
@@ -30,7 +31,9 @@ SVG_FILE, PNG_FILE = "timeline.svg", "timeline.png"
 def timeline_svg(events: Iterable[Event], topology: Topology | None, judgement: Judgement) -> str:
     """Return the timeline of a run as an SVG document. Without a ``topology``, the lanes come from the log alone."""
     ordered = lanes.in_order(events)
-    frame = Frame(lanes.window_of(ordered, judgement))
+    history = None if topology is None else History(ordered, topology)
+    ready_ns = next((event.t_ns for event in ordered if event.kind == "ready"), 0)
+    frame = Frame(lanes.window_of(ordered, judgement), ready_ns)
     title = _draw_header(frame, ordered, topology, judgement)
     frame.plot_top = frame.y
     _draw_results(frame, judgement)
@@ -39,9 +42,11 @@ def timeline_svg(events: Iterable[Event], topology: Topology | None, judgement: 
         _draw_outage_edges(frame, outage)
     _draw_outages(frame, judgement)
     for service in lanes.services_in_log(ordered, topology):
-        draw_client(frame, ordered, service)
+        draw_client(frame, ordered, service, lanes.lost_writes(history, judgement, service) if history else [])
+    overlaps = lanes.overlaps(history, judgement) if history else {}
     for node, is_member in lanes.shown_nodes(ordered, topology):
-        draw_node(frame, ordered, node, lanes.resource_lanes(ordered, topology) if is_member else [], is_member)
+        resources = lanes.resource_lanes(ordered, topology) if is_member else []
+        draw_node(frame, ordered, node, resources, is_member, overlaps)
     _draw_axis(frame)
     _draw_legend(frame)
     return frame.document(title, palette.DEFINITIONS)
@@ -92,10 +97,12 @@ def _draw_header(frame: Frame, events: list[Event], topology: Topology | None, j
     if parts:
         canvas.text(16, frame.y, fit(" · ".join(parts), WIDTH - 32, 12), 12, fill=palette.MUTED)
         frame.y += 22
-    failover = headline(judgement, any(event.kind == "reply" for event in events))
-    canvas.text(16, frame.y, fit(failover, WIDTH - 32, 15, bold=True), 15, bold=True)
-    frame.y += 19
-    for line in wrap(f"{judgement.verdict}: {judgement.reason}", WIDTH - 32, 12, 2):
+    has_client = any(event.kind == "reply" for event in events)
+    lead, failover = lead_text(judgement, has_client), headline(judgement, has_client)
+    for line in wrap(lead, (WIDTH - 32) / BOLD_FACTOR, 15, 2):
+        canvas.text(16, frame.y, line, 15, bold=True)
+        frame.y += 19
+    for line in wrap(judgement.reason if lead == failover else failover, WIDTH - 32, 12, 2):
         canvas.text(16, frame.y, line, 12)
         frame.y += 16
     if not events:
@@ -113,7 +120,7 @@ def _draw_header(frame: Frame, events: list[Event], topology: Topology | None, j
             fill=palette.MUTED,
         )
         frame.y += 16
-    return f"{name}: {judgement.verdict}, {failover}"
+    return f"{name}: {judgement.verdict}, {lead}"
 
 
 def _draw_results(frame: Frame, judgement: Judgement) -> None:
@@ -129,14 +136,13 @@ def _draw_results(frame: Frame, judgement: Judgement) -> None:
     if not flagged:
         return
     frame.lane_name("checks", bold=True)
-    for _, at_ns in flagged:
-        frame.reserve_mark(frame.x(at_ns))
-    for result, at_ns in flagged:
-        x = frame.x(at_ns)
+    for result, at_ns in flagged:  # one row each, so that every flag has its label
+        x, text = frame.x(at_ns), f"{_flag_text(result)}: {result.check}"
         frame.tall_line(x, palette.FLAG, stroke_width=1.4, stroke_dasharray="2 3")
-        frame.mark_label(x, f"{_flag_text(result)}: {result.check}", rows=4, colour=palette.FLAG, bold=True)
+        frame.mark_label(x, text, rows=1, colour=palette.FLAG, bold=True)
         frame.canvas.path(f"M{x:.1f} {frame.y + 13:.1f}l-4 -8h8z", fill=palette.FLAG, tip=result.reason)
-    frame.end_lane(18)
+        frame.end_lane(15)
+    frame.end_lane(3)
 
 
 def _flag_text(result: CheckResult) -> str:

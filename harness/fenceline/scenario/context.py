@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import contextlib
+import functools
 from collections.abc import Callable, Sequence
 from pathlib import Path
 from typing import Any, cast
@@ -19,6 +20,7 @@ from fenceline.scenario.anchors import Anchors
 from fenceline.scenario.ending import heal_and_recover, reason_to_skip_recovery, settle, wait_for_fault_effects
 from fenceline.scenario.faults import ScenarioFaults
 from fenceline.scenario.interim_judge import InterimJudge
+from fenceline.scenario.notes import Notes
 from fenceline.scenario.pool import ClusterPool
 from fenceline.scenario.reference_times import ReferenceTimes
 from fenceline.scenario.roles import THE_DC, assign_roles, resolve_node
@@ -123,6 +125,11 @@ class ScenarioContext:
         if self._cluster is None:
             raise ClusterError("no cluster yet: the scenario needs a Given step that brings a topology up")
         return self._cluster
+
+    @functools.cached_property
+    def notes(self) -> Notes:
+        """Marks manual actions in the log."""
+        return Notes(self.cluster, self.run.log)
 
     @property
     def has_cluster(self) -> bool:
@@ -270,14 +277,14 @@ class ScenarioContext:
     def _current_dc(self) -> str:
         dc = self.state().coordinator
         if dc is None:
-            raise self._precondition_error("a DC", "the members have no DC now")
+            raise self.precondition_error("a DC", "the members have no DC now")
         return dc
 
     def _serving(self, service: str) -> str:
         try:
             return self.cluster.services.serving(service)
         except ClusterError as error:
-            raise self._precondition_error(f"a node that serves {service} now", error.message) from error
+            raise self.precondition_error(f"a node that serves {service} now", error.message) from error
 
     # -- assertions and waits ------------------------------------------------------------------------------
 
@@ -309,9 +316,9 @@ class ScenarioContext:
         try:
             return self.run.log.wait_for(predicate, within, what, self.moments.last_fault_ns)[1]
         except Timeout as error:
-            raise self._precondition_error(what, error.message) from error
+            raise self.precondition_error(what, error.message) from error
 
-    def _precondition_error(self, what: str, reason: str) -> FaultError:
+    def precondition_error(self, what: str, reason: str) -> FaultError:
         """Record for the judge that the precondition ``what`` did not hold, and return the error to raise."""
         # It is logged as an unconfirmed fault, which makes the run INVALID. "cost" is the key of a fault's impact.
         name = f"awaited {self.clock.now_ns()}"

@@ -20,16 +20,15 @@ from pytest_bdd.steps import step_function_context_registry
 from fenceline.core.aliases import FIXTURES
 from fenceline.core.places import documentation
 from fenceline.core.registry import modules
+from fenceline.scenario.gates import Gate
 from fenceline.scenario.names import CONTEXT_FIXTURE, REPEAT, REPEAT_TAG, slug
 from fenceline.scenario.step_requirements import capability_problems, matches, step_texts
-from fenceline.scenario.step_synonyms import equivalent_steps
+from fenceline.scenario.step_synonyms import SYNONYMS, equivalent_steps
 
 _MIN_SIMILARITY = 0.6  # the similarity from which a step is suggested
 _PREFIX_SIMILARITY = 0.9  # the similarity given to a step that starts with the unknown text
 #: The hint if no step is similar.
-_NO_SUGGESTION = (
-    f"\n    list of all steps: {documentation('reference/steps.md')}, or python -m fenceline.reference.steps"
-)
+_NO_SUGGESTION = f"\n    list of all steps: `fenceline steps [WORD]`, or {documentation('reference/steps.md')}"
 
 
 def step_definitions() -> list:
@@ -81,11 +80,13 @@ def title_problems(path: Path) -> Iterator[str]:
 
 
 def tag_problems(path: Path, feature: Feature) -> Iterator[str]:
-    """Yield a message for each malformed ``@repeat(N)`` tag. Such a scenario would silently run once."""
+    """Yield a message for each malformed ``@repeat(N)`` or ``@p95(10s)`` tag, which would be silently ignored."""
     for template in feature.scenarios.values():
         for tag in sorted({*template.tags, *feature.tags}):
             if tag.lower().startswith(REPEAT) and not re.fullmatch(REPEAT_TAG, tag):
                 yield f"{path}:{template.line_number}: @{tag} has no valid count; write @{REPEAT}(5): {template.name}"
+            elif re.match(r"[pP]\d+[(=<:]", tag) and Gate.parse(tag) is None:
+                yield f"{path}:{template.line_number}: @{tag} is no valid gate; write @p95(10s): {template.name}"
 
 
 def readable_pattern(pattern: str) -> str:
@@ -148,6 +149,24 @@ def _with_node_inserted(text: str, definitions: Iterable[Any]) -> str | None:
     return None
 
 
+def _misspelling_hint(kind: str, text: str, definitions: Sequence[Any]) -> str:
+    """Return a hint that names the misspelt words of ``text``, if correcting them makes it a step. Otherwise ""."""
+    wordings = [*map(display_text, definitions), *(pattern for pattern, _ in SYNONYMS), "active standby storage host"]
+    vocabulary = sorted(set(re.findall(r"[A-Za-z]{2,}", " ".join(wordings))))
+    pieces = re.split(r'("[^"]*"|[\w-]+)', text)
+    options = [
+        [*difflib.get_close_matches(piece, vocabulary, n=2, cutoff=0.65), piece]  # it may be a node's name
+        if piece.isalpha() and piece not in vocabulary
+        else [piece]
+        for piece in pieces
+    ]
+    for corrected in itertools.islice(itertools.product(*options), 27):
+        if any(matches(definition, kind, "".join(corrected)) for definition in definitions):
+            typos = (f'"{old}" should be "{new}"' for old, new in zip(pieces, corrected, strict=True) if old != new)
+            return f"\n    misspelt: {', '.join(typos)}"
+    return ""
+
+
 def _without_arguments(text: str) -> str:
     """Return ``text`` with names, numbers and roles replaced by X."""
     text = re.sub(r'(network )?"[^"]*"', "X", text)
@@ -178,7 +197,8 @@ def step_problems(path: Path, feature: Feature) -> Iterator[str]:
                     suggestions = "".join(
                         f"\n    nearest: {suggestion}" for suggestion in similar_steps(kind, text, definitions)
                     )
-                    yield f"{location}: unknown step: {kind.capitalize()} {text}{suggestions or _NO_SUGGESTION}"
+                    hint = _misspelling_hint(kind, text, definitions) or suggestions or _NO_SUGGESTION
+                    yield f"{location}: unknown step: {kind.capitalize()} {text}{hint}"
                 elif len({definition.step_func for definition in matching}) > 1:
                     names = ", ".join(sorted(definition.step_func.__name__ for definition in matching))
                     yield f"{location}: ambiguous ({names}): {kind.capitalize()} {text}"

@@ -8,6 +8,8 @@ from typing import Any
 
 #: The marker and the tag pattern of a scenario that runs more than once.
 REPEAT, REPEAT_TAG = "repeat", r"repeat\(([1-9][0-9]{0,3})\)"
+#: The marker of a percentile gate (see ``fenceline.scenario.gates``).
+GATE = "percentile_gate"
 #: The fixture that every Fenceline step takes. It provides the ``ScenarioContext``.
 CONTEXT_FIXTURE = "fenceline_context"
 

@@ -35,6 +35,12 @@ _OPTIONS: dict[str, dict[str, Any]] = {
         "metavar": "N",
         "help": "run every scenario N times, to get distributions (default: its tag @repeat(N), or 1)",
     },
+    "gate": {
+        "action": "append",
+        "default": [],
+        "metavar": "pNN=TIME",
+        "help": "repeat every scenario, and limit a percentile of its failover time, such as p95=10s (20 runs or more)",
+    },
     "point": {
         "type": int,
         "metavar": "NS",
@@ -69,6 +75,10 @@ _OPTIONS: dict[str, dict[str, Any]] = {
         "metavar": "DIR",
         "help": "the folder with ca.pem, client.pem and client.key from `fenceline certificates`",
     },
+    "keep-on-failure": {
+        "action": "store_true",
+        "help": "after a scenario that did not pass, leave its cluster running and wait for `fenceline down`",
+    },
     "rebuild": {"action": "store_true", "help": "build a new cluster for every scenario"},
     "reuse": {
         "action": "store_true",
@@ -77,7 +87,7 @@ _OPTIONS: dict[str, dict[str, Any]] = {
         ),
     },
 }
-_HAVE_NO_SHORT_NAME = ("seed", "point", "certificates")  # other plugins are likely to use these
+_HAVE_NO_SHORT_NAME = ("seed", "point", "gate", "certificates")  # other plugins are likely to use these
 
 
 def add_options(parser: pytest.Parser) -> None:

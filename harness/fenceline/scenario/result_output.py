@@ -6,12 +6,14 @@ The history is an SQLite file with the figures of all runs. A reporting error ne
 from __future__ import annotations
 
 import sys
+import traceback
 from collections.abc import Callable, Iterable
 from pathlib import Path
 from typing import TYPE_CHECKING, cast
 
 import pytest
 
+from fenceline.core.errors import FencelineError
 from fenceline.model.verdict import Judgement, Verdict
 from fenceline.scenario.names import example_row
 from fenceline.scenario.options import option
@@ -22,6 +24,7 @@ if TYPE_CHECKING:
     from fenceline.scenario.context import ScenarioContext
 
 OUTAGE_PROPERTY = "fenceline_outage_s"  # the test property that carries a scenario's outage, also from an xdist worker
+FAILURE_TEXT = pytest.StashKey[str]()  # why the scenario did not pass
 
 
 class TerminalWriter:
@@ -58,27 +61,52 @@ def reraise_interrupt(error: BaseException) -> None:
 
 
 def report_result(item: pytest.Function, context: ScenarioContext, judgement: Judgement, failed: bool) -> None:
-    """Report the result of a scenario. If it ``failed``, show every check result and collect the guests' logs."""
+    """Report the result of a scenario. If it ``failed``, collect the guests' logs and stash ``FAILURE_TEXT``."""
     from fenceline.report.allure_bridge import attach_run
-    from fenceline.report.run_page import write_run_page
-    from fenceline.report.tables import closing_text, exemptions_text, outages_text, results_table_text
+    from fenceline.report.explanation.terminal import failure_text
+    from fenceline.report.run_page import write_run_files
+    from fenceline.report.run_record import load_run_record
+    from fenceline.report.tables import closing_text, exemptions_text, one_line, outages_text
 
-    verdict = results_table_text(judgement) if failed else f"verdict {judgement.verdict}: {judgement.reason}"
-    parts = verdict, outages_text(judgement), exemptions_text(judgement), closing_text(judgement)
-    text = "\n".join([*filter(None, parts), f"run folder: {context.run.folder}"])
-    item.add_report_section("call", "fenceline", text)
+    folder = context.run.folder
+    details = () if failed else (outages_text(judgement), exemptions_text(judgement), closing_text(judgement))
+    lines = [one_line(f"verdict {judgement.verdict}: {judgement.reason}"), *details, f"run folder: {folder}"]
+    text = "\n".join(filter(None, lines))
+    if not failed:
+        item.add_report_section("call", "fenceline", text)
     _record_measurements(item, context, judgement)
     if failed and context.has_cluster:
-        context.cluster.guest_logs.collect(context.run.folder / "logs")
+        context.cluster.guest_logs.collect(folder / "logs")
     for line in text.splitlines():
-        if line.strip():
-            context.progress(line)
+        context.progress(line)
     try:
-        write_run_page(context.run.folder)
+        run = load_run_record(folder, judgement)
+        if judgement.verdict is not Verdict.PASS:
+            item.stash[FAILURE_TEXT] = failure_text(run)
+        write_run_files(run)
     except Exception as error:  # a rendering error must not cost the verdict
         reraise_interrupt(error)
         context.progress(f"no report.html in the run folder: {error!r}")
-    attach_run(context.run.folder, judgement)
+    attach_run(folder, judgement, item.stash.get(FAILURE_TEXT, ""))
+
+
+def show_failure_text(item: pytest.Item, report: pytest.TestReport, error: BaseException) -> None:
+    """Put the explanation of a failed scenario into its ``report``.
+
+    It replaces the traceback, unless ``error`` comes from somebody's own step or is a bug in Fenceline.
+    """
+    from fenceline.report.untrusted import printable
+
+    text = item.stash.get(FAILURE_TEXT, "")
+    if not text:
+        return
+    module = [frame for frame, _ in traceback.walk_tb(error.__traceback__)][-1].f_globals.get("__name__", "")
+    is_explained = isinstance(error, AssertionError | FencelineError) and module.startswith("fenceline.")
+    if is_explained and not item.config.option.fulltrace:
+        detail = f"\n\n{printable(error.detail)}" if isinstance(error, FencelineError) and error.detail else ""
+        report.longrepr = text + detail
+    else:
+        report.sections.append(("fenceline", text))
 
 
 def failover_times(reports: Iterable[pytest.TestReport], seed: int) -> list[str]:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import difflib
 import re
 from collections.abc import Callable, Mapping
 
@@ -65,6 +66,8 @@ def resolve_node(
     match = re.fullmatch(r'(?:the )?node "?([A-Za-z0-9-]+)"?', text)
     if match and match[1] in topology.nodes:
         return match[1]
+    if meant := difflib.get_close_matches(text, node_by_role, n=1, cutoff=0.9):
+        raise ClusterError(f"{text!r} is misspelt, and not a node of this topology; write {meant[0]!r}")
     raise ClusterError(
         f"{text!r} is not a node of this topology; use {', '.join(node_by_role)}, the node that serves now, or node "
         f"NAME with one of {', '.join(topology.nodes)}"

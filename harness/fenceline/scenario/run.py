@@ -56,6 +56,7 @@ class RunInfo:
         repetition: The number of the repetition, from 1.
         point_ns: For a scenario that is repeated with one step performed at a different time in each run
             (``fenceline.scenario.sweep_step``), that time in this run.
+        is_repeated: Whether ``origin`` ends with the number of the repetition.
     """
 
     scenario: str
@@ -65,6 +66,7 @@ class RunInfo:
     driver: str
     repetition: int = 1
     point_ns: int | None = None
+    is_repeated: bool = False
 
 
 class Run:
@@ -121,6 +123,7 @@ class Run:
                     "host": platform.node(),
                     "versions": versions | fingerprint.get("versions", {}),
                     "repetition": self.info.repetition,
+                    **({"repeated": True} if self.info.is_repeated else {}),
                     **({} if self.info.point_ns is None else {"point_ns": self.info.point_ns}),
                 },
                 indent=1,

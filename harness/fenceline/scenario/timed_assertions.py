@@ -69,7 +69,7 @@ class TimedAssertions:
         except Timeout:
             return
         elapsed_s = (event.t_ns - self.begin_ns) / 1e9
-        raise AssertionError(f"{what}, {elapsed_s:.1f} s after the fault: {event.node or ''} {event.kind} {event.data}")
+        raise AssertionError(f"{what}, {elapsed_s:.1f} s after the fault: {_event_text(event)}")
 
     def expect_condition(self, condition: Callable[[], bool], within: float, what: str) -> float:
         """Assert that ``condition``, which no event announces, becomes true in time. Return the seconds it took.
@@ -206,7 +206,7 @@ class TimedAssertions:
             event, waited = self._log.wait_for(predicate(since), seconds, what, since)
         except Timeout:
             return
-        raise AssertionError(f"{what}, {waited:.1f} s after this step began: {event.data}")
+        raise AssertionError(f"{what}, {waited:.1f} s after this step began: {_event_text(event)}")
 
     def _elapsed_s(self) -> float:
         """Return the seconds since ``begin_ns``."""
@@ -284,3 +284,8 @@ class TimedAssertions:
             return True
 
         return wait
+
+
+def _event_text(event: Event) -> str:
+    details = ", ".join(f"{key} {value}" for key, value in event.data.items() if value and not key.endswith("_ns"))
+    return f"{event.node or ''} {event.kind} ({details})".lstrip()

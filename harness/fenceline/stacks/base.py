@@ -131,10 +131,18 @@ class SwitchesServices(Protocol):
     def is_switched_off(self, service: str) -> bool: ...
 
 
+@runtime_checkable
+class CountsFailures(Protocol):
+    """The ability ``fail counts``: report how often a resource has failed on a node since its last cleanup."""
+
+    def fail_count(self, resource: str, node: str) -> int: ...
+
+
 #: {capability name: the protocol that a stack with this optional ability implements}
 ABILITIES: Mapping[str, type] = {
     "ban": BansNodes,
     "configuration": HasProperties,
+    "fail counts": CountsFailures,
     "node maintenance": MaintainsNodes,
     "service switch": SwitchesServices,
 }

@@ -7,6 +7,7 @@ starts.
 - ``move``, ``ban``, ``standby``, ``node maintenance``: an administrator has these commands.
 - ``quorum``, ``fencing``, ``quorum device``, ``PDU``: the cluster has these.
 - ``fencing by hand``: an administrator can confirm that a node is off.
+- ``fail counts``: the cluster counts the failures of each resource.
 - ``restart``: a service that dies is restarted on the same node.
 - ``configuration``: the nodes share one configuration.
 - ``maintenance``: the cluster can stop managing all resources.

@@ -7,7 +7,9 @@ topology. It is "new" if no earlier campaign had it, and "known" otherwise.
 from __future__ import annotations
 
 import hashlib
+import os
 from datetime import datetime
+from importlib.metadata import version
 from pathlib import Path
 from typing import Any
 
@@ -18,9 +20,12 @@ from allure_commons.utils import uuid4
 
 from fenceline.chaos.campaign_store import Episode
 from fenceline.chaos.results.summary import CONCLUSIVE_TEST, CampaignSummary, EpisodeStatus
+from fenceline.core.distribution import DISTRIBUTION
 from fenceline.model.documents import parse_yaml
 from fenceline.report.allure_html import RESULTS
+from fenceline.report.allure_metadata import write_metadata
 from fenceline.report.attachments import MAX_PICTURE_BYTES
+from fenceline.report.run_page import PAGE
 from fenceline.report.timeline import SVG_FILE
 from fenceline.report.untrusted import safe_svg
 
@@ -45,6 +50,7 @@ def write_allure(summary: CampaignSummary, folder: Path) -> Path:
                 labels=[Label(LabelType.PARENT_SUITE, f"chaos {summary.name}"), Label(LabelType.EPIC, "chaos")],
             )
         )
+    write_metadata(results, {"fenceline": version(DISTRIBUTION), "campaign": summary.name}, os.environ)
     return results
 
 
@@ -86,7 +92,8 @@ def _result(summary: CampaignSummary, episode: Episode, logger: AllureFileLogger
     result.labels += [Label(LabelType.TAG, f"{state} finding") for state in sorted({item.state for item in findings})]
     if outcome.folder:
         run = Path(outcome.folder)
-        result.links.append(Link("link", run.resolve().as_uri(), f"run folder {run.name}"))
+        target, name = (run / PAGE, "viewer") if (run / PAGE).is_file() else (run, "folder")
+        result.links.append(Link("link", target.resolve().as_uri(), f"run {name} {run.name}"))
         picture = _timeline(run)
         if picture:
             result.attachments.append(_attach(picture, "timeline", AttachmentType.SVG, logger))

@@ -21,6 +21,7 @@ def add_lint(commands: Commands) -> None:
     lint.add_argument(
         "--format", choices=("text", "json", "sarif"), default="text", help="the output format (default: text)"
     )
+    lint.add_argument("--json", dest="format", action="store_const", const="json", help="short for --format json")
     lint.add_argument(
         "--ignore",
         metavar="RULE",

@@ -3,12 +3,17 @@
 from __future__ import annotations
 
 import argparse
+import difflib
 import importlib
-from collections.abc import Callable
+import re
+from collections.abc import Callable, Iterable
+from typing import ClassVar
 
 from fenceline.core import trust
 from fenceline.core.aliases import OPTIONS
 
+#: The name of the newest run.
+LATEST = "latest"
 #: The help text of an argument that names a cluster.
 CLUSTER_HELP = "the cluster's name or id; optional if only one cluster is up"
 
@@ -22,8 +27,13 @@ def lazy(module: str, function: str) -> Callable[[argparse.Namespace], int]:
     return run
 
 
-class _Parser(argparse.ArgumentParser):
-    """Accepts options between positional arguments, and reports unknown ones with the subcommand's own usage."""
+def _suggestion(given: str, choices: Iterable[str]) -> str:
+    similar = difflib.get_close_matches(given, list(choices), n=2)
+    return f"; did you mean {' or '.join(similar)}?" if similar else ""
+
+
+class Parser(argparse.ArgumentParser):
+    """Accepts options between positional arguments, and suggests a correction for an unknown command or option."""
 
     _is_parsing = False
 
@@ -45,8 +55,40 @@ class _Parser(argparse.ArgumentParser):
         finally:
             self._is_parsing = False
         if unknown:
-            self.error(f"unrecognized arguments: {' '.join(unknown)}")
+            hint = _suggestion(unknown[0].partition("=")[0], self._option_string_actions)
+            self.error(f"unrecognized arguments: {' '.join(unknown)}{hint}")
         return parsed, unknown
+
+    def _check_value(self, action, value):
+        if action.nargs == argparse.PARSER and value not in action.choices:
+            self.error(f"no command {value!r}{_suggestion(value, action.choices) or f'; see `{self.prog} --help`'}")
+        if action.choices and value not in action.choices and (hint := _suggestion(str(value), action.choices)):
+            raise argparse.ArgumentError(action, f"invalid choice: {value!r}{hint}")
+        super()._check_value(action, value)
+
+
+class GroupedHelp(argparse.RawDescriptionHelpFormatter):
+    """Lists the subcommands under the headings in ``GROUPS``."""
+
+    GROUPS: ClassVar[dict[str, str]] = {
+        "set up": "init doctor image kernel reap completion",
+        "write scenarios": "steps topology",
+        "test an existing configuration": "lint import adopt accept",
+        "examine one run": "open logs judge replay",
+        "compare runs": "report compare matrix",
+        "search for failures": "chaos sweep certificates scheduler worker",
+        "experiment with a cluster": "up status fault ssh console step note down",
+        "use other tools on a cluster": "exec cp ssh-config inventory",
+    }
+
+    def _format_action(self, action: argparse.Action) -> str:
+        if not isinstance(action, argparse._SubParsersAction):
+            return super()._format_action(action)
+        texts = {command.dest: command.help for command in action._choices_actions}
+        lines = []
+        for heading, names in self.GROUPS.items():
+            lines += [f"  {heading}", *(f"    {name:<13} {texts[name]}" for name in names.split()), ""]
+        return "\n".join(lines)
 
 
 class Commands:
@@ -54,7 +96,7 @@ class Commands:
 
     def __init__(self, parser: argparse.ArgumentParser, dest: str) -> None:
         self._sub = parser.add_subparsers(
-            dest=dest, metavar="COMMAND", required=True, title="commands", parser_class=_Parser
+            dest=dest, metavar="COMMAND", required=True, title="commands", parser_class=Parser
         )
 
     def add(
@@ -123,6 +165,14 @@ def count(text: str) -> int:
     return int(text)
 
 
+def pattern(text: str) -> re.Pattern[str]:
+    """Parse a regular expression."""
+    try:
+        return re.compile(text)
+    except re.error as error:
+        raise argparse.ArgumentTypeError(f"{text!r} is not a regular expression: {error}") from None
+
+
 def add_deb(parser: argparse.ArgumentParser) -> None:
     """Add ``--deb``, which installs extra packages in the guests."""
     parser.add_argument(
@@ -144,9 +194,20 @@ def add_runs_dir(parser: argparse.ArgumentParser) -> None:
     parser.add_argument("--runs-dir", metavar="DIR", help="the folder of run folders (default: reports/runs)")
 
 
-def add_run_folder(parser: argparse.ArgumentParser) -> None:
+def add_run_folder(parser: argparse.ArgumentParser, is_optional: bool = False) -> None:
     """Add the argument ``RUN``."""
-    parser.add_argument("run_folder", metavar="RUN", help="a run folder, or its name in the runs folder")
+    parser.add_argument(
+        "run_folder",
+        metavar="RUN",
+        nargs="?" if is_optional else None,
+        default=LATEST,
+        help=f"a run folder, its name in the runs folder, or {LATEST}" + (" (the default)" if is_optional else ""),
+    )
+
+
+def add_json(parser: argparse.ArgumentParser) -> None:
+    """Add ``--json`` to a command that lists or checks something."""
+    parser.add_argument("--json", action="store_true", help="print the result as JSON")
 
 
 def add_topology(parser: argparse.ArgumentParser) -> None:

@@ -10,7 +10,7 @@ import argparse
 from datetime import date
 from pathlib import Path
 
-from fenceline.cli.arguments.base import Commands, add_topology, lazy, natural, positive, seconds
+from fenceline.cli.arguments.base import Commands, add_json, add_topology, lazy, natural, positive, seconds
 from fenceline.core.aliases import current_invariant
 
 _CHAOS_EPILOG = """\
@@ -21,7 +21,9 @@ or topology, or something missing on the host); 3 inconclusive: no episode passe
 
 def _add_schedule(parser: argparse.ArgumentParser) -> None:
     parser.add_argument(
-        "schedule", metavar="SCHEDULE", help="a file of timed faults, or the run folder of an episode or a scenario"
+        "schedule",
+        metavar="SCHEDULE",
+        help="a file of timed faults, the run folder of an episode or a scenario, or latest",
     )
 
 
@@ -265,6 +267,7 @@ def _add_coverage(chaos: Commands) -> None:
         "show which faults have hit the cluster in which state",
         "The counts cover all episodes recorded in the --history file. They are also drawn as coverage.svg.",
     )
+    add_json(coverage)
     coverage.add_argument("--topology", metavar="NAME", help="count only this topology (default: all)")
     coverage.add_argument(
         "--profile",

@@ -9,6 +9,7 @@ from fenceline.cli.arguments.base import (
     Commands,
     add_cluster_option,
     add_deb,
+    add_json,
     add_runs_dir,
     add_topology,
     count,
@@ -50,7 +51,7 @@ def add_cluster(commands: Commands) -> None:
         "show nodes, quorum, resources, active faults and the last outage",
     )
     _add_cluster_argument(status)
-    status.add_argument("--json", action="store_true", help="print JSON")
+    add_json(status)
     ssh = commands.add(
         "ssh",
         lazy("tools", "ssh"),
@@ -149,6 +150,7 @@ def add_fault(commands: Commands) -> None:
     listed.add_argument(
         "word", metavar="WORD", nargs="?", default="", help="list only the faults whose names contain this"
     )
+    add_json(listed)
     inject = fault.add(
         "inject",
         lazy("faults", "inject"),

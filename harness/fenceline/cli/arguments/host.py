@@ -2,13 +2,14 @@
 
 from __future__ import annotations
 
-from fenceline.cli.arguments.base import Commands, add_deb, lazy
+from fenceline.cli.arguments.base import Commands, add_deb, add_json, lazy
 
 
 def add_doctor(commands: Commands) -> None:
-    commands.add(
+    doctor = commands.add(
         "doctor", lazy("host", "doctor"), "check what this host supports, and show how to install what is missing"
     )
+    add_json(doctor)
 
 
 def add_init(commands: Commands) -> None:
@@ -54,6 +55,7 @@ def add_image(commands: Commands) -> None:
         "Each image takes 1 to 2 GiB.",
     )
     prune.add_argument("--dry-run", action="store_true", help="only list what would be removed")
+    add_json(prune)
     image.add("path", lazy("host", "image_path"), "print the folder of the guest image")
     image.add(
         "unit",
@@ -89,3 +91,14 @@ def add_kernel(commands: Commands) -> None:
 
 def add_reap(commands: Commands) -> None:
     commands.add("reap", lazy("host", "reap"), "remove the machines and networks of runs that were killed")
+
+
+def add_completion(commands: Commands) -> None:
+    completion = commands.add(
+        "completion",
+        lazy("steps", "completion"),
+        "print the script that completes commands and options in your shell",
+        'bash: add `eval "$(fenceline completion bash)"` to ~/.bashrc\n'
+        "zsh: fenceline completion zsh > FOLDER/_fenceline, with a FOLDER from $fpath",
+    )
+    completion.add_argument("shell", choices=("bash", "zsh", "tcsh"))

@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-from fenceline.cli.arguments.base import Commands, add_run_folder, add_runs_dir, lazy
+from fenceline.cli.arguments.base import Commands, add_json, add_run_folder, add_runs_dir, lazy, pattern, seconds
+from fenceline.model.log_format import LEVELS
 
 _JUDGE_EPILOG = """\
 exit status, by the verdict:
@@ -14,6 +15,37 @@ exit status, by the verdict:
 """
 
 
+def add_viewing(commands: Commands) -> None:
+    viewer = commands.add("open", lazy("logs", "open_run"), "open a run's viewer in the browser")
+    add_run_folder(viewer, is_optional=True)
+    viewer.add_argument("--no-browser", action="store_true", help="only write the page, and print its path")
+    add_runs_dir(viewer)
+    logs = commands.add(
+        "logs",
+        lazy("logs", "logs"),
+        "print the logs of all nodes of a run, merged in time order",
+        "Times are seconds since the start of the run's log, as in verdicts and in the viewer. Lines with the source\n"
+        "`fenceline` describe steps, faults and observations.\n"
+        "example: fenceline logs latest --node rs-02 --around 10.9s --grep 'fenc|lost'\n"
+        "exit status: 0 some lines match; 1 none does; 2 wrong usage, or RUN is not a run folder.",
+        is_check=True,
+    )
+    add_run_folder(logs, is_optional=True)
+    logs.add_argument("--node", action="append", default=[], help="only the lines of this node; may be repeated")
+    logs.add_argument("--around", type=seconds, metavar="TIME", help="only the lines near this time, such as 10.9s")
+    logs.add_argument("--within", type=seconds, default=3.0, metavar="TIME", help="how near (default: 3s)")
+    logs.add_argument("--grep", type=pattern, metavar="PATTERN", help="only lines that match this regular expression")
+    logs.add_argument("--level", choices=LEVELS, default="info", help="the lowest level to show (default: info)")
+    add_json(logs)
+    add_runs_dir(logs)
+
+
+def add_steps(commands: Commands) -> None:
+    steps = commands.add("steps", lazy("steps", "steps"), "list the steps that scenarios can use")
+    steps.add_argument("word", metavar="WORD", nargs="?", default="", help="list only the steps that contain this")
+    add_json(steps)
+
+
 def add_judge(commands: Commands) -> None:
     judge = commands.add(
         "judge",
@@ -23,7 +55,7 @@ def add_judge(commands: Commands) -> None:
         is_check=True,
     )
     add_run_folder(judge)
-    judge.add_argument("--json", action="store_true", help="print the complete result as JSON")
+    add_json(judge)
     add_runs_dir(judge)
 
 
@@ -87,6 +119,7 @@ def add_history(commands: Commands) -> None:
     compare.add_argument("before", metavar="BEFORE")
     compare.add_argument("after", metavar="AFTER")
     compare.add_argument("--any-host", action="store_true", help="compare runs of different hosts, too")
+    add_json(compare)
     matrix = commands.add(
         "matrix",
         lazy("history", "matrix"),
@@ -98,6 +131,7 @@ def add_history(commands: Commands) -> None:
         is_check=True,
     )
     matrix.add_argument("--markdown", action="store_true", help="print a Markdown table")
+    add_json(matrix)
     add_runs_dir(matrix)
 
 
@@ -105,5 +139,6 @@ def add_topology(commands: Commands) -> None:
     topology = Commands(commands.add("topology", None, "list and check topology files"), "topology_command")
     check = topology.add("check", lazy("runs", "topology_check"), "validate topology files, and report all errors")
     check.add_argument("file", metavar="FILE", nargs="+", help="a YAML file, or the name of a topology")
+    add_json(check)
     topology.add("schema", lazy("runs", "topology_schema"), "print the JSON Schema of topology files, for editors")
-    topology.add("list", lazy("runs", "topology_list"), "list the project's topologies and the shipped ones")
+    add_json(topology.add("list", lazy("runs", "topology_list"), "list the project's topologies and the shipped ones"))

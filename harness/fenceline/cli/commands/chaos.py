@@ -18,7 +18,10 @@ from datetime import UTC, datetime
 from pathlib import Path
 from typing import TYPE_CHECKING
 
+from fenceline.cli.arguments.base import LATEST
 from fenceline.cli.commands.cluster import interrupt_on_termination, log_progress
+from fenceline.cli.commands.formatting import print_json
+from fenceline.cli.commands.runs import latest_run
 from fenceline.core.clock import HOST_CLOCK
 from fenceline.core.disk_space import DiskFullError, reporting_full_disk
 from fenceline.core.errors import FencelineError, HostError
@@ -236,7 +239,8 @@ def load_schedule_or_run(name: str) -> Schedule:
     from fenceline.chaos.schedule import SCHEDULE_FILE, check_topology_path, load_schedule
     from fenceline.model.run_folder import run_file
 
-    path, project = Path(name), current_project()
+    project = current_project()
+    path = latest_run(project.runs) if name == LATEST else Path(name)
     if path.suffix == ".feature":
         raise ChaosError(f"{name}: run the scenario first (pytest {name} -k WORD), then name its run folder")
     file = run_file(path, SCHEDULE_FILE) if path.is_dir() else path
@@ -290,6 +294,10 @@ def coverage(args: argparse.Namespace) -> int:
         raise ChaosError(f"{path}: it has no episodes yet: fenceline chaos run adds some")
     faults = list(load_profile(args.profile, profile_folders(project)).weights())
     states = [str(state) for state in State]
+    if args.json:
+        hits = [dict(zip(("state", "fault", "role", "count"), (*key, n), strict=True)) for key, n in counts.items()]
+        print_json({"episodes": len(episodes), "states": states, "faults": faults, "hits": hits})
+        return 0
     print(f"{len(episodes)} episodes" + (f", shown: {args.topology}" if args.topology else ""))
     print(coverage_text(counts, states, faults))
     picture = Path(args.output) if args.output else path.with_name("coverage.svg")

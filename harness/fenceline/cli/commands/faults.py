@@ -10,7 +10,7 @@ from collections.abc import Sequence
 from typing import TYPE_CHECKING, Any
 
 from fenceline.cli.commands.cluster import log_progress
-from fenceline.cli.commands.formatting import fault_text
+from fenceline.cli.commands.formatting import fault_text, print_json
 from fenceline.core.errors import FaultError
 from fenceline.faults.parameters import default_of, help_of, parse_parameters, types_of
 from fenceline.lab import control
@@ -76,6 +76,13 @@ def fault_class(name: str) -> type:
     return FAULTS[name]
 
 
+def _as_json(cls: type[Fault]) -> dict[str, Any]:
+    parameters = [
+        {"name": name, "default": default_of(cls, name), "help": help_of(cls, name)} for name in types_of(cls)
+    ]
+    return {"name": cls.name, "description": " ".join((cls.__doc__ or "").split()), "parameters": parameters}
+
+
 def list_faults(args: argparse.Namespace) -> int:
     """Print the faults whose names contain ``args.word``."""
     from fenceline.faults import FAULTS
@@ -83,7 +90,10 @@ def list_faults(args: argparse.Namespace) -> int:
     chosen = [name for name in FAULTS if args.word in name]
     if not chosen:
         raise FaultError(f"no fault has {args.word!r} in its name; `fenceline fault list` shows them all")
-    print("\n".join(line for name in chosen for line in describe(FAULTS[name])))
+    if args.json:
+        print_json([_as_json(FAULTS[name]) for name in chosen])
+    else:
+        print("\n".join(line for name in chosen for line in describe(FAULTS[name])))
     return 0
 
 

@@ -2,7 +2,9 @@
 
 from __future__ import annotations
 
+import json
 from collections.abc import Iterable, Sequence
+from dataclasses import asdict, is_dataclass
 from typing import Any
 
 from fenceline.model.verdict import DegradedPeriod
@@ -161,3 +163,8 @@ def judgement_text(judgement: dict[str, Any]) -> str:
             ),
         ]
     return "\n".join(lines)
+
+
+def print_json(value: Any) -> None:
+    """Print ``value``, which may contain dataclasses, as JSON."""
+    print(json.dumps(value, indent=2, default=lambda other: asdict(other) if is_dataclass(other) else str(other)))

@@ -3,9 +3,11 @@
 from __future__ import annotations
 
 import argparse
+from dataclasses import asdict
 from pathlib import Path
 
 from fenceline.cli.commands.cluster import log_progress, runs_dir
+from fenceline.cli.commands.formatting import print_json
 from fenceline.core.errors import FencelineError
 from fenceline.core.paths import confined
 
@@ -38,13 +40,14 @@ def report(args: argparse.Namespace) -> int:
             runs = history.runs(db)
         if not runs:
             raise _no_runs(base)
+        target.parent.mkdir(parents=True, exist_ok=True)
         target.write_text(history_page(runs, target.parent.resolve()))
     except sqlite3.Error as error:
         raise NoHistoryError(f"{path}: not a usable history: {error}") from error
     log_progress(f"{len(runs)} runs, {new_count} of them new in {path}")
     print(target)
     try:
-        print(allure_html(results_folder(args.allure, base.parent), confined(target.parent, "allure.html")))
+        print(allure_html(results_folder(args.allure, base.parent), confined(target.parent, "allure.html"), target))
     except NoAllure as error:
         if args.allure:
             raise
@@ -76,7 +79,10 @@ def compare(args: argparse.Namespace) -> int:
             + ("" if args.any_host else " on the same host; across hosts: --any-host")
         )
         return 3
-    print(comparison_text(comparisons))
+    if args.json:
+        print_json(comparisons)
+    else:
+        print(comparison_text(comparisons))
     slower = [comparison for comparison in comparisons if comparison.outcome == "slower"]
     if slower:
         log_progress(f"slower: {', '.join(comparison.series.scenario for comparison in slower)}")
@@ -95,5 +101,8 @@ def matrix(args: argparse.Namespace) -> int:
     rows = rows_of(sorted(folder for folder in base.glob("*") if folder.is_dir()))
     if not rows:
         raise _no_runs(base)
-    print(matrix_markdown(rows, "fenceline matrix --markdown") if args.markdown else matrix_text(rows))
+    if args.json:
+        print_json([asdict(row) | {"is_correct": row.is_correct} for row in rows])
+    else:
+        print(matrix_markdown(rows, "fenceline matrix --markdown") if args.markdown else matrix_text(rows))
     return int(not all(row.is_correct for row in rows))

@@ -6,6 +6,7 @@ import argparse
 from datetime import datetime
 
 from fenceline.cli.commands.cluster import absolute, log_progress
+from fenceline.cli.commands.formatting import print_json
 from fenceline.core.errors import HostError
 from fenceline.core.project import current_project
 from fenceline.lab import control
@@ -17,7 +18,10 @@ def doctor(args: argparse.Namespace) -> int:
     from fenceline.machines.doctor.report import format_report, run_checks
 
     diagnosis = run_checks(HostInfo())
-    print(format_report(diagnosis))
+    if args.json:
+        print_json(diagnosis)
+    else:
+        print(format_report(diagnosis))
     return 0 if diagnosis.is_ready else 1
 
 
@@ -57,6 +61,9 @@ def image_prune(args: argparse.Namespace) -> int:
             raise HostError(f"nothing is removed: {error}") from error
     images = list_images(wanted)
     removed = [] if args.dry_run else [image.key for image in prune(images)]
+    if args.json:
+        print_json({"images": images, "removed": removed})
+        return 0
     for image in images:
         state = image.keep_reason or (
             "removed" if image.key in removed else "would be removed" if args.dry_run else "in use"

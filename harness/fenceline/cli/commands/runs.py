@@ -4,12 +4,16 @@ from __future__ import annotations
 
 import argparse
 import json
+from collections.abc import Iterator
+from contextlib import contextmanager
 from pathlib import Path
 
+from fenceline.cli.arguments.base import LATEST
 from fenceline.cli.commands.cluster import log_progress, runs_dir
-from fenceline.cli.commands.formatting import judgement_text
+from fenceline.cli.commands.formatting import judgement_text, print_json
 from fenceline.core.errors import FencelineError
 from fenceline.core.project import current_project
+from fenceline.model.run_folder import reporting_bad_events
 
 #: The exit status of ``judge`` for each verdict. BROKEN shares 2 with usage errors: neither says anything about the
 #: cluster.
@@ -25,16 +29,11 @@ class NoRunError(FencelineError):
 def judge(args: argparse.Namespace) -> int:
     """Judge a saved run again, and print the result."""
     from fenceline.judge import judge_folder, judgement_to_json
-    from fenceline.model.run_folder import reporting_bad_events
     from fenceline.report.untrusted import printable
 
     folder = run_folder(args.run_folder, runs_dir(args.runs_dir))
-    try:
+    with reading_run(folder):
         judgement = judge_folder(folder)
-    except ValueError as error:
-        raise NoRunError(f"not an event log: {error}") from error
-    except OSError as error:
-        raise NoRunError(f"{folder}: {error.filename or ''}: {error.strerror}") from error
     with reporting_bad_events(folder):
         text = judgement_to_json(judgement)
         print(text if args.json else printable(judgement_text(json.loads(text))))
@@ -42,12 +41,37 @@ def judge(args: argparse.Namespace) -> int:
     return EXIT[judgement.verdict]
 
 
-def run_folder(name: str, base: Path) -> Path:
-    """Return the run folder ``name``, which is a path or a name in ``base``.
+@contextmanager
+def reading_run(folder: Path) -> Iterator[None]:
+    """Turn the errors of reading the run in ``folder`` into a ``NoRunError`` or a ``BadEventError``."""
+    with reporting_bad_events(folder):
+        try:
+            yield
+        except ValueError as error:
+            raise NoRunError(f"not an event log: {error}") from error
+        except OSError as error:
+            raise NoRunError(f"{folder}: {error.filename or ''}: {error.strerror}") from error
+
+
+def latest_run(base: Path) -> Path:
+    """Return the newest run folder in ``base``. Their names begin with the time at which they were created.
 
     Raises:
         NoRunError: If there is none.
     """
+    logs = sorted(base.glob("*/events.jsonl"))
+    if not logs:
+        raise NoRunError(f"no runs in {base}: run pytest first, or name their folder with --runs-dir")
+    return logs[-1].parent
+
+
+def run_folder(name: str, base: Path) -> Path:
+    """Return the run folder ``name``, which is a path, a name in ``base``, or "latest".
+
+    Raises:
+        NoRunError: If there is none.
+    """
+    name = str(latest_run(base)) if name == LATEST else name
     for folder in (Path(name), base / name):
         if (folder / "events.jsonl").is_file():
             if not (folder / "topology.yaml").is_file():
@@ -74,26 +98,32 @@ def topology_check(args: argparse.Namespace) -> int:
     """Validate each topology, and report all errors. Return 2 if there are any."""
     from fenceline.model.load import TopologyError, load_topology
 
-    status = 0
+    results = []
     for file in args.file:
         try:
             topology = load_topology(file, current_project().topologies)
         except TopologyError as error:
-            log_progress(f"fenceline: {error}")
-            status = 2
+            lines = [line.strip() for line in str(error).splitlines()]
+            results.append({"file": file, "valid": False, "errors": lines[1:] or lines})
+            if not args.json:
+                log_progress(f"fenceline: {error}")
             continue
-        print(
-            f"{topology.name}: good: {len(topology.cluster_nodes)} cluster nodes and "
-            f"{len(topology.nodes) - len(topology.cluster_nodes)} further machines, "
-            f"{len(topology.networks)} networks, "
-            f"services: {', '.join(topology.services) or 'none'}"
-        )
-    return status
+        results.append({"file": file, "valid": True, "errors": []})
+        if not args.json:
+            print(
+                f"{topology.name}: good: {len(topology.cluster_nodes)} cluster nodes and "
+                f"{len(topology.nodes) - len(topology.cluster_nodes)} further machines, "
+                f"{len(topology.networks)} networks, "
+                f"services: {', '.join(topology.services) or 'none'}"
+            )
+    if args.json:
+        print_json(results)
+    return 0 if all(result["valid"] for result in results) else 2
 
 
 def topology_schema(args: argparse.Namespace) -> int:
     """Print the JSON Schema of topology files."""
-    from fenceline.model.load import topology_schema as schema
+    from fenceline.model.topology_errors import topology_schema as schema
 
     print(json.dumps(schema(), indent=2))
     return 0
@@ -103,9 +133,15 @@ def topology_list(args: argparse.Namespace) -> int:
     """Print the project's topologies and the shipped ones."""
     from fenceline.model.load import TopologyError, known_topologies, load_topology
 
+    rows = []
     for path in known_topologies(current_project().topologies):
         try:
-            print(f"{path.stem:<20} {load_topology(str(path)).description}".rstrip())
+            description = load_topology(str(path)).description
         except TopologyError as error:
-            print(f"{path.stem:<20} not usable: {str(error).splitlines()[0]}")
+            description = f"not usable: {str(error).splitlines()[0]}"
+        rows.append({"name": path.stem, "file": str(path), "description": description})
+    if args.json:
+        print_json(rows)
+    else:
+        print("\n".join(f"{row['name']:<20} {row['description']}".rstrip() for row in rows))
     return 0

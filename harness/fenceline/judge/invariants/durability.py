@@ -49,8 +49,9 @@ def durability(history: History) -> CheckResult:
     tally, notes = Tally("durability"), []
     for service in (name for name in history.topology.services if writes_to(history, name)):
         reads = reads_of(history, service)
+        reported: set[tuple[int, ...]] = set()
         for read in reads:
-            _Read(history, tally, read).judge()
+            _Read(history, tally, read, reported).judge()
         _judge_unread(history, tally, service, reads)
         checked, lost = len(acknowledged_before(history, reads[-1])) if reads else 0, lost_records(history, service)
         if lost:
@@ -86,10 +87,10 @@ def _id_range(ids: list[int]) -> str:
 
 
 class _Read:
-    """Compares one read of a ledger with the appends."""
+    """Compares one read of a ledger with the appends. ``reported`` holds the ids of each loss of an earlier read."""
 
-    def __init__(self, history: History, tally: Tally, read: ReadBack) -> None:
-        self._history, self._tally, self._read = history, tally, read
+    def __init__(self, history: History, tally: Tally, read: ReadBack, reported: set[tuple[int, ...]]) -> None:
+        self._history, self._tally, self._read, self._reported = history, tally, read, reported
         self._service, self._read_at, self._evidence = read.service, history.at(read.t_ns), without_records(read)
         self._sent = {write.id: write for write in writes_to(history, read.service)}
         first_id = min(self._sent)  # earlier records are from an earlier scenario on the same cluster
@@ -137,7 +138,9 @@ class _Read:
                 f"{len(lost)} acknowledged records of {service} were lost ({_ids(lost)}), acknowledged by {nodes} "
                 f"{history.from_to(Span(lost[0].t_ns, lost[-1].t_ns))}, missing at {self._read_at}"
             )
-            if not self._tally.use(uses):
+            lost_ids = tuple(write.id for write in lost)
+            if not self._tally.use(uses) and lost_ids not in self._reported:
+                self._reported.add(lost_ids)
                 self._fail(lost[0].t_ns, f"{reason}; {why_not}" if why_not else reason, *lost[:5])
         # The log of a long run keeps only the first and last number of the records of an uneventful period.
         known = {*self._sent, *(number for number, _ in self._written)}

@@ -8,7 +8,7 @@ from fenceline.core.clock import SECOND
 from fenceline.model.event import Event
 from fenceline.report.drawing import palette
 from fenceline.report.drawing.frame import LEFT, RIGHT_EDGE, Frame
-from fenceline.report.drawing.lanes import answering_spans
+from fenceline.report.drawing.lanes import answering_spans, request_time_ns
 
 LATENCY_HEIGHT = 40
 MIN_MS, MAX_MS = 1.0, 10_000.0
@@ -16,12 +16,12 @@ SCALE_MS = ((10.0, "10 ms"), (1000.0, "1 s"))
 GAP_S = 0.5  # replies further apart than this are not joined by the latency line
 
 
-def draw_client(frame: Frame, events: list[Event], service: str) -> None:
-    """Draw the lanes of ``service`` as its client saw it."""
+def draw_client(frame: Frame, events: list[Event], service: str, lost: list[Event]) -> None:
+    """Draw the lanes of ``service`` as its client saw it. ``lost`` are the acknowledgements of lost writes."""
     replies = [
         event
         for event in events
-        if event.kind == "reply" and event.data.get("service") == service and frame.shows(event.t_ns)
+        if event.kind == "reply" and event.data.get("service") == service and frame.shows(request_time_ns(event))
     ]
     frame.separator()
     frame.canvas.text(12, frame.y + 12, "client", 12, bold=True)
@@ -32,22 +32,27 @@ def draw_client(frame: Frame, events: list[Event], service: str) -> None:
     _draw_ticks(frame, failed, "failed", palette.FAILED_REPLY, 13)
     _draw_answering_node(frame, events, service)
     _draw_appends(frame, events, service)
+    if lost:
+        frame.lane_name("lost records", bold=True)
+        frame.violation_bar(lost[0].t_ns, lost[-1].t_ns, f"{len(lost)} acknowledged records were lost")
+        frame.end_lane(18)
     _draw_latency(frame, good)
 
 
 def _draw_ticks(frame: Frame, replies: list[Event], name: str, colour: str, height: int) -> None:
     """Draw a tick for each reply. Replies on the same pixel share one tick."""
     frame.lane_name(name)
-    columns = sorted({round(frame.x(reply.t_ns)) for reply in replies})
-    if columns:
-        bottom = frame.y + 15
-        frame.canvas.path(
-            "".join(f"M{x} {bottom:.0f}v-{height}" for x in columns),
-            stroke=colour,
-            stroke_width=1,
-            fill="none",
-            tip=f"{name}: {len(replies)}",
-        )
+    times = [request_time_ns(reply) for reply in replies]
+    for is_startup in (True, False):
+        shown = [t_ns for t_ns in times if (t_ns < frame.ready_ns) is is_startup]
+        if columns := sorted({round(frame.x(t_ns)) for t_ns in shown}):
+            frame.canvas.path(
+                "".join(f"M{x} {frame.y + 15:.0f}v-{height}" for x in columns),
+                stroke=palette.FAINT if is_startup else colour,
+                stroke_width=1,
+                fill="none",
+                tip=f"{name}{' during the start-up' if is_startup else ''}: {len(shown)}",
+            )
     frame.end_lane(18)
 
 
@@ -56,7 +61,7 @@ def _draw_appends(frame: Frame, events: list[Event], service: str) -> None:
     appends = [
         event
         for event in events
-        if event.kind == "append" and event.data.get("service") == service and frame.shows(event.t_ns)
+        if event.kind == "append" and event.data.get("service") == service and frame.shows(request_time_ns(event))
     ]
     if not appends:
         return
@@ -70,7 +75,7 @@ def _draw_answering_node(frame: Frame, events: list[Event], service: str) -> Non
     frame.lane_name("answered by")
     fill, stroke, colour = palette.STATES["answering", "node"]
     drawn_to = 0.0
-    for span in answering_spans(events, service, frame.window.log_end_ns):
+    for span in answering_spans(events, service):
         if not frame.window.has(span):
             continue
         left, right = frame.x(span.start_ns), frame.x(span.end_ns)

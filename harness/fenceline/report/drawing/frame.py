@@ -36,8 +36,9 @@ class Frame:
         "paint_order": "stroke",
     }
 
-    def __init__(self, window: Window) -> None:
+    def __init__(self, window: Window, ready_ns: int = 0) -> None:
         self.window = window
+        self.ready_ns = ready_ns  # the end of the cluster's start-up
         self.canvas = Canvas()
         self.y = 0.0
         self.plot_top = 0.0
@@ -114,6 +115,17 @@ class Frame:
                 self.canvas.text(x + width / 2, base, text, 10.5, anchor="middle", fill=colour)
                 return
 
+    def violation_bar(self, start_ns: int, end_ns: int, text: str) -> None:
+        """Draw a red bar in the current lane, with ``text`` in it or beside it."""
+        left, width = self.x(start_ns), max(self.x(end_ns) - self.x(start_ns), 3.0)
+        self.canvas.rect(left, self.y + 1, width, 14, palette.FLAG, tip=text)
+        needed = text_width(text, 10.5, bold=True) + 8
+        if needed <= width:
+            self.canvas.text(left + 4, self.y + 12, text, 10.5, bold=True, fill="#ffffff")
+        else:
+            x = left + width + 4 if left + width + needed <= RIGHT_EDGE else left - needed + 4
+            self.canvas.text(x, self.y + 12, text, 10.5, bold=True, fill=palette.FLAG, **self.HALO)
+
     def band(self, left: float, right: float) -> None:
         """Add a fault's band behind all lanes."""
         self._bands.append((left, right))
@@ -128,6 +140,9 @@ class Frame:
         Overlapping bands are merged, because two hatch patterns on top of each other would look like a third.
         """
         height = self.y - self.plot_top
+        if (startup := self.x(self.ready_ns) - LEFT) > 0:
+            self.canvas.rect(LEFT, self.plot_top, startup, height, palette.STARTUP, behind=True)
+            self.label_in(LEFT, startup, self.plot_top + 12, ["the cluster starts", "start-up"], palette.MUTED)
         merged: list[tuple[float, float]] = []
         for left, right in sorted(self._bands):
             if merged and left <= merged[-1][1]:

@@ -5,11 +5,16 @@ Nothing is drawn here. All times are nanoseconds on the run's clock.
 
 from __future__ import annotations
 
+from collections import defaultdict
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
+from itertools import permutations
 
 from fenceline.core.clock import SECOND
-from fenceline.model.event import Event
+from fenceline.judge.timeline.history import History
+from fenceline.judge.timeline.records import lost_records
+from fenceline.judge.timeline.resources import addresses, exclusive_mounts
+from fenceline.model.event import DECISION_SOURCE, Event
 from fenceline.model.topology import Topology
 from fenceline.model.verdict import VIOLATED_AS_EXPECTED, CheckResult, Judgement
 
@@ -64,8 +69,8 @@ class Window:
 
 
 def in_order(events: Iterable[Event]) -> list[Event]:
-    """Return ``events`` in time order. Events with equal timestamps keep their log order."""
-    return sorted(events, key=lambda event: event.t_ns)
+    """Return ``events`` in time order, without the stack's decisions. Equal timestamps keep their log order."""
+    return sorted((event for event in events if event.source != DECISION_SOURCE), key=lambda event: event.t_ns)
 
 
 def is_flagged(result: CheckResult) -> bool:
@@ -248,20 +253,53 @@ def write_spans(events: Sequence[Event], node: str, lun: object) -> list[Span]:
     return spans
 
 
-def answering_spans(events: Sequence[Event], service: str, end_ns: int) -> list[Span]:
-    """Return spans whose state is the node that sent the good replies of ``service``. A failed reply ends a span."""
-    tracker, last_ns = _Tracker(), None
-    for event in events:
-        if event.kind == "reply" and event.data.get("service") == service:
-            good, sender = bool(event.data.get("ok")), event.data.get("from")
-            if last_ns is not None and (not good or event.t_ns - last_ns > SECOND):
-                tracker.set(last_ns, None)  # after a failure or a silence, the span ends with the last good reply
-            if good:
-                tracker.set(event.t_ns, str(sender or "?"), str(sender or "?"))
-                last_ns = event.t_ns
-            else:
-                last_ns = None
-    return tracker.done(end_ns if last_ns is None else last_ns)
+def request_time_ns(request: Event) -> int:
+    """Return where a request is drawn: a good one when its reply arrived, and a failed one when it was sent."""
+    sent_ns = request.data.get("sent_ns")
+    return request.t_ns if request.data.get("ok") or not isinstance(sent_ns, int) else sent_ns
+
+
+def answering_spans(events: Sequence[Event], service: str) -> list[Span]:
+    """Return spans whose state is the node that sent the good replies of ``service``.
+
+    A span ends with the node's last reply before a failed request, a silence or a reply from another node.
+    """
+    replies = (event for event in events if event.kind == "reply" and event.data.get("service") == service)
+    spans: list[Span] = []
+    previous = None
+    for reply in sorted(replies, key=request_time_ns):
+        sender = str(reply.data.get("from") or "?") if reply.data.get("ok") else None
+        if sender is not None:
+            is_continued = sender == previous and reply.t_ns - spans[-1].end_ns <= SECOND
+            spans.append(Span(spans.pop().start_ns if is_continued else reply.t_ns, reply.t_ns, sender, sender))
+        previous = sender
+    return spans
+
+
+def overlaps(history: History, judgement: Judgement) -> dict[tuple[str, str, object], list[Span]]:
+    """Return {(node, "mount" or "address", value): the spans in which another node held that resource too}.
+
+    Only violated invariants count, because a VRRP handover may overlap briefly.
+    """
+    flagged = {result.check for result in judgement.results if is_flagged(result)}
+    shared = defaultdict(list)
+    for check, keys, label in (
+        ("single mount", exclusive_mounts(history.topology), "also mounted on"),
+        ("single VIP owner", addresses(history.topology), "also on"),
+    ):
+        for key in keys if check in flagged else ():
+            for held, other in permutations(history.held(key), 2):
+                if held.node != other.node and held.span.overlaps(other.span):
+                    both = history.logged(held.span & other.span)
+                    span = Span(both.start_ns, both.end_ns, "shared", f"{label} {other.node}")
+                    shared[held.node, key[0], key[1]].append(span)
+    return dict(shared)
+
+
+def lost_writes(history: History, judgement: Judgement, service: str) -> list[Event]:
+    """Return the acknowledgements of the writes that ``service`` lost, if that violated an invariant."""
+    is_violated = any(result.check == "durability" and is_flagged(result) for result in judgement.results)
+    return list(lost_records(history, service)) if is_violated else []
 
 
 def fault_spans(events: Sequence[Event], end_ns: int) -> list[FaultSpan]:

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from collections.abc import Sequence
+
 from fenceline.model.event import Event
 from fenceline.report.drawing import lanes, palette
 from fenceline.report.drawing.frame import Frame
@@ -12,11 +14,16 @@ FENCE_LABEL_ROWS = 3
 
 
 def draw_node(
-    frame: Frame, events: list[Event], node: str, resources: list[tuple[str, str, object, str]], is_member: bool
+    frame: Frame,
+    events: list[Event],
+    node: str,
+    resources: list[tuple[str, str, object, str]],
+    is_member: bool,
+    overlaps: dict[tuple[str, str, object], list[lanes.Span]],
 ) -> None:
     """Draw the lanes of ``node``. A machine that is not a cluster member has only power, fencing and cables.
 
-    ``resources`` is the result of ``lanes.resource_lanes``.
+    ``resources`` and ``overlaps`` are the results of ``lanes.resource_lanes`` and ``lanes.overlaps``.
     """
     end_ns = frame.window.log_end_ns
     frame.separator()
@@ -35,7 +42,7 @@ def draw_node(
         if kind == "address" and value not in reported_ips:
             # No guest agent reported this address, so use the ARP packets instead.
             spans = lanes.arp_owner_spans(events, node, str(value), end_ns)
-        _draw_bars(frame, name, kind, spans)
+        _draw_bars(frame, name, kind, spans, overlaps.get((node, kind, value), []))
         if kind == "address":
             _draw_gratuitous_arps(frame, events, node, value)
     for resource in dict.fromkeys(event.data.get("resource") for event in events if event.kind == "drbd.role"):
@@ -53,7 +60,7 @@ def _short_name(node: str) -> str:
     return node if len(node) <= 14 else node[:13] + "…"
 
 
-def _draw_bars(frame: Frame, name: str, group: str, spans: list[lanes.Span]) -> None:
+def _draw_bars(frame: Frame, name: str, group: str, spans: list[lanes.Span], shared: Sequence[lanes.Span] = ()) -> None:
     frame.lane_name(name)
     for span in spans:
         if not frame.window.has(span):
@@ -76,6 +83,8 @@ def _draw_bars(frame: Frame, name: str, group: str, spans: list[lanes.Span]) -> 
             _label_on_hatch(frame, left, right - left, span.label)
         else:
             frame.label_in(left, right - left, frame.y + 12, choices, colour)
+    for span in filter(frame.window.has, shared):
+        frame.violation_bar(span.start_ns, span.end_ns, span.label)
     frame.end_lane(LANE_HEIGHT_PX)
 
 

@@ -9,6 +9,7 @@ from __future__ import annotations
 from fenceline.model.verdict import Verdict
 
 INK, MUTED, FAINT, GRID = "#111111", "#555555", "#9aa3ad", "#dfe3e8"
+STARTUP = "#eceef0"
 GOOD_REPLY, FAILED_REPLY, LATENCY = "#2a6f97", "#a31621", "#1b3a57"
 FAULT_EDGE, OUTAGE_EDGE, FLAG = "#a9740f", "#111111", "#a31621"
 

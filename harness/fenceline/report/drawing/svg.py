@@ -14,7 +14,7 @@ FONT = "DejaVu Sans, Verdana, Arial, sans-serif"
 # Widths in em of DejaVu Sans, the widest of the fonts in FONT: an estimate may be too big, never too small.
 _NARROW, _WIDE = set("iljtfrI.,:;'|!()[] /-"), set("mwMW@%+=<>~→±")
 _NARROW_EM, _WIDE_EM, _UPPER_EM, _USUAL_EM, _FULL_EM = 0.42, 0.98, 0.76, 0.64, 1.05
-_BOLD_FACTOR = 1.12
+BOLD_FACTOR = 1.12
 # XML 1.0 cannot represent these characters, even escaped. A picture that contains one does not open.
 _FORBIDDEN = re.compile("[\x00-\x08\x0b\x0c\x0e-\x1f\ud800-\udfff\ufffe\uffff]")
 
@@ -36,7 +36,7 @@ def text_width(text: str, size: float, bold: bool = False) -> float:
             total += _NARROW_EM
         else:
             total += _UPPER_EM if char.isupper() else _USUAL_EM
-    return total * size * (_BOLD_FACTOR if bold else 1.0)
+    return total * size * (BOLD_FACTOR if bold else 1.0)
 
 
 def fit(text: str, width: float, size: float, bold: bool = False) -> str:

@@ -66,6 +66,7 @@ class PacemakerSettings(StackModel):
         {
             "ban",
             "configuration",
+            "fail counts",
             "fencing by hand",
             "fencing switch",
             "maintenance",

@@ -240,6 +240,17 @@ class PacemakerStack(SessionStack):
         )
         return "Stopped" in self.command(["sh", "-c", f"{query} 2>/dev/null || true"])
 
+    def fail_count(self, resource: str, node: str) -> int:
+        """Return the fail count of all operations of ``resource`` on ``node``. INFINITY is 1,000,000.
+
+        Raises:
+            UnreadableOutput: If crm_failcount prints no count.
+        """
+        out = self.command(["crm_failcount", "--query", "--quiet", "--resource", resource, "--node", node]).strip()
+        if not re.fullmatch(r"INFINITY|\d{1,9}", out):
+            raise UnreadableOutput(f"crm_failcount printed no count: {out[:80]!r}")
+        return 1_000_000 if out == "INFINITY" else int(out)
+
     def _id(self, service: str) -> str:
         return custom_config.resource_id(self.topology, service)
 

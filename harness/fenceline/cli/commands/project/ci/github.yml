@@ -10,7 +10,9 @@ jobs:
     runs-on: ubuntu-latest
     container:
       image: debian:12
-      options: --privileged  # for namespaces and taps; no traffic leaves a run's network namespace
+      # Namespaces and taps need --privileged; no traffic leaves a run's network namespace. Failover times are compared
+      # only within one host name.
+      options: --privileged --hostname fenceline-ci
     timeout-minutes: 180
     env:
       FENCELINE: vendor/pytest_fenceline-@VERSION@-py3-none-any.whl  # any pip requirement: a wheel, git+https://...
@@ -20,7 +22,7 @@ jobs:
       - name: Install
         run: |
           apt-get update
-          apt-get install -y --no-install-recommends @PACKAGES@ git ca-certificates
+          apt-get install -y --no-install-recommends @PACKAGES@ git ca-certificates nodejs npm
           python3 -m venv .venv
           .venv/bin/pip install "$FENCELINE"
           echo "$PWD/.venv/bin" >> "$GITHUB_PATH"
@@ -42,6 +44,14 @@ jobs:
         with:
           path: .fenceline/images
           key: fenceline-${{ steps.image.outputs.key }}
+      - name: Restore the history of earlier runs
+        uses: actions/cache/restore@v4
+        with:
+          path: |
+            reports/history.sqlite
+            reports/allure.history.jsonl
+          key: fenceline-history-${{ github.run_id }}-${{ github.run_attempt }}
+          restore-keys: fenceline-history-
       - name: Check the host
         run: fenceline doctor
       - name: Features
@@ -53,9 +63,17 @@ jobs:
       - name: Chaos
         if: github.event_name == 'schedule' && !cancelled()
         run: fenceline chaos nightly nightly.yaml --baseline baseline.yaml --seed "$GITHUB_RUN_NUMBER"
-      - name: Write the report
+      - name: Write the Allure report and the trend of failover times
         if: always()
-        run: fenceline report
+        run: fenceline report --allure allure-results
+      - name: Save the history
+        if: always()
+        uses: actions/cache/save@v4
+        with:
+          path: |
+            reports/history.sqlite
+            reports/allure.history.jsonl
+          key: fenceline-history-${{ github.run_id }}-${{ github.run_attempt }}
       - uses: actions/upload-artifact@v4
         if: always()
         with:

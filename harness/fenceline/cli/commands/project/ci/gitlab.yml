@@ -15,19 +15,23 @@ workflow:
   tags: [privileged]  # namespaces and taps need privileged = true in the runner's config.toml
   timeout: 3h
   cache:
-    key: fenceline-@VERSION@  # the guest image's recipe changes only with the version
-    paths: [.fenceline/images]
-    when: always  # even if a scenario fails
+    - key: fenceline-@VERSION@  # the guest image's recipe changes only with the version
+      paths: [.fenceline/images]
+      when: always  # even if a scenario fails
+    - key: fenceline-history-$CI_JOB_NAME-$CI_COMMIT_REF_SLUG  # jobs that run in parallel would overwrite a shared one
+      paths: [reports/history.sqlite, reports/allure.history.jsonl]
+      when: always
   before_script:
+    - hostname fenceline-ci  # failover times are compared only within one host name
     - apt-get update
-    - apt-get install -y --no-install-recommends @PACKAGES@ git ca-certificates
+    - apt-get install -y --no-install-recommends @PACKAGES@ git ca-certificates nodejs npm
     - python3 -m venv .venv
     - . .venv/bin/activate
     - pip install "$FENCELINE"
     - fenceline image build
     - fenceline doctor
   after_script:
-    - .venv/bin/fenceline report
+    - .venv/bin/fenceline report --allure allure-results
   artifacts:
     when: always
     expire_in: 30 days
@@ -56,6 +60,8 @@ chaos:
     - if: $CI_PIPELINE_SOURCE == "schedule"
   script:
     - fenceline chaos nightly nightly.yaml --baseline baseline.yaml --seed "$CI_PIPELINE_IID"
+  after_script:
+    - .venv/bin/fenceline report --allure reports/chaos/*/allure-results
   artifacts:
     reports:
       junit: reports/chaos/*/junit.xml

@@ -1,0 +1,42 @@
+"""The commands ``steps`` and ``completion``, which help with writing scenarios and command lines."""
+
+from __future__ import annotations
+
+import argparse
+
+from fenceline.cli.commands.formatting import print_json
+from fenceline.core.errors import FencelineError
+
+
+def steps(args: argparse.Namespace) -> int:
+    """Print the steps whose text contains ``args.word``, including those of plug-ins."""
+    from fenceline.scenario.feature_checks import display_text, is_fenceline_step, step_definitions
+
+    keywords = ["Given", "When", "Then"]
+    known = {
+        (keyword, display_text(definition))
+        for definition in filter(is_fenceline_step, step_definitions())
+        for keyword in keywords
+        if definition.type in (None, keyword.lower())
+    }
+    chosen = sorted(
+        (step for step in known if args.word.lower() in " ".join(step).lower()),
+        key=lambda step: (keywords.index(step[0]), step[1]),
+    )
+    if not chosen:
+        raise FencelineError(f"no step has {args.word!r} in its text; `fenceline steps` shows them all")
+    if args.json:
+        print_json([{"keyword": keyword, "text": text} for keyword, text in chosen])
+    else:
+        print("\n".join(f"{keyword:<5} {text}" for keyword, text in chosen))
+    return 0
+
+
+def completion(args: argparse.Namespace) -> int:
+    """Print the script that completes ``fenceline``'s commands and options in ``args.shell``."""
+    import shtab
+
+    from fenceline.cli import make_parser
+
+    print(shtab.complete(make_parser(), args.shell))
+    return 0

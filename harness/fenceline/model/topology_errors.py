@@ -1,0 +1,282 @@
+"""The errors of an invalid topology: all at once, each with its file and line, and a correction where it is obvious.
+
+pydantic checks the relations between fields only once every field is valid. So the invalid fields are corrected or
+left out of a copy, and that copy is checked again.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import copy
+import difflib
+import functools
+import re
+from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import dataclass
+from pathlib import Path
+from typing import Any
+
+import yaml
+from pydantic import ValidationError
+
+from fenceline.core.aliases import TOPOLOGY_KEYS, with_current_keys
+from fenceline.model.documents import plain_message
+from fenceline.model.pacemaker_options import field_for_option
+from fenceline.model.schema_fields import closest_fields, sibling_fields
+from fenceline.model.stack import STACKS
+from fenceline.model.storage import STORAGE
+from fenceline.model.topology import Topology
+
+Keys = tuple[str | int, ...]
+#: Names from the cluster software, and the topology's keys and values for them.
+_SYNONYMS = {
+    "stonith": "fencing",
+    "fence": "fencing",
+    "hosts": "nodes",
+    "machines": "nodes",
+    "resources": "group services",
+    "cluster": "stack",
+    "type": "kind",
+    "ip": "address",
+    "directory": "mountpoint",
+    "fstype": "filesystem",
+    "cidr": "subnet",
+    "ipaddr": "vip",
+    "ipaddr2": "vip",
+    "ocf:heartbeat:ipaddr2": "vip",
+    "ocf:heartbeat:filesystem": "filesystem",
+    "exportfs": "export",
+    "fence_ipmilan": "ipmi",
+    "fence_sbd": "sbd",
+    "fence_scsi": "scsi",
+    "corosync": "pacemaker",
+}
+#: Other fields depend on the keys with these names, so an error in one of them would cause false errors elsewhere.
+_STRUCTURAL_KEYS = frozenset({"role", "name", "networks", "kind", "method", "levels", "filesystem", "policy", "config"})
+_MAX_ROUNDS, _MAX_ERRORS_PER_ROUND = 10, 200
+
+
+@dataclass(frozen=True, slots=True)
+class Problem:
+    """An error at ``keys``. ``correction`` is (key, value) to put in place of that field, if that is obvious."""
+
+    keys: Keys
+    message: str
+    correction: tuple[str | int, Any] | None = None
+
+
+@functools.cache
+def topology_schema() -> dict[str, Any]:
+    """The JSON Schema of a topology file, for editors. It is cached, as the message of every unknown field uses it."""
+    return Topology.model_json_schema(mode="validation")
+
+
+def topology_errors_text(raw: dict[str, Any], origin: str, file: Path | None, overrides: object = None) -> str:
+    """Return all errors of the invalid topology ``raw``, one per line.
+
+    Args:
+        origin: Names the input in the first line.
+        file: The file from which ``raw`` was read, for line numbers.
+        overrides: The mapping that was merged over that file. Its fields have no line in the file.
+    """
+    root = None
+    with contextlib.suppress(OSError, ValueError, yaml.YAMLError):
+        root = yaml.compose(file.read_text(), yaml.SafeLoader) if file else None
+    rows = []
+    problems = _all_problems(with_current_keys(raw, TOPOLOGY_KEYS))
+    written_as = {(*old.keys[:-1], old.correction[0]): old.keys[-1] for old in problems if old.correction}
+    for problem in problems:
+        keys = tuple(written_as.get(problem.keys[: index + 1], key) for index, key in enumerate(problem.keys))
+        line = 0 if root is None or _is_overridden(overrides, keys) else _line_of(root, keys)
+        text = ": ".join(filter(None, (".".join(map(str, problem.keys)), problem.message)))
+        rows.append((line, f"  {file}:{line}: {text}" if line else f"  {text}"))
+    return "\n".join([f"{origin}: {len(rows)} error(s)", *(text for _, text in sorted(rows, key=lambda row: row[0]))])
+
+
+def _all_problems(raw: dict[str, Any]) -> list[Problem]:
+    draft, problems = copy.deepcopy(raw), []
+    left_out: list[Keys] = []
+    for _ in range(_MAX_ROUNDS):
+        try:
+            Topology.model_validate(draft)
+            break
+        except ValidationError as error:
+            new = _field_problems(draft, error.errors()[:_MAX_ERRORS_PER_ROUND])
+        if not new[0].keys and new[0].correction is None:  # all fields are valid, and their relations were checked
+            related = (_relation_problem(line, raw) for line in new[0].message.splitlines())
+            return problems + [problem for problem in related if not _may_follow_from(problem, left_out)]
+        known = [problem.keys for problem in problems] + left_out
+        problems += [problem for problem in new if not any(keys[: len(problem.keys)] == problem.keys for keys in known)]
+        for problem in new:
+            left_out += _repair(draft, problem)
+    return problems
+
+
+def _field_problems(draft: dict[str, Any], items: Sequence[Mapping[str, Any]]) -> list[Problem]:
+    by_keys: dict[Keys, Problem] = {}
+    for item in items:  # a union reports one error for each of its types
+        problem = _problem(draft, item)
+        by_keys.setdefault(problem.keys, problem)
+    renamed = {(*keys[:-1], problem.correction[0]) for keys, problem in by_keys.items() if problem.correction} - {
+        keys for keys, problem in by_keys.items() if problem.correction
+    }
+    # A list whose items are invalid counts as empty, and a misspelt field as missing.
+    return [
+        problem
+        for keys, problem in by_keys.items()
+        if keys not in renamed and not any(other[: len(keys)] == keys != other for other in by_keys)
+    ]
+
+
+def _problem(draft: dict[str, Any], item: Mapping[str, Any]) -> Problem:
+    keys, given = _keys_in(draft, item["loc"], item["type"] == "missing"), item.get("input")
+    match item:
+        case {"type": "extra_forbidden"}:
+            return _unknown_field(item["loc"], keys, given, _value_at(draft, keys[:-1]))
+        case {"type": "union_tag_invalid", "ctx": {"tag": tag, "expected_tags": expected}}:
+            problem = _unknown_value((*keys, "kind"), tag, expected)
+            is_stack = keys == ("stack",) and not problem.correction
+            return Problem(keys, STACKS.not_installed_message(str(tag))) if is_stack else problem
+        case {"type": "union_tag_not_found"} if isinstance(given, dict) and "type" in given:
+            return _corrected((*keys, "type"), "there is no such field", "kind", given["type"])
+        case {"type": "literal_error", "ctx": {"expected": expected}}:
+            return _unknown_value(keys, given, expected)
+        case {"type": "tuple_type" | "list_type"} if isinstance(given, str | int) and keys:
+            return _corrected(keys, "must be a list", keys[-1], re.split(r"[,\s]+", str(given).strip()))
+        case {"type": "dict_type", "loc": ("nodes",)} if isinstance(given, list) and all(map(_is_text, given)):
+            return _corrected(keys, "must be a mapping", "nodes", {name: {} for name in given})
+        case {"type": "model_type", "loc": ("nodes", _)} if given is None:
+            return _corrected(keys, "must be a mapping", keys[-1], {})
+        case {"type": "dict_type", "loc": ("fencing", "delay")}:
+            return Problem(keys, "must be set per node: {NODE: 5s}; delay_max applies to all nodes")
+        case {"type": "ip_v4_address"} if isinstance(given, str) and re.fullmatch(r"[\d.]+/\d+", given):
+            return _corrected(keys, "must be an address without a prefix length", keys[-1], given.partition("/")[0])
+        case {"type": "string_pattern_mismatch", "loc": (*_, "ping" | "hosts", int())} if (
+            str(given).replace(".", "").isdigit()
+        ):
+            hint = "use the machine's name, or client for Fenceline's own client address"
+            return Problem(keys, f"{given} is an address: {hint}")
+    return Problem(keys, plain_message(item))
+
+
+def _is_text(value: object) -> bool:
+    return isinstance(value, str)
+
+
+def _unknown_field(location: Keys, keys: Keys, given: object, siblings: Mapping[str, Any]) -> Problem:
+    if keys[:-1] == ("storage",):
+        return Problem(keys, STORAGE.not_installed_message(str(keys[-1])))
+    if field := field_for_option(location):
+        return Problem(keys, f"there is no such field; use {field}")
+    valid = sibling_fields(topology_schema(), location)
+    if meant := _meant(keys[-1], [name for name in valid if name not in siblings]):
+        return _corrected(keys, "there is no such field", meant, given)
+    listed = ", ".join(closest_fields(str(keys[-1]), valid))
+    return Problem(keys, "there is no such field" + (f"; there are {listed}" if listed else ""))
+
+
+def _unknown_value(keys: Keys, given: object, expected: str) -> Problem:
+    choices = re.findall(r"'([^']*)'", expected) or [expected]
+    message = f"must be one of {', '.join(choices)}, not {given}"
+    meant = _meant(given, choices)
+    return _corrected(keys, message, keys[-1], meant) if meant else Problem(keys, message)
+
+
+def _meant(given: object, choices: Sequence[str]) -> str | None:
+    """Return the one of ``choices`` for which ``given`` is a synonym or a misspelling, or None."""
+    word = str(given).lower()
+    synonyms = [name for name in _SYNONYMS.get(word, "").split() if name in choices]
+    return next(iter(synonyms or difflib.get_close_matches(word, choices, n=1, cutoff=0.8)), None)
+
+
+def _corrected(keys: Keys, message: str, key: str | int, value: Any) -> Problem:
+    text = yaml.safe_dump([value], default_flow_style=True, sort_keys=False, width=10_000).strip()[1:-1]
+    shown = text if len(text) <= 60 else "..."
+    return Problem(keys, f"{message}; write `{shown if isinstance(key, int) else f'{key}: {shown}'}`", (key, value))
+
+
+def _keys_in(raw: object, location: Keys, is_missing: bool) -> Keys:
+    """Return pydantic's ``location`` without the names of types and tags, which are not keys of ``raw``."""
+    keys: list[str | int] = []
+    for index, key in enumerate(location):
+        if _has(raw, key):
+            keys.append(key)
+            raw = raw[key]  # type: ignore[index]
+        elif is_missing and index == len(location) - 1:
+            keys.append(key)
+    return tuple(keys)
+
+
+def _has(container: object, key: str | int) -> bool:
+    if isinstance(container, list | tuple):
+        return isinstance(key, int) and key < len(container)
+    return isinstance(container, dict) and key in container
+
+
+def _value_at(raw: Any, keys: Keys) -> Any:
+    for key in keys:
+        raw = raw[key] if _has(raw, key) else None
+    return raw
+
+
+def _repair(draft: dict[str, Any], problem: Problem) -> Iterator[Keys]:
+    """Correct the field of ``problem`` in ``draft``, or leave it out. Yield the keys of what was left out.
+
+    Where a field is required, or is an item of a list, the mapping around it is left out.
+    """
+    keys = problem.keys
+    parent = _value_at(draft, keys[:-1])
+    if problem.correction and isinstance(parent, dict):
+        parent.pop(keys[-1], None)
+        parent[problem.correction[0]] = problem.correction[1]
+        return
+    while keys and not (isinstance(parent, dict) and keys[-1] in parent):
+        keys = keys[:-1]
+        parent = _value_at(draft, keys[:-1])
+    if keys:
+        del parent[keys[-1]]
+        yield keys
+
+
+def _relation_problem(line: str, raw: dict[str, Any]) -> Problem:
+    path, _, message = line.partition(": ")
+    if not message or path.partition(".")[0] not in {*raw, *Topology.model_fields} or " " in path:
+        return Problem((), line)
+    return Problem(tuple(int(key) if key.isdigit() else key for key in path.split(".")), message)
+
+
+def _may_follow_from(problem: Problem, left_out: list[Keys]) -> bool:
+    """Return whether ``problem`` may exist only because the fields ``left_out`` are missing from the draft."""
+    for keys in left_out:
+        # Nodes, networks and disks are named all over the file. A service is named only with its name.
+        is_definition = len(keys) == 1 or keys[0] == "storage" or (len(keys) == 2 and keys[0] in ("nodes", "networks"))
+        if is_definition or (keys[0] != "services" and keys[-1] in _STRUCTURAL_KEYS):
+            return True
+        if problem.keys[: len(keys) - 1] == keys[:-1] and keys[:-1] != ("services",):
+            return True
+        if str(keys[-1]) in f"{problem.keys} {problem.message}":
+            return True
+    return False
+
+
+def _is_overridden(overrides: object, keys: Keys) -> bool:
+    for key in keys:
+        if not isinstance(overrides, dict):
+            break
+        overrides = overrides.get(key)
+    return bool(keys) and overrides is not None
+
+
+def _line_of(node: yaml.Node, keys: Keys) -> int:
+    """Return the line of the field at ``keys``, or of the innermost part of that path that the file has."""
+    line = node.start_mark.line
+    for key in keys:
+        if isinstance(node, yaml.MappingNode):
+            entries = [(name, value) for name, value in node.value if name.value == str(key)]
+        else:
+            is_item = isinstance(node, yaml.SequenceNode) and _has(node.value, key)
+            entries = [(node.value[key], node.value[key])] if is_item else []
+        if not entries:
+            break
+        line, node = entries[-1][0].start_mark.line, entries[-1][1]
+    return line + 1

@@ -1,0 +1,78 @@
+"""The files that describe a whole Allure report: its categories, its environment and the CI job that made it."""
+
+from __future__ import annotations
+
+import json
+import re
+from collections.abc import Mapping
+from pathlib import Path
+from typing import Any
+
+from fenceline.core.paths import replace_file
+from fenceline.judge.registry import all_invariants
+
+#: For each CI service: the variable that identifies it, Allure's name for it, and the templates of the build's number
+#: and address.
+_SERVICES = (
+    (
+        "GITHUB_ACTIONS",
+        "github",
+        "{GITHUB_RUN_NUMBER}",
+        "{GITHUB_SERVER_URL}/{GITHUB_REPOSITORY}/actions/runs/{GITHUB_RUN_ID}",
+    ),
+    ("GITLAB_CI", "gitlab", "{CI_PIPELINE_IID}", "{CI_JOB_URL}"),
+    ("JENKINS_URL", "jenkins", "{BUILD_NUMBER}", "{BUILD_URL}"),
+)
+#: The start of the message of a percentile gate that was missed.
+GATE_MISSED = "FAIL: percentile gate"
+
+
+def categories() -> list[dict[str, Any]]:
+    """Return a category for each invariant and each verdict but PASS. They match a result by its status message."""
+    prefixes = {
+        **{f"FAIL: {invariant.name}": f"FAIL: {invariant.name}: " for invariant in all_invariants()},
+        "FAIL: a step of the scenario": "FAIL: steps: ",
+        "FAIL: failover too slow over repeated runs": GATE_MISSED,
+        "UNKNOWN: the evidence does not decide": "UNKNOWN: ",
+        "INVALID: a precondition did not hold, or a fault had no effect": "INVALID: ",
+        "BROKEN: the harness or its host failed": "BROKEN: ",
+    }
+    # Allure 2 matches the whole message with Java's regular expressions, and Allure 3 searches with JavaScript's.
+    return [
+        {"name": name, "messageRegex": r"^(?:verdict )?" + re.sub(r"[^\w :]", r"\\\g<0>", prefix) + r"[\s\S]*"}
+        for name, prefix in prefixes.items()
+    ]
+
+
+def executor(variables: Mapping[str, str]) -> dict[str, Any]:
+    """Return Allure's description of the CI job with these environment ``variables``, or of a local run."""
+    for marker, kind, number, url in _SERVICES:
+        if marker in variables:
+            values = {name: variables.get(name, "") for name in re.findall(r"{(\w+)}", number + url)}
+            number = number.format(**values)
+            order = {"buildOrder": int(number)} if number.isdigit() else {}
+            return {
+                "name": kind,
+                "type": kind,
+                "buildName": f"build {number}",
+                "buildUrl": url.format(**values),
+                **order,
+            }
+    return {"name": "local", "buildName": "local run"}
+
+
+def write_metadata(results: Path, environment: Mapping[str, object], variables: Mapping[str, str]) -> None:
+    """Write the three files into the folder ``results``. ``variables`` is the process's environment.
+
+    Raises:
+        OSError: If they cannot be written.
+    """
+    lines = (f"{_property(name)}={_property(value)}\n" for name, value in environment.items() if value is not None)
+    replace_file(results / "environment.properties", "".join(lines))
+    replace_file(results / "categories.json", json.dumps(categories(), indent=1))
+    replace_file(results / "executor.json", json.dumps(executor(variables), indent=1))
+
+
+def _property(value: object) -> str:
+    """Return ``value`` for a Java properties file, in which few characters are safe."""
+    return re.sub(r"[^\w .,:+~()/-]", "?", str(value), flags=re.ASCII)

@@ -1,0 +1,140 @@
+"""The causal account of a violation or an outage: fault, detection, decision, action and violation, in time order.
+
+An account only selects and words what the run recorded. Where the events show no cause, it says so.
+"""
+
+from __future__ import annotations
+
+from collections import Counter
+from dataclasses import dataclass, replace
+
+from fenceline.core.clock import SECOND
+from fenceline.judge.registry import INVARIANTS
+from fenceline.judge.timeline.causes import causes_of
+from fenceline.judge.timeline.fault_records import FaultRecord, fault_records
+from fenceline.judge.timeline.intervals import Span
+from fenceline.model.verdict import CheckResult, Outage
+from fenceline.report.explanation.links import (
+    DECISION,
+    DETECTION,
+    FAULT,
+    SLOW_S,
+    VIOLATION,
+    Link,
+    Weight,
+    links_during,
+    timed_decisions,
+)
+from fenceline.report.merged_log import fault_text, filled
+from fenceline.report.run_record import RunRecord
+from fenceline.report.tables import violation_text, violations, worst_failover
+
+MAX_LINKS, MAX_FAULTS, MAX_VIOLATIONS, MAX_SLOW_OPERATIONS = 10, 4, 3, 3
+#: How far back an account looks if no fault precedes the violation.
+_LOOKBACK_NS = 30 * SECOND
+#: The cluster logs the end of an operation up to this long after Fenceline has seen its effect.
+_REPORT_DELAY_NS = SECOND // 2
+
+
+@dataclass(frozen=True, slots=True)
+class Account:
+    """The ``links`` in time order with the violations last, and ``remarks`` on the whole."""
+
+    links: tuple[Link, ...] = ()
+    remarks: tuple[str, ...] = ()
+
+
+def explain(run: RunRecord) -> Account:
+    """Return the account of the first violation in ``run``, or else of its longest failover. It may be empty."""
+    violated, outage = violations(run.judgement), worst_failover(run.judgement)
+    if violated:
+        at_ns = violated[0].at_ns or run.history.end_ns
+        outage = None if _is_safety(violated[0]) else _outage_at(run, at_ns)
+        end_ns = _end_of_violation_ns(run, violated[0], at_ns, outage)
+    elif outage is not None:
+        at_ns, end_ns = outage.start_ns, run.history.span_of(outage).end_ns
+    else:
+        return Account()
+    faults = _faults_behind(run, Span(at_ns, end_ns))
+    earliest_ns = run.history.ready_ns if at_ns >= run.history.ready_ns else run.history.start_ns
+    start_ns = min(at_ns, faults[0].begin.t_ns) if faults else max(earliest_ns, at_ns - _LOOKBACK_NS)
+    span = Span(start_ns, end_ns + _REPORT_DELAY_NS)
+    reactions = _shortened(links_during(run, span))
+    links = sorted([*(link for record in faults for link in _fault_links(record, span)), *reactions], key=_time)
+    links += [Link(result.at_ns or end_ns, VIOLATION, violation_text(result)) for result in violated[:MAX_VIOLATIONS]]
+    remarks = _gaps(run, Span(start_ns, end_ns), faults, reactions), outage and _slow_operations(run, outage)
+    return Account(tuple(links), tuple(filter(None, remarks)))
+
+
+def _time(link: Link) -> int:
+    return link.t_ns
+
+
+def _is_safety(result: CheckResult) -> bool:
+    return result.check in INVARIANTS and INVARIANTS[result.check].safety
+
+
+def _outage_at(run: RunRecord, at_ns: int) -> Outage | None:
+    spans = ((run.history.span_of(outage).widened(SECOND), outage) for outage in run.judgement.outages)
+    return next((outage for span, outage in spans if at_ns in span), None)
+
+
+def _end_of_violation_ns(run: RunRecord, result: CheckResult, at_ns: int, outage: Outage | None) -> int:
+    """Return the end of the period that can explain ``result``."""
+    if outage is not None:
+        return max(at_ns, run.history.span_of(outage).end_ns)
+    # A lost write is dated by its acknowledgement, but was lost at some time before the client read it back.
+    evidence = (entry for entry in result.evidence if entry["source"] == "client" or not _is_safety(result))
+    return max([at_ns, *(entry["t_ns"] for entry in evidence)])
+
+
+def _faults_behind(run: RunRecord, span: Span) -> list[FaultRecord]:
+    """Return the latest faults to which the cluster may have been reacting during ``span``, or else the last before."""
+    active = {id(cause.record) for cause in causes_of(run.history).during(span)}
+    earlier = [record for record in fault_records(run.history) if record.begin.t_ns <= span.end_ns]
+    return [record for record in earlier if id(record) in active][-MAX_FAULTS:] or earlier[-1:]
+
+
+def _fault_links(record: FaultRecord, span: Span) -> list[Link]:
+    verb = "A manual action began" if record.begin.data.get("outsider") else "Fenceline injected"
+    links = [Link(record.begin.t_ns, FAULT, f"{verb}: {fault_text(record.begin)}")]
+    if record.healed_ns is not None and record.healed_ns in span:
+        links.append(Link(record.healed_ns, FAULT, f"Ended: {record.title}"))
+    return links
+
+
+def _shortened(links: list[Link]) -> list[Link]:
+    """Return the first of each repeated link, and of those the ``MAX_LINKS`` weightiest."""
+    counts, firsts = Counter(link.text + link.log_line * (link.stage == "log") for link in links), {}
+    for link in sorted(links, key=_time):
+        key = link.text + link.log_line * (link.stage == "log")
+        firsts.setdefault(key, replace(link, text=f"{link.text} ({counts[key]} times)") if counts[key] > 1 else link)
+    kept = sorted(firsts.values(), key=lambda link: (-link.weight, link.t_ns))[:MAX_LINKS]
+    return sorted(kept, key=_time)
+
+
+def _gaps(run: RunRecord, span: Span, faults: list[FaultRecord], reactions: list[Link]) -> str:
+    """Return a remark on what the events do not show, or ""."""
+    period = run.history.from_to(span)
+    if not run.decisions:
+        return "This run has no decisions from the cluster's logs, so only Fenceline's own observations are shown."
+    if not faults:
+        has_cause = any(link.weight > Weight.BACKGROUND and link.stage in (DETECTION, DECISION) for link in reactions)
+        return "No fault had been injected." + ("" if has_cause else " The events do not show a cause.")
+    if not any(link.stage == DETECTION for link in reactions):
+        return f"The cluster reported no failure {period}: it lost no member, and no monitor or check failed."
+    return ""
+
+
+def _slow_operations(run: RunRecord, outage: Outage) -> str:
+    """Name the operations and fencings that took the largest parts of ``outage``, or return ""."""
+    span = run.history.span_of(outage)
+    parts = [
+        ((during & span).seconds, filled(name, event))
+        for subject, name in (("operation", "the {action} of {resource}"), ("fencing", "the fencing of {target}"))
+        for during, event in timed_decisions(run, subject)
+        if during.overlaps(span) and event.kind.endswith(".end")
+    ]
+    slowest = sorted((part for part in parts if part[0] >= max(SLOW_S, span.seconds / 10)), reverse=True)
+    listed = ", ".join(f"{name} took {seconds:.1f} s" for seconds, name in slowest[:MAX_SLOW_OPERATIONS])
+    return listed and f"Of the outage of {span.seconds:.1f} s, {listed}."

@@ -1,0 +1,51 @@
+"""The commands that repeat a saved run, or show more of it."""
+
+from __future__ import annotations
+
+import os
+import re
+import shlex
+from pathlib import Path
+from typing import Any
+
+from fenceline.report.run_record import RunRecord
+from fenceline.report.tables import violations
+
+_SCHEDULE_FILE = "schedule.yaml"
+
+
+def pytest_options(facts: dict[str, Any]) -> list[str]:
+    """Return the options with which pytest repeats the scenario of a run. ``facts`` is its run.json."""
+    repetition = facts.get("repetition", 1)
+    options = [
+        f"--fenceline-driver={facts.get('driver_used') or facts.get('driver')}",
+        f"--fenceline-seed={(facts.get('seed') or 0) - repetition + 1}",
+    ]
+    # A repeated test has the repetition's number at the end of its id: test_x[2] or test_x[web-2].
+    if re.search(rf"[\[-]{repetition}\]$", facts.get("origin", "")):
+        options.append(f"--fenceline-repeat={repetition}")
+    if "point_ns" in facts:  # the moment that this run chose for a step "at every moment between ..."
+        options.append(f"--fenceline-point={facts['point_ns']}")
+    return options
+
+
+def next_commands(run: RunRecord) -> dict[str, str]:
+    """Return {purpose: shell command} for rerunning, replaying and opening ``run``, as far as each is possible."""
+    facts, folder = run.facts, _short_path(run.folder)
+    at_ns = next((result.at_ns for result in violations(run.judgement) if result.at_ns), run.history.first_fault_ns)
+    at_ns = min(at_ns, run.history.end_ns)
+    commands: dict[str, list[str]] = {}
+    if (run.folder / _SCHEDULE_FILE).is_file():
+        commands["rerun"] = ["fenceline", "chaos", "replay", f"{folder}/{_SCHEDULE_FILE}"]
+    elif re.match(r"[^-].*\.feature::", facts.get("origin", "")):
+        commands["rerun"] = ["pytest", facts["origin"], *pytest_options(facts)]
+    if "course" in facts and not facts.get("reused"):  # only a run in virtual time has the hash of its trace
+        commands["replay"] = ["fenceline", "replay", folder, "--until", f"{at_ns / 1e9:.3f}s"]
+    commands["logs"] = ["fenceline", "logs", folder, "--around", f"{run.seconds(at_ns):.1f}s"]
+    commands["open"] = ["fenceline", "open", folder]
+    return {purpose: shlex.join(command) for purpose, command in commands.items()}
+
+
+def _short_path(folder: Path) -> str:
+    relative = os.path.relpath(folder)
+    return str(folder.absolute()) if relative.startswith((".", "-")) else relative

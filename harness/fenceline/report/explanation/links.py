@@ -1,0 +1,274 @@
+"""The links of a causal account. Each is one sentence about something that was observed or logged."""
+
+from __future__ import annotations
+
+import re
+from collections import defaultdict
+from collections.abc import Iterator
+from dataclasses import dataclass
+from enum import IntEnum
+
+from fenceline.core.clock import SECOND
+from fenceline.judge.timeline.intervals import Span
+from fenceline.judge.timeline.membership import member_losses
+from fenceline.judge.timeline.resource_actions import resource_names
+from fenceline.judge.timeline.resources import addresses, exclusive_mounts
+from fenceline.model.event import Event, is_fencing
+from fenceline.report.merged_log import filled
+from fenceline.report.run_record import RunRecord
+
+FAULT, DETECTION, DECISION, ACTION, VIOLATION = "fault", "detection", "decision", "action", "violation"
+#: The stage of a log line that no event is based on.
+LOG = "log"
+#: An operation or a fencing that takes this many seconds is named.
+SLOW_S = 1.0
+_SUCCESS = re.compile(r"(ok|success|promoted|now reset)\b", re.IGNORECASE)
+_MAX_ERROR_LINES = 3
+
+
+class Weight(IntEnum):
+    """How much a link contributes to an account. The lightest are left out of an account that is too long."""
+
+    BACKGROUND = 0
+    NORMAL = 1
+    ESSENTIAL = 2
+
+
+@dataclass(frozen=True, slots=True)
+class Link:
+    """One sentence. ``log_line`` is the line behind it, as "NODE PROGRAM: MESSAGE", or "" if Fenceline observed it."""
+
+    t_ns: int
+    stage: str
+    text: str
+    log_line: str = ""
+    weight: Weight = Weight.NORMAL
+
+
+#: {kind of decision: (stage, weight, sentence)}
+_SENTENCES = {
+    "dc.elected": (DECISION, Weight.BACKGROUND, "{node} became the DC"),
+    "placement.refused": (DECISION, Weight.NORMAL, "The scheduler does not run {resource} {why}"),
+    "fencing.decided": (DECISION, Weight.NORMAL, "{node} decided to fence {target}: {why}"),
+    "fencing.withheld": (DECISION, Weight.ESSENTIAL, "{node} found {target} unclean, and did not fence it: {why}"),
+    "fencing.delayed": (DECISION, Weight.NORMAL, "{node} delayed the fencing of {target} by {delay} s"),
+    "vrrp.timeout": (DETECTION, Weight.ESSENTIAL, "{node} received no more advertisements for {instance}"),
+    "vrrp.state": (DECISION, Weight.NORMAL, "{node} entered the state {state} for {instance}"),
+    "vrrp.priority": (DECISION, Weight.ESSENTIAL, "{node} changed its priority for {instance} to {priority}"),
+    "check.failed": (DETECTION, Weight.ESSENTIAL, "The check {check} failed on {node}"),
+}
+
+
+def links_during(run: RunRecord, span: Span) -> list[Link]:
+    """Return a link for everything that the cluster detected, decided and did during ``span``, in no order."""
+    decisions = [event for event in run.decisions if event.t_ns in span]
+    events = [event for event in run.history.events if event.t_ns in span and not event.data.get("baseline")]
+    links = [
+        *_membership(run, span, decisions),
+        *(_logged(event, *_SENTENCES[event.kind]) for event in decisions if event.kind in _SENTENCES),
+        *_transitions(run, decisions),
+        *_operations(run, span, decisions),
+        *_fencings(run, span, decisions, events),
+        *_replicas(events),
+        *_acquisitions(run, span, decisions),
+    ]
+    return [*links, *_error_lines(run, span, links)]
+
+
+def has_succeeded(end: Event) -> bool:
+    """Return whether the ``end`` of an operation or a fencing reports success. A probe may find nothing running."""
+    result = str(end.data.get("result", ""))
+    return bool(_SUCCESS.match(result)) or (end.data.get("action") == "probe" and result.startswith("not running"))
+
+
+def timed_decisions(run: RunRecord, subject: str) -> Iterator[tuple[Span, Event]]:
+    """Yield the span and the last event of each "operation", "transition" or "fencing".
+
+    If the log has no end, the last event is the beginning. The span then lasts until the node began the next of the
+    same kind for the same resource or target, until it went off, or to the end of the log.
+    """
+    ends = [event for event in run.decisions if event.kind == f"{subject}.end"]
+    spans = [Span(end.t_ns - round(float(end.data.get("seconds", 0)) * SECOND), end.t_ns) for end in ends]
+    yield from zip(spans, ends, strict=True)
+
+    def key(event: Event) -> tuple[object, ...]:
+        return event.node, str(event.data.get("resource")), str(event.data.get("target"))
+
+    ended: dict[tuple[object, ...], list[int]] = defaultdict(list)
+    for span, end in zip(spans, ends, strict=True):
+        ended[key(end)].append(span.start_ns)
+    next_ns: dict[tuple[object, ...], int] = {}
+    for begin in (event for event in reversed(run.decisions) if event.kind == f"{subject}.begin"):
+        if not any(abs(start_ns - begin.t_ns) <= SECOND // 1000 for start_ns in ended[key(begin)]):
+            stops = (off.span.start_ns for off in run.history.off(str(begin.node)) if off.span.start_ns >= begin.t_ns)
+            end_ns = min([next_ns.get(key(begin), run.history.log_end_ns), *stops])
+            yield Span(begin.t_ns, max(end_ns, begin.t_ns)), begin
+        next_ns[key(begin)] = begin.t_ns
+
+
+def _logged(event: Event, stage: str, weight: Weight, sentence: str) -> Link:
+    return Link(event.t_ns, stage, filled(sentence, event), _line_of(event), weight)
+
+
+def _line_of(event: Event | None) -> str:
+    return filled("{node} {program}: {line}", event) if event else ""
+
+
+def _membership(run: RunRecord, span: Span, decisions: list[Event]) -> Iterator[Link]:
+    logged = [event for event in decisions if event.kind == "member.lost"]
+    yield from (_logged(event, DETECTION, Weight.ESSENTIAL, "{node} lost {member}") for event in logged)
+    named = {(event.node, str(event.data.get("member"))) for event in logged}
+    for loss in member_losses(run.history):
+        if loss.seen.t_ns in span and (loss.survivor, loss.lost) not in named:
+            yield Link(loss.seen.t_ns, DETECTION, f"{loss.survivor} lost {loss.lost}", weight=Weight.ESSENTIAL)
+    if run.history.topology.stack.moves_addresses_only:
+        return
+    for held in run.history.quorate():
+        if held.span.end_ns in span and held.end.event and held.end.event.kind == "quorum":
+            yield Link(held.span.end_ns, DETECTION, f"{held.node} lost quorum")
+
+
+def _transitions(run: RunRecord, decisions: list[Event]) -> Iterator[Link]:
+    """Yield what each transition planned for the services. Fence devices and other helpers are left out."""
+    topology = run.history.topology
+    names = resource_names(topology, topology.services)
+    planned: dict[str | None, list[Event]] = defaultdict(list)
+    empty, count = None, 0
+    for event in decisions:
+        if event.kind == "transition.action":
+            planned[event.node].append(event)
+        elif event.kind == "transition.begin":
+            actions = [
+                action
+                for action in planned.pop(event.node, [])
+                if None in names or str(action.data.get("subject")).partition(":")[0] in names
+            ]
+            if actions:
+                count += 1
+                text = filled("Transition {id} on {node} planned to ", event) + _plan_text(actions)
+                yield Link(event.t_ns, DECISION, text, _line_of(actions[0]))
+            else:
+                empty = event
+    if empty is not None and not count:
+        yield _logged(empty, DECISION, Weight.NORMAL, "Transition {id} on {node} planned nothing for the service")
+
+
+def _plan_text(actions: list[Event]) -> str:
+    subjects: dict[tuple[str, str], list[str]] = defaultdict(list)
+    for action in actions:
+        detail = str(action.data.get("detail", "")).replace("( ", "(").replace(" )", ")")
+        subjects[str(action.data.get("action")).lower(), detail].append(str(action.data.get("subject")))
+    return "; ".join(f"{verb} {', '.join(names)} {detail}".strip() for (verb, detail), names in subjects.items())
+
+
+def _operations(run: RunRecord, span: Span, decisions: list[Event]) -> Iterator[Link]:
+    """Yield the operations that failed, were slow, or did not end."""
+    reports_ends = any(event.kind == "transition.begin" for event in run.decisions)  # Heartbeat logs only some
+    for during, event in timed_decisions(run, "operation"):
+        name = filled("The {action} of {resource} on ", event) + str(event.data.get("on", event.node))
+        if not during.touches(span):
+            continue
+        if event.kind == "operation.begin":
+            if reports_ends and during.seconds >= SLOW_S and event.data.get("action") != "monitor":
+                text = f"{name} had not ended after {during.seconds:.1f} s"
+                yield Link(during.start_ns, ACTION, text, _line_of(event), Weight.ESSENTIAL)
+        elif not has_succeeded(event) and event.t_ns in span:
+            stage = DETECTION if event.data.get("action") in ("monitor", "probe") else ACTION
+            yield Link(event.t_ns, stage, name + filled(" failed: {result}", event), _line_of(event), Weight.ESSENTIAL)
+        elif during.seconds >= SLOW_S and during.start_ns in span:
+            yield Link(during.start_ns, ACTION, f"{name} took {during.seconds:.1f} s", _line_of(event))
+
+
+def _fencings(run: RunRecord, span: Span, decisions: list[Event], events: list[Event]) -> Iterator[Link]:
+    fenced = [event for event in events if is_fencing(event)]
+    for event in fenced:
+        how = "lost its SCSI reservation key" if event.kind == "scsi.key" else filled("was powered off ({why})", event)
+        yield Link(event.t_ns, ACTION, f"{event.node} {how}", weight=Weight.ESSENTIAL)
+    for event in (event for event in events if event.kind == "bmc.done" and not event.data.get("ok")):
+        yield Link(event.t_ns, ACTION, filled("The fence device of {node} failed at `{action}`: {error}", event))
+    attempts = [(during, event) for during, event in timed_decisions(run, "fencing") if during.start_ns in span]
+    for during, event in attempts:
+        if event.kind == "fencing.begin":
+            yield _logged(event, ACTION, Weight.NORMAL, "{node} requested the fencing of {target}, and got no result")
+        elif not has_succeeded(event):
+            yield _logged(event, ACTION, Weight.ESSENTIAL, "The fencing of {target} failed: {result}")
+        elif "seconds" in event.data:  # the other members only repeat the result
+            target = str(event.data.get("target"))
+            is_running = run.history.power_at(target, event.t_ns) == "on"
+            kept_running = is_running and not any(stop.node == target and stop.t_ns <= event.t_ns for stop in fenced)
+            text = f"The fencing of {{target}} was reported as done after {during.seconds:.1f} s"
+            weight = Weight.ESSENTIAL if kept_running or during.seconds >= SLOW_S else Weight.BACKGROUND
+            yield _logged(event, ACTION, weight, text + (", but {target} kept running" if kept_running else ""))
+    losses = [link for link in _membership(run, span, decisions) if link.weight is Weight.ESSENTIAL]
+    if losses and not attempts and not fenced:
+        yield _no_fencing(run, min(loss.t_ns for loss in losses))
+
+
+def _no_fencing(run: RunRecord, t_ns: int) -> Link:
+    disabled = next((event for event in run.decisions if event.kind == "fencing.disabled"), None)
+    if disabled and "setting" in disabled.data:
+        text = filled("No node was fenced, because {setting} is false", disabled)
+    elif disabled or run.history.topology.fencing.method == "none":
+        text = "No node was fenced, because the cluster has no fence device"
+    else:
+        text = "No fencing was requested"
+    return Link(t_ns, DECISION, text, _line_of(disabled), Weight.ESSENTIAL)
+
+
+def _replicas(events: list[Event]) -> Iterator[Link]:
+    for event in events:
+        if event.kind == "drbd.connection" and event.data.get("connection") in ("Connecting", "StandAlone"):
+            yield Link(event.t_ns, DETECTION, filled("DRBD {resource} on {node} lost its peer ({connection})", event))
+        elif event.kind == "drbd.disk" and event.data.get("disk") in ("Outdated", "Failed", "Diskless"):
+            yield Link(event.t_ns, DETECTION, filled("The disk of DRBD {resource} on {node} is {disk}", event))
+        elif event.kind == "drbd.helper" and event.data.get("status") is not None:
+            yield Link(event.t_ns, DECISION, filled("DRBD's handler {helper} on {node} returned {status}", event))
+        elif event.kind == "drbd.role" and event.data.get("role") == "Primary":
+            text = filled("{node} promoted DRBD {resource} to Primary", event)
+            yield Link(event.t_ns, ACTION, text, weight=Weight.ESSENTIAL)
+
+
+def _acquisitions(run: RunRecord, span: Span, decisions: list[Event]) -> Iterator[Link]:
+    """Yield each mount and each address that a node acquired, with the other nodes that still had it."""
+    history = run.history
+    starts = [entry for entry in timed_decisions(run, "operation") if entry[1].data.get("action") == "start"]
+    for key in (*exclusive_mounts(history.topology), *addresses(history.topology)):
+        for held in history.held(key):
+            t_ns = held.start.latest_ns
+            if t_ns not in span:
+                continue
+            near = (
+                (abs(during.end_ns - t_ns), event)
+                for during, event in starts
+                if event.data.get("on", event.node) == held.node and t_ns in during.widened(0, SECOND // 20)
+            )
+            names = resource_names(history.topology, history.topology.services, key)
+            near_key = [entry for entry in near if None in names or str(entry[1].data.get("resource")) in names]
+            start = min(near_key, key=lambda entry: entry[0], default=(0, None))[1]
+            text = f"{held.node} {'mounted' if key[0] == 'mount' else 'took the address'} {key[1]}"
+            if start is not None and "transition" in start.data:
+                text += filled(" in transition {transition}", start)
+            others = [
+                other.node for other in history.held(key) if other.node != held.node and other.span.holds_at(t_ns)
+            ]
+            text += f", while {' and '.join(others)} still had it" if others else ""
+            yield Link(t_ns, ACTION, text, _line_of(start), Weight.ESSENTIAL if others else Weight.BACKGROUND)
+
+
+def _error_lines(run: RunRecord, span: Span, links: list[Link]) -> Iterator[Link]:
+    """Yield the first errors in the nodes' logs that no link cites, and that were not logged before ``span`` too."""
+
+    def pattern(text: str) -> str:
+        return re.sub(r"\d+", "", text.partition(" | ")[0])
+
+    seen = {pattern(link.log_line.partition(": ")[2]) for link in links}
+    count = 0
+    for line in run.lines:
+        text = line.data["line"]
+        if line.t_ns > span.end_ns or count == _MAX_ERROR_LINES:
+            return
+        if (line.data["level"] == "error" or "ERROR" in text) and pattern(text) not in seen:
+            seen.add(pattern(text))
+            if line.t_ns in span:
+                count += 1
+                yield Link(line.t_ns, LOG, f"{line.node} logged an error", f"{line.node} {line.source}: {text}")

@@ -1,0 +1,41 @@
+"""The text that the terminal shows for a run that did not pass."""
+
+from __future__ import annotations
+
+import textwrap
+
+from fenceline.model.verdict import Verdict
+from fenceline.report.explanation.account import Account, explain
+from fenceline.report.explanation.commands import next_commands
+from fenceline.report.explanation.links import VIOLATION
+from fenceline.report.run_record import RunRecord
+from fenceline.report.tables import TEXT_WIDTH, exemptions_text, lead_text, one_line, outages_text, results_table_text
+
+_MAX_LOG_LINE_LENGTH = 200
+
+
+def failure_text(run: RunRecord) -> str:
+    """Return the verdict, why it came about, the checks that did not pass, the outages, and what to run next."""
+    judgement = run.judgement
+    parts = [
+        one_line(f"{judgement.verdict}: {lead_text(judgement)}"),
+        account_text(run, explain(run)) if judgement.verdict is Verdict.FAIL else "",
+        results_table_text(judgement),
+        "\n".join(filter(None, (outages_text(judgement), exemptions_text(judgement)))),
+        "\n".join(one_line(f"{purpose}: {command}") for purpose, command in next_commands(run).items()),
+    ]
+    return "\n\n".join(filter(None, parts))
+
+
+def account_text(run: RunRecord, account: Account) -> str:
+    """Format ``account``: one row for each link, with its log line below it."""
+    lines = []
+    for link in account.links:
+        head = f"{run.seconds(link.t_ns):9.2f} s  {link.stage:<10} "
+        indent = " " * len(head)
+        # The table of checks follows, with the whole reason.
+        limit = {"max_lines": 2, "placeholder": " ..."} if link.stage == VIOLATION else {}
+        lines += textwrap.wrap(one_line(link.text), TEXT_WIDTH, initial_indent=head, subsequent_indent=indent, **limit)
+        if link.log_line:
+            lines.append(f"{indent}| {textwrap.shorten(one_line(link.log_line), _MAX_LOG_LINE_LENGTH)}")
+    return "\n".join([*lines, *(f"  {one_line(remark)}" for remark in account.remarks)])

@@ -1,0 +1,132 @@
+"""Percentile gates: a limit for a percentile of the failover times of a repeated scenario.
+
+A scenario gets a gate from a tag such as ``@p95(10s)``, or from ``--fenceline-gate p95=10s``. Each gate is reported as
+a test of its own after all scenarios have run.
+"""
+
+from __future__ import annotations
+
+import math
+import re
+from collections import defaultdict
+from collections.abc import Generator, Iterable
+from dataclasses import dataclass
+from typing import Literal, cast
+
+import pytest
+
+from fenceline.scenario.names import GATE
+from fenceline.scenario.options import option
+from fenceline.scenario.result_output import OUTAGE_PROPERTY
+
+_TAG, _OPTION = r"p([1-9]\d?)\((\d+(?:\.\d+)?)s\)", r"p([1-9]\d?)=(\d+(?:\.\d+)?)s?"
+
+
+@dataclass(frozen=True, order=True)
+class Gate:
+    """The ``percent``-th percentile of the failover time may be at most ``limit_s``."""
+
+    percent: int
+    limit_s: float
+
+    @staticmethod
+    def parse(text: str, pattern: str = _TAG) -> Gate | None:
+        """Return the gate of a tag without its @, or None if it is no gate."""
+        match = re.fullmatch(pattern, text)
+        return Gate(int(match[1]), float(match[2])) if match else None
+
+    def __str__(self) -> str:
+        return f"p{self.percent}({self.limit_s:f}s)"
+
+    @property
+    def min_runs(self) -> int:
+        """The fewest runs of which one is expected to be above the percentile: 20 for p95."""
+        return math.ceil(100 / (100 - self.percent))
+
+    def check(self, times_s: list[float], not_passed: int) -> tuple[bool, str]:
+        """Return whether the gate is met, and why. ``times_s`` has the longest outage of each run that passed."""
+        from fenceline.report.allure_metadata import GATE_MISSED
+        from fenceline.report.stats import percentile
+
+        name = f"p{self.percent} of {len(times_s)} runs"
+        if not_passed:
+            return False, f"UNKNOWN: {name} says nothing, because {not_passed} further runs did not pass"
+        if len(times_s) < self.min_runs:
+            return False, f"UNKNOWN: {name} says nothing; it needs {self.min_runs}"
+        seconds = percentile(times_s, self.percent / 100)
+        text = f"{name} is {seconds:.2f} s, and may be at most {self.limit_s:g} s"
+        return (True, text) if seconds <= self.limit_s else (False, f"{GATE_MISSED}: {text}")
+
+
+def option_gates(config: pytest.Config) -> list[Gate]:
+    """Return the gates of the command line.
+
+    Raises:
+        pytest.UsageError: If one is malformed.
+    """
+    gates = {text: Gate.parse(text, _OPTION) for text in option(config, "gate")}
+    if malformed := [text for text, gate in gates.items() if gate is None]:
+        raise pytest.UsageError(f"fenceline: {malformed[0]!r} is no gate; write for example --fenceline-gate p95=10s")
+    return [gate for gate in gates.values() if gate]
+
+
+def gates_of(node: pytest.Item) -> list[Gate]:
+    """Return the gates of a scenario."""
+    return [*(marker.args[0] for marker in node.iter_markers(GATE)), *option_gates(node.config)]
+
+
+class GateChecker:
+    """A pytest plugin that collects the failover times, wherever the scenarios ran, and reports each gate."""
+
+    def __init__(self) -> None:
+        self._times_s: dict[tuple[str, Gate], list[float]] = defaultdict(list)
+        self._not_passed: dict[tuple[str, Gate], int] = defaultdict(int)
+        self._lines: list[str] = []
+
+    @staticmethod
+    def announce(items: Iterable[pytest.Item]) -> None:
+        """Put the gates of each scenario among its keywords, which are part of its reports."""
+        for item in items:
+            item.keywords.update(dict.fromkeys(map(str, gates_of(item)), True))
+
+    def pytest_runtest_logreport(self, report: pytest.TestReport) -> None:
+        """Record the longest outage of a run. A run without an outage counts with 0 s."""
+        gates = list(filter(None, map(Gate.parse, report.keywords)))
+        if not gates or report.skipped or not (report.when == "call" or (report.when == "setup" and report.failed)):
+            return
+        from fenceline.model.run_folder import without_repetition
+
+        outages = [cast(tuple, value)[2] for name, value in report.user_properties if name == OUTAGE_PROPERTY]
+        for gate in gates:
+            key = without_repetition(report.nodeid), gate
+            self._times_s[key] += (outages[-1:] or [0.0]) if report.passed else []
+            self._not_passed[key] += report.failed
+
+    @pytest.hookimpl(wrapper=True)
+    def pytest_runtestloop(self, session: pytest.Session) -> Generator[None, object, object]:
+        """Report the gates after the last scenario."""
+        result = yield
+        for (test, gate), times_s in sorted(self._times_s.items()):
+            is_met, text = gate.check(times_s, self._not_passed[test, gate])
+            self._lines.append(f"{test}: {text}")
+            _report(session.config, f"{test} p{gate.percent} at most {gate.limit_s:g} s", is_met, text)
+        return result
+
+    def pytest_terminal_summary(self, terminalreporter: pytest.TerminalReporter) -> None:
+        """Print the result of each gate."""
+        if self._lines:
+            terminalreporter.section("percentile gates")
+            terminalreporter.write_line("\n".join(self._lines))
+
+
+def _report(config: pytest.Config, nodeid: str, is_met: bool, text: str) -> None:
+    from fenceline.report.allure_bridge import report_test
+
+    location = nodeid.partition("::")[0], None, nodeid.partition("::")[2]
+    phases: tuple[Literal["setup", "call", "teardown"], ...] = ("setup", "call", "teardown")
+    for when in phases:
+        has_failed = when == "call" and not is_met
+        outcome: Literal["failed", "passed"] = "failed" if has_failed else "passed"
+        report = pytest.TestReport(nodeid, location, {}, outcome, text if has_failed else None, when)
+        config.hook.pytest_runtest_logreport(report=report)
+    report_test(nodeid, is_met, text)

@@ -1,0 +1,185 @@
+"""General steps for checks that no other step offers: run a command on a node, search the logs, read a fail count.
+
+A command in a Given or When step may change the cluster, so it is recorded as a manual action. A command in a Then step
+must only look: the judge holds the cluster responsible for whatever it causes.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import re
+import textwrap
+from collections.abc import Callable
+
+from fenceline.core.errors import ClusterError, FencelineError, Timeout, Undecided
+from fenceline.guest.ssh import Result
+from fenceline.model.event import Event, is_event
+from fenceline.scenario.context import ScenarioContext
+from fenceline.scenario.step_requirements import needs
+from fenceline.scenario.timed_assertions import DeadlineMissed
+from fenceline.stacks.base import require_ability
+from fenceline.steps.patterns import given, phrase, then, then_now_or_within, when
+
+COMMAND, PATTERN = r'"(?P<command>.+)"', r'"(?P<pattern>.+)"'
+_COMMAND_TIMEOUT_S = 120.0
+
+
+def _run(context: ScenarioContext, node: str, command: str) -> Result:
+    cluster = context.cluster
+    result = cluster.session(node).run(command, within=_COMMAND_TIMEOUT_S * cluster.driver.slowdown, check=False)
+    if result.status < 0:
+        raise ClusterError(f"{node}: the connection was lost during `{command}`")
+    context.run.log.record("scenario", node, "command", {"command": command, "status": result.status})
+    return result
+
+
+def _outcome(result: Result) -> str:
+    output = textwrap.shorten(f"{result.out} {result.err}", 300)
+    return f"it exited with status {result.status} and printed {f'`{output}`' if output else 'nothing'}"
+
+
+def _expect(context: ScenarioContext, seconds: str | None, what: str, problem: Callable[[], str]) -> None:
+    """Assert that ``problem`` returns "" now, or within ``seconds`` of the last fault.
+
+    Raises:
+        Undecided: If there is no deadline and the node could not be asked.
+    """
+    last = ""
+
+    def holds() -> bool:
+        nonlocal last
+        try:
+            last = problem()
+        except FencelineError as error:
+            last = error.message
+            raise
+        return not last
+
+    try:
+        if seconds is not None:
+            context.since_fault.expect_condition(holds, float(seconds), what)
+        elif not holds():
+            raise DeadlineMissed(f"expected {what}")
+    except DeadlineMissed as error:
+        raise DeadlineMissed(f"{error}: {last}") from None
+    except Undecided:
+        raise
+    except FencelineError as error:
+        raise Undecided(f"{what}: {error.message}") from None
+
+
+@given(phrase(f"the command {COMMAND} is run on <node>"))
+@when(phrase(f"the command {COMMAND} is run on <node>"))
+def run_command(context: ScenarioContext, command: str, node: str) -> None:
+    """Run a command as a manual action. If it fails, the scenario did not do what it says, and is INVALID."""
+    name = context.node(node)
+    context.moments.mark_fault()
+    with context.notes.period(textwrap.shorten(f"{name}: {command}", 80, placeholder="...")):
+        result = _run(context, name, command)
+    if result.status:
+        raise context.precondition_error(f"`{command}` on {name}", f"`{command}` on {name}: {_outcome(result)}")
+
+
+@then_now_or_within(f"the command {COMMAND} succeeds on <node>")
+@then_now_or_within(rf"the command {COMMAND} exits with status (?P<status>\d+) on <node>")
+def exits_with(
+    context: ScenarioContext, command: str, node: str, status: str = "0", seconds: str | None = None
+) -> None:
+    name = context.node(node)
+
+    def problem() -> str:
+        result = _run(context, name, command)
+        return "" if result.status == int(status) else _outcome(result)
+
+    _expect(context, seconds, f"`{command}` to exit with status {status} on {name}", problem)
+
+
+@then_now_or_within(f"the output of {COMMAND} on <node> (?P<verb>contains|does not contain) {PATTERN}")
+def output_contains(
+    context: ScenarioContext, command: str, node: str, verb: str, pattern: str, seconds: str | None = None
+) -> None:
+    """The command must also succeed. Otherwise a misspelt command would satisfy "does not contain"."""
+    name, is_wanted = context.node(node), verb == "contains"
+
+    def problem() -> str:
+        result = _run(context, name, command)
+        is_there = re.search(pattern, result.out + result.err, re.MULTILINE) is not None
+        return "" if result.status == 0 and is_there == is_wanted else _outcome(result)
+
+    what = f'`{command}` to succeed on {name} {"with" if is_wanted else "without"} "{pattern}" in its output'
+    _expect(context, seconds, what, problem)
+
+
+def _matching_line(context: ScenarioContext, node: str | None, pattern: str) -> Event | None:
+    """Return the first line since the cluster was ready that matches ``pattern`` as "PROGRAM: MESSAGE"."""
+    log, regex = context.run.log, re.compile(pattern)
+    assert log.node_logs is not None  # the run has begun
+    ready_ns = next(event.t_ns for event in log.events() if event.kind == "ready")
+    lines = (line for line in log.node_logs.lines.events() if node in (None, line.node) and line.t_ns >= ready_ns)
+    return next((line for line in lines if regex.search(f"{line.source}: {line.data['line']}")), None)
+
+
+def _wait_for_lines(context: ScenarioContext, node: str | None) -> list[str]:
+    """Wait until the lines written so far have arrived. Return the running nodes whose agent is silent."""
+    cluster, now_ns, silent = context.cluster, context.clock.now_ns(), []
+    for name in filter(cluster.is_running, [node] if node else cluster.topology.nodes):
+        silent.append(name)
+        with contextlib.suppress(Timeout):
+            # The node may be booting, and its first sign of life may have been on its way already.
+            within = cluster.boot_deadline
+            first, _ = context.run.log.wait_for(is_event("tick", name), within, "a sign of life", now_ns)
+            context.run.log.wait_for(is_event("tick", name), within, "a sign of life", first.t_ns + 1)
+            silent.pop()
+    return silent
+
+
+@then_now_or_within(f"the log of <node> contains {PATTERN}")
+@then_now_or_within(f"a log contains {PATTERN}")
+def log_contains(context: ScenarioContext, pattern: str, node: str | None = None, seconds: str | None = None) -> None:
+    name = context.node(node) if node else None
+    what = f'a line with "{pattern}" in the log of {name or "any node"}'
+    line = _matching_line(context, name, pattern)
+    if line is not None and line.t_ns <= context.moments.last_fault_ns + float(seconds or "inf") * 1e9:
+        return  # it came in time, even if this step comes later
+    if seconds is None:
+        _wait_for_lines(context, name)
+    _expect(context, seconds, what, lambda: "" if _matching_line(context, name, pattern) else "there is none")
+
+
+@then(phrase(f"the log of <node> does not contain {PATTERN}"))
+@then(phrase(f"no log contains {PATTERN}"))
+def log_does_not_contain(context: ScenarioContext, pattern: str, node: str | None = None) -> None:
+    name = context.node(node) if node else None
+    context.wait_for_fault_effects()
+    silent = _wait_for_lines(context, name)
+    if line := _matching_line(context, name, pattern):
+        raise AssertionError(f"{line.node} logged: {line.source}: {line.data['line']}")
+    if dropped := _matching_line(context, name, r"\[fenceline: \d+ lines dropped\]"):
+        raise Undecided(f"{dropped.node} logged too much, and not all lines were kept")
+    if silent:
+        raise Undecided(f"the agent of {silent[0]} does not report, so its log may be incomplete")
+
+
+@then_now_or_within(
+    r'the fail count of "(?P<primitive>[^"]+)" on <node> is (?P<relation>exactly|at least|at most) (?P<count>\d+)'
+)
+@needs("fail counts")
+def fail_count(
+    context: ScenarioContext, primitive: str, node: str, relation: str, count: str, seconds: str | None = None
+) -> None:
+    """Compare the fail count of a resource, or the sum over the resources of a service."""
+    name, stack = context.node(node), require_ability(context.cluster.stack, "fail counts")
+    if seconds is None:
+        context.wait_for_fault_effects()
+    state = context.state()
+    resources = {resource.name for resource in state.resources_of(primitive)}
+    if not resources:
+        known = ", ".join(dict.fromkeys(resource.name for resource in state.resources))
+        raise ClusterError(f"the cluster has no resource or service {primitive!r}; it has {known}")
+
+    def problem() -> str:
+        actual = sum(stack.fail_count(resource, name) for resource in resources)
+        is_met = {"exactly": actual == int(count), "at least": actual >= int(count), "at most": actual <= int(count)}
+        return "" if is_met[relation] else f"it is {actual}"
+
+    _expect(context, seconds, f"the fail count of {primitive} on {name} to be {relation} {count}", problem)

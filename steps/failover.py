@@ -1,0 +1,76 @@
+"""Then steps in everyday words, which take the service or the deadline from the scenario where they name none."""
+
+from __future__ import annotations
+
+from fenceline.core.errors import Undecided
+from fenceline.model.event import Event, good_reply
+from fenceline.model.verdict import Verdict
+from fenceline.scenario.context import ScenarioContext
+from fenceline.scenario.step_requirements import needs
+from fenceline.scenario.vip_tracker import VipTracker
+from fenceline.steps.assertions import assert_invariant, is_fenced, outage_at_most, relocates
+from fenceline.steps.patterns import phrase, then
+
+_SPLIT_BRAIN_INVARIANTS = ("single mount", "single writer", "single VIP owner", "one instance", "no split brain")
+
+
+def _budget(context: ScenarioContext, service: str) -> str:
+    return str(context.cluster.topology.services[service].failover_budget)
+
+
+@then(phrase("<service> fails over"))
+@then(phrase("<service> fails over within <seconds>"))
+@then(phrase("<service> fails over to <node>"))
+@then(phrase("the service fails over"))
+@then(phrase("the service fails over within <seconds>"))
+@then(phrase("the service fails over to <node>"))
+@then(phrase("the service fails over to <node> within <seconds>"))
+def fails_over(
+    context: ScenarioContext, service: str | None = None, node: str | None = None, seconds: str | None = None
+) -> None:
+    """Assert that ``node``, or any node but the one before the fault, answers within ``seconds`` or the budget."""
+    service = service or context.service
+    seconds = seconds or _budget(context, service)
+    if node is not None:
+        relocates(context, service, node, seconds)
+        return
+    settings, since_ns = context.cluster.topology.services[service], context.moments.when_steps_start_ns
+    if settings.active == "all":
+        raise Undecided(f'{service} runs on all nodes, so it does not fail over; write: "{service}" answers within')
+    # Behind a load balancer a real server sends the reply, and the director is the node that has the VIP.
+    owners = VipTracker(context.run.log, str(settings.required_vip.address)) if settings.real_servers else None
+
+    def owner(reply: Event) -> str | None:
+        return owners.holder_at(reply.data["sent_ns"]) if owners else reply.data["from"]
+
+    earlier = (event for event in reversed(context.run.log.events()) if event.t_ns <= since_ns)
+    before = next(filter(good_reply(service, -1), earlier), None)
+    if before is None:
+        raise Undecided(f"no node had answered for {service} before the fault")
+    old_owner, is_good = owner(before), good_reply(service, context.moments.fault_injected_ns)
+    context.since_fault.expect_event(
+        lambda event: is_good(event) and owner(event) not in (None, old_owner),
+        float(seconds),
+        f"{service} answered by another node than {old_owner}",
+    )
+
+
+@then(phrase("<node> is fenced"))
+@needs("fencing")
+def is_fenced_within_budget(context: ScenarioContext, node: str) -> None:
+    is_fenced(context, node, _budget(context, context.service))
+
+
+@then(phrase("the downtime is at most <seconds>"))
+def downtime_at_most(context: ScenarioContext, seconds: str) -> None:
+    outage_at_most(context, context.service, seconds)
+
+
+@then("there is no split brain")
+def no_split_brain(context: ScenarioContext) -> None:
+    """Assert every invariant that two owners of one resource would violate. At least one of them must apply."""
+    context.wait_for_fault_effects()
+    for name in _SPLIT_BRAIN_INVARIANTS:
+        assert_invariant(context, name, may_be_vacuous=True)
+    if all(context.judge.check(name).verdict is Verdict.NOT_APPLICABLE for name in _SPLIT_BRAIN_INVARIANTS):
+        raise Undecided("nothing was checked: the cluster has no resource that only one node may hold")
