@@ -99,7 +99,7 @@ class FakeCluster:
             holdings_of=lambda node: ["address 192.168.98.244"] if node == members[0] else [],
         )
         self.waits = SimpleNamespace(last_client_reports=lambda: None)
-        self.guest_logs = SimpleNamespace(collect=lambda folder: None)
+        self.guest_logs = SimpleNamespace(collect=lambda folder: None, dump_configuration=lambda folder, moment: None)
         self.services = SimpleNamespace(is_answering=lambda service: True)
 
     def up(self) -> None:

@@ -165,7 +165,11 @@ def test_the_commands_of_a_ci_file_are_valid(new_project, service):
     folder = new_project("--ci", service)
     calls = commands((folder / CI[service][0]).read_text())
     fenceline_calls = [arguments[1:] for arguments in calls if arguments[0] == "fenceline"]
-    assert {" ".join(arguments) for arguments in fenceline_calls} >= {"image build", "doctor", "report"}
+    assert {" ".join(arguments) for arguments in fenceline_calls} >= {
+        "image build",
+        "doctor",
+        "report --allure allure-results",
+    }
     for arguments in fenceline_calls:
         assert callable(make_parser().parse_args([re.sub(r"\$\w+", "77", argument) for argument in arguments]).run)
     assert [arguments[:5] for arguments in fenceline_calls if arguments[0] == "chaos"] == [
@@ -215,7 +219,7 @@ def test_github(new_project):
     assert set(workflow[True]) == {"push", "pull_request", "schedule"}  # YAML reads the key "on" as a boolean
     job = workflow["jobs"]["features"]
     steps = job["steps"]
-    assert job["container"]["options"] == "--privileged"
+    assert job["container"]["options"] == "--privileged --hostname fenceline-ci"
     assert set(host_packages()) <= set(shlex.split(steps[1]["run"]))
     # In a container, github.workspace is the host's path. actions/cache saves nothing if the job fails.
     assert 'echo "FENCELINE_CACHE=$PWD/.fenceline" >> "$GITHUB_ENV"' in steps[1]["run"]
@@ -241,9 +245,12 @@ def test_github(new_project):
 def test_gitlab(new_project):
     jobs = yaml.safe_load((new_project("--ci", "gitlab") / ".gitlab-ci.yml").read_text())
     common = jobs[".fenceline"]
-    assert set(host_packages()) <= set(shlex.split(common["before_script"][1]))
+    assert set(host_packages()) <= set(shlex.split(common["before_script"][2]))
     assert common["artifacts"]["reports"] == {"junit": "junit.xml"} and common["artifacts"]["when"] == "always"
-    assert common["cache"]["paths"] == [".fenceline/images"] and common["cache"]["when"] == "always"
+    assert [(cache["paths"], cache["when"]) for cache in common["cache"]] == [
+        ([".fenceline/images"], "always"),
+        (["reports/history.sqlite", "reports/allure.history.jsonl"], "always"),
+    ]
     # Otherwise a push to a branch with a merge request starts two pipelines.
     assert jobs["workflow"]["rules"] == [
         {"if": '$CI_PIPELINE_SOURCE == "merge_request_event"', "when": "never"},
@@ -265,4 +272,5 @@ def test_jenkins(new_project):
     assert set(host_packages()) <= set(text.split("install -y")[1].split("'")[0].split())
     # Jenkins keeps the workspace between builds.
     assert text.index("rm -rf junit.xml allure-results reports/runs") < text.index("bin/pytest")
+    assert text.index('cp -r "$HISTORY/."') < text.index("bin/pytest") < text.index("cp reports/history.sqlite")
     assert "junit 'junit.xml, " in text and "triggers { cron(" in text and "TimerTrigger" in text

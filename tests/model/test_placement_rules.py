@@ -27,7 +27,7 @@ def test_valid_constraints_are_accepted():
         ({"app": {"after": ["web"]}, "web": {"after": ["app"]}}, r"web\.after: forms a cycle: web - app - web"),
         ({"app": {"colocated_with": ["web"]}, "web": {"colocated_with": ["app"]}}, r"colocated_with: forms a cycle"),
         ({"app": {"colocated_with": ["web"], "apart_from": ["web"]}}, "'web' is also in colocated_with"),
-        ({"app": {"recovery": "hope"}}, r"services\.app\.recovery: Input should be"),
+        ({"app": {"recovery": "hope"}}, r"services\.app\.recovery: must be one of"),
         (
             {
                 "app": {

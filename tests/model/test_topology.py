@@ -737,7 +737,7 @@ def test_every_message_has_a_test_case(module):
 @pytest.mark.parametrize(
     ("changes", "wanted"),
     [
-        ({"nodes__rs_01": {"rolle": "cluster"}}, "nodes.rs-01.rolle: there is no such field; there are role, "),
+        ({"nodes__rs_01": {"rolle": "cluster"}}, "nodes.rs-01.rolle: there is no such field; write `role: cluster`"),
         ({"nodes__rs_01": {"maintenance": True}}, "nodes.rs-01.maintenance: there is no such field; there are role, "),
         (
             {"services__web__migration_threshold": 1},
@@ -745,43 +745,43 @@ def test_every_message_has_a_test_case(module):
         ),
         (
             {GROUP + "0__stop_timeout": "10s"},
-            "services.web.group.0.filesystem.stop_timeout: there is no such field; use "
+            "services.web.group.0.stop_timeout: there is no such field; use "
             "services.*.group.*.extra: {operations: {stop: {timeout: ...}}}",
         ),
         (
             {GROUP + "1__parameters": {"nic": "eth1"}},
-            "services.web.group.1.vip.parameters: there is no such field; use "
+            "services.web.group.1.parameters: there is no such field; use "
             "services.*.group.*.extra: {parameters: {...}}",
         ),
         ({"fencing__pcmk_delay_max": "5s"}, "fencing.pcmk_delay_max: there is no such field; use fencing.delay_max"),
         (
             {"stack__stonith_enabled": False},
-            "stack.pacemaker.stonith_enabled: there is no such field; use fencing.method",
+            "stack.stonith_enabled: there is no such field; use fencing.method",
         ),
         (
             {"services__web__meta": {"failure_timeout": "30s"}},
             "services.web.meta.failure_timeout: Pacemaker would ignore this: write failure-timeout",
         ),
         ({"fencing__delay": "5s"}, "fencing.delay: must be set per node: {NODE: 5s}"),
-        ({"stack__token": "soon"}, "stack.pacemaker.token: 'soon' is not a duration"),
-        ({"stack__token": "50ms"}, "stack.pacemaker.token: Input should be greater than or equal to 0.1"),
+        ({"stack__token": "soon"}, "stack.token: 'soon' is not a duration"),
+        ({"stack__token": "50ms"}, "stack.token: must be at least 0.1"),
         ({"storage__iscsi__luns__0__size": "64"}, "storage.iscsi.luns.0.size: '64' is not a size"),
-        ({"storage__iscsi__luns": []}, "storage.iscsi.luns: Tuple should have at least 1 item"),
-        ({GROUP + "2__port": 0}, "services.web.group.2.daemon.port: Input should be greater than or equal to 1"),
-        ({GROUP + "2__agent": "x; reboot"}, "services.web.group.2.daemon.agent: String should match pattern"),
+        ({"storage__iscsi__luns": []}, "storage.iscsi.luns: needs 1 or more entries"),
+        ({GROUP + "2__port": 0}, "services.web.group.2.port: must be at least 1"),
+        ({GROUP + "2__agent": "x; reboot"}, "services.web.group.2.agent: must match"),
         (
             {GROUP + "0__mountpoint": "/srv/$(reboot)"},
-            "services.web.group.0.filesystem.mountpoint: String should match",
+            "services.web.group.0.mountpoint: must match",
         ),
-        ({GROUP + "0__kind": "tape"}, "services.web.group.0: Input tag 'tape'"),
-        ({"name": "web; reboot"}, "name: String should match pattern"),
+        ({GROUP + "0__kind": "tape"}, "services.web.group.0.kind: must be one of vip, "),
+        ({"name": "web; reboot"}, "name: must match"),
         (
             {"stack__ping": {"hosts": ["192.168.98.9"]}},
-            "stack.pacemaker.ping.hosts.0: 192.168.98.9 is an address: use the machine's name, or client",
+            "stack.ping.hosts.0: 192.168.98.9 is an address: use the machine's name, or client",
         ),
         (
             {"networks__heartbeat__subnet": "10.71.1.1/24"},
-            "networks.heartbeat.subnet: Input is not a valid IPv4 network",
+            "networks.heartbeat.subnet: must be the address of an IPv4 network",
         ),
         ({"stack__kind": "magic"}, "stack: no installed plug-in provides the stack 'magic'; there are heartbeat, "),
         (
@@ -796,15 +796,15 @@ def test_a_bad_field_is_named(changes, wanted):
 
 
 def test_a_name_that_a_shell_would_split_is_refused():
-    assert any("nodes" in line and "String should match pattern" in line for line in errors(nodes={"rs 01": {}}))
+    assert any("nodes" in line and "must match" in line for line in errors(nodes={"rs 01": {}}))
 
 
 def test_all_bad_fields_are_reported_at_once():
-    problems = errors(stack__token="soon", nodes__rs_01={"rolle": 1}, fencing__method="prayer")
+    problems = errors(stack__token="soon", nodes__rs_01={"rolle": "cluster"}, fencing__method="prayer")
     assert sorted(line.partition(":")[0] for line in problems) == [
         "fencing.method",
         "nodes.rs-01.rolle",
-        "stack.pacemaker.token",
+        "stack.token",
     ]
 
 

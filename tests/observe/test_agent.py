@@ -154,16 +154,6 @@ def test_a_log_is_followed_through_rotation_and_truncation(tmp_path):
     assert missing.read() == ["x" * agent.LOG_LINE_LENGTH]
 
 
-def test_a_flood_of_log_lines_is_cut_and_reported(tmp_path, pipe):
-    path = tmp_path / "log"
-    path.write_text("")
-    subject = agent.Agent({"logs": [str(path)]}, pipe[1])
-    path.write_text("line\n" * 1000)
-    subject.check_logs()
-    assert len(subject.out._lines) == agent.LOG_LINES_PER_S + 1
-    assert json.loads(subject.out._lines[-1])["data"]["line"] == "[fenceline: 800 lines dropped]"
-
-
 def test_pacemakers_fencing_target_is_reported(tmp_path, pipe):
     _, pattern = Pacemaker.unclean_log
     path = tmp_path / "pacemaker.log"
@@ -306,7 +296,7 @@ class RunningAgent:
                     "mountpoints": [str(self.mountpoint)],
                     "ports": [8080],
                     "addresses": ["192.168.98.244"],
-                    "logs": [str(self.log)],
+                    "logs": {"files": [str(self.log)]},
                     "membership": {"self": "rs-01"},
                 }
             )
@@ -415,7 +405,7 @@ def test_the_complete_agent(running_agent):
     def logged() -> float:
         with running_agent.log.open("a") as file:
             file.write("new\n")
-        return running_agent.wait("log", line="new")
+        return running_agent.wait("log.lines", text="new")
 
     def listened() -> float:
         server = subprocess.Popen(
@@ -449,6 +439,6 @@ def test_the_complete_agent(running_agent):
         lambda: run_and_wait("ip addr add 192.168.98.244/24 dev lo", "address", present=True, device="lo"),
         lambda: run_and_wait("ip addr del 192.168.98.244/24 dev lo", "address", present=False, device="lo"),
     )
-    soon(0.5, logged)
+    soon(0.1, logged)
     soon(0.3, listened)
     assert running_agent.process.poll() is None

@@ -50,7 +50,7 @@ def test_activity_restores_the_full_rate_at_once(kind, expected):
     pace(observer, 61)
     turns = observer.turns
     for listener in observer._log.listeners:
-        listener(SimpleNamespace(kind=kind, t_ns=observer._log.clock.ns))
+        listener(SimpleNamespace(kind=kind, source="guest", t_ns=observer._log.clock.ns))
     assert observer._timer.period == expected and observer.turns == turns + (expected == 0.2)
     observer.stop()
     assert observer._log.listeners == []

@@ -28,8 +28,9 @@ def test_the_page_has_all_sections(tmp_path):
         "<svg",
         "Failover phases",
         "single mount",
-        "<td>heartbeat cut</td><td>rs-01</td><td>34.00</td><td>63.00</td>",
-        "<td>fault.healed</td><td>1</td>",
+        "Fenceline injected: heartbeat cut",
+        "fenceline open ",
+        "name: web-iscsi",
     ):
         assert part in page
     assert 'href="consoles/rs-01%20%3Cx%3E.log">consoles/rs-01 &lt;x&gt;.log' in page
@@ -38,8 +39,9 @@ def test_the_page_has_all_sections(tmp_path):
 
 def test_the_page_loads_nothing_from_elsewhere(tmp_path):
     page = write_run_page(save(tmp_path, sample.heartbeat_cut())).read_text()
-    assert "<script" not in page and "<link" not in page and "@import" not in page
-    assert set(re.findall(r'https?://[^"\'< ]+', page)) <= {"http://www.w3.org/2000/svg"}
+    assert not re.search(r"<script[^>]* src|<link|@import", page) and "default-src 'none'" in page
+    licence = "https://github.com/leeoniya/uPlot"
+    assert set(re.findall(r'https?://[^"\'< ]+', page)) <= {"http://www.w3.org/2000/svg", licence}
 
 
 def test_hostile_names_are_escaped(tmp_path):
@@ -49,7 +51,7 @@ def test_hostile_names_are_escaped(tmp_path):
             [event(0, "scenario.begin", name="<script>x</script>", feature="f"), event(1, "fault.injected", id="<b>")],
         )
     ).read_text()
-    assert "<script>" not in page and "<b>&" not in page and "&lt;script&gt;" in page
+    assert "<script>x" not in page and "<b>&" not in page and "&lt;script&gt;" in page
 
 
 def test_the_page_is_saved_with_the_run_and_does_not_list_itself(tmp_path):

@@ -99,15 +99,14 @@ def test_the_headline_is_the_worst_outage():
     assert "unknown" in headline(Judgement(Verdict.PASS), has_client=False)
 
 
-def test_results_begin_with_the_verdict_and_give_every_reason():
+def test_results_begin_with_the_violations():
     judgement = sample.failed()
     text = results_table_text(judgement)
-    assert text.startswith("FAIL: single mount: /srv/www was mounted on rs-01 and rs-02")
-    assert re.search(r"^  PASS +liveness of web +back after 19\.20 s", text, re.MULTILINE)
-    cells = Cells(results_html(judgement))
-    rows = [row for row in cells.rows if row]
-    assert [row[:2] for row in rows] == [[str(result.verdict), result.check] for result in judgement.results]
-    assert [row[2] for row in rows] == [result.reason for result in judgement.results]
+    assert re.match(r"  FAIL +single mount +/srv/www was mounted on rs-01 and rs-02", text)
+    assert "liveness of web" not in text and re.search(r"\d checks passed, and 0 do not apply$", text)
+    rows = [row for row in Cells(results_html(judgement)).rows if row]
+    assert rows[0][:2] == ["FAIL", "single mount"]
+    assert sorted(rows) == sorted([str(result.verdict), result.check, result.reason] for result in judgement.results)
 
 
 def test_a_run_without_checks_says_so():

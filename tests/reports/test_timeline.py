@@ -207,7 +207,7 @@ def test_a_pause_is_neither_on_nor_off():
 
 def test_silence_of_the_client_is_not_drawn_as_an_answer():
     log = [event(t, "reply", service="web", ok=True, sent_ns=at(t), sender="a") for t in (0, 0.5, 5, 5.5)]
-    assert [(span.start_ns, span.end_ns) for span in lanes.answering_spans(log, "web", at(9))] == [
+    assert [(span.start_ns, span.end_ns) for span in lanes.answering_spans(log, "web")] == [
         (at(0), at(0.5)),
         (at(5), at(5.5)),
     ]
@@ -295,7 +295,7 @@ def test_an_almost_empty_log_can_be_drawn(events, topology):
     judgement = Judgement(Verdict.BROKEN, (CheckResult("harness", Verdict.BROKEN, "no host"),))
     root = ElementTree.fromstring(timeline_svg(events, topology and sample.web_iscsi(), judgement))
     assert ("The event log is empty." in texts(root)) is (not events)
-    assert "BROKEN: harness: no host" in texts(root)
+    assert "harness: no host" in texts(root)
 
 
 def test_no_outage_is_claimed_only_if_a_client_probed():

@@ -106,7 +106,7 @@ def test_an_unknown_step(check):
         ("then", "no one is fenced", "Then nobody is fenced"),
         ("when", '"web" is stopped', 'When "SERVICE" is stopped by the administrator'),
         # paraphrases
-        ("when", "the standby loses its power", "When the power of NODE is cut"),
+        ("when", "the standby goes down", "When the power of NODE is cut"),
         (
             "when",
             "the network between the active node and the standby is cut",
@@ -115,7 +115,7 @@ def test_an_unknown_step(check):
         ("when", "node rs-01 is frozen for 5 seconds", "When NODE hangs for N seconds"),
         (
             "then",
-            '"web" fails over to the standby within 30 seconds',
+            '"web" migrates to the standby within 30 seconds',
             'Then "SERVICE" relocates to NODE within N seconds',
         ),
         ("then", "exactly one node is fenced", "Then somebody is fenced within N seconds"),
@@ -155,10 +155,10 @@ def test_a_bare_node_name_gets_the_corrected_step(text, expected):
 
 def test_suggestions_follow_the_problem(tmp_path):
     path = tmp_path / "x.feature"
-    path.write_text(f"Feature: F\n  Scenario: S\n    {UP}\n    When the power of the active node is cutt\n")
+    path.write_text(f"Feature: F\n  Scenario: S\n    {UP}\n    When the power of the active node is cut off\n")
     (problem,) = step_problems(path, get_feature(str(tmp_path), path.name))
     first, *proposed = problem.splitlines()
-    assert first.endswith("unknown step: When the power of the active node is cutt")
+    assert first.endswith("unknown step: When the power of the active node is cut off")
     assert proposed[0] == "    nearest: When the power of NODE is cut" and len(proposed) <= 3
 
 

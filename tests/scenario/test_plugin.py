@@ -52,6 +52,7 @@ def judge(events, topology):
         verdict = Verdict.BROKEN
     figures = {} if "bare" in tags else real.figures
     outages = (Outage("web", 0, 10**9, 1.0 * len(topology.nodes), 0.1),) if "away" in tags else ()
+    figures = figures | {"longest_outage_s": outages[0].seconds} if outages else figures
     return Judgement(verdict, (CheckResult("single mount", verdict, "as the tag says"),), outages, figures)
 
 fenceline.scenario.pool.Cluster = make
@@ -276,9 +277,9 @@ def test_a_violated_invariant_is_a_failed_assertion(run):
 
 
 def test_a_reporting_error_does_not_change_the_verdict(run):
-    """The tables and the history fail, because they get no measurements."""
+    """The history fails, because it gets no measurements."""
     assert run.phase("not_to_be_shown")["kind"] == "InvariantViolated"
-    assert "the result could not be reported: " in run.output
+    assert "the run could not be recorded in the history" in run.output
 
 
 def test_an_interrupt_that_broke_a_lock_ends_the_session_all_the_same():

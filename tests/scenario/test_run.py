@@ -60,7 +60,12 @@ def test_a_long_or_strange_title_is_still_a_name(tmp_path):
 def test_the_runs_description_is_written_first(run, web):
     run.log.record("test", None, "before")
     run.begin(web, {"pacemaker": "2.1.5"})
-    assert sorted(path.name for path in run.folder.iterdir()) == ["events.jsonl", "run.json", "topology.yaml"]
+    assert sorted(path.name for path in run.folder.iterdir()) == [
+        "events.jsonl",
+        "logs.jsonl",
+        "run.json",
+        "topology.yaml",
+    ]
     raw = json.loads((run.folder / "run.json").read_text())
     assert {
         **raw,

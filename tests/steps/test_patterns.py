@@ -87,7 +87,7 @@ def test_text_matches_the_expected_step(text, kind, expected_step):
 @pytest.mark.parametrize(
     ("text", "kind"),
     [
-        ("the active node is fenced", "then"),
+        ("the active node is fenced within", "then"),
         ("the active node is fenced within 20 s", "then"),
         ("the active node is fenced within soon seconds", "then"),
         ("the active node is fenced within -1 seconds", "then"),
@@ -125,7 +125,7 @@ def _filled(pattern: str, words: dict[str, str]) -> str:
     pattern = re.sub(r'\(\?P<\w+>\[\^"\]\+\)', "x", pattern)  # anything in quotes
     pattern = re.sub(r"\(\?P<\w+>\\d\+(\(\?:\\\.\\d\+\)\?)?\)", "10", pattern)  # a number
     pattern = re.sub(r"\(\?P<\w+>(\[a-z\]\[A-Za-z0-9-\]\*|\[a-z-\]\+)\)", "one-word", pattern)  # a name
-    pattern = re.sub(r"\(\?P<\w+>([a-z-]+)(\|[a-z-]+)+\)", r"\1", pattern)  # a choice
+    pattern = re.sub(r"\(\?P<\w+>([a-z -]+)(\|[a-z -]+)+\)", r"\1", pattern)  # a choice
     pattern = re.sub(r"\(\?P<\w+>(\.|\[\^:\])\+\)", "so be it", pattern)  # anything
     return pattern.replace("seconds?", "seconds").replace('"?', "").removesuffix("$")
 

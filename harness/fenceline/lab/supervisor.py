@@ -59,7 +59,7 @@ class Supervisor:
     ) -> None:
         self.spec = spec
         self.topology: Topology = parse_topology(spec.topology, f"topology of {spec.name}")
-        self.log = ThinLog()
+        self.log: EventLog = ThinLog()
         self.run = Run(
             Path(spec.run),
             RunInfo(f"fenceline up {spec.name}", "fenceline up", (), 0, spec.driver),

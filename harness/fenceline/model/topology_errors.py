@@ -94,7 +94,8 @@ def topology_errors_text(raw: dict[str, Any], origin: str, file: Path | None, ov
 
 
 def _all_problems(raw: dict[str, Any]) -> list[Problem]:
-    draft, problems = copy.deepcopy(raw), []
+    draft = copy.deepcopy(raw)
+    problems: list[Problem] = []
     left_out: list[Keys] = []
     for _ in range(_MAX_ROUNDS):
         try:
@@ -248,13 +249,15 @@ def _relation_problem(line: str, raw: dict[str, Any]) -> Problem:
 def _may_follow_from(problem: Problem, left_out: list[Keys]) -> bool:
     """Return whether ``problem`` may exist only because the fields ``left_out`` are missing from the draft."""
     for keys in left_out:
+        if any(keys[: len(outer)] == outer != keys for outer in left_out):
+            continue
         # Nodes, networks and disks are named all over the file. A service is named only with its name.
         is_definition = len(keys) == 1 or keys[0] == "storage" or (len(keys) == 2 and keys[0] in ("nodes", "networks"))
         if is_definition or (keys[0] != "services" and keys[-1] in _STRUCTURAL_KEYS):
             return True
         if problem.keys[: len(keys) - 1] == keys[:-1] and keys[:-1] != ("services",):
             return True
-        if str(keys[-1]) in f"{problem.keys} {problem.message}":
+        if re.search(rf"\b{re.escape(str(keys[-1]))}\b", problem.message):
             return True
     return False
 

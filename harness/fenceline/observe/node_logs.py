@@ -43,6 +43,7 @@ class NodeLogs:
         self._lock = threading.Lock()
         self._is_closed = False
         self._begun: dict[tuple[str, str], list[Event]] = defaultdict(list)  # by (node, kind without its stage)
+        self._last_ns: dict[tuple[str, str], int] = {}  # by (node, file)
         self._files: list[tuple[str, str, bytearray]] = []  # (node, name, content)
         self._files_bytes = 0
 
@@ -56,6 +57,8 @@ class NodeLogs:
             ValueError, TypeError, OverflowError: If the report is malformed.
         """
         file, clock_s = str(report["file"]), float(report["clock_s"])
+        if file not in (KERNEL_LOG, *self._format.files):
+            raise ValueError(f"lines of an unknown file: {file[:80]!r}")
         min_age_s, max_age_s = (min(max(float(age), 0.0), _DAY_S) for age in report["age_s"])
         for text in str(report["text"]).split("\n"):
             line = self._format.parse(file, text[:_MAX_LINE_LENGTH])
@@ -63,6 +66,8 @@ class NodeLogs:
             if file != KERNEL_LOG:
                 age_s = (age_s + _DAY_S / 2) % _DAY_S - _DAY_S / 2  # across midnight
             t_ns = arrived_ns - round(min(max(age_s, min_age_s), max_age_s) * SECOND)
+            # The error of the conversion differs between reports, and must not reorder the lines of a file.
+            t_ns = self._last_ns[node, file] = max(t_ns, self._last_ns.get((node, file), t_ns))
             with self._lock:
                 if self._is_closed:
                     return

@@ -39,7 +39,10 @@ def categories() -> list[dict[str, Any]]:
     }
     # Allure 2 matches the whole message with Java's regular expressions, and Allure 3 searches with JavaScript's.
     return [
-        {"name": name, "messageRegex": r"^(?:verdict )?" + re.sub(r"[^\w :]", r"\\\g<0>", prefix) + r"[\s\S]*"}
+        {
+            "name": name,
+            "messageRegex": r"^(?:[^\n]*?[Vv]erdict )?" + re.sub(r"[^\w :]", r"\\\g<0>", prefix) + r"[\s\S]*",
+        }
         for name, prefix in prefixes.items()
     ]
 

@@ -72,7 +72,7 @@ def report_result(item: pytest.Function, context: ScenarioContext, judgement: Ju
     details = () if failed else (outages_text(judgement), exemptions_text(judgement), closing_text(judgement))
     lines = [one_line(f"verdict {judgement.verdict}: {judgement.reason}"), *details, f"run folder: {folder}"]
     text = "\n".join(filter(None, lines))
-    if not failed:
+    if judgement.verdict is Verdict.PASS:
         item.add_report_section("call", "fenceline", text)
     _record_measurements(item, context, judgement)
     if failed and context.has_cluster:

@@ -167,4 +167,8 @@ def judgement_text(judgement: dict[str, Any]) -> str:
 
 def print_json(value: Any) -> None:
     """Print ``value``, which may contain dataclasses, as JSON."""
-    print(json.dumps(value, indent=2, default=lambda other: asdict(other) if is_dataclass(other) else str(other)))
+    print(json.dumps(value, indent=2, default=_as_json))
+
+
+def _as_json(value: Any) -> Any:
+    return asdict(value) if is_dataclass(value) and not isinstance(value, type) else str(value)

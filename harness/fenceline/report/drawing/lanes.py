@@ -282,7 +282,7 @@ def overlaps(history: History, judgement: Judgement) -> dict[tuple[str, str, obj
     Only violated invariants count, because a VRRP handover may overlap briefly.
     """
     flagged = {result.check for result in judgement.results if is_flagged(result)}
-    shared = defaultdict(list)
+    shared: dict[tuple[str, str, object], list[Span]] = defaultdict(list)
     for check, keys, label in (
         ("single mount", exclusive_mounts(history.topology), "also mounted on"),
         ("single VIP owner", addresses(history.topology), "also on"),

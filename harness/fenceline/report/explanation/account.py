@@ -5,7 +5,7 @@ An account only selects and words what the run recorded. Where the events show n
 
 from __future__ import annotations
 
-from collections import Counter
+from collections import defaultdict
 from dataclasses import dataclass, replace
 
 from fenceline.core.clock import SECOND
@@ -18,6 +18,7 @@ from fenceline.report.explanation.links import (
     DECISION,
     DETECTION,
     FAULT,
+    LOG,
     SLOW_S,
     VIOLATION,
     Link,
@@ -32,6 +33,8 @@ from fenceline.report.tables import violation_text, violations, worst_failover
 MAX_LINKS, MAX_FAULTS, MAX_VIOLATIONS, MAX_SLOW_OPERATIONS = 10, 4, 3, 3
 #: How far back an account looks if no fault precedes the violation.
 _LOOKBACK_NS = 30 * SECOND
+#: An outage that follows another within this time is explained together with it.
+_RELAPSE_NS = 5 * SECOND
 #: The cluster logs the end of an operation up to this long after Fenceline has seen its effect.
 _REPORT_DELAY_NS = SECOND // 2
 
@@ -59,10 +62,10 @@ def explain(run: RunRecord) -> Account:
     earliest_ns = run.history.ready_ns if at_ns >= run.history.ready_ns else run.history.start_ns
     start_ns = min(at_ns, faults[0].begin.t_ns) if faults else max(earliest_ns, at_ns - _LOOKBACK_NS)
     span = Span(start_ns, end_ns + _REPORT_DELAY_NS)
-    reactions = _shortened(links_during(run, span))
+    reactions = _shortened(links_during(run, span), at_ns)
     links = sorted([*(link for record in faults for link in _fault_links(record, span)), *reactions], key=_time)
     links += [Link(result.at_ns or end_ns, VIOLATION, violation_text(result)) for result in violated[:MAX_VIOLATIONS]]
-    remarks = _gaps(run, Span(start_ns, end_ns), faults, reactions), outage and _slow_operations(run, outage)
+    remarks = _gaps(run, Span(start_ns, end_ns), faults, reactions), _slow_operations(run, outage) if outage else ""
     return Account(tuple(links), tuple(filter(None, remarks)))
 
 
@@ -82,16 +85,22 @@ def _outage_at(run: RunRecord, at_ns: int) -> Outage | None:
 def _end_of_violation_ns(run: RunRecord, result: CheckResult, at_ns: int, outage: Outage | None) -> int:
     """Return the end of the period that can explain ``result``."""
     if outage is not None:
-        return max(at_ns, run.history.span_of(outage).end_ns)
+        end_ns = run.history.span_of(outage).end_ns
+        for later in run.judgement.failovers:  # a service may fail again and again
+            if later.service == outage.service and end_ns <= later.start_ns <= end_ns + _RELAPSE_NS:
+                end_ns = run.history.span_of(later).end_ns
+        return max(at_ns, end_ns)
     # A lost write is dated by its acknowledgement, but was lost at some time before the client read it back.
     evidence = (entry for entry in result.evidence if entry["source"] == "client" or not _is_safety(result))
     return max([at_ns, *(entry["t_ns"] for entry in evidence)])
 
 
 def _faults_behind(run: RunRecord, span: Span) -> list[FaultRecord]:
-    """Return the latest faults to which the cluster may have been reacting during ``span``, or else the last before."""
-    active = {id(cause.record) for cause in causes_of(run.history).during(span)}
+    """Return the faults up to the end of ``span``. Of many, return those to which the cluster may have been reacting."""
     earlier = [record for record in fault_records(run.history) if record.begin.t_ns <= span.end_ns]
+    if len(earlier) <= MAX_FAULTS:
+        return earlier
+    active = {id(cause.record) for cause in causes_of(run.history).during(span)}
     return [record for record in earlier if id(record) in active][-MAX_FAULTS:] or earlier[-1:]
 
 
@@ -103,13 +112,16 @@ def _fault_links(record: FaultRecord, span: Span) -> list[Link]:
     return links
 
 
-def _shortened(links: list[Link]) -> list[Link]:
-    """Return the first of each repeated link, and of those the ``MAX_LINKS`` weightiest."""
-    counts, firsts = Counter(link.text + link.log_line * (link.stage == "log") for link in links), {}
+def _shortened(links: list[Link], at_ns: int) -> list[Link]:
+    """Return the first of each repeated link, and of those the ``MAX_LINKS`` weightiest and closest to ``at_ns``."""
+    repeats: dict[tuple[str, str], list[Link]] = defaultdict(list)
     for link in sorted(links, key=_time):
-        key = link.text + link.log_line * (link.stage == "log")
-        firsts.setdefault(key, replace(link, text=f"{link.text} ({counts[key]} times)") if counts[key] > 1 else link)
-    kept = sorted(firsts.values(), key=lambda link: (-link.weight, link.t_ns))[:MAX_LINKS]
+        repeats[link.text, link.log_line if link.stage == LOG else ""].append(link)
+    firsts = [
+        replace(first, text=f"{first.text} ({len(others) + 1} times)") if others else first
+        for first, *others in repeats.values()
+    ]
+    kept = sorted(firsts, key=lambda link: (-link.weight, abs(link.t_ns - at_ns)))[:MAX_LINKS]
     return sorted(kept, key=_time)
 
 

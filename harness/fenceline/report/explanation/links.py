@@ -11,6 +11,7 @@ from enum import IntEnum
 from fenceline.core.clock import SECOND
 from fenceline.judge.timeline.intervals import Span
 from fenceline.judge.timeline.membership import member_losses
+from fenceline.judge.timeline.node_states import OFF
 from fenceline.judge.timeline.resource_actions import resource_names
 from fenceline.judge.timeline.resources import addresses, exclusive_mounts
 from fenceline.model.event import Event, is_fencing
@@ -194,14 +195,14 @@ def _fencings(run: RunRecord, span: Span, decisions: list[Event], events: list[E
             yield _logged(event, ACTION, Weight.ESSENTIAL, "The fencing of {target} failed: {result}")
         elif "seconds" in event.data:  # the other members only repeat the result
             target = str(event.data.get("target"))
-            is_running = run.history.power_at(target, event.t_ns) == "on"
-            kept_running = is_running and not any(stop.node == target and stop.t_ns <= event.t_ns for stop in fenced)
+            is_on = run.history.power_at(target, event.t_ns) != OFF
+            stayed_on = is_on and not any(stop.node == target and stop.t_ns <= event.t_ns for stop in fenced)
             text = f"The fencing of {{target}} was reported as done after {during.seconds:.1f} s"
-            weight = Weight.ESSENTIAL if kept_running or during.seconds >= SLOW_S else Weight.BACKGROUND
-            yield _logged(event, ACTION, weight, text + (", but {target} kept running" if kept_running else ""))
+            weight = Weight.ESSENTIAL if stayed_on or during.seconds >= SLOW_S else Weight.BACKGROUND
+            yield _logged(event, ACTION, weight, text + (", but {target} was not powered off" if stayed_on else ""))
     losses = [link for link in _membership(run, span, decisions) if link.weight is Weight.ESSENTIAL]
     if losses and not attempts and not fenced:
-        yield _no_fencing(run, min(loss.t_ns for loss in losses))
+        yield _no_fencing(run, max(loss.t_ns for loss in losses))
 
 
 def _no_fencing(run: RunRecord, t_ns: int) -> Link:
@@ -259,7 +260,8 @@ def _error_lines(run: RunRecord, span: Span, links: list[Link]) -> Iterator[Link
     """Yield the first errors in the nodes' logs that no link cites, and that were not logged before ``span`` too."""
 
     def pattern(text: str) -> str:
-        return re.sub(r"\d+", "", text.partition(" | ")[0])
+        # An agent's message is logged again by the daemon that ran it.
+        return re.sub(r"[\d\W]+", "", text.partition(" | ")[0].rpartition("ERROR:")[2])
 
     seen = {pattern(link.log_line.partition(": ")[2]) for link in links}
     count = 0

@@ -33,9 +33,10 @@ def account_text(run: RunRecord, account: Account) -> str:
     for link in account.links:
         head = f"{run.seconds(link.t_ns):9.2f} s  {link.stage:<10} "
         indent = " " * len(head)
-        # The table of checks follows, with the whole reason.
-        limit = {"max_lines": 2, "placeholder": " ..."} if link.stage == VIOLATION else {}
-        lines += textwrap.wrap(one_line(link.text), TEXT_WIDTH, initial_indent=head, subsequent_indent=indent, **limit)
+        max_lines = 2 if link.stage == VIOLATION else None  # the table of checks has the whole reason
+        lines += textwrap.wrap(
+            one_line(link.text), TEXT_WIDTH, initial_indent=head, subsequent_indent=indent, max_lines=max_lines
+        )
         if link.log_line:
             lines.append(f"{indent}| {textwrap.shorten(one_line(link.log_line), _MAX_LOG_LINE_LENGTH)}")
     return "\n".join([*lines, *(f"  {one_line(remark)}" for remark in account.remarks)])

@@ -1,0 +1,231 @@
+"""The nodes' logs, from the guest agent's reports to the saved lines and the typed events. The lines are real ones."""
+
+from __future__ import annotations
+
+import base64
+import gzip
+import json
+
+import pytest
+
+from fenceline.core.clock import SECOND
+from fenceline.guest import agent
+from fenceline.judge import judge
+from fenceline.model.event import DECISION_SOURCE, Event
+from fenceline.model.node_logs import FILE, load_node_logs
+from fenceline.observe.log import EventLog
+from fenceline.observe.node_logs import NodeLogs
+from fenceline.stacks.heartbeat import logs as heartbeat
+from fenceline.stacks.keepalived import logs as keepalived
+from fenceline.stacks.pacemaker import logs as pacemaker
+from tests.judge import logs
+
+NOON_S, ARRIVED_NS = 12 * 3600, 100 * SECOND
+
+
+def controld(message: str, time: str = "12:00:00.000") -> str:
+    return f"Jan 15 {time} rs-02 pacemaker-controld  [145] (do_it) \tnotice: {message}"
+
+
+def report(*lines: str, clock_s: float = NOON_S, age_s: tuple[float, float] = (0, 60)) -> dict:
+    return {"file": pacemaker.PACEMAKER_LOG, "text": "\n".join(lines), "clock_s": clock_s, "age_s": age_s}
+
+
+@pytest.fixture
+def events():
+    return EventLog()
+
+
+@pytest.fixture
+def node_logs(tmp_path, events):
+    subject = NodeLogs(tmp_path, pacemaker.LOG_FORMAT, events)
+    yield subject
+    subject.close()
+
+
+@pytest.mark.parametrize(
+    ("stack", "line", "expected"),
+    [
+        (pacemaker, controld("Quorum acquired"), ("pacemaker-controld", "notice", "Quorum acquired")),
+        (
+            pacemaker,
+            "Jan 15 08:00:00.891 [99] host-02 corosync warning [KNET  ] host: 1 has no active links",
+            ("corosync", "warning", "[KNET  ] host: 1 has no active links"),
+        ),
+        (
+            pacemaker,
+            "Jan 15 08:00:35  Filesystem(web-fs)[1466]:    ERROR: Couldn't unmount",
+            ("Filesystem(web-fs)", "error", "Couldn't unmount"),
+        ),
+        (
+            heartbeat,
+            "Jan 15 08:00:40 n1 heartbeat: [101]: CRIT: Late heartbeat",
+            ("heartbeat", "error", "Late heartbeat"),
+        ),
+        (keepalived, "Fri Jan 15 08:00:08 2027: (web) setting VIPs.", ("file", "info", "(web) setting VIPs.")),
+        (pacemaker, "no prefix at all", ("file", "info", "no prefix at all")),
+    ],
+)
+def test_a_line_is_split(stack, line, expected):
+    parsed = stack.LOG_FORMAT.parse("/var/log/file.log", line)
+    assert (parsed.source, parsed.level, parsed.message) == expected
+
+
+def test_the_kernel_log_has_the_journal_too():
+    kernel = pacemaker.LOG_FORMAT.parse("/dev/kmsg", "3,512,12393000,-;drbd r0: PingAck did not arrive")
+    journal = pacemaker.LOG_FORMAT.parse("/dev/kmsg", "28,513,1,-;sbd[120]: Latency: 3")
+    assert (kernel.source, kernel.level, kernel.clock_s) == ("kernel", "error", 12.393)
+    assert (journal.source, journal.level, journal.message) == ("sbd", "warning", "Latency: 3")
+
+
+@pytest.mark.parametrize(
+    ("stack", "message", "expected"),
+    [
+        (pacemaker, "Taking over DC status for this partition", ("dc.elected", {})),
+        (
+            pacemaker,
+            "Node rs-01 state is now lost | nodeid=1 previous=member source=pcmk__reap_unseen_nodes",
+            ("member.lost", {"member": "rs-01"}),
+        ),
+        (pacemaker, "Node rs-01 state is now member | nodeid=1 previous=lost source=quorum_notification_cb", None),
+        (
+            pacemaker,
+            "Actions: Move       web-vip     ( rs-01 -> rs-02 )",
+            ("transition.action", {"action": "Move", "subject": "web-vip", "detail": "( rs-01 -> rs-02 )"}),
+        ),
+        (
+            pacemaker,
+            "Calculated transition 0 (with warnings), saving inputs in /var/lib/pacemaker/pengine/pe-warn-0.bz2",
+            ("transition.begin", {"id": "0", "input": "pe-warn-0.bz2"}),
+        ),
+        (
+            pacemaker,
+            "Operation 'reboot' targeting a by b for pacemaker-controld.145@b: Error occurred (complete) | id=4",
+            ("fencing.end", {"action": "reboot", "target": "a", "result": "Error occurred (complete)"}),
+        ),
+        (pacemaker, "Operation 'reboot' [588] targeting a using fence-a returned 0 | call 5", None),
+        (pacemaker, "Result of monitor operation for vip on a: Cancelled | graph action confirmed", None),
+        (
+            pacemaker,
+            '<nvpair value="false" id="x" name="stonith-enabled"/>',
+            ("fencing.disabled", {"setting": "stonith-enabled"}),
+        ),
+        (pacemaker, '<nvpair id="x" name="stonith-enabled" value="true"/>', None),
+        (keepalived, "(web) Entering BACKUP STATE (init)", ("vrrp.state", {"instance": "web", "state": "BACKUP"})),
+        (keepalived, "VRRP_Script(ping) succeeded", None),
+        (heartbeat, "node node2: is dead", ("member.lost", {"member": "node2"})),
+        (
+            heartbeat,
+            "Running /etc/ha.d//resource.d/IPaddr2 192.168.60.200/24 start",
+            ("operation.begin", {"resource": "IPaddr2 192.168.60.200/24", "action": "start"}),
+        ),
+        (heartbeat, "Running /etc/ha.d//rc.d/status status", None),
+    ],
+)
+def test_decisions(stack, message, expected):
+    assert list(stack.LOG_FORMAT.decisions_in(message)) == ([expected] if expected else [])
+
+
+def test_an_operation_has_its_result_and_duration(node_logs, events):
+    begin = "Requesting local execution of {} operation for {} on rs-02 | transition_key=8:3:0:eb6 op_key=x"
+    lines = (
+        controld(begin.format("start", "web"), "11:59:50.000"),
+        controld(begin.format("start", "other"), "11:59:55.000"),
+        controld("Result of start operation for web on rs-02: error (no disk) | rc=1", "11:59:57.500"),
+    )
+    node_logs.add_lines("rs-02", report(*lines), ARRIVED_NS)
+    end = events.events()[-1]
+    assert (end.source, end.node, end.kind, end.t_ns) == (DECISION_SOURCE, "rs-02", "operation.end", 97.5 * SECOND)
+    assert {
+        "resource": "web",
+        "result": "error (no disk)",
+        "seconds": 7.5,
+        "transition": "3",
+    }.items() <= end.data.items()
+
+
+@pytest.mark.parametrize(
+    ("case", "time", "clock_s", "age_s", "expected_age_s"),
+    [
+        ("by its timestamp", "11:59:58.500", NOON_S, (0.1, 5), 1.5),
+        ("across midnight", "23:59:59.000", 1, (0, 5), 2),
+        ("the clock was set forward", "11:00:00.000", NOON_S, (0.1, 0.3), 0.3),
+        ("the clock was set back", "13:00:00.000", NOON_S, (0.1, 0.3), 0.1),
+    ],
+)
+def test_a_line_is_put_on_the_runs_clock(node_logs, case, time, clock_s, age_s, expected_age_s):
+    node_logs.add_lines("rs-02", report(controld("x", time), clock_s=clock_s, age_s=age_s), ARRIVED_NS)
+    assert node_logs.lines.events()[0].t_ns == ARRIVED_NS - round(expected_age_s * SECOND)
+
+
+def test_the_lines_of_a_file_keep_their_order(node_logs, tmp_path):
+    node_logs.add_lines("rs-02", report(controld("first")), ARRIVED_NS)
+    node_logs.add_lines("rs-02", report(controld("second"), clock_s=NOON_S + 0.01), ARRIVED_NS + 1000)
+    node_logs.close()
+    assert [line.data["line"] for line in load_node_logs(tmp_path)] == ["first", "second"]
+    assert [path.name for path in tmp_path.iterdir()] == [FILE]
+
+
+@pytest.mark.parametrize("change", [{"file": "/etc/other"}, {"age_s": "x"}, {"clock_s": None}, {"clock_s": "nan"}])
+def test_a_malformed_report_is_refused(node_logs, change):
+    with pytest.raises((ValueError, TypeError)):
+        node_logs.add_lines("rs-02", report(controld("x")) | change, ARRIVED_NS)
+
+
+def test_only_the_stacks_own_files_are_saved(node_logs, tmp_path):
+    for name, offset, content in (
+        ("pe-input-1.bz2", 0, b"ab"),
+        ("pe-input-1.bz2", 2, b"cd"),
+        ("pe-input-1.bz2", 0, b"after a power cut"),
+        ("../../conftest.py", 0, b"x"),
+        ("report.html", 0, b"x"),
+    ):
+        node_logs.add_file_part("rs-02", {"name": name, "offset": offset, "content": base64.b64encode(content)})
+    node_logs.close()
+    saved = {path.name: path.read_bytes() for path in (tmp_path / "cluster").rglob("*") if path.is_file()}
+    assert saved == {"pe-input-1.bz2": b"abcd", "2-pe-input-1.bz2": b"after a power cut"}
+
+
+@pytest.mark.parametrize("content", [b"not gzip", gzip.compress(b"{}\n"), gzip.compress(b"x" * 100)[:-9]])
+def test_a_damaged_file_is_reported(tmp_path, content):
+    (tmp_path / FILE).write_bytes(content)
+    with pytest.raises(ValueError, match="logs.jsonl.gz is damaged"):
+        load_node_logs(tmp_path)
+
+
+def test_the_judge_ignores_decisions():
+    log = logs.Log().baseline().ready().good(0.5, 5, logs.A).ticks(0.1, 5, logs.A, logs.B).end(5)
+    forged = [Event(t_ns, DECISION_SOURCE, logs.A, "power.off", {"why": "fence"}) for t_ns in (0, logs.ns(3))]
+    assert judge([*log.events, *forged], logs.topology()) == judge(log.events, logs.topology())
+
+
+def reports_of(stream: agent.LogStream) -> list[tuple[str, dict]]:
+    stream.read()
+    return [stream.take() for _ in range(len(stream.pending))]
+
+
+def test_the_agent_streams_this_boots_lines_and_saved_files(tmp_path, monkeypatch):
+    log, sizes, inputs = tmp_path / "log", tmp_path / "sizes", tmp_path / "inputs"
+    inputs.mkdir()
+    log.write_text("last boot\nbefore the agent\ndebug: bulk\n")
+    sizes.write_text(f"10 {log}\n")
+    monkeypatch.setattr(agent, "LOG_SIZES_FILE", str(sizes))
+    config = {"files": [str(log)], "omitted": "debug:", "saved_files": {str(inputs): "pe-.*"}}
+    stream = agent.LogStream(config)
+    stream.watch_new_folders()
+    (inputs / "pe-1").write_bytes(b"x" * 2000)
+    (inputs / "other").write_bytes(b"x")
+    (_, lines), *parts = reports_of(stream)
+    assert lines["text"] == "before the agent"
+    assert b"".join(base64.b64decode(part["content"]) for _, part in parts) == b"x" * 2000
+    assert reports_of(agent.LogStream(config)) == []  # an agent that restarts repeats nothing
+
+
+def test_the_agent_cuts_a_flood_into_small_reports_and_says_what_it_dropped(tmp_path, monkeypatch):
+    monkeypatch.setattr(agent, "LOG_BURST_BYTES", 10_000)
+    (tmp_path / "log").touch()
+    stream = agent.LogStream({"files": [str(tmp_path / "log")]})
+    (tmp_path / "log").write_text(("x" * 100 + "\n") * 300)
+    reports = reports_of(stream)
+    assert reports[-1][1]["text"].endswith("[fenceline: 200 lines dropped]")
+    assert max(len(json.dumps(data)) for _, data in reports) < 2 * agent.LOG_CHUNK_BYTES

@@ -1,0 +1,123 @@
+"""The causal account of a run says what the events show, and nothing else."""
+
+from __future__ import annotations
+
+import json
+
+import pytest
+
+from fenceline.model.event import DECISION_SOURCE, Event
+from fenceline.model.impact import Impact
+from fenceline.model.load import dump_topology
+from fenceline.report.explanation.account import explain
+from fenceline.report.explanation.commands import next_commands
+from fenceline.report.explanation.terminal import failure_text
+from fenceline.report.run_record import RunRecord, load_run_record
+from tests.judge import logs
+from tests.judge.logs import A, B, Log
+
+LOST_A = Impact(lost=frozenset({A}))
+
+
+def decide(log: Log, t: float, kind: str, node: str = B, **data) -> Log:
+    data |= {"program": "pacemaker", "line": f"the line of {kind}"}
+    log.events.append(Event(logs.ns(t), DECISION_SOURCE, node, kind, data))
+    return log
+
+
+def saved(folder, log: Log, **facts) -> RunRecord:
+    (folder / "events.jsonl").write_text("".join(event.to_json() + "\n" for event in log.events))
+    (folder / "topology.yaml").write_text(dump_topology(log.topology))
+    (folder / "run.json").write_text(json.dumps(facts))
+    return load_run_record(folder)
+
+
+def double_mount() -> Log:
+    """rs-02 loses rs-01 at 10.9 s, and mounts its disk at 12.1 s."""
+    log = Log().baseline().ready(1).good(1, 20, A).ticks(0.1, 20, A, B).fault(9, "network-cut", A, impact=LOST_A)
+    decide(log.quorum(10.9, B, True, B), 10.9, "member.lost", member=A)
+    decide(log, 11, "transition.action", action="Start", subject="web-filesystem", detail="( rs-02 )")
+    decide(log, 11, "transition.begin", id="4")
+    operation = {"action": "start", "resource": "web-filesystem", "on": B, "transition": "4"}
+    decide(
+        decide(log, 12, "operation.begin", **operation), 12.1, "operation.end", **operation, result="ok", seconds=0.1
+    )
+    return log.mount(12.1, B).end(20)
+
+
+def texts(run: RunRecord) -> list[str]:
+    account = explain(run)
+    return [*(f"{link.stage}: {link.text}" for link in account.links), *account.remarks]
+
+
+def test_a_double_mount_is_traced_from_the_fault(tmp_path):
+    run = saved(tmp_path, decide(double_mount(), 1, "fencing.disabled", setting="stonith-enabled"))
+    assert texts(run)[:5] == [
+        "fault: Fenceline injected: network-cut",
+        "detection: rs-02 lost rs-01",
+        "decision: No node was fenced, because stonith-enabled is false",
+        "decision: Transition 4 on rs-02 planned to start web-filesystem (rs-02)",
+        "action: rs-02 mounted /srv/www in transition 4, while rs-01 still had it",
+    ]
+    assert texts(run)[5].startswith("violation: /srv/www was mounted on two nodes")
+    assert explain(run).links[1].log_line == "rs-02 pacemaker: the line of member.lost"
+
+
+def test_no_reason_is_given_that_the_log_does_not_show(tmp_path):
+    account = texts(saved(tmp_path, double_mount()))
+    assert "decision: No fencing was requested" in account and "because" not in " ".join(account)
+
+
+@pytest.mark.parametrize(("is_off", "ending"), [(False, "2.0 s, but rs-01 was not powered off"), (True, "after 2.0 s")])
+def test_a_false_fencing_is_named(tmp_path, is_off, ending):
+    log = decide(double_mount(), 11.5, "fencing.end", target=A, result="OK", seconds=2.0)
+    if is_off:
+        log.off(11.4, A).power(11.6, A, "on").agent(11.7, A).mount(11.8, A)
+    assert any(text.endswith(ending) for text in texts(saved(tmp_path, log)))
+
+
+def test_a_violation_without_any_cause_says_so(tmp_path):
+    log = decide(Log().baseline().ready(1).ticks(0.1, 20, A, B).mount(12, B).end(20), 0.5, "dc.elected")
+    assert texts(saved(tmp_path, log))[-1] == "No fault had been injected. The events do not show a cause."
+
+
+def outage(until: float) -> Log:
+    log = Log().baseline().ready(1).good(1, 5, A).bad(5, until).good(until, 40, B).ticks(0.1, 40, B)
+    log.fault(5, "power-off", A, impact=LOST_A).off(5, A, "power_off")
+    return decide(log, 0.5, "dc.elected").mount(until - 0.3, B).vip(until - 0.2, B).listen(until - 0.1, B).end(40)
+
+
+def test_a_slow_failover_names_the_operations_that_took_the_time(tmp_path):
+    log = decide(outage(30), 12, "fencing.end", target=A, result="OK", seconds=5.0)
+    decide(log, 29.9, "operation.end", action="start", resource="web-daemon", result="ok", seconds=17.0)
+    decide(log, 12.5, "operation.end", action="start", resource="web-vip", result="ok", seconds=0.1)
+    assert texts(saved(tmp_path, log))[-1] == (
+        "Of the outage of 25.0 s, the start of web-daemon took 17.0 s, the fencing of rs-01 took 5.0 s."
+    )
+
+
+def test_a_fault_that_the_cluster_never_noticed(tmp_path):
+    assert "it lost no member, and no monitor or check failed" in texts(saved(tmp_path, outage(30)))[-1]
+
+
+def test_the_terminal_leads_with_the_harm_folds_what_passed_and_ends_with_commands(tmp_path):
+    facts = {"origin": "a b.feature::test_x[web-2]", "seed": 8, "repetition": 2, "driver": "virtual", "course": "x"}
+    lines = failure_text(saved(tmp_path, double_mount(), **facts)).splitlines()
+    assert lines[0].startswith("FAIL: /srv/www was mounted on two nodes") and "PASS" not in "".join(lines)
+    assert sum("checks passed, and" in line for line in lines) == 1
+    assert lines[-4:] == [
+        "rerun: pytest 'a b.feature::test_x[web-2]' --fenceline-driver=virtual --fenceline-seed=7 --fenceline-repeat=2",
+        f"replay: fenceline replay {tmp_path} --until {logs.ns(12.1) / 1e9:.3f}s",
+        f"logs: fenceline logs {tmp_path} --around 12.1s",
+        f"open: fenceline open {tmp_path}",
+    ]
+
+
+@pytest.mark.parametrize("origin", ["-p evil a.feature::x", "fenceline up", ""])
+def test_only_a_scenario_gets_a_pytest_command(tmp_path, origin):
+    assert list(next_commands(saved(tmp_path, double_mount(), origin=origin))) == ["logs", "open"]
+
+
+def test_a_guest_cannot_move_the_cursor(tmp_path):
+    log = decide(double_mount(), 11, "fencing.withheld", target=A, why="\x1b[2J{0.__class__}")
+    assert "\x1b" not in failure_text(saved(tmp_path, log))

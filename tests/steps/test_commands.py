@@ -1,0 +1,194 @@
+"""The general steps, and the steps in everyday words."""
+
+from __future__ import annotations
+
+import pytest
+
+from fenceline.core.errors import ClusterError, FaultError, Undecided
+from fenceline.judge import History
+from fenceline.judge.exemptions.scenario import manual_changes
+from fenceline.observe.node_logs import NodeLogs
+from fenceline.scenario.feature_checks import _misspelling_hint, step_definitions
+from fenceline.scenario.step_requirements import matches
+from fenceline.steps import commands, failover
+from fenceline.steps.patterns import check_arguments
+from tests.judge import logs
+from tests.steps.colours import SOON, A, B, fault_was, green, red
+
+
+def answers(context, *replies):
+    """Make rs-01 give ``replies`` in turn, and then repeat the last."""
+    pending = list(replies)
+    context.cluster.sessions["rs-01"].answer = lambda command: pending.pop(0) if len(pending) > 1 else pending[0]
+
+
+def test_a_when_command_is_a_manual_action_and_a_then_command_is_not(context):
+    def periods():
+        return manual_changes(History(context.run.log.events(), context.cluster.topology))
+
+    commands.exits_with(context, "true", A)
+    assert periods() == []
+    commands.run_command(context, "crm resource move web", A)
+    context.run.log.record("scenario", None, "scenario.end", t_ns=context.clock.now_ns() + 10**9)
+    assert len(periods()) == 1 and context.notes.open == ()
+
+
+def test_a_when_command_that_fails_makes_the_run_invalid(context):
+    answers(context, (127, "crm: not found"))
+    with pytest.raises(FaultError, match="status 127 and printed `crm: not found`"):
+        commands.run_command(context, "crm resource move web", A)
+
+
+def test_exit_status(context):
+    answers(context, 3)
+    red(commands.exits_with, context, "x", A, match="to exit with status 0 on rs-01: it exited with status 3")
+    red(commands.exits_with, context, "x", A, "0", SOON)
+    green(commands.exits_with, context, "x", A, "3")
+    answers(context, 1, 1, 0)
+    fault_was(context, 0)
+    green(commands.exits_with, context, "x", A, "0", "5")
+
+
+def test_a_lost_connection_decides_nothing(context):
+    answers(context, -1)
+    with pytest.raises(Undecided):
+        commands.output_contains(context, "x", A, "does not contain", "error")
+
+
+def test_output(context):
+    answers(context, (0, "a\nOnline: 2"))
+    green(commands.output_contains, context, "x", A, "contains", "^Online: [23]")
+    green(commands.output_contains, context, "x", A, "does not contain", "OFFLINE")
+    red(commands.output_contains, context, "x", A, "contains", "OFFLINE")
+    red(commands.output_contains, context, "x", A, "does not contain", "Online")
+    answers(context, (127, ""))
+    red(commands.output_contains, context, "misspelt", A, "does not contain", "OFFLINE", match="status 127")
+
+
+def test_a_malformed_pattern_is_found_before_the_run(context):
+    with pytest.raises(FaultError, match="not a regular expression"):
+        check_arguments(context, {"pattern": "("})
+
+
+@pytest.fixture
+def log_line(context, tmp_path, emit):
+    """Return a function that adds a log line. All agents keep reporting."""
+    log = context.run.log
+    log.node_logs = NodeLogs(tmp_path, context.cluster.topology.stack.log_format, log)
+    emit(None, "ready", 1, service="web")
+    with context.clock.every(0.25, lambda: [emit(node, "tick") for node in context.cluster.topology.nodes]):
+        yield lambda node, text, seconds_ago=0.0: log.node_logs.lines.record(
+            "corosync", node, "log", {"line": text}, context.clock.ago(seconds_ago)
+        )
+    log.node_logs.close()
+
+
+def test_a_log_contains(context, log_line):
+    log_line("rs-01", "token lost", 5)  # during the start-up
+    log_line("rs-02", "token lost")
+    red(commands.log_contains, context, "token lost", A)
+    green(commands.log_contains, context, "corosync: token", B)
+    green(commands.log_contains, context, "token lost")
+    fault_was(context, 0)
+    red(commands.log_contains, context, "quorum", None, SOON)
+    fault_was(context, 0)
+    context.clock.soon(2, log_line, "rs-01", "quorum")
+    green(commands.log_contains, context, "quorum", A, "5")
+
+
+def test_a_log_does_not_contain(context, log_line):
+    green(commands.log_does_not_contain, context, "token lost")
+    context.clock.soon(0.1, log_line, "rs-02", "token lost")  # on its way when the step begins
+    red(commands.log_does_not_contain, context, "token lost", match="rs-02 logged: corosync: token lost")
+    green(commands.log_does_not_contain, context, "token lost", A)
+    log_line("rs-01", "[fenceline: 7 lines dropped]")
+    with pytest.raises(Undecided, match="not all lines were kept"):
+        commands.log_does_not_contain(context, "token lost", A)
+
+
+def test_the_log_of_a_silent_node_proves_nothing(context, tmp_path, emit):
+    context.run.log.node_logs = NodeLogs(tmp_path, context.cluster.topology.stack.log_format, context.run.log)
+    emit(None, "ready", service="web")
+    with pytest.raises(Undecided, match="does not report"):
+        commands.log_does_not_contain(context, "error", A)
+    context.run.close_node_logs()
+
+
+def test_fail_count(context):
+    context.cluster.stack.fail_count = lambda resource, node: 2 * (node == "rs-01")
+    (resource, *_) = context.state().resources
+    green(commands.fail_count, context, resource.name, A, "exactly", "2")
+    green(commands.fail_count, context, "web", B, "exactly", "0")
+    red(commands.fail_count, context, resource.name, A, "at most", "1", match="it is 2")
+    red(commands.fail_count, context, "web", B, "at least", "1")
+    with pytest.raises(ClusterError, match="no resource or service 'wbe'"):
+        commands.fail_count(context, "wbe", A, "exactly", "0")
+
+
+def test_fails_over(context, reply):
+    reply("rs-01")
+    context.clock.sleep(1)
+    fault_was(context, 0.01)
+    reply("rs-01")  # restarted in place
+    red(failover.fails_over, context, "web", None, SOON, match="another node than rs-01")
+    red(failover.fails_over, context, None, B, SOON)
+    reply("rs-02")
+    green(failover.fails_over, context)
+    green(failover.fails_over, context, None, B)
+
+
+def test_is_fenced_within_the_budget(context, emit):
+    red(failover.is_fenced_within_budget, context, A, match="not within 30 s")
+    fault_was(context, 1)
+    emit("rs-01", "power.off", why="fence")
+    green(failover.is_fenced_within_budget, context, A)
+
+
+def test_the_downtime(judged):
+    context = judged(logs.green())
+    green(failover.downtime_at_most, context, "30")
+    red(failover.downtime_at_most, context, "0.5")
+
+
+def test_no_split_brain(judged):
+    green(failover.no_split_brain, judged(logs.green()))
+    for second_owner in (logs.Log.mount, logs.Log.vip, logs.Log.listen):
+        log = second_owner(logs.Log().baseline().ready(1), 5, logs.B).ticks(0.1, 10, logs.A, logs.B).end(10)
+        red(failover.no_split_brain, judged(log))
+
+
+@pytest.mark.parametrize(
+    ("kind", "text", "step", "arguments"),
+    [
+        ("when", "the active node crashes", "power-off", {"node": A}),
+        ("then", "the downtime is less than 10 seconds", "downtime_at_most", {"seconds": "10"}),
+        ("then", 'the downtime of "web" is under 3 seconds', "outage_at_most", {"service": "web", "seconds": "3"}),
+        ("then", "there was no split-brain", "no_split_brain", {}),
+        ("then", "the standby is STONITHed within 9 seconds", "is_fenced", {"node": B, "seconds": "9"}),
+        ("then", "the standby is STONITHed", "is_fenced_within_budget", {"node": B}),
+        ("then", "no node is STONITHed", "nobody_fenced", {}),
+        ("then", '"web" fails over to the standby', "fails_over", {"service": "web", "node": B}),
+        (
+            "then",
+            '"web" fails over to the standby within 9 seconds',
+            "relocates",
+            {"service": "web", "node": B, "seconds": "9"},
+        ),
+        ("when", 'I run "echo "a" on b" on the standby', "run_command", {"command": 'echo "a" on b', "node": B}),
+    ],
+)
+def test_a_synonym_means_exactly_one_step(kind, text, step, arguments):
+    (definition,) = (definition for definition in step_definitions() if matches(definition, kind, text))
+    assert (definition.step_func.__name__, definition.parser.parse_arguments(text)) == (step, arguments)
+
+
+@pytest.mark.parametrize(
+    ("kind", "text", "hint"),
+    [
+        ("when", "the active node crahses", '"crahses" should be "crashes"'),
+        ("then", "node alpha is fenecd withn 3 seconds", '"fenecd" should be "fenced", "withn" should be "within"'),
+        ("then", "the moon is cheese", ""),
+    ],
+)
+def test_a_misspelt_word_is_named(kind, text, hint):
+    assert _misspelling_hint(kind, text, step_definitions()).partition("misspelt: ")[2] == hint
