@@ -18,6 +18,7 @@ nav:
   - Home: index.md
   - Tutorial: tutorial.md
   - How-to guides:
+      - how-to/examine-a-run.md
       - how-to/troubleshooting.md
       - how-to/downtime.md
       - how-to/lint.md

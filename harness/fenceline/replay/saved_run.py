@@ -206,6 +206,7 @@ def _run_scenario(saved: SavedRun, project: Project, scratch: Path, watch: Calla
             f"{feature}::{test}",
             "-qq",  # without the closing "no tests ran" of a replay that the user ended
             "-s",
+            "--disable-warnings",
             "-p",
             "no:cacheprovider",
             *pytest_options(saved.facts),

@@ -20,7 +20,7 @@ class EpisodeRow:
     """One episode on the page.
 
     ``status`` is "passed", "failed", "broken" or "skipped", as in the campaign's JUnit file. ``states`` is the sequence
-    of states that the cluster went through, ``href`` the run folder relative to the page, and ``picture`` the timeline
+    of states that the cluster went through, ``href`` the run relative to the page, and ``picture`` the timeline
     as SVG.
     """
 

@@ -20,6 +20,7 @@ import yaml
 from fenceline.core.aliases import TOPOLOGY_KEYS, with_former_keys
 from fenceline.model.documents import parse_json, parse_yaml
 from fenceline.model.run_folder import read_run_facts, read_run_file, without_repetition
+from fenceline.model.units import parse_duration
 from fenceline.model.verdict import Verdict
 
 NAME = "history.sqlite"
@@ -210,7 +211,7 @@ def record_run(db: sqlite3.Connection, folder: Path | str) -> bool:
 def _budget_s(topology: bytes, service: str) -> float | None:
     """Return the failover budget of ``service`` in the content of a run's topology.yaml, or None."""
     with suppress(yaml.YAMLError, ValueError, LookupError, TypeError, OverflowError):
-        return _seconds(parse_yaml(topology.decode())["services"][service]["failover_budget"])
+        return _seconds(parse_duration(parse_yaml(topology.decode())["services"][service]["failover_budget"]))
     return None
 
 

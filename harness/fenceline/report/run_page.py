@@ -8,6 +8,8 @@ import json
 from pathlib import Path
 from typing import Any
 
+import yaml
+
 from fenceline.core.paths import replace_file
 from fenceline.model.load import dump_topology
 from fenceline.model.log_format import LEVELS
@@ -43,6 +45,7 @@ def write_run_files(run: RunRecord) -> Path:
     replace_file(run.folder / TRACE_FILE, _compressed(trace_of(run, tracks, lines)))
     lead = lead_text(judgement, history.has("reply"))
     failover = headline(judgement, history.has("reply"))
+    changes = (run.facts.get("given") or {}).get("changes")
     page = render(
         "run.html.j2",
         run=run,
@@ -53,6 +56,7 @@ def write_run_files(run: RunRecord) -> Path:
         is_violated=bool(violations(judgement)),
         commands=next_commands(run),
         steps=step_bars(run),
+        changes=yaml.safe_dump(changes, sort_keys=False) if changes else "",
         picture=picture,
         topology=dump_topology(history.topology),
         files=_files(run.folder),
@@ -73,10 +77,12 @@ def _viewer_data(run: RunRecord, tracks: list[Track], lines: list[LogLine]) -> d
         return round(run.seconds(t_ns), 6)
 
     window = lanes.window_of(run.history.events, run.judgement)
+    # The start-up is out of sight at first, unless something went wrong in it.
+    first_ns = min([run.history.ready_ns, *(result.at_ns for result in violations(run.judgement) if result.at_ns)])
     return {
         "end": max(seconds(run.history.log_end_ns), 1.0),
         "ready": seconds(run.history.ready_ns),
-        "view": [max(seconds(window.start_ns), 0.0), max(seconds(window.end_ns), 1.0)],
+        "view": [max(seconds(window.start_ns), seconds(first_ns) - 1, 0.0), max(seconds(window.end_ns), 1.0)],
         "tracks": [
             {
                 "group": track.group,

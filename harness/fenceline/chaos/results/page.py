@@ -13,6 +13,7 @@ from fenceline.chaos.states import State
 from fenceline.model.documents import parse_yaml
 from fenceline.report.chaos_page import EpisodeRow, FindingRow, chaos_page, picture_of
 from fenceline.report.coverage import coverage_svg, coverage_text
+from fenceline.report.run_page import PAGE
 
 
 def campaign_page(summary: CampaignSummary, history: ChaosHistory, folder: Path) -> str:
@@ -48,8 +49,9 @@ def _finding_row(summary: FindingSummary, folder: Path) -> FindingRow:
 
 
 def _link(run_folder: str, folder: Path) -> str:
-    """Return the path from ``folder`` to the run folder, or "" if the campaign has deleted it to save disk space."""
-    return os.path.relpath(run_folder, folder) if run_folder and Path(run_folder).exists() else ""
+    """Return the path from ``folder`` to the run's viewer or folder, or "" if both were deleted to save disk space."""
+    targets = (Path(run_folder) / PAGE, Path(run_folder)) if run_folder else ()
+    return next((os.path.relpath(target, folder) for target in targets if target.exists()), "")
 
 
 def _episode_row(summary: CampaignSummary, episode: Episode, folder: Path) -> EpisodeRow:

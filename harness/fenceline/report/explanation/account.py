@@ -96,7 +96,7 @@ def _end_of_violation_ns(run: RunRecord, result: CheckResult, at_ns: int, outage
 
 
 def _faults_behind(run: RunRecord, span: Span) -> list[FaultRecord]:
-    """Return the faults up to the end of ``span``. Of many, return those to which the cluster may have been reacting."""
+    """Return the faults up to the end of ``span``. Of many, return those that the cluster may be reacting to."""
     earlier = [record for record in fault_records(run.history) if record.begin.t_ns <= span.end_ns]
     if len(earlier) <= MAX_FAULTS:
         return earlier

@@ -96,7 +96,7 @@ class Timeline {
         top += ROW_PX;
       });
     }
-    const height = top + 2 * AXIS_PX + GROUP_GAP_PX, axis = { size: AXIS_PX, values: (_, ticks) => ticks.map((t) => `${t} s`) };
+    const height = top + 2 * AXIS_PX + GROUP_GAP_PX, axis = { size: AXIS_PX, space: 70, values: (_, ticks) => ticks.map((t) => `${t} s`) };
     this.plot = new uPlot(
       {
         width: element("timeline").clientWidth,

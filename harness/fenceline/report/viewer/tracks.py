@@ -48,11 +48,13 @@ def tracks_of(run: RunRecord) -> list[Track]:
     all_lanes = [
         ("scenario", "steps", step_bars(run)),
         ("scenario", "faults", _fault_bars(run, events)),
-        ("scenario", "violations", violation_bars(run)),
         *_client_lanes(run, requests),
         *_node_lanes(run, events),
     ]
-    return [Track(group, name, rows) for group, name, bars in all_lanes if (rows := _packed(bars))]
+    # Each violation has its own row, so that there is room for its label.
+    tracks = [Track("scenario", "violations", [[bar] for bar in _violation_bars(run)])]
+    tracks += [Track(group, name, _packed(bars)) for group, name, bars in all_lanes]
+    return [track for track in tracks if track.rows]
 
 
 def step_bars(run: RunRecord) -> list[Bar]:
@@ -69,7 +71,7 @@ def step_bars(run: RunRecord) -> list[Bar]:
     return bars
 
 
-def violation_bars(run: RunRecord) -> list[Bar]:
+def _violation_bars(run: RunRecord) -> list[Bar]:
     """Return a bar for each violated check. It spans the outage that began with the violation, if there is one."""
     bars = []
     for result in violations(run.judgement):
