@@ -83,6 +83,15 @@
   symptoms:
     liveness at the end: [any]
 
+# -- Applications without a deep monitor --
+
+# Evidence: the corpus's run selected/ledger-iscsi-chaos-everything
+- reason: The monitor of the append workload's agent checks only that the process exists, so it does not notice a hang.
+  topologies: [ledger-drbd, ledger-iscsi]
+  causes: [service-stop node=active service=ledger]
+  symptoms:
+    liveness at the end: ['ledger was down from N s to the end: N s, budget N s']
+
 # -- Two-node clusters without a quorum device --
 
 # Evidence: the corpus's run selected/kvm-ocfs2-chaos-load
@@ -93,6 +102,19 @@
     fenced only for cause: ['ACTIVE was fenced at N s, which FAULT does not justify']
 
 # -- Defects of the cluster software; see docs/reference/defects.md --
+
+# Evidence: features/known_bad/joining.feature, and the corpus's run selected/web-iscsi-chaos-admin
+- reason: Pacemaker takes over without fencing if the membership splits while it starts.
+  topologies: [web-iscsi]
+  causes: [component-stop component=pacemaker how=any node=standby + link-flap networks=heartbeat node=any]
+  symptoms: *two-owners
+
+# Evidence: features/known_bad/membership.feature, and the corpus's run selected/services-3-chaos-network
+- reason: Corosync keeps forming new memberships while two nodes hear a third, but not each other.
+  topologies: [services-3, web-iscsi-3]
+  causes: [partition-bridge networks=heartbeat node=any]
+  symptoms:
+    membership settles: [any]
 
 # Evidence: features/known_bad/one_instance.feature
 - reason: The nginx agent needs 13 s to stop a hung nginx, and leaves its workers running with the port open.

@@ -989,3 +989,22 @@ def test_a_node_shut_down_by_its_fence_device_may_stop_its_service_after_fencing
     log.partitioned(11, (A,), (B,)).off(13, B).add(requested_at, "bmc", A, "bmc.request", action="off")
     log.add(done_at, "bmc", A, "bmc.done", action="off", ok=True, mode=mode)
     assert end_and_check(restarted_in_place(log, 20, A)).verdict is verdict
+
+
+@pytest.mark.parametrize(("cut", "verdict"), [("lb2", PASS), ("lb1", FAIL)])
+def test_a_director_without_a_peer_may_release_the_address_only_if_its_own_cable_is_cut(cut, verdict):
+    log = Log(load_topology("lvs-keepalived")).baseline("lb1").ready(1)
+    log.fault(5, "software-stop", "lb1", impact=Impact(left=frozenset({"lb1"})))
+    links = frozenset({("heartbeat", "lb1", "lb2"), ("heartbeat", "lb2", "lb1")})
+    log.fault(30, "link-flap", cut, id=2, healed=32, impact=Impact(dead_links=links))
+    log.add(30, "fabric", cut, "link.down", network="heartbeat")
+    for t, node, present in (
+        (2, "lb1", True),
+        (5.1, "lb1", False),
+        (6, "lb2", True),
+        (30.1, "lb2", False),
+        (33, "lb2", True),
+    ):
+        log.add(t, "guest", node, "address", ip="192.168.70.200", present=present)
+    result = end_and_check(log)
+    assert result.verdict is verdict, result.reason

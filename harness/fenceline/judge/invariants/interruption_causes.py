@@ -14,9 +14,8 @@ from fenceline.judge.exemptions.interruptions import failback, interruption_exem
 from fenceline.judge.exemptions.scenario import expected_outage
 from fenceline.judge.registry import invariant
 from fenceline.judge.timeline.causes import Cause, Split, causes_of, describe_causes
-from fenceline.judge.timeline.events import LinkChange
 from fenceline.judge.timeline.history import History
-from fenceline.judge.timeline.interruption_causes import faults_behind, splits_behind, was_moved_by_hand
+from fenceline.judge.timeline.interruption_causes import faults_behind, lost_carrier, splits_behind, was_moved_by_hand
 from fenceline.judge.timeline.intervals import Span
 from fenceline.judge.timeline.ownership import Interruption, instance_interruptions, interruptions
 from fenceline.judge.timeline.resources import ownership_keys, resource_key
@@ -85,14 +84,14 @@ class _Account:
     def _use(self, cause: Cause | Split, interruption: Interruption) -> bool:
         """Return whether ``cause`` can still justify ``interruption``, and if so record that it has."""
         left, was_restarted, owner = self._left[cause.id], cause.id in self._restarted, interruption.old_owner
-        lost_carrier = isinstance(cause, Split) and _lost_carrier(self._history, interruption)
+        is_cut = isinstance(cause, Split) and lost_carrier(self._history, interruption)
         if interruption.is_in_place:
-            is_allowed = not was_restarted and (lost_carrier or not left)
+            is_allowed = not was_restarted and (is_cut or not left)
             self._restarted |= {cause.id} if is_allowed else set()
             return is_allowed
         if isinstance(cause, Split):
             # A split is decided once the service has left one side. If both sides ran it, one must give it up.
-            must_leave = not left or lost_carrier or _had_two_owners(self._history, interruption)
+            must_leave = not left or is_cut or _had_two_owners(self._history, interruption)
         else:
             must_leave = cause.displaces(interruption.service, owner)
         # After a restart in place, the service may still leave an affected node. It may not leave the same node twice,
@@ -111,13 +110,6 @@ def _had_two_owners(history: History, interruption: Interruption) -> bool:
     )
     pieces = history.while_running(history.held_any(filter(None, keys)))
     return any(held.node != interruption.old_owner and held.span.holds_at(interruption.start_ns) for held in pieces)
-
-
-def _lost_carrier(history: History, interruption: Interruption) -> bool:
-    """Return whether a link of the owning VRRP node went down. It then releases the address at once."""
-    owned = Span(interruption.owned_since_ns, interruption.start_ns)
-    cuts = history.of(LinkChange, interruption.old_owner, owned, "link.down")
-    return history.topology.stack.moves_addresses_only and bool(cuts)
 
 
 def _describe(history: History, interruption: Interruption) -> str:

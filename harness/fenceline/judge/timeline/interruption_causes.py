@@ -7,7 +7,7 @@ from dataclasses import replace
 from itertools import pairwise
 
 from fenceline.judge.timeline.causes import Cause, Causes, Split, causes_of
-from fenceline.judge.timeline.events import DeviceEvent, DeviceReply, DeviceRequest
+from fenceline.judge.timeline.events import DeviceEvent, DeviceReply, DeviceRequest, LinkChange
 from fenceline.judge.timeline.fencings import fencing_events
 from fenceline.judge.timeline.history import History
 from fenceline.judge.timeline.intervals import Span, to_ns
@@ -48,8 +48,19 @@ def faults_behind(history: History, interruption: Interruption) -> Iterator[Caus
         since_ns = max(cause.span.start_ns, stop_begun_ns(history, interruption) - hang_ns)
         ended_before_move = was_chosen and cause.record.span.end_ns <= interruption.moving_since_ns
         is_recent = not ended_before_move and any(causes.applies_to(cause, node, since_ns) for node in machines)
-        if is_affected(impact) and (is_recent or _was_deferred(causes, related, cause, at_ns)):
+        # A VRRP node gives up its address when its cable is cut, even if it has no peer to be split from.
+        has_cut_cable = (
+            owner in cause.record.begin.targets and impact.dead_links and lost_carrier(history, interruption)
+        )
+        if (is_affected(impact) or has_cut_cable) and (is_recent or _was_deferred(causes, related, cause, at_ns)):
             yield cause
+
+
+def lost_carrier(history: History, interruption: Interruption) -> bool:
+    """Return whether a link of the owning VRRP node went down. It then releases the address at once."""
+    owned = Span(interruption.owned_since_ns, interruption.start_ns)
+    cuts = history.of(LinkChange, interruption.old_owner, owned, "link.down")
+    return history.topology.stack.moves_addresses_only and bool(cuts)
 
 
 def was_moved_by_hand(history: History, interruption: Interruption) -> bool:
