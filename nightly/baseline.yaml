@@ -106,7 +106,7 @@
 # Evidence: features/known_bad/joining.feature, and the corpus's run selected/web-iscsi-chaos-admin
 - reason: Pacemaker takes over without fencing if the membership splits while it starts.
   topologies: [web-iscsi]
-  causes: [component-stop component=pacemaker how=any node=standby + link-flap networks=heartbeat node=any]
+  causes: [component-stop component=pacemaker how=any node=standby + unconfirmed link-flap networks=heartbeat node=any]
   symptoms: *two-owners
 
 # Evidence: features/known_bad/membership.feature, and the corpus's run selected/services-3-chaos-network

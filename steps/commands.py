@@ -15,6 +15,7 @@ from fenceline.core.errors import ClusterError, FencelineError, Timeout, Undecid
 from fenceline.guest.ssh import Result
 from fenceline.model.event import Event, is_event
 from fenceline.scenario.context import ScenarioContext
+from fenceline.scenario.manual_actions import manual_action
 from fenceline.scenario.step_requirements import needs
 from fenceline.scenario.timed_assertions import DeadlineMissed
 from fenceline.stacks.base import require_ability
@@ -74,7 +75,7 @@ def run_command(context: ScenarioContext, command: str, node: str) -> None:
     """Run a command as a manual action. If it fails, the scenario did not do what it says, and is INVALID."""
     name = context.node(node)
     context.moments.mark_fault()
-    with context.notes.period(textwrap.shorten(f"{name}: {command}", 80, placeholder="...")):
+    with manual_action(context.run.log, context.cluster.topology, name, command):
         result = _run(context, name, command)
     if result.status:
         raise context.precondition_error(f"`{command}` on {name}", f"`{command}` on {name}: {_outcome(result)}")
@@ -111,12 +112,17 @@ def output_contains(
 
 
 def _matching_line(context: ScenarioContext, node: str | None, pattern: str) -> Event | None:
-    """Return the first line since the cluster was ready that matches ``pattern`` as "PROGRAM: MESSAGE"."""
+    """Return the first line since the cluster was ready that matches ``pattern``, with or without its level."""
     log, regex = context.run.log, re.compile(pattern)
     assert log.node_logs is not None  # the run has begun
     ready_ns = next(event.t_ns for event in log.events() if event.kind == "ready")
     lines = (line for line in log.node_logs.lines.events() if node in (None, line.node) and line.t_ns >= ready_ns)
-    return next((line for line in lines if regex.search(f"{line.source}: {line.data['line']}")), None)
+    return next((line for line in lines if any(map(regex.search, _forms(line)))), None)
+
+
+def _forms(line: Event) -> list[str]:
+    levels = (f"{level}: " for level in (line.data.get("level"), line.data.get("tag")) if level)
+    return [f"{line.source}: {level}{line.data['line']}" for level in ("", *levels)]
 
 
 def _wait_for_lines(context: ScenarioContext, node: str | None) -> list[str]:

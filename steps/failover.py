@@ -8,7 +8,7 @@ from fenceline.model.verdict import Verdict
 from fenceline.scenario.context import ScenarioContext
 from fenceline.scenario.step_requirements import needs
 from fenceline.scenario.vip_tracker import VipTracker
-from fenceline.steps.assertions import assert_invariant, is_fenced, outage_at_most, relocates
+from fenceline.steps.assertions import assert_invariant, is_fenced, outage_at_most
 from fenceline.steps.patterns import phrase, then
 
 _SPLIT_BRAIN_INVARIANTS = ("single mount", "single writer", "single VIP owner", "one instance", "no split brain")
@@ -21,6 +21,7 @@ def _budget(context: ScenarioContext, service: str) -> str:
 @then(phrase("<service> fails over"))
 @then(phrase("<service> fails over within <seconds>"))
 @then(phrase("<service> fails over to <node>"))
+@then(phrase("<service> fails over to <node> within <seconds>"))
 @then(phrase("the service fails over"))
 @then(phrase("the service fails over within <seconds>"))
 @then(phrase("the service fails over to <node>"))
@@ -28,12 +29,9 @@ def _budget(context: ScenarioContext, service: str) -> str:
 def fails_over(
     context: ScenarioContext, service: str | None = None, node: str | None = None, seconds: str | None = None
 ) -> None:
-    """Assert that ``node``, or any node but the one before the fault, answers within ``seconds`` or the budget."""
+    """Assert that another node than before the fault, ``node`` if given, answers within ``seconds`` or the budget."""
     service = service or context.service
     seconds = seconds or _budget(context, service)
-    if node is not None:
-        relocates(context, service, node, seconds)
-        return
     settings, since_ns = context.cluster.topology.services[service], context.moments.when_steps_start_ns
     if settings.active == "all":
         raise Undecided(f'{service} runs on all nodes, so it does not fail over; write: "{service}" answers within')
@@ -48,10 +46,13 @@ def fails_over(
     if before is None:
         raise Undecided(f"no node had answered for {service} before the fault")
     old_owner, is_good = owner(before), good_reply(service, context.moments.fault_injected_ns)
+    new_owner = context.node(node) if node else None
+    if new_owner == old_owner:
+        raise AssertionError(f"{service} cannot fail over to {new_owner}, where it ran already")
     context.since_fault.expect_event(
-        lambda event: is_good(event) and owner(event) not in (None, old_owner),
+        lambda event: is_good(event) and owner(event) not in (None, old_owner) and new_owner in (None, owner(event)),
         float(seconds),
-        f"{service} answered by another node than {old_owner}",
+        f"{service} answered by {new_owner or f'another node than {old_owner}'}",
     )
 
 

@@ -79,3 +79,22 @@ def test_one_mistake_gives_one_error_in_plain_words(tmp_path, old, new):
 def test_an_override_has_no_line_in_the_file():
     with pytest.raises(TopologyError, match=r"\n  stack.token: "):
         load_with_overrides("web-iscsi", (), {"stack": {"token": "soon"}}, "the scenario")
+
+
+@pytest.mark.parametrize(
+    ("old", "new", "expected"),
+    [
+        ("failback: false", "nofailback: true", "there is no such field; there are"),
+        ("{kind: vip", "{type: IPaddr2", "use kind, which must be one of"),
+        ("quorum: {policy: two_node}", "quorum: two_node", "write `quorum: {policy: two_node}`"),
+        ("  iscsi:", "  iSCSI:", "write `iscsi: "),
+    ],
+)
+def test_suggestions(tmp_path, old, new, expected):
+    (error,) = errors(tmp_path, (TOPOLOGY_DIR / "web-iscsi.yaml").read_text().replace(old, new, 1))
+    assert expected in error
+
+
+def test_an_unknown_field_hides_no_other_error(tmp_path):
+    text = "author: me\n" + (TOPOLOGY_DIR / "web-iscsi.yaml").read_text().replace("lun: www", "lun: ww")
+    assert len(errors(tmp_path, text)) == 2

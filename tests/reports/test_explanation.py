@@ -121,3 +121,15 @@ def test_only_a_scenario_gets_a_pytest_command(tmp_path, origin):
 def test_a_guest_cannot_move_the_cursor(tmp_path):
     log = decide(double_mount(), 11, "fencing.withheld", target=A, why="\x1b[2J{0.__class__}")
     assert "\x1b" not in failure_text(saved(tmp_path, log))
+
+
+def test_an_unfencing_is_no_false_fencing(tmp_path):
+    log = decide(double_mount(), 11.5, "fencing.end", target=A, action="on", result="OK", seconds=0.1)
+    assert "powered off" not in " ".join(texts(saved(tmp_path, log)))
+
+
+def test_an_ordinary_reaction_is_not_presented_as_the_cause(tmp_path):
+    log = decide(decide(outage(30), 7, "member.lost", member=A), 8, "fencing.end", target=A, result="OK", seconds=0.1)
+    assert "the events show no further cause" in texts(saved(tmp_path, log))[-1]
+    decide(log, 2, "config.changed", change="create maintenance-mode=true")
+    assert texts(saved(tmp_path, log))[0] == "decision: The configuration was changed: create maintenance-mode=true"

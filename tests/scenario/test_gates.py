@@ -8,6 +8,7 @@ import pytest
 
 from fenceline.model.run_folder import without_repetition
 from fenceline.scenario.gates import Gate
+from fenceline.scenario.result_output import NEVER_S
 from tests.scenario.test_plugin import session
 
 FEATURE = """
@@ -23,6 +24,7 @@ FEATURE = """
     [
         ([1.0] * 19 + [2.0], 0, True, "p95 of 20 runs is 1.05 s"),
         ([1.0] * 18 + [9.0] * 2, 0, False, "FAIL: percentile gate: p95 of 20 runs is 9.00 s, and may be at most 5 s"),
+        ([1.0] * 19 + [NEVER_S], 0, False, "never came back in 1 of 20 runs"),
         ([1.0] * 19, 0, False, "UNKNOWN: p95 of 19 runs says nothing; it needs 20"),
         ([1.0] * 20, 1, False, "UNKNOWN"),
     ],
@@ -38,7 +40,7 @@ def test_a_gate(times_s, not_passed, is_met, text):
         ("@p50(4s)", (), 0, "p50 of 2 runs is 3.00 s, and may be at most 4 s"),
         ("@p50(2.5s) @repeat(3)", ("-n", "2"), 1, "FAIL: percentile gate: p50 of 3 runs is 3.00 s"),
         ("", ("--fenceline-gate=p50=1s",), 1, "1 failed, 2 passed"),
-        ("@p95(soon)", (), 2, "@p95(soon) is no valid gate"),
+        ("@p99.9(1s)", (), 2, "@p99.9(1s) is no valid gate"),
         ("", ("--fenceline-gate=fast",), 4, "'fast' is no gate"),
     ],
 )

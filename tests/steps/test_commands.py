@@ -2,13 +2,19 @@
 
 from __future__ import annotations
 
+from types import SimpleNamespace
+
 import pytest
 
 from fenceline.core.errors import ClusterError, FaultError, Undecided
-from fenceline.judge import History
+from fenceline.judge import History, judge
 from fenceline.judge.exemptions.scenario import manual_changes
+from fenceline.model.event import Event
+from fenceline.model.impact import Impact
+from fenceline.model.verdict import Verdict
 from fenceline.observe.node_logs import NodeLogs
 from fenceline.scenario.feature_checks import _misspelling_hint, step_definitions
+from fenceline.scenario.manual_actions import manual_action
 from fenceline.scenario.step_requirements import matches
 from fenceline.steps import commands, failover
 from fenceline.steps.patterns import check_arguments
@@ -30,7 +36,26 @@ def test_a_when_command_is_a_manual_action_and_a_then_command_is_not(context):
     assert periods() == []
     commands.run_command(context, "crm resource move web", A)
     context.run.log.record("scenario", None, "scenario.end", t_ns=context.clock.now_ns() + 10**9)
-    assert len(periods()) == 1 and context.notes.open == ()
+    assert len(periods()) == 1
+
+
+@pytest.mark.parametrize("command_at", [4.9, 5.2])
+def test_a_command_hides_nothing_about_a_fault(context, command_at):
+    """The service is down for too long, rs-02 is fenced without a cause, and nobody fences rs-01."""
+    log = logs.Log().baseline().ready(1).good(1, 5, logs.A).bad(5, 200).ticks(0.1, 200, logs.B)
+    log.fault(5, "hang", logs.A, impact=Impact(lost=frozenset({logs.A}))).quorum(7, logs.B, True, logs.B)
+    log.bmc(9, logs.B).end(200)
+    before = [event for event in log.events if event.t_ns < logs.ns(command_at)]
+    recorder = SimpleNamespace(clock=SimpleNamespace(now_ns=lambda: logs.ns(command_at)), events=lambda: before)
+    added = []
+    recorder.record = lambda *fields: added.append(Event(logs.ns(command_at), *fields))
+    with manual_action(recorder, log.topology, logs.B, "true"):
+        pass
+    expected, actual = (
+        {result.check for result in judge(events, log.topology).results if result.verdict is Verdict.FAIL}
+        for events in (log.events, [*log.events, *added])
+    )
+    assert actual == expected >= {"liveness at the end", "fenced only for cause", "lost member is fenced"}
 
 
 def test_a_when_command_that_fails_makes_the_run_invalid(context):
@@ -78,7 +103,7 @@ def log_line(context, tmp_path, emit):
     emit(None, "ready", 1, service="web")
     with context.clock.every(0.25, lambda: [emit(node, "tick") for node in context.cluster.topology.nodes]):
         yield lambda node, text, seconds_ago=0.0: log.node_logs.lines.record(
-            "corosync", node, "log", {"line": text}, context.clock.ago(seconds_ago)
+            "corosync", node, "log", {"line": text, "level": "error", "tag": "CRIT"}, context.clock.ago(seconds_ago)
         )
     log.node_logs.close()
 
@@ -100,6 +125,8 @@ def test_a_log_does_not_contain(context, log_line):
     green(commands.log_does_not_contain, context, "token lost")
     context.clock.soon(0.1, log_line, "rs-02", "token lost")  # on its way when the step begins
     red(commands.log_does_not_contain, context, "token lost", match="rs-02 logged: corosync: token lost")
+    red(commands.log_does_not_contain, context, "error: token")
+    red(commands.log_does_not_contain, context, "CRIT:")
     green(commands.log_does_not_contain, context, "token lost", A)
     log_line("rs-01", "[fenceline: 7 lines dropped]")
     with pytest.raises(Undecided, match="not all lines were kept"):
@@ -132,6 +159,7 @@ def test_fails_over(context, reply):
     reply("rs-01")  # restarted in place
     red(failover.fails_over, context, "web", None, SOON, match="another node than rs-01")
     red(failover.fails_over, context, None, B, SOON)
+    red(failover.fails_over, context, None, A, match="where it ran already")
     reply("rs-02")
     green(failover.fails_over, context)
     green(failover.fails_over, context, None, B)
@@ -171,7 +199,7 @@ def test_no_split_brain(judged):
         (
             "then",
             '"web" fails over to the standby within 9 seconds',
-            "relocates",
+            "fails_over",
             {"service": "web", "node": B, "seconds": "9"},
         ),
         ("when", 'I run "echo "a" on b" on the standby', "run_command", {"command": 'echo "a" on b', "node": B}),
@@ -187,6 +215,7 @@ def test_a_synonym_means_exactly_one_step(kind, text, step, arguments):
     [
         ("when", "the active node crahses", '"crahses" should be "crashes"'),
         ("then", "node alpha is fenecd withn 3 seconds", '"fenecd" should be "fenced", "withn" should be "within"'),
+        ("then", "node a is unfenced within 5 seconds", ""),
         ("then", "the moon is cheese", ""),
     ],
 )

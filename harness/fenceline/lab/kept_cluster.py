@@ -8,9 +8,9 @@ from typing import Any, cast
 
 from fenceline.lab.control import NameLock
 from fenceline.lab.launch import ClusterSpec, StartupPipe
+from fenceline.lab.notes import Notes
 from fenceline.lab.supervisor import Supervisor
 from fenceline.scenario.context import ScenarioContext
-from fenceline.scenario.notes import Notes
 
 
 def keep_until_down(context: ScenarioContext) -> None:

@@ -28,6 +28,7 @@ from fenceline.lab.control import ClusterInfo, NameLock
 from fenceline.lab.launch import ClusterSpec, StartupPipe
 from fenceline.lab.main_thread import MainThread
 from fenceline.lab.manual_reboots import ManualRebootWatcher
+from fenceline.lab.notes import Notes
 from fenceline.lab.server import Server
 from fenceline.lab.status import cluster_status, fault_status
 from fenceline.machines.drivers import make_clock
@@ -37,7 +38,6 @@ from fenceline.model.topology import Topology
 from fenceline.model.verdict import Judgement, Verdict
 from fenceline.observe.log import EventLog
 from fenceline.observe.thin_log import ThinLog
-from fenceline.scenario.notes import Notes
 from fenceline.scenario.run import Run, RunInfo
 
 _FAULT_TIMEOUT_S = 60.0  # How long the shutdown waits for a fault that is being injected or healed.

@@ -185,6 +185,7 @@ _MESSAGES = {
     **dict.fromkeys(("int_type", "int_parsing", "int_from_float"), "must be a whole number"),
     **dict.fromkeys(("float_type", "float_parsing"), "must be a number"),
     **dict.fromkeys(("bool_type", "bool_parsing"), "must be true or false"),
+    "invalid_key": "every key must be text: put it in quotes",
     "string_type": "must be text, in quotes if it looks like a number",
 }
 

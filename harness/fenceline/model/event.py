@@ -113,6 +113,7 @@ An ``end`` event repeats the data of its ``begin`` event, and has the ``seconds`
 =================  =========================================================================================
 kind               data
 =================  =========================================================================================
+config.changed     {change}
 member.lost        {member}
 dc.elected         {}: node became the DC
 transition.action  {action, subject, detail}: one action of the transition that the scheduler is calculating
@@ -129,6 +130,7 @@ fencing.delayed    {target, delay: seconds}
 fencing.end        {target, action, result}
 vrrp.state         {instance, state: MASTER | BACKUP | FAULT}
 vrrp.timeout       {instance}: the master's advertisements have stopped
+vrrp.preempted     {instance, peer}: the master heard a peer with a higher priority
 vrrp.priority      {instance, priority}
 check.failed       {check}: a track script or the health check of a real server failed
 =================  =========================================================================================

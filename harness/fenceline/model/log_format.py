@@ -23,6 +23,7 @@ class ParsedLine:
     """A log line without its prefix.
 
     Attributes:
+        tag: The level as the program wrote it, such as "CRIT".
         clock_s: The latest reading of the guest's clock that fits the line's timestamp, or None without a timestamp.
             It counts from midnight in a file, and from the boot in the kernel log.
     """
@@ -31,6 +32,7 @@ class ParsedLine:
     level: str
     message: str
     clock_s: float | None
+    tag: str = ""
 
 
 @dataclass(frozen=True)
@@ -62,7 +64,8 @@ class LogFormat:
         groups = prefix.groupdict() if prefix else {}
         level = LEVELS[_LEVEL_BY_PREFIX.get((groups.get("level") or "").lower()[:3], 3)]
         message = line[prefix.end() :].strip() if prefix else line
-        return ParsedLine(groups.get("source") or Path(file).stem, level, message, _time_of_day_s(line))
+        source = groups.get("source") or Path(file).stem
+        return ParsedLine(source, level, message, _time_of_day_s(line), groups.get("level") or "")
 
     def decisions_in(self, message: str) -> Iterator[tuple[str, dict[str, str]]]:
         """Yield (event kind, data) for each decision that ``message`` reports."""

@@ -1,43 +1,50 @@
 """The nodes' cluster logs and kernel logs: how a run folder stores them.
 
 A stored line is an ``Event`` of the kind ``log``. Its ``source`` is the program that wrote it, and its data is
-{level, line}. The lines are kept apart from the event log, because the judge does not read them.
+{level, line}, with the ``tag`` of the level if the program calls it otherwise.
+The lines are kept apart from the event log, because the judge does not read them.
 """
 
 from __future__ import annotations
 
 import gzip
-import io
 import zlib
 from collections.abc import Iterable
 from pathlib import Path
 
+from fenceline.model.documents import regular_file
 from fenceline.model.event import Event
 from fenceline.model.log_format import LEVELS
-from fenceline.model.run_folder import read_run_file
+from fenceline.model.run_folder import MAX_EVENT_LOG_BYTES, run_file
 
 #: The file to which lines are written during a run, and the file that replaces it at the end.
 OPEN_FILE, FILE = "logs.jsonl", "logs.jsonl.gz"
-MAX_BYTES = 512 * 2**20
+MAX_LINES, _MAX_LINE_BYTES = 500_000, 16 * 1024
 
 
 def load_node_logs(folder: Path, events: Iterable[Event] = ()) -> list[Event]:
     """Return the log lines of the run in ``folder`` in time order, with the ``log`` events among ``events``.
 
-    A run without saved logs has only the latter. An incomplete last line is skipped.
+    A run without saved logs has only the latter. At most ``MAX_LINES`` are read.
 
     Raises:
         OSError: If the file cannot be read, is too large, or is a link that leads out of the folder.
         ValueError: If it is damaged.
     """
     name = FILE if (folder / FILE).exists() else OPEN_FILE
-    try:
-        content = read_run_file(folder, name, MAX_BYTES) if (folder / name).exists() else b""
-        if name == FILE:
-            content = gzip.GzipFile(fileobj=io.BytesIO(content)).read(MAX_BYTES)
-        saved = [Event.from_json(line.decode()) for line in content.split(b"\n")[:-1]]
-    except (ValueError, EOFError, zlib.error, gzip.BadGzipFile) as error:
-        raise ValueError(f"{folder / name} is damaged: {error}") from error
+    saved: list[Event] = []
+    if (folder / name).exists():
+        path = regular_file(run_file(folder, name), MAX_EVENT_LOG_BYTES)
+        try:
+            with gzip.open(path) if name == FILE else path.open("rb") as file:
+                # Line by line, because a small file may expand to gigabytes.
+                while (line := file.readline(_MAX_LINE_BYTES)).endswith(b"\n") and len(saved) < MAX_LINES:
+                    saved.append(Event.from_json(line.decode()))
+        except (ValueError, EOFError, zlib.error, gzip.BadGzipFile) as error:
+            raise ValueError(f"{path} is damaged: {error}") from error
+        if line and saved:
+            note = {"level": "warning", "line": "the rest of the log is incomplete or too long, and was not read"}
+            saved.append(Event(saved[-1].t_ns, "fenceline", None, "log", note))
     lines = (_normalised(event) for event in (*saved, *events) if event.kind == "log")
     return sorted(lines, key=lambda line: line.t_ns)
 

@@ -8,7 +8,6 @@ from __future__ import annotations
 
 import contextlib
 import copy
-import difflib
 import functools
 import re
 from collections.abc import Iterator, Mapping, Sequence
@@ -20,6 +19,7 @@ import yaml
 from pydantic import ValidationError
 
 from fenceline.core.aliases import TOPOLOGY_KEYS, with_current_keys
+from fenceline.core.spelling import similar_words
 from fenceline.model.documents import plain_message
 from fenceline.model.pacemaker_options import field_for_option
 from fenceline.model.schema_fields import closest_fields, sibling_fields
@@ -51,6 +51,8 @@ _SYNONYMS = {
     "fence_scsi": "scsi",
     "corosync": "pacemaker",
 }
+#: The field that is meant if a section is given as one word, as in ``stack: pacemaker``.
+_MAIN_FIELDS: dict[str | int, str] = {"stack": "kind", "quorum": "policy", "fencing": "method"}
 #: Other fields depend on the keys with these names, so an error in one of them would cause false errors elsewhere.
 _STRUCTURAL_KEYS = frozenset({"role", "name", "networks", "kind", "method", "levels", "filesystem", "policy", "config"})
 _MAX_ROUNDS, _MAX_ERRORS_PER_ROUND = 10, 200
@@ -85,12 +87,26 @@ def topology_errors_text(raw: dict[str, Any], origin: str, file: Path | None, ov
     rows = []
     problems = _all_problems(with_current_keys(raw, TOPOLOGY_KEYS))
     written_as = {(*old.keys[:-1], old.correction[0]): old.keys[-1] for old in problems if old.correction}
-    for problem in problems:
+    for problem in _with_final_corrections(problems):
         keys = tuple(written_as.get(problem.keys[: index + 1], key) for index, key in enumerate(problem.keys))
         line = 0 if root is None or _is_overridden(overrides, keys) else _line_of(root, keys)
         text = ": ".join(filter(None, (".".join(map(str, problem.keys)), problem.message)))
         rows.append((line, f"  {file}:{line}: {text}" if line else f"  {text}"))
     return "\n".join([f"{origin}: {len(rows)} error(s)", *(text for _, text in sorted(rows, key=lambda row: row[0]))])
+
+
+def _with_final_corrections(problems: list[Problem]) -> list[Problem]:
+    """Merge the problem of a wrong key with that of its value, which showed once the key was corrected."""
+    merged: list[Problem] = []
+    for problem in problems:
+        for index, earlier in enumerate(merged):
+            if earlier.correction and (*earlier.keys[:-1], earlier.correction[0]) == problem.keys != earlier.keys:
+                message = f"there is no such field; use {problem.keys[-1]}, which {problem.message}"
+                merged[index] = Problem(earlier.keys, message)
+                break
+        else:
+            merged.append(problem)
+    return merged
 
 
 def _all_problems(raw: dict[str, Any]) -> list[Problem]:
@@ -148,6 +164,8 @@ def _problem(draft: dict[str, Any], item: Mapping[str, Any]) -> Problem:
             return _corrected(keys, "must be a mapping", "nodes", {name: {} for name in given})
         case {"type": "model_type", "loc": ("nodes", _)} if given is None:
             return _corrected(keys, "must be a mapping", keys[-1], {})
+        case {"type": "model_type" | "model_attributes_type"} if _is_text(given) and keys and keys[-1] in _MAIN_FIELDS:
+            return _corrected(keys, "must be a mapping", keys[-1], {_MAIN_FIELDS[keys[-1]]: given})
         case {"type": "dict_type", "loc": ("fencing", "delay")}:
             return Problem(keys, "must be set per node: {NODE: 5s}; delay_max applies to all nodes")
         case {"type": "ip_v4_address"} if isinstance(given, str) and re.fullmatch(r"[\d.]+/\d+", given):
@@ -165,13 +183,13 @@ def _is_text(value: object) -> bool:
 
 
 def _unknown_field(location: Keys, keys: Keys, given: object, siblings: Mapping[str, Any]) -> Problem:
-    if keys[:-1] == ("storage",):
-        return Problem(keys, STORAGE.not_installed_message(str(keys[-1])))
     if field := field_for_option(location):
         return Problem(keys, f"there is no such field; use {field}")
     valid = sibling_fields(topology_schema(), location)
     if meant := _meant(keys[-1], [name for name in valid if name not in siblings]):
         return _corrected(keys, "there is no such field", meant, given)
+    if keys[:-1] == ("storage",):
+        return Problem(keys, STORAGE.not_installed_message(str(keys[-1])))
     listed = ", ".join(closest_fields(str(keys[-1]), valid))
     return Problem(keys, "there is no such field" + (f"; there are {listed}" if listed else ""))
 
@@ -187,7 +205,7 @@ def _meant(given: object, choices: Sequence[str]) -> str | None:
     """Return the one of ``choices`` for which ``given`` is a synonym or a misspelling, or None."""
     word = str(given).lower()
     synonyms = [name for name in _SYNONYMS.get(word, "").split() if name in choices]
-    return next(iter(synonyms or difflib.get_close_matches(word, choices, n=1, cutoff=0.8)), None)
+    return next(iter(synonyms or similar_words(word, choices, 0.8)), None)
 
 
 def _corrected(keys: Keys, message: str, key: str | int, value: Any) -> Problem:
@@ -235,8 +253,10 @@ def _repair(draft: dict[str, Any], problem: Problem) -> Iterator[Keys]:
         keys = keys[:-1]
         parent = _value_at(draft, keys[:-1])
     if keys:
-        del parent[keys[-1]]
-        yield keys
+        value = parent.pop(keys[-1])
+        # Nothing depends on an unknown field, unless it is a whole section under a wrong name.
+        if isinstance(value, dict | list) or not problem.message.startswith("there is no such field"):
+            yield keys
 
 
 def _relation_problem(line: str, raw: dict[str, Any]) -> Problem:

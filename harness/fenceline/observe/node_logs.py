@@ -71,7 +71,8 @@ class NodeLogs:
             with self._lock:
                 if self._is_closed:
                     return
-                self.lines.record(line.source, node, "log", {"level": line.level, "line": line.message}, t_ns)
+                tag = {} if line.tag in ("", line.level) else {"tag": line.tag}
+                self.lines.record(line.source, node, "log", {"level": line.level, "line": line.message} | tag, t_ns)
             self._record_decisions(node, line.source, line.message, t_ns)
 
     def _record_decisions(self, node: str, source: str, message: str, t_ns: int) -> None:

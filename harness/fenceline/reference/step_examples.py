@@ -85,15 +85,6 @@ def _pattern(definition: Any) -> str | None:
     return regex.pattern if regex else None
 
 
-def choices(definition: Any) -> dict[str, list[str]]:
-    """Return the placeholders of a step that have a fixed set of values, such as {"WAY": ["forward", "back"]}."""
-    return {
-        group["name"].upper(): group["body"].split("|")
-        for group in _GROUP.finditer(_pattern(definition) or "")
-        if _CHOICE.fullmatch(group["body"])
-    }
-
-
 def example(definition: Any) -> str:
     """Return a step text, without its keyword, that matches one of pytest-bdd's step definitions."""
     pattern = _pattern(definition)

@@ -11,9 +11,9 @@ from pytest_bdd.steps import step_function_context_registry
 from fenceline.core.registry import import_recursively
 from fenceline.faults import FAULTS
 from fenceline.model.stack import STACKS
-from fenceline.reference.step_examples import choices, example
+from fenceline.reference.step_examples import example
 from fenceline.scenario.anchors import ANCHOR_EVENTS
-from fenceline.scenario.feature_checks import display_text
+from fenceline.scenario.feature_checks import choices, display_text
 from fenceline.scenario.step_requirements import injected_faults
 
 _INTRODUCTION = """\
@@ -32,7 +32,7 @@ This page lists every step that a scenario can use, by topic. Words in capitals 
 - **[Verdicts](../explanation/judging.md):** a `Then` step that does not hold gives FAIL. A fault without effect gives
   INVALID. A failure of the harness or its host gives BROKEN.
 - **Synonyms** are accepted: `NODE crashes` or `loses power` (its power is cut), `reboots`, `freezes`,
-  `is STONITHed`, `"SERVICE" fails over to NODE within N seconds`, `the downtime is less than N seconds`, and
+  `is STONITHed`, `the downtime is less than N seconds`, and
   `I run "COMMAND" on NODE`.
 - **Mistakes** are reported before anything runs. This covers unknown steps (with suggestions), and nodes, networks,
   services and disks that the topology does not have.
@@ -115,11 +115,13 @@ _TOPICS = {
     "The steps about reading compare the file's content as each node returns it.",
     _REMOTE: "",
     _COMMANDS: "A command runs as root in a shell. In a `Given` or `When` step it must succeed, and is recorded as a "
-    "manual action: services may then stop or move and nodes may be fenced, and the verdict lists that exemption. "
-    "The safety invariants still apply. In a `Then` step the command must change nothing, and a check of its output "
-    "also requires exit status 0. The steps about logs search the cluster logs, the journal and the kernel log since "
-    "the cluster was ready, each line as `PROGRAM: MESSAGE`. The `info` lines of `pacemaker-based` are not among "
-    "them. The fail count of a service is the sum over its resources.",
+    "manual action, which may interrupt each service once. If the cluster is not reacting to a fault, it may also "
+    "place services anywhere and get nodes fenced. That ends with the next fault. The failover budget and the safety "
+    "invariants always apply, so declare an expected outage if the command stops a service. In a `Then` step the "
+    "command must change nothing, and a check of its output also requires exit status 0. The steps about logs search "
+    "the cluster logs, the journal and the kernel log since the cluster was ready, each line as `PROGRAM: MESSAGE` "
+    "and as `PROGRAM: LEVEL: MESSAGE`. They see the first 500 characters of a line, and no `info` lines of "
+    "`pacemaker-based`. The fail count of a service is the sum over its resources.",
     _OTHER: "",
 }
 _KEYWORDS = ("given", "when", "then")

@@ -11,8 +11,8 @@ from typing import Any
 import yaml
 
 from fenceline.core.paths import replace_file
-from fenceline.model.load import dump_topology
 from fenceline.model.log_format import LEVELS
+from fenceline.model.topology import Topology
 from fenceline.report.drawing import lanes
 from fenceline.report.explanation.account import explain
 from fenceline.report.explanation.commands import next_commands
@@ -58,7 +58,7 @@ def write_run_files(run: RunRecord) -> Path:
         steps=step_bars(run),
         changes=yaml.safe_dump(changes, sort_keys=False) if changes else "",
         picture=picture,
-        topology=dump_topology(history.topology),
+        topology=yaml.safe_dump(_without_defaults(history.topology), sort_keys=False),
         files=_files(run.folder),
         data=base64.b64encode(_compressed(_viewer_data(run, tracks, lines))).decode(),
         styles=template_file("uplot/uPlot.min.css") + template_file("viewer.css"),
@@ -97,6 +97,18 @@ def _viewer_data(run: RunRecord, tracks: list[Track], lines: list[LogLine]) -> d
         "levels": LEVELS,
         "lines": [(round(line.t_s, 6), line.node, line.source, LEVELS.index(line.level), line.text) for line in lines],
     }
+
+
+def _without_defaults(topology: Topology) -> object:
+    """Return the settings that differ from their defaults, and the ``kind`` of each part."""
+
+    def with_kinds(short: Any, full: Any) -> Any:
+        if isinstance(short, dict):
+            kind = {"kind": full["kind"]} if "kind" in full else {}
+            return kind | {key: with_kinds(value, full[key]) for key, value in short.items()}
+        return list(map(with_kinds, short, full)) if isinstance(short, list) else short
+
+    return with_kinds(topology.model_dump(mode="json", exclude_defaults=True), topology.model_dump(mode="json"))
 
 
 def _compressed(value: object) -> bytes:

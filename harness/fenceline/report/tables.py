@@ -46,6 +46,11 @@ def outage_text(outage: Outage) -> str:
     )
     when = "while the faults were healed, " if outage.healing else ""
     if outage.end_ns is None:
+        owners = (
+            f" (on {outage.owner_before})"
+            if outage.owner_before and outage.owner_before == outage.owner_after
+            else owners
+        )
         return f"{when}{outage.service} did not come back: down for at least {outage.seconds:.2f} s{owners}"
     return f"{when}{outage.service} was down for {outage.seconds:.2f} s ± {outage.plus_minus:.2f} s{owners}"
 

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import contextlib
-import functools
 from collections.abc import Callable, Sequence
 from pathlib import Path
 from typing import Any, cast
@@ -20,7 +19,6 @@ from fenceline.scenario.anchors import Anchors
 from fenceline.scenario.ending import heal_and_recover, reason_to_skip_recovery, settle, wait_for_fault_effects
 from fenceline.scenario.faults import ScenarioFaults
 from fenceline.scenario.interim_judge import InterimJudge
-from fenceline.scenario.notes import Notes
 from fenceline.scenario.pool import ClusterPool
 from fenceline.scenario.reference_times import ReferenceTimes
 from fenceline.scenario.roles import THE_DC, assign_roles, resolve_node
@@ -125,11 +123,6 @@ class ScenarioContext:
         if self._cluster is None:
             raise ClusterError("no cluster yet: the scenario needs a Given step that brings a topology up")
         return self._cluster
-
-    @functools.cached_property
-    def notes(self) -> Notes:
-        """Marks manual actions in the log."""
-        return Notes(self.cluster, self.run.log)
 
     @property
     def has_cluster(self) -> bool:

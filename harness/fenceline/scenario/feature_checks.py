@@ -20,6 +20,7 @@ from pytest_bdd.steps import step_function_context_registry
 from fenceline.core.aliases import FIXTURES
 from fenceline.core.places import documentation
 from fenceline.core.registry import modules
+from fenceline.core.spelling import similar_words
 from fenceline.scenario.gates import Gate
 from fenceline.scenario.names import CONTEXT_FIXTURE, REPEAT, REPEAT_TAG, slug
 from fenceline.scenario.step_requirements import capability_problems, matches, step_texts
@@ -85,7 +86,7 @@ def tag_problems(path: Path, feature: Feature) -> Iterator[str]:
         for tag in sorted({*template.tags, *feature.tags}):
             if tag.lower().startswith(REPEAT) and not re.fullmatch(REPEAT_TAG, tag):
                 yield f"{path}:{template.line_number}: @{tag} has no valid count; write @{REPEAT}(5): {template.name}"
-            elif re.match(r"[pP]\d+[(=<:]", tag) and Gate.parse(tag) is None:
+            elif re.match(r"[pP](?:[\d.]+[(=<:-]|[5-9]\d$)", tag) and Gate.parse(tag) is None:
                 yield f"{path}:{template.line_number}: @{tag} is no valid gate; write @p95(10s): {template.name}"
 
 
@@ -105,6 +106,13 @@ def display_text(definition: Any) -> str:
             return source.display
     pattern = getattr(definition.parser, "regex", None)
     return readable_pattern(pattern.pattern) if pattern else definition.parser.name
+
+
+def choices(definition: Any) -> dict[str, list[str]]:
+    """Return the placeholders of a step that have a fixed set of values, such as {"WAY": ["forward", "back"]}."""
+    regex = getattr(definition.parser, "regex", None)
+    groups = re.findall(r"\(\?P<(\w+)>([a-z0-9 -]+(?:\|[a-z0-9 -]+)+)\)", regex.pattern if regex else "")
+    return {name.upper(): values.split("|") for name, values in groups}
 
 
 def similar_steps(kind: str, text: str, definitions: Iterable[Any]) -> list[str]:
@@ -151,11 +159,15 @@ def _with_node_inserted(text: str, definitions: Iterable[Any]) -> str | None:
 
 def _misspelling_hint(kind: str, text: str, definitions: Sequence[Any]) -> str:
     """Return a hint that names the misspelt words of ``text``, if correcting them makes it a step. Otherwise ""."""
-    wordings = [*map(display_text, definitions), *(pattern for pattern, _ in SYNONYMS), "active standby storage host"]
+    wordings = [
+        *map(display_text, definitions),
+        *(pattern for pattern, _ in SYNONYMS.values()),
+        "active standby storage host",
+    ]
     vocabulary = sorted(set(re.findall(r"[A-Za-z]{2,}", " ".join(wordings))))
     pieces = re.split(r'("[^"]*"|[\w-]+)', text)
     options = [
-        [*difflib.get_close_matches(piece, vocabulary, n=2, cutoff=0.65), piece]  # it may be a node's name
+        [*similar_words(piece, vocabulary, 0.65, count=2), piece]  # it may be a node's name
         if piece.isalpha() and piece not in vocabulary
         else [piece]
         for piece in pieces

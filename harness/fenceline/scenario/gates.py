@@ -17,7 +17,7 @@ import pytest
 
 from fenceline.scenario.names import GATE
 from fenceline.scenario.options import option
-from fenceline.scenario.result_output import OUTAGE_PROPERTY
+from fenceline.scenario.result_output import NEVER_S, OUTAGE_PROPERTY
 
 _TAG, _OPTION = r"p([1-9]\d?)\((\d+(?:\.\d+)?)s\)", r"p([1-9]\d?)=(\d+(?:\.\d+)?)s?"
 
@@ -53,6 +53,11 @@ class Gate:
             return False, f"UNKNOWN: {name} says nothing, because {not_passed} further runs did not pass"
         if len(times_s) < self.min_runs:
             return False, f"UNKNOWN: {name} says nothing; it needs {self.min_runs}"
+        if NEVER_S in times_s:
+            return (
+                False,
+                f"{GATE_MISSED}: the service never came back in {times_s.count(NEVER_S)} of {len(times_s)} runs",
+            )
         seconds = percentile(times_s, self.percent / 100)
         text = f"{name} is {seconds:.2f} s, and may be at most {self.limit_s:g} s"
         return (True, text) if seconds <= self.limit_s else (False, f"{GATE_MISSED}: {text}")

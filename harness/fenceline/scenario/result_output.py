@@ -24,6 +24,7 @@ if TYPE_CHECKING:
     from fenceline.scenario.context import ScenarioContext
 
 OUTAGE_PROPERTY = "fenceline_outage_s"  # the test property that carries a scenario's outage, also from an xdist worker
+NEVER_S = 1e9  # stands for the length of an outage that did not end
 FAILURE_TEXT = pytest.StashKey[str]()  # why the scenario did not pass
 
 
@@ -119,7 +120,7 @@ def failover_times(reports: Iterable[pytest.TestReport], seed: int) -> list[str]
         for name, value in report.user_properties:
             if name == OUTAGE_PROPERTY:
                 test, title, seconds = cast(tuple[str, str, float], value)
-                samples.setdefault((test, title), []).append(seconds)
+                samples.setdefault((test, title), []).extend([seconds] if seconds < NEVER_S else [])
     repeated = [(title, values) for (_, title), values in samples.items() if len(values) > 1]
     if not repeated:
         return []
@@ -137,11 +138,12 @@ def failover_times(reports: Iterable[pytest.TestReport], seed: int) -> list[str]
 
 def _record_measurements(item: pytest.Function, context: ScenarioContext, judgement: Judgement) -> None:
     """Record the run in the history, and its longest failover for the terminal summary."""
-    outage = max(judgement.failovers, key=lambda failover: failover.seconds, default=None)
-    if judgement.verdict is Verdict.PASS and outage is not None and outage.end_ns is not None:
-        item.user_properties.append(
-            (OUTAGE_PROPERTY, (item.nodeid.partition("[")[0], _title(item, context), outage.seconds))
-        )
+    from fenceline.report.tables import worst_failover
+
+    outage = worst_failover(judgement)
+    if judgement.verdict is Verdict.PASS and outage is not None:
+        seconds = NEVER_S if outage.end_ns is None else outage.seconds
+        item.user_properties.append((OUTAGE_PROPERTY, (item.nodeid.partition("[")[0], _title(item, context), seconds)))
     record_in_history(item.config, context.run.folder, context.progress)
 
 

@@ -6,21 +6,38 @@ import re
 
 _NODE = r'((?:the |node )[\w" -]+?)'
 _AT_MOST = "(?:is|was) (?:less than|under|below|at most|no more than)"
-#: (pattern of a synonym, the step's own wording). They mean exactly the same.
-SYNONYMS = (
-    (rf"{_NODE} (?:crashes|dies|loses (?:its )?power|is (?:powered|switched) off)", r"the power of \1 is cut"),
-    (rf"{_NODE} is powered on", r"\1 is switched on"),
-    (rf"{_NODE} reboots", r"\1 is rebooted"),
-    (rf"{_NODE} freezes( for .+)?", r"\1 hangs\2"),
-    (r"no node is (?:fenced|(?i:STONITHed))( for .+)?", r"nobody is fenced\1"),
-    (r'([^"]+ is (?:not )?)(?i:STONITHed)((?: (?:within|for) .+)?)', r"\1fenced\2"),
-    (r'("[^"]+") (?:fails over|moves) to (.+ within .+)', r"\1 relocates to \2"),
-    (rf"the (?:downtime|outage|failover time) {_AT_MOST} (.+)", r"the downtime is at most \1"),
-    (rf'the (?:downtime|outage|failover time) of ("[^"]+") {_AT_MOST} (.+)', r"the outage of \1 was at most \2"),
-    (r"there was no split[ -]brain|there is no split-brain", "there is no split brain"),
-    (r"(the fail count of .+ is) (\d+(?: within .+)?)", r"\1 exactly \2"),
-    (r'I run (".+") on (.+)', r"the command \1 is run on \2"),
-)
+#: {a synonym for display: (its pattern, the step's own wording)}. Both mean exactly the same.
+SYNONYMS = {
+    "When NODE crashes, dies, loses power": (
+        rf"{_NODE} (?:crashes|dies|loses (?:its )?power|is (?:powered|switched) off)",
+        r"the power of \1 is cut",
+    ),
+    "When NODE is powered on": (rf"{_NODE} is powered on", r"\1 is switched on"),
+    "When NODE reboots": (rf"{_NODE} reboots", r"\1 is rebooted"),
+    "When NODE freezes": (rf"{_NODE} freezes( for .+)?", r"\1 hangs\2"),
+    'When I run "COMMAND" on NODE': (r'I run (".+") on (.+)', r"the command \1 is run on \2"),
+    "Then no node is STONITHed": (r"no node is (?:fenced|(?i:STONITHed))( for .+)?", r"nobody is fenced\1"),
+    "Then NODE is STONITHed within N seconds": (
+        r'([^"]+ is (?:not )?)(?i:STONITHed)((?: (?:within|for) .+)?)',
+        r"\1fenced\2",
+    ),
+    "Then the downtime is less than N seconds": (
+        rf"the (?:downtime|outage|failover time) {_AT_MOST} (.+)",
+        r"the downtime is at most \1",
+    ),
+    'Then the downtime of "SERVICE" is less than N seconds': (
+        rf'the (?:downtime|outage|failover time) of ("[^"]+") {_AT_MOST} (.+)',
+        r"the outage of \1 was at most \2",
+    ),
+    "Then there was no split-brain": (
+        r"there was no split[ -]brain|there is no split-brain",
+        "there is no split brain",
+    ),
+    'Then the fail count of "PRIMITIVE" on NODE is COUNT': (
+        r"(the fail count of .+ is) (\d+(?: within .+)?)",
+        r"\1 exactly \2",
+    ),
+}
 #: (pattern of a paraphrase, the step's real text), with X for names and numbers.
 _PARAPHRASES = tuple(
     (re.compile(pattern), step_text)
@@ -63,7 +80,7 @@ _PARAPHRASES = tuple(
 
 def standard_wording(text: str) -> str:
     """Return the step's own wording if ``text`` is a synonym, or else ``text``."""
-    matches = ((re.fullmatch(pattern, text), wording) for pattern, wording in SYNONYMS)
+    matches = ((re.fullmatch(pattern, text), wording) for pattern, wording in SYNONYMS.values())
     return next((match.expand(wording) for match, wording in matches if match), text)
 
 

@@ -42,7 +42,7 @@ def add_viewing(commands: Commands) -> None:
 
 def add_steps(commands: Commands) -> None:
     steps = commands.add("steps", lazy("steps", "steps"), "list the steps that scenarios can use")
-    steps.add_argument("word", metavar="WORD", nargs="?", default="", help="list only the steps that contain this")
+    steps.add_argument("words", metavar="WORD", nargs="*", default=[], help="list only the steps that contain this")
     add_json(steps)
 
 

@@ -9,22 +9,23 @@ from fenceline.core.errors import FencelineError
 
 
 def steps(args: argparse.Namespace) -> int:
-    """Print the steps whose text contains ``args.word``, including those of plug-ins."""
-    from fenceline.scenario.feature_checks import display_text, is_fenceline_step, step_definitions
+    """Print the steps whose text contains ``args.words``, including synonyms and the steps of plug-ins."""
+    from fenceline.scenario.feature_checks import choices, display_text, is_fenceline_step, step_definitions
+    from fenceline.scenario.step_synonyms import SYNONYMS
 
-    keywords = ["Given", "When", "Then"]
-    known = {
-        (keyword, display_text(definition))
-        for definition in filter(is_fenceline_step, step_definitions())
-        for keyword in keywords
-        if definition.type in (None, keyword.lower())
-    }
+    keywords, words = ["Given", "When", "Then"], " ".join(args.words)
+    known = {(text.partition(" ")[0], text.partition(" ")[2]) for text in SYNONYMS}
+    for definition in filter(is_fenceline_step, step_definitions()):
+        text = display_text(definition)
+        for name, values in choices(definition).items():
+            text = text.replace(name, f"({'|'.join(values)})")
+        known |= {(keyword, text) for keyword in keywords if definition.type in (None, keyword.lower())}
     chosen = sorted(
-        (step for step in known if args.word.lower() in " ".join(step).lower()),
+        (step for step in known if words.lower() in " ".join(step).lower()),
         key=lambda step: (keywords.index(step[0]), step[1]),
     )
     if not chosen:
-        raise FencelineError(f"no step has {args.word!r} in its text; `fenceline steps` shows them all")
+        raise FencelineError(f"no step has {words!r} in its text; `fenceline steps` shows them all")
     if args.json:
         print_json([{"keyword": keyword, "text": text} for keyword, text in chosen])
     else:

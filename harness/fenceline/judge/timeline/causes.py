@@ -24,6 +24,8 @@ from fenceline.model.topology import Topology
 
 #: The time that a cluster on busy guests needs to decide after detecting a fault: an election, and resource probes.
 DECISION_S = 10.0
+#: The name of the fault that records a step's shell command.
+COMMAND = "command"
 
 
 def reaction_time_s(topology: Topology) -> float:
@@ -107,6 +109,9 @@ class Causes:
         # A fault that slows the cluster down still delays operations that began before it was healed.
         delay_s = sum(other.impact.longest_delay_s for other in faults_during(self._history, record.span))
         until_ns = min(record.span.end_ns + self.reaction_ns + to_ns(delay_s), FOREVER)
+        if record.begin.fault == COMMAND:  # whatever follows the next real fault is judged as the reaction to that
+            begins = (other.begin for other in fault_records(self._history) if other.begin.fault != COMMAND)
+            until_ns = min([until_ns, *(begin.t_ns - 1 for begin in begins if begin.t_ns > record.begin.t_ns)])
         return [
             Cause(f"{record.begin.id}.{number}", record.title, Span(start_ns, until_ns), impact, record)
             for number, start_ns in enumerate(starts)

@@ -10,11 +10,12 @@ from dataclasses import dataclass, replace
 
 from fenceline.core.clock import SECOND
 from fenceline.judge.registry import INVARIANTS
-from fenceline.judge.timeline.causes import causes_of
+from fenceline.judge.timeline.causes import COMMAND, causes_of
 from fenceline.judge.timeline.fault_records import FaultRecord, fault_records
 from fenceline.judge.timeline.intervals import Span
 from fenceline.model.verdict import CheckResult, Outage
 from fenceline.report.explanation.links import (
+    ACTION,
     DECISION,
     DETECTION,
     FAULT,
@@ -62,15 +63,16 @@ def explain(run: RunRecord) -> Account:
     earliest_ns = run.history.ready_ns if at_ns >= run.history.ready_ns else run.history.start_ns
     start_ns = min(at_ns, faults[0].begin.t_ns) if faults else max(earliest_ns, at_ns - _LOOKBACK_NS)
     span = Span(start_ns, end_ns + _REPORT_DELAY_NS)
-    reactions = _shortened(links_during(run, span), at_ns)
+    reactions = _shortened(run, links_during(run, span), at_ns)
     links = sorted([*(link for record in faults for link in _fault_links(record, span)), *reactions], key=_time)
     links += [Link(result.at_ns or end_ns, VIOLATION, violation_text(result)) for result in violated[:MAX_VIOLATIONS]]
-    remarks = _gaps(run, Span(start_ns, end_ns), faults, reactions), _slow_operations(run, outage) if outage else ""
+    slow = _slow_operations(run, outage) if outage else ""
+    remarks = _gaps(run, Span(start_ns, end_ns), faults, reactions, is_explained=bool(slow or not violated)), slow
     return Account(tuple(links), tuple(filter(None, remarks)))
 
 
-def _time(link: Link) -> int:
-    return link.t_ns
+def _time(link: Link) -> tuple[int, int]:
+    return link.t_ns, (FAULT, DETECTION, DECISION, ACTION, LOG).index(link.stage)
 
 
 def _is_safety(result: CheckResult) -> bool:
@@ -105,27 +107,29 @@ def _faults_behind(run: RunRecord, span: Span) -> list[FaultRecord]:
 
 
 def _fault_links(record: FaultRecord, span: Span) -> list[Link]:
-    verb = "A manual action began" if record.begin.data.get("outsider") else "Fenceline injected"
+    verb = "A manual action" if record.begin.is_manual or record.begin.fault == COMMAND else "Fenceline injected"
     links = [Link(record.begin.t_ns, FAULT, f"{verb}: {fault_text(record.begin)}")]
     if record.healed_ns is not None and record.healed_ns in span:
         links.append(Link(record.healed_ns, FAULT, f"Ended: {record.title}"))
     return links
 
 
-def _shortened(links: list[Link], at_ns: int) -> list[Link]:
+def _shortened(run: RunRecord, links: list[Link], at_ns: int) -> list[Link]:
     """Return the first of each repeated link, and of those the ``MAX_LINKS`` weightiest and closest to ``at_ns``."""
     repeats: dict[tuple[str, str], list[Link]] = defaultdict(list)
     for link in sorted(links, key=_time):
         repeats[link.text, link.log_line if link.stage == LOG else ""].append(link)
     firsts = [
-        replace(first, text=f"{first.text} ({len(others) + 1} times)") if others else first
+        replace(first, text=f"{first.text} ({len(others) + 1} times until {run.seconds(others[-1].t_ns):.1f} s)")
+        if others
+        else first
         for first, *others in repeats.values()
     ]
     kept = sorted(firsts, key=lambda link: (-link.weight, abs(link.t_ns - at_ns)))[:MAX_LINKS]
     return sorted(kept, key=_time)
 
 
-def _gaps(run: RunRecord, span: Span, faults: list[FaultRecord], reactions: list[Link]) -> str:
+def _gaps(run: RunRecord, span: Span, faults: list[FaultRecord], reactions: list[Link], is_explained: bool) -> str:
     """Return a remark on what the events do not show, or ""."""
     period = run.history.from_to(span)
     if not run.decisions:
@@ -133,9 +137,11 @@ def _gaps(run: RunRecord, span: Span, faults: list[FaultRecord], reactions: list
     if not faults:
         has_cause = any(link.weight > Weight.BACKGROUND and link.stage in (DETECTION, DECISION) for link in reactions)
         return "No fault had been injected." + ("" if has_cause else " The events do not show a cause.")
+    if any(link.weight is Weight.ABNORMAL for link in reactions):
+        return ""
     if not any(link.stage == DETECTION for link in reactions):
         return f"The cluster reported no failure {period}: it lost no member, and no monitor or check failed."
-    return ""
+    return "" if is_explained else "No operation failed, and the events show no further cause. Check the configuration."
 
 
 def _slow_operations(run: RunRecord, outage: Outage) -> str:

@@ -33,6 +33,7 @@ class Weight(IntEnum):
     BACKGROUND = 0
     NORMAL = 1
     ESSENTIAL = 2
+    ABNORMAL = 3  # not part of an ordinary failover, and so a possible cause
 
 
 @dataclass(frozen=True, slots=True)
@@ -49,14 +50,15 @@ class Link:
 #: {kind of decision: (stage, weight, sentence)}
 _SENTENCES = {
     "dc.elected": (DECISION, Weight.BACKGROUND, "{node} became the DC"),
-    "placement.refused": (DECISION, Weight.NORMAL, "The scheduler does not run {resource} {why}"),
+    "placement.refused": (DECISION, Weight.ABNORMAL, "The scheduler does not run {resource} {why}"),
     "fencing.decided": (DECISION, Weight.NORMAL, "{node} decided to fence {target}: {why}"),
-    "fencing.withheld": (DECISION, Weight.ESSENTIAL, "{node} found {target} unclean, and did not fence it: {why}"),
+    "fencing.withheld": (DECISION, Weight.ABNORMAL, "{node} found {target} unclean, and did not fence it: {why}"),
     "fencing.delayed": (DECISION, Weight.NORMAL, "{node} delayed the fencing of {target} by {delay} s"),
     "vrrp.timeout": (DETECTION, Weight.ESSENTIAL, "{node} received no more advertisements for {instance}"),
     "vrrp.state": (DECISION, Weight.NORMAL, "{node} entered the state {state} for {instance}"),
+    "vrrp.preempted": (DECISION, Weight.ESSENTIAL, "{node} gave {instance} up to {peer}, which has a higher priority"),
     "vrrp.priority": (DECISION, Weight.ESSENTIAL, "{node} changed its priority for {instance} to {priority}"),
-    "check.failed": (DETECTION, Weight.ESSENTIAL, "The check {check} failed on {node}"),
+    "check.failed": (DETECTION, Weight.ABNORMAL, "The check {check} failed on {node}"),
 }
 
 
@@ -67,6 +69,13 @@ def links_during(run: RunRecord, span: Span) -> list[Link]:
     links = [
         *_membership(run, span, decisions),
         *(_logged(event, *_SENTENCES[event.kind]) for event in decisions if event.kind in _SENTENCES),
+        # A change may have its effect much later.
+        *(
+            _logged(event, DECISION, Weight.ABNORMAL, "The configuration was changed: {change}")
+            for event in run.decisions
+            if event.kind == "config.changed" and run.history.ready_ns <= event.t_ns <= span.end_ns
+        ),
+        *(Link(event.t_ns, ACTION, f"{event.node} booted") for event in events if event.kind == "power.on"),
         *_transitions(run, decisions),
         *_operations(run, span, decisions),
         *_fencings(run, span, decisions, events),
@@ -134,7 +143,8 @@ def _transitions(run: RunRecord, decisions: list[Event]) -> Iterator[Link]:
     topology = run.history.topology
     names = resource_names(topology, topology.services)
     planned: dict[str | None, list[Event]] = defaultdict(list)
-    empty, count = None, 0
+    last_plans: dict[str | None, str] = {}
+    empty = None
     for event in decisions:
         if event.kind == "transition.action":
             planned[event.node].append(event)
@@ -144,13 +154,14 @@ def _transitions(run: RunRecord, decisions: list[Event]) -> Iterator[Link]:
                 for action in planned.pop(event.node, [])
                 if None in names or str(action.data.get("subject")).partition(":")[0] in names
             ]
-            if actions:
-                count += 1
-                text = filled("Transition {id} on {node} planned to ", event) + _plan_text(actions)
-                yield Link(event.t_ns, DECISION, text, _line_of(actions[0]))
-            else:
+            plan = _plan_text(actions)
+            if not actions:
                 empty = event
-    if empty is not None and not count:
+            elif plan != last_plans.get(event.node):  # a plan that cannot be carried out is made again and again
+                last_plans[event.node] = plan
+                text = filled("Transition {id} on {node} planned to ", event) + plan
+                yield Link(event.t_ns, DECISION, text, _line_of(actions[0]))
+    if empty is not None and not last_plans:
         yield _logged(empty, DECISION, Weight.NORMAL, "Transition {id} on {node} planned nothing for the service")
 
 
@@ -172,10 +183,10 @@ def _operations(run: RunRecord, span: Span, decisions: list[Event]) -> Iterator[
         if event.kind == "operation.begin":
             if reports_ends and during.seconds >= SLOW_S and event.data.get("action") != "monitor":
                 text = f"{name} had not ended after {during.seconds:.1f} s"
-                yield Link(during.start_ns, ACTION, text, _line_of(event), Weight.ESSENTIAL)
+                yield Link(during.start_ns, ACTION, text, _line_of(event), Weight.ABNORMAL)
         elif not has_succeeded(event) and event.t_ns in span:
             stage = DETECTION if event.data.get("action") in ("monitor", "probe") else ACTION
-            yield Link(event.t_ns, stage, name + filled(" failed: {result}", event), _line_of(event), Weight.ESSENTIAL)
+            yield Link(event.t_ns, stage, name + filled(" failed: {result}", event), _line_of(event), Weight.ABNORMAL)
         elif during.seconds >= SLOW_S and during.start_ns in span:
             yield Link(during.start_ns, ACTION, f"{name} took {during.seconds:.1f} s", _line_of(event))
 
@@ -187,22 +198,29 @@ def _fencings(run: RunRecord, span: Span, decisions: list[Event], events: list[E
         yield Link(event.t_ns, ACTION, f"{event.node} {how}", weight=Weight.ESSENTIAL)
     for event in (event for event in events if event.kind == "bmc.done" and not event.data.get("ok")):
         yield Link(event.t_ns, ACTION, filled("The fence device of {node} failed at `{action}`: {error}", event))
-    attempts = [(during, event) for during, event in timed_decisions(run, "fencing") if during.start_ns in span]
+    attempts = [
+        (during, event)
+        for during, event in timed_decisions(run, "fencing")
+        if during.start_ns in span and event.data.get("action") != "on"  # "on" is an unfencing
+    ]
     for during, event in attempts:
         if event.kind == "fencing.begin":
-            yield _logged(event, ACTION, Weight.NORMAL, "{node} requested the fencing of {target}, and got no result")
+            yield _logged(
+                event, ACTION, Weight.NORMAL, "{node} requested the fencing of {target}, and logged no result"
+            )
         elif not has_succeeded(event):
-            yield _logged(event, ACTION, Weight.ESSENTIAL, "The fencing of {target} failed: {result}")
+            yield _logged(event, ACTION, Weight.ABNORMAL, "The fencing of {target} failed: {result}")
         elif "seconds" in event.data:  # the other members only repeat the result
             target = str(event.data.get("target"))
             is_on = run.history.power_at(target, event.t_ns) != OFF
             stayed_on = is_on and not any(stop.node == target and stop.t_ns <= event.t_ns for stop in fenced)
             text = f"The fencing of {{target}} was reported as done after {during.seconds:.1f} s"
-            weight = Weight.ESSENTIAL if stayed_on or during.seconds >= SLOW_S else Weight.BACKGROUND
+            weight = Weight.ABNORMAL if stayed_on or during.seconds >= SLOW_S else Weight.BACKGROUND
             yield _logged(event, ACTION, weight, text + (", but {target} was not powered off" if stayed_on else ""))
     losses = [link for link in _membership(run, span, decisions) if link.weight is Weight.ESSENTIAL]
     if losses and not attempts and not fenced:
-        yield _no_fencing(run, max(loss.t_ns for loss in losses))
+        decided_ns = [event.t_ns for event in decisions if event.kind == "fencing.decided"][:1]
+        yield _no_fencing(run, max([*decided_ns, *(loss.t_ns for loss in losses)]))
 
 
 def _no_fencing(run: RunRecord, t_ns: int) -> Link:
@@ -213,7 +231,7 @@ def _no_fencing(run: RunRecord, t_ns: int) -> Link:
         text = "No node was fenced, because the cluster has no fence device"
     else:
         text = "No fencing was requested"
-    return Link(t_ns, DECISION, text, _line_of(disabled), Weight.ESSENTIAL)
+    return Link(t_ns, DECISION, text, _line_of(disabled), Weight.ABNORMAL)
 
 
 def _replicas(events: list[Event]) -> Iterator[Link]:
@@ -253,7 +271,9 @@ def _acquisitions(run: RunRecord, span: Span, decisions: list[Event]) -> Iterato
                 other.node for other in history.held(key) if other.node != held.node and other.span.holds_at(t_ns)
             ]
             text += f", while {' and '.join(others)} still had it" if others else ""
-            yield Link(t_ns, ACTION, text, _line_of(start), Weight.ESSENTIAL if others else Weight.BACKGROUND)
+            if others and start is None and any(event.kind == "transition.begin" for event in run.decisions):
+                text += ". The cluster logged no start for it"
+            yield Link(t_ns, ACTION, text, _line_of(start), Weight.ABNORMAL if others else Weight.BACKGROUND)
 
 
 def _error_lines(run: RunRecord, span: Span, links: list[Link]) -> Iterator[Link]:

@@ -43,15 +43,18 @@ class Log {
     const [node, source, level, search] = ["node", "source", "level", "search"].map((id) => element(id).value);
     const { start, end, label } = this.selection ?? { start: -Infinity, end: Infinity };
     const margin = start === end ? INSTANT_S : MARGIN_S, needle = search.toLowerCase();
-    this.shown = this.lines.filter(
+    const matching = this.lines.filter(
       (line) =>
-        line.t >= start - margin && line.t <= end + margin && line.level <= level &&
+        line.t >= start - margin && line.t <= end + margin &&
         (!node || line.node === node) && (!source || line.source === source) &&
         (!needle || `${line.source} ${line.text}`.toLowerCase().includes(needle)),
     );
+    this.shown = matching.filter((line) => line.level <= level);
+    const hidden = matching.length - this.shown.length;
     const range = start === end ? `within ${INSTANT_S} s of ${fixed(start)} s` : `from ${fixed(start)} s to ${fixed(end)} s`;
     element("count").textContent =
-      `${this.shown.length} of ${this.lines.length} lines` + (this.selection ? ` ${range}${label ? `: ${label}` : ""}` : "");
+      `${this.shown.length} of ${this.lines.length} lines` + (this.selection ? ` ${range}${label ? `: ${label}` : ""}` : "") +
+      (hidden ? `; ${hidden} more at lower levels` : "");
     element("clear").hidden = !this.selection;
     element("spacer").style.height = `${this.shown.length * LINE_PX}px`;
     this.scrollTo(start);

@@ -4,6 +4,8 @@ from __future__ import annotations
 
 from fenceline.model.log_format import LogFormat
 
+_SCRIPTS = r"/etc/(?:ha\.d/+resource|init)\.d/"
+
 LOG_FORMAT = LogFormat(
     files=("/var/log/ha-log",),
     prefixes=(
@@ -12,10 +14,10 @@ LOG_FORMAT = LogFormat(
     ),
     decisions=(
         ("member.lost", r"node (?P<member>\S+): is dead"),
-        ("operation.begin", r"Running \S+/(?:resource|init)\.d/(?P<resource>.*?) +(?P<action>start|stop)$"),
+        ("operation.begin", rf"Running {_SCRIPTS}(?P<resource>.*) (?P<action>start|stop)$"),
         # Only the scripts that wrap an OCF agent report a success.
         ("operation.end", r"(?P<result>Success)$"),
-        ("operation.end", r"(?P<result>Return code \d+) from \S+/(?:resource|init)\.d/"),
+        ("operation.end", rf"(?P<result>Return code \d+) from {_SCRIPTS}"),
         ("fencing.begin", r"Resetting node (?P<target>\S+) with"),
         ("fencing.end", r"node (?P<target>\S+) (?P<result>now reset)"),
         ("fencing.end", r"Host (?P<target>\S+) (?P<result>not reset)"),

@@ -10,6 +10,7 @@ LOG_FORMAT = LogFormat(
     decisions=(
         ("vrrp.state", r"\((?P<instance>[^)]+)\) Entering (?P<state>\w+) STATE"),
         ("vrrp.timeout", r"\((?P<instance>[^)]+)\) Receive advertisement timeout"),
+        ("vrrp.preempted", r"\((?P<instance>[^)]+)\) Master received advert from (?P<peer>\S+) with higher priority"),
         ("vrrp.priority", r"\((?P<instance>[^)]+)\) Changing effective priority from \d+ to (?P<priority>\d+)"),
         ("check.failed", r"VRRP_Script\((?P<check>[^)]+)\) (?:failed|timed_out)"),
         ("check.failed", r"Removing service (?P<check>\S+) (?:from|to) VS"),

@@ -20,6 +20,7 @@ LOG_FORMAT = LogFormat(
         ("member.lost", r"Node (?P<member>\S+) state is now lost .*source=(?:crm_|pcmk__)reap_unseen_nodes"),
         ("member.lost", r"Lost connection to Pacemaker Remote node (?P<member>\S+)"),
         ("dc.elected", r"Taking over DC status"),
+        ("config.changed", r"Transition -?\d+ aborted by (?:\S+ doing )?(?P<change>[^|]+): Configuration change"),
         ("transition.action", r"Actions: (?P<action>\w+)(?: \(\w+\))? +(?P<subject>\S+) *(?P<detail>.*)"),
         ("transition.begin", r"Calculated transition (?P<id>\d+).*saving inputs in \S+/(?P<input>\S+)"),
         ("transition.end", r"Transition (?P<id>\d+) \(Complete=.*\): (?P<result>\w+)"),

@@ -8,10 +8,10 @@ import pytest
 
 from fenceline.core.errors import ClusterError
 from fenceline.judge.verdict import judge
+from fenceline.lab.notes import Notes
 from fenceline.model.event import Event
 from fenceline.model.verdict import Verdict
 from fenceline.observe.log import EventLog
-from fenceline.scenario.notes import Notes
 from tests.judge import logs
 from tests.judge.logs import A, B
 

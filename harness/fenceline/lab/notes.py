@@ -1,4 +1,4 @@
-"""Marks periods in which a person, another tool or a step's command changes a running cluster.
+"""Implements ``fenceline note``, which marks periods in which a person or another tool changes a running cluster.
 
 Such a period is logged as a fault that may do anything, so only the safety invariants (such as no two mounts, and no
 two owners of an address) are checked in it.
@@ -6,10 +6,8 @@ two owners of an address) are checked in it.
 
 from __future__ import annotations
 
-import contextlib
 import re
 import threading
-from collections.abc import Iterator
 from typing import Any
 
 from fenceline.core.errors import ClusterError
@@ -69,15 +67,6 @@ class Notes:
             if fault_id is None:
                 raise ClusterError(f"{name!r} has not begun; open notes: {', '.join(self._open) or 'none'}")
             self._record("fault.healed", fault_id, evidence={"note": "somebody said so"})
-
-    @contextlib.contextmanager
-    def period(self, name: str) -> Iterator[None]:
-        """Mark the time of the ``with`` block as the period ``name``."""
-        self.begin(name)
-        try:
-            yield
-        finally:
-            self.end(name)
 
     def _record(self, kind: str, fault_id: str, **data: Any) -> None:
         self._log.record("fault", None, kind, {"id": fault_id} | data)

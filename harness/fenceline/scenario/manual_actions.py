@@ -1,0 +1,39 @@
+"""Records a step's shell command, which may change the cluster, for the judge."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from contextlib import contextmanager
+
+from fenceline.judge.timeline.causes import COMMAND, causes_of
+from fenceline.judge.timeline.history import History
+from fenceline.model.impact import Impact
+from fenceline.model.topology import Topology
+from fenceline.observe.log import EventLog
+
+
+@contextmanager
+def manual_action(log: EventLog, topology: Topology, node: str, command: str) -> Iterator[None]:
+    """Record the ``with`` block as a fault whose effect is unknown.
+
+    It may interrupt each service once, within the failover budget. In a cluster that is not reacting to any fault, it
+    may also place services anywhere and get nodes fenced. Otherwise it would hide how the cluster handles that fault.
+    """
+    now_ns = log.clock.now_ns()
+    is_alone = all(
+        cause.record.begin.fault == COMMAND for cause in causes_of(History(log.events(), topology)).active_at(now_ns)
+    )
+    impact = Impact(
+        disturbed=frozenset(topology.services),
+        victims=frozenset(topology.service_nodes if is_alone else ()),
+        unstable_membership=is_alone,
+    )
+    identity = {"id": f"{COMMAND} {now_ns}"}
+    begin = {"fault": COMMAND, "targets": [], "params": {"node": node, "command": command}, "cost": impact.as_dict()}
+    log.record("fault", None, "fault.begin", identity | begin | {"outsider": is_alone})
+    log.record("fault", None, "fault.injected", identity)
+    log.record("fault", None, "fault.confirmed", identity | {"evidence": {"step": "the command was run"}})
+    try:
+        yield
+    finally:
+        log.record("fault", None, "fault.healed", identity)
