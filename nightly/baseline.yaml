@@ -92,6 +92,25 @@
   symptoms:
     liveness at the end: ['ledger was down from N s to the end: N s, budget N s']
 
+# Evidence: the corpus's run selected/haproxy-keepalived-chaos-everything
+- reason: keepalived does not restart HAProxy, so the service stays down while the other director is stopped.
+  topologies: [haproxy-keepalived]
+  causes: [service-kill node=active service=web + software-stop nodes=standby]
+  symptoms:
+    liveness at the end: ['web was down from N s to N s: N s, budget N s']
+
+# -- A software watchdog in a virtual machine --
+
+# Evidence: the corpus's run selected/web-iscsi-sbd-chaos-load
+- reason: softdog is paused with its machine, so a node that resumes after msgwait runs beside its successor for an instant.
+  topologies: [web-iscsi-sbd]
+  causes: [hang node=active, stun node=active]
+  symptoms:
+    fence before takeover: [any]
+    one instance: [any]
+    single VIP owner: [any]
+    single mount: [any]
+
 # -- Two-node clusters without a quorum device --
 
 # Evidence: the corpus's run selected/kvm-ocfs2-chaos-load
