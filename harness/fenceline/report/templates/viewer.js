@@ -10,7 +10,8 @@ const element = (id) => document.getElementById(id);
 const fixed = (seconds) => seconds.toFixed(3);
 
 async function loadData() {
-  const bytes = Uint8Array.from(atob(element("data").textContent), (char) => char.charCodeAt(0));
+  const text = atob(element("data").textContent), bytes = new Uint8Array(text.length);
+  for (let index = 0; index < text.length; index++) bytes[index] = text.charCodeAt(index);
   return new Response(new Blob([bytes]).stream().pipeThrough(new DecompressionStream("gzip"))).json();
 }
 
