@@ -73,6 +73,23 @@
     moved only for cause:
     - 'web was interrupted on MEMBER at N s and was on MEMBER from N s, without a cause: MEMBER had returned at N s, and its failover domain has no failback'
 
+# Evidence: the corpus's run selected/lvs-keepalived-chaos-power
+- reason: A director that has just booted may hear no advertisement for 0.6 s. It then takes the address despite nopreempt.
+  topologies: [lvs-keepalived]
+  causes: [panic node=active, slow-boot node=any]
+  symptoms:
+    fence before takeover: [any]
+    single VIP owner: [any]
+    moved only for cause:
+    - 'web was interrupted on ACTIVE at N s and was on STANDBY from N s, without a cause: STANDBY had returned at N s, and its failover domain has no failback'
+
+# Evidence: features/known_bad/leftovers.feature
+- reason: Without a track script, a director keeps the address while its service network is too slow.
+  topologies: [lvs-keepalived]
+  causes: [rate-limit network=service node=active]
+  symptoms:
+    liveness at the end: [any]
+
 # Evidence: the corpus's episode with seed 23000
 - reason: Heartbeat with haresources does not monitor its resources.
   topologies: [mysql-drbd-heartbeat, web-nfs-heartbeat]
