@@ -93,6 +93,10 @@ def test_a_name_that_libvirt_is_about_to_release_is_waited_for(machine, monkeypa
     assert machine.power() is Power.ON and next(refused, None) is None
 
 
+def test_the_driver_names_the_command_that_lists_its_machines(rig):
+    assert rig.driver.list_command == "virsh -c test:///default list"
+
+
 def test_start_and_power_off_are_reported(rig, machine):
     assert machine.power() is Power.OFF
     before = time.monotonic_ns()

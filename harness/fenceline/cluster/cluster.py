@@ -37,7 +37,7 @@ from fenceline.host.sandbox import require_sandbox
 from fenceline.machines.drivers import ensure_driver_kernel, make_driver, make_fabric, needs_network
 from fenceline.machines.image.store import using_image
 from fenceline.machines.network.protocols import HostNetworks
-from fenceline.machines.protocol import DriverContext, Machine, Power
+from fenceline.machines.protocol import DriverContext, HasListCommand, Machine, Power
 from fenceline.model.topology import Topology
 from fenceline.observe.append_client import AppendClient
 from fenceline.observe.capture import Capture
@@ -88,7 +88,7 @@ class Cluster:
         self.options = options or ClusterOptions()
         self.progress = progress or Progress()
         self.identity = secrets.token_hex(4)
-        self.consoles = consoles
+        self.consoles = consoles.absolute()  # libvirtd opens these files, and has another working directory
         self.machines: dict[str, Machine] = {}
         self._secrets = Secrets(log.clock.random_bytes(32, "secrets"))
         self.bmc_password = self._secrets.bmc_password
@@ -161,6 +161,8 @@ class Cluster:
         self.driver = make_driver(self.options.driver, context, self.options.uri)
         self._undo.callback(self.driver.close)
         self.progress(f"{topology.name}: {len(topology.nodes)} machines on {self.driver.name}")
+        if isinstance(self.driver, HasListCommand):
+            self.progress(f"to see the machines: {self.driver.list_command}")
         self._sessions = make_sessions(topology, self.driver, self.fabric, self._secrets, self.clock, self._undo)
         self.stack = make_stack(topology, self._sessions, self.bmc_password, self.is_running, self.driver.slowdown)
         self.agents = Agents(topology.nodes, self.log, self.loop)

@@ -10,7 +10,7 @@ from fenceline.core.errors import FencelineError
 from fenceline.fencing.bmc import bmc_settings
 from fenceline.judge import History, certain_outages, outages
 from fenceline.lab.control import ClusterInfo
-from fenceline.machines.protocol import Power
+from fenceline.machines.protocol import HasListCommand, Power
 from fenceline.model.addressing import free_addresses, management_address
 from fenceline.model.topology import Topology
 from fenceline.observe.log import EventLog
@@ -32,6 +32,7 @@ def cluster_status(cluster: Any, log: EventLog, info: ClusterInfo) -> dict[str, 
     downtimes = certain_outages(outages(History(log.events(), cluster.topology)))
     return {
         **asdict(info),
+        "list_command": cluster.driver.list_command if isinstance(cluster.driver, HasListCommand) else None,
         "quorate": state.quorate if state else None,
         "coordinator": state.coordinator if state else None,
         "seen_by": state.seen_by if state else None,

@@ -7,7 +7,7 @@ from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 from enum import StrEnum
 from pathlib import Path
-from typing import TYPE_CHECKING, Protocol
+from typing import TYPE_CHECKING, Protocol, runtime_checkable
 
 from fenceline.core.clock import HOST_CLOCK, Clock
 from fenceline.machines.image.guest_image import GuestImage
@@ -198,6 +198,13 @@ class Driver(Protocol):
 
     def create(self, spec: MachineSpec) -> Machine: ...
     def close(self) -> None: ...
+
+
+@runtime_checkable
+class HasListCommand(Protocol):
+    """A driver whose machines can be seen with another tool. ``list_command`` is the shell command that lists them."""
+
+    list_command: str
 
 
 @dataclass(frozen=True, slots=True)

@@ -23,6 +23,7 @@ def status_text(status: dict[str, Any]) -> str:
         f"{status['name']}: topology {status['topology']} on {status['driver']}, id {status['id']}, "
         f"up since {status['since']}",
         f"run folder: {status['run']}",
+        *([f"to see the machines: {status['list_command']}"] if status.get("list_command") else []),
         "",
     ]
     if status["problem"]:

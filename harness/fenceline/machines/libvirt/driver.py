@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import contextlib
 import queue
+import shlex
 import threading
 from urllib.parse import urlsplit
 
@@ -30,7 +31,7 @@ EMULATION_SLOWDOWN = 5.0
 
 
 class LibvirtDriver:
-    """Creates libvirt machines; see ``protocol.Driver``.
+    """Creates libvirt machines; see ``protocol.Driver`` and ``protocol.HasListCommand``.
 
     Without ``uri``, a private libvirtd is started inside the cluster's network namespace (the fabric). A libvirt at a
     given ``uri`` must also run inside that namespace, because the machines' taps are there.
@@ -66,6 +67,7 @@ class LibvirtDriver:
                 self._daemon.start()
             connection_uri = uri or self._private_uri()
             self._connection = open_connection(connection_uri)
+            self.list_command = shlex.join(["virsh", "-c", connection_uri, "list"])
             kind = self._select_hypervisor(context)
             if self._daemon is not None:
                 self._daemon.probe_capabilities(self._connection, kind)
