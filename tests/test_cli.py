@@ -81,6 +81,9 @@ def test_the_set_of_commands():
         ("kernel", "build"),
         ("kernel", "path"),
         ("kernel", "key"),
+        ("cache",),
+        ("cache", "export"),
+        ("cache", "import"),
         ("init",),
         ("up",),
         ("status",),
@@ -99,6 +102,10 @@ def test_the_set_of_commands():
         ("down",),
         ("judge",),
         ("reap",),
+        ("open",),
+        ("logs",),
+        ("steps",),
+        ("completion",),
         ("topology",),
         ("topology", "check"),
         ("topology", "schema"),
@@ -193,7 +200,7 @@ def test_extra_arguments_show_the_usage_of_the_subcommand(arguments, capsys):
     [
         arguments
         for arguments in ALL_COMMANDS
-        if arguments not in [("image",), ("kernel",), ("fault",), ("topology",), ("chaos",)]
+        if arguments not in [("image",), ("kernel",), ("cache",), ("fault",), ("topology",), ("chaos",)]
     ],
     ids=" ".join,
 )
@@ -207,6 +214,8 @@ def test_every_command_leads_to_a_function(arguments):
         "check": ["f"],
         "compare": ["a", "b"],
         "import": ["a", "b"],
+        "cache import": ["f"],
+        "cache export": ["f"],
         "run": ["t"],
         "chaos replay": ["s"],
         "replay": ["r", "--until", "1s"],
@@ -221,6 +230,7 @@ def test_every_command_leads_to_a_function(arguments):
         "certificates": ["d"],
         "cp": ["n:/a", "b"],
         "step": ["1s"],
+        "completion": ["bash"],
         "note": ["begin", "n"],
     }
     args = make_parser().parse_args([*arguments, *rest.get(" ".join(arguments), rest.get(arguments[-1], []))])

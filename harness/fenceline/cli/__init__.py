@@ -41,6 +41,7 @@ def make_parser() -> argparse.ArgumentParser:
     host.add_init(commands)
     host.add_image(commands)
     host.add_kernel(commands)
+    host.add_cache(commands)
     cluster.add_cluster(commands)
     cluster.add_fault(commands)
     runs.add_viewing(commands)

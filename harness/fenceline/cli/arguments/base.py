@@ -71,7 +71,7 @@ class GroupedHelp(argparse.RawDescriptionHelpFormatter):
     """Lists the subcommands under the headings in ``GROUPS``."""
 
     GROUPS: ClassVar[dict[str, str]] = {
-        "set up": "init doctor image kernel reap completion",
+        "set up": "init doctor image kernel cache reap completion",
         "write scenarios": "steps topology",
         "test an existing configuration": "lint import adopt accept",
         "examine one run": "open logs judge replay",

@@ -89,6 +89,31 @@ def add_kernel(commands: Commands) -> None:
     )
 
 
+def add_cache(commands: Commands) -> None:
+    cache = Commands(commands.add("cache", None, "move built images and the kernel to another host"), "cache_command")
+    export = cache.add(
+        "export",
+        lazy("host", "cache_export"),
+        "write guest images and the virtual driver's kernel to one file",
+        "The images must be built. The kernel is included if it is built. The file has a checksum of everything in it.",
+    )
+    export.add_argument("file", metavar="FILE", help="the zip file to write")
+    export.add_argument(
+        "topologies",
+        metavar="TOPOLOGY",
+        nargs="*",
+        help="export the images of these topologies (default: the standard image)",
+    )
+    add_deb(export)
+    cache.add(
+        "import",
+        lazy("host", "cache_import"),
+        "add the images and the kernel in an exported file to the cache",
+        "Needs no network. Entries that the cache already has are kept. The file holds kernels that run as programs\n"
+        "on this host, so import only files that you trust.",
+    ).add_argument("file", metavar="FILE", help="a file from `fenceline cache export`")
+
+
 def add_reap(commands: Commands) -> None:
     commands.add("reap", lazy("host", "reap"), "remove the machines and networks of runs that were killed")
 

@@ -1,15 +1,21 @@
-"""The commands ``doctor``, ``image``, ``kernel`` and ``reap``."""
+"""The commands ``doctor``, ``image``, ``kernel``, ``cache`` and ``reap``."""
 
 from __future__ import annotations
 
 import argparse
+from collections.abc import Sequence
 from datetime import datetime
+from pathlib import Path
+from typing import TYPE_CHECKING
 
 from fenceline.cli.commands.cluster import absolute, log_progress
 from fenceline.cli.commands.formatting import print_json
 from fenceline.core.errors import HostError
 from fenceline.core.project import current_project
 from fenceline.lab import control
+
+if TYPE_CHECKING:
+    from fenceline.model.guest import Guest
 
 
 def doctor(args: argparse.Namespace) -> int:
@@ -25,19 +31,21 @@ def doctor(args: argparse.Namespace) -> int:
     return 0 if diagnosis.is_ready else 1
 
 
+def _guests(topology: str | None, debs: Sequence[str]) -> list[Guest]:
+    """Return the settings of each image that Fenceline builds for ``topology``, or those of the standard image."""
+    from fenceline.model.guest import Guest
+    from fenceline.model.load import load_topology
+
+    guests = [Guest()] if topology is None else load_topology(topology, current_project().topologies).guests
+    return [Guest(debs=absolute(debs)).merged_over(guest) for guest in guests if not guest.image]
+
+
 def image_build(args: argparse.Namespace) -> int:
     """Build the guest images of a topology, or the standard image, unless they are cached."""
     from fenceline.machines.image.guest_image import ensure_image
     from fenceline.machines.image.store import disk_usage
-    from fenceline.model.guest import Guest
-    from fenceline.model.load import load_topology
 
-    extra_packages = Guest(debs=absolute(args.deb))
-    guests = [Guest()]
-    if args.topology is not None:
-        topology = load_topology(args.topology, current_project().topologies)
-        guests = topology.guests
-    images = [ensure_image(log_progress, extra_packages.merged_over(guest)) for guest in guests if not guest.image]
+    images = [ensure_image(log_progress, guest) for guest in _guests(args.topology, args.deb)]
     for image in dict.fromkeys(images):
         print(
             f"path: {image.rootfs.parent}\nkey:  {image.key}\nsize: {disk_usage(image.rootfs.parent) / 2**20:.0f} MiB"
@@ -132,6 +140,37 @@ def kernel_key(args: argparse.Namespace) -> int:
     from fenceline.machines.kinds import kernel_compiler
 
     print(kernel_compiler().kernel_key())
+    return 0
+
+
+def cache_export(args: argparse.Namespace) -> int:
+    """Write guest images and the virtual driver's kernel to an archive."""
+    from fenceline.machines.image.archive import export_cache
+    from fenceline.machines.image.guest_image import find_image
+    from fenceline.machines.kinds import kernel_compiler
+
+    images = {}
+    for topology in args.topologies or [None]:
+        for guest in _guests(topology, args.deb):
+            image = find_image(guest)
+            if image is None:
+                command = ["fenceline image build", *filter(None, [topology]), *(f"--deb {deb}" for deb in args.deb)]
+                raise HostError(f"a guest image is not in the cache; build it: {' '.join(command)}")
+            images[image.key] = image
+    if kernel_compiler().compiled_kernel() is None:
+        log_progress("the virtual driver's kernel is left out; to include it, first run: fenceline kernel build")
+    archive = Path(args.file)
+    entries = export_cache(archive, images.values(), log_progress)
+    print(f"{archive}: {archive.stat().st_size / 2**20:.0f} MiB with {', '.join(entries)}")
+    return 0
+
+
+def cache_import(args: argparse.Namespace) -> int:
+    """Add the contents of an archive to the cache."""
+    from fenceline.machines.image.archive import import_cache
+
+    for entry, was_added in import_cache(Path(args.file), log_progress).items():
+        print(f"{entry}: {'added' if was_added else 'already in the cache'}")
     return 0
 
 

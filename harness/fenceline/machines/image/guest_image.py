@@ -123,7 +123,8 @@ def _is_complete(folder: Path, facts: Mapping[str, Any]) -> bool:
     return not is_rootfs_truncated and not any(is_truncated(folder / name) for name in OUTPUTS)
 
 
-def _load(folder: Path) -> GuestImage | None:
+def load_image(folder: Path) -> GuestImage | None:
+    """Return the image in ``folder``, or None if it is missing or incomplete."""
     try:
         facts = json.loads((folder / "image.json").read_text())
     except (OSError, ValueError):
@@ -146,7 +147,7 @@ def _image_folder(key: str) -> Path:
 
 def find_image(guest: Guest = DEFAULT_GUEST) -> GuestImage | None:
     """Return the cached image of the current recipe for ``guest``, or None. Raise ImageError as ``recipe_key`` does."""
-    return _load(_image_folder(recipe_key(guest)))
+    return load_image(_image_folder(recipe_key(guest)))
 
 
 def ensure_image(progress: Callable[[str], None] = print, guest: Guest = DEFAULT_GUEST) -> GuestImage:
@@ -369,7 +370,7 @@ def _build(key: str, guest: Guest, store: Path, progress: Callable[[str], None])
     finally:
         remove_tree(work_folder)
     progress(f"guest image ready after {HOST_CLOCK.now() - start_s:.0f} s: {final_folder}")
-    image = _load(final_folder)
+    image = load_image(final_folder)
     assert image is not None
     return image
 

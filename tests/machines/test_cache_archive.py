@@ -1,0 +1,158 @@
+"""``fenceline cache export`` and ``import``, with a small made-up image and kernel."""
+
+from __future__ import annotations
+
+import hashlib
+import json
+import os
+import stat
+import zipfile
+
+import pytest
+
+from fenceline.cli import main
+from fenceline.core.cache import file_sizes
+from fenceline.machines.image.archive import MANIFEST
+from fenceline.machines.image.guest_image import find_image, recipe_key
+from fenceline.machines.image.rootfs import OUTPUTS
+from fenceline.machines.virtual import kernel_build
+
+ROOTFS = b"superblock" + bytes(2**22) + b"data" + bytes(2**20 - 14)
+
+
+def files_in(folder):
+    """Return {relative path: content} of the files in a cache, without the builders' locks."""
+    paths = (path for path in folder.rglob("*") if path.is_file() and path.name != "lock")
+    return {path.relative_to(folder).as_posix(): path.read_bytes() for path in paths}
+
+
+@pytest.fixture
+def source(tmp_path, monkeypatch):
+    """A cache with the standard image and the kernel."""
+    cache = tmp_path / "source"
+    monkeypatch.setenv("FENCELINE_CACHE", str(cache))
+    image = cache / "images" / recipe_key()
+    kernel = cache / "kernels" / f"7.2.13-1~exp+1-{kernel_build.recipe_key()}"
+    for path in (*(image / name for name in (*OUTPUTS, "uml/linux.uml")), kernel / "linux", kernel / "config"):
+        path.parent.mkdir(parents=True, exist_ok=True)
+        path.write_bytes(ROOTFS if path.name == "rootfs.ext4" else path.name.encode())
+    (kernel / "linux").chmod(0o755)
+    (image / "image.json").write_text(json.dumps({"key": image.name, "sizes": file_sizes(image, OUTPUTS)}))
+    (kernel / "kernel.json").write_text(json.dumps({"source": "7.2.13-1", "recipe": kernel_build.recipe_key()}))
+    return cache
+
+
+@pytest.fixture
+def archive(source, tmp_path):
+    path = tmp_path / "new folder" / "cache.zip"
+    assert main(["cache", "export", str(path)]) == 0
+    return path
+
+
+@pytest.fixture
+def target(archive, tmp_path, monkeypatch):
+    """The empty cache of another host."""
+    monkeypatch.setenv("FENCELINE_CACHE", str(tmp_path / "target"))
+    return tmp_path / "target"
+
+
+def rewrite(archive, change):
+    """Apply ``change`` to {name: content} of ``archive``, in which the manifest is a dictionary."""
+    with zipfile.ZipFile(archive) as zipped:
+        members = {name: zipped.read(name) for name in zipped.namelist()}
+    members[MANIFEST] = json.loads(members[MANIFEST])
+    change(members)
+    with zipfile.ZipFile(archive, "w") as zipped:
+        for name, content in members.items():
+            zipped.writestr(name, json.dumps(content) if name == MANIFEST else content)
+
+
+def refusal(archive, capsys):
+    capsys.readouterr()
+    assert main(["cache", "import", str(archive)]) == 2
+    return capsys.readouterr().err
+
+
+def test_image_and_kernel_arrive_complete_sparse_and_readable_by_the_sandbox(source, archive, target):
+    umask = os.umask(0o077)
+    try:
+        assert main(["cache", "import", str(archive)]) == 0
+    finally:
+        os.umask(umask)
+    image, kernel = find_image(), kernel_build.find_kernel()
+    assert files_in(target) == files_in(source)
+    assert image.rootfs.stat().st_blocks * 512 < len(ROOTFS) / 10
+    assert [stat.S_IMODE(path.stat().st_mode) for path in (image.folder / "uml", kernel.binary)] == [0o755, 0o755]
+
+
+def test_files_derived_from_the_image_are_not_exported(source, archive):
+    (find_image().folder / "rootfs.qemu.ext4").write_text("copy")
+    assert main(["cache", "export", str(archive)]) == 0
+    assert not [name for name in zipfile.ZipFile(archive).namelist() if "qemu" in name]
+
+
+def test_export_of_an_unbuilt_image_says_how_to_build_it(source, tmp_path, capsys):
+    assert main(["cache", "export", str(tmp_path / "x.zip"), "pgsql-iscsi"]) == 1
+    assert "fenceline image build pgsql-iscsi" in capsys.readouterr().err
+    assert not (tmp_path / "x.zip").exists()
+
+
+def test_a_complete_entry_is_kept_and_a_truncated_one_is_replaced(archive, target, capsys):
+    main(["cache", "import", str(archive)])
+    kernel_build.find_kernel().binary.write_text("built here")
+    os.truncate(find_image().qemu_kernel, 1)
+    capsys.readouterr()
+    assert main(["cache", "import", str(archive)]) == 0
+    assert [line.split(": ")[1] for line in capsys.readouterr().out.splitlines()] == ["added", "already in the cache"]
+    assert find_image() is not None and kernel_build.find_kernel().binary.read_text() == "built here"
+
+
+@pytest.mark.parametrize(
+    ("change", "message"),
+    [
+        (lambda members: members.update({f"images/{recipe_key()}/vmlinuz": b"VMLINUZ"}), "the checksum of images/"),
+        (lambda members: members.pop(f"images/{recipe_key()}/vmlinuz"), "vmlinuz cannot be read"),
+        (lambda members: members.pop(MANIFEST), "has no valid manifest.json"),
+        (lambda members: members[MANIFEST]["recipes"].update(kernel="other"), "install the same version"),
+    ],
+)
+def test_an_unusable_archive_adds_nothing(archive, target, capsys, change, message):
+    rewrite(archive, change)
+    assert message in refusal(archive, capsys)
+    assert files_in(target) == {}
+
+
+def test_a_truncated_or_missing_archive_is_refused(archive, target, capsys):
+    os.truncate(archive, archive.stat().st_size // 2)
+    assert "cut short" in refusal(archive, capsys)
+    assert "No such file" in refusal(archive.with_name("missing.zip"), capsys)
+
+
+@pytest.mark.parametrize(
+    ("entry", "name"),
+    [
+        ("images/key", "../../../marker"),
+        ("images/key", "{tmp}/marker"),
+        ("images/../..", "marker"),
+        ("images/..", "marker"),
+        ("libvirt/key", "marker"),
+    ],
+)
+def test_no_file_is_written_outside_its_entry(archive, target, tmp_path, capsys, entry, name):
+    name = name.format(tmp=tmp_path)
+
+    def plant(members):
+        members[MANIFEST]["entries"] = {entry: {name: hashlib.sha256(b"x").hexdigest()}}
+        members[f"{entry}/{name}"] = b"x"
+
+    rewrite(archive, plant)
+    assert "has no valid manifest.json" in refusal(archive, capsys)
+    assert not list(tmp_path.rglob("marker"))
+
+
+def test_setuid_and_write_permissions_of_others_are_dropped(source, tmp_path, monkeypatch):
+    kernel_build.find_kernel().binary.chmod(0o6777)
+    main(["cache", "export", str(tmp_path / "cache.zip")])
+    monkeypatch.setenv("FENCELINE_CACHE", str(tmp_path / "target"))
+    main(["cache", "import", str(tmp_path / "cache.zip")])
+    assert stat.S_IMODE(kernel_build.find_kernel().binary.stat().st_mode) == 0o755
