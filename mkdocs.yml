@@ -29,6 +29,7 @@ nav:
       - how-to/ci.md
       - how-to/allure.md
       - how-to/kvm.md
+      - how-to/container.md
       - how-to/fleet.md
       - how-to/own-image.md
       - how-to/other-tools.md
