@@ -52,7 +52,8 @@ def test_a_stack_model_is_complete(kind):
     model = STACKS[kind](kind=kind)
     assert issubclass(STACKS[kind], StackModel) and model.kind == kind
     assert model.member_timeout_s > 0 and model.notice_s >= model.detection_s > 0
-    assert model.packets and model.base_units and model.first_process and model.log_file.startswith("/var/log/")
+    assert model.packets and model.base_units and model.first_process
+    assert model.log_format.files and all(file.startswith("/var/log/") for file in model.log_format.files)
     assert set(model.base_units) <= set(model.units(sample()))
     assert model.daemons(sample()) and model.quorum
 
@@ -419,7 +420,7 @@ for change in (lambda: group.pop(0), lambda: group[-1].update(name="grnder")):
         errors.append(str(error))
 print(json.dumps([service.daemon.process_name, service.port, service.protocol, list(seed.files),
                   "grinder keeps its beans on the group's file system" in errors[0],
-                  "services.web.group.1.daemon.name: no daemon 'grnder'; the nearest: grinder" in errors[1]]))
+                  "services.web.group.1.name: no daemon 'grnder'; the nearest: grinder" in errors[1]]))
 """
 
 

@@ -69,7 +69,7 @@ def summary_of(text: str, *outcomes: Outcome | None, topology: str = "web-iscsi"
 @pytest.mark.parametrize(
     ("old", "new", "message"),
     [
-        ("- reason: ticket 7\n ", "-", "baseline.yaml:6: .*\n  reason: Field required"),
+        ("- reason: ticket 7\n ", "-", "baseline.yaml:6: .*\n  reason: is missing"),
         ("ticket 7", "' '", "baseline.yaml:6: .*\n  reason: say in words"),
         ("ticket 7", '"a\\e[2J"', "reason: .*control character"),
         ("ticket 7", "x\n  until: soon", "until: "),

@@ -284,11 +284,11 @@ def test_episodes_with_the_same_violation_share_a_finding(tmp_path):
 def test_a_finding_whose_run_folder_is_gone_has_no_link(tmp_path):
     """The disk limit or the user may have removed the folder."""
     summary, page = run_and_summarize(tmp_path, "night-1", {"2": "fail power-off"})
-    assert ">folder</a>" in page
+    assert ">open</a>" in page
     shutil.rmtree(tmp_path / "night-1")
     with open_chaos_history(tmp_path / "history.sqlite") as history:
         page = campaign_page(summary, history, tmp_path / "night-1")
-    assert "its folder is gone" in page and ">folder</a>" not in page
+    assert "its folder is gone" in page and ">open</a>" not in page
 
 
 def test_the_page_is_self_contained(tmp_path):

@@ -96,7 +96,7 @@ def test_scenarios_run_on_workers_and_are_reported_locally(tmp_path, scheduler, 
         conftest=CONFTEST + PATIENT,
     )
     assert done.code == 1 and f"1 failed, {BATCH_SIZE + 1} passed, 1 skipped" in done.output, done.output
-    assert "single mount: as the tag says" in done.output, done.output
+    assert "as the tag says (invariant: single mount)" in done.output, done.output
     runs = list((tmp_path / "runs").iterdir())
     assert len(runs) == BATCH_SIZE + 1 and all((run / "verdict.json").is_file() for run in runs)
     assert (tmp_path / "history.sqlite").is_file() and list((tmp_path / "allure").glob("*-result.json"))

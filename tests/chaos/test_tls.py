@@ -169,7 +169,9 @@ def test_scenarios_run_over_tls(tls_fleet, certificates, tmp_path):
         conftest=CONFTEST + PATIENT,
         options=(f"--fenceline-scheduler={tls_fleet[0]}", f"--fenceline-certificates={certificates}"),
     )
-    assert "1 failed, 1 skipped" in done.output and "single mount: as the tag says" in done.output, done.output
+    assert "1 failed, 1 skipped" in done.output and "as the tag says (invariant: single mount)" in done.output, (
+        done.output
+    )
 
 
 def test_without_tls_the_worker_listens_on_loopback_only(tmp_path):

@@ -129,7 +129,7 @@ def test_addresses_go_to_the_card_with_the_right_mac(keys):
                 "addresses": ["192.168.98.244"],
                 "ports": [80],
                 "membership": {"kind": "pacemaker", "self": "rs-01", "nodes": ["rs-01", "rs-02"], "instances": ["web"]},
-                "logs": ["/var/log/corosync/corosync.log"],
+                "logs": ["/var/log/corosync/corosync.log", "/var/log/pacemaker/pacemaker.log"],
             },
         ),
         ("san-01", {"mountpoints": [], "addresses": [], "ports": [], "membership": None, "logs": []}),
@@ -138,6 +138,7 @@ def test_addresses_go_to_the_card_with_the_right_mac(keys):
 def test_the_agent_configuration_lists_the_watched_resources(keys, node, wanted):
     seed = create_seed_disk(load_topology("web-iscsi"), node, *keys)
     settings = json.loads(seed.files["/etc/fenceline/agent.json"][0])
+    settings["logs"] = settings["logs"]["files"]
     assert {key: settings[key] for key in wanted} == wanted
 
 

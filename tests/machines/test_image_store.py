@@ -98,7 +98,7 @@ def test_the_command_reports_sizes_and_removals(store, capsys, dry_run):
     store(recipe_key())
     store(recipe_key(Guest(packages=("snmp",))))
     image = store("0123456789abcdef")
-    assert image_prune(type("Args", (), {"dry_run": dry_run})) == 0
+    assert image_prune(type("Args", (), {"dry_run": dry_run, "json": False})) == 0
     output = capsys.readouterr().out
     assert (
         output.count("wanted here") == 2

@@ -9,7 +9,8 @@ import pytest
 from fenceline.core.errors import ClusterError, ClusterSilent, CommandFailed, MachineError, Timeout, UnreadableOutput
 from fenceline.guest.seed import SeedDisk
 from fenceline.model.load import load_topology
-from fenceline.stacks.pacemaker.stack import LOGS, PacemakerStack
+from fenceline.stacks.pacemaker.logs import PACEMAKER_LOG
+from fenceline.stacks.pacemaker.stack import PacemakerStack
 from tests.fakes import FakeSession
 from tests.stacks.test_crm_mon import DATA
 
@@ -247,7 +248,7 @@ def test_seed_of_a_member(stack):
 def test_cib_manager_has_priority_only_until_it_listens(web, tmp_path, forked, next_line):
     seed = SeedDisk()
     PacemakerStack(web, {}, "secret", lambda node: True).seed_member("rs-01", seed)
-    script = seed.files["/etc/fenceline/cib-manager-first"][0].replace(LOGS[1], str(tmp_path / "log"))
+    script = seed.files["/etc/fenceline/cib-manager-first"][0].replace(PACEMAKER_LOG, str(tmp_path / "log"))
     (tmp_path / "tail").write_text(
         f"#!/bin/sh\nprintf '%s\\n' 'Forked child 7 for process pacemaker-execd' '{forked}' '{next_line}'\n"
     )

@@ -32,7 +32,7 @@ GUEST_PATHS = {
     "upgrade.files": lambda path: {"upgrade": {"files": {path: "x"}}},
     "nodes.rs-01.guest.files": lambda path: {"nodes": {"rs-01": {"guest": {"files": {path: "x"}}}}},
     "luns.0.files": lambda path: {"storage": {"iscsi": {"luns": [{"name": "www", "files": {path[1:]: "x"}}]}}},
-    "resource.files": lambda path: group({"kind": "resource", "agent": "lsb:x", "files": {path: "x"}}),
+    "group.1.files": lambda path: group({"kind": "resource", "agent": "lsb:x", "files": {path: "x"}}),
     "mountpoint": lambda path: group({"kind": "filesystem", "lun": "www", "mountpoint": path}),
     "document_root": lambda path: group({"kind": "daemon", "document_root": path}),
 }

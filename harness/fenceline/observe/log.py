@@ -9,7 +9,7 @@ from __future__ import annotations
 import threading
 from collections.abc import Callable, Iterable
 from pathlib import Path
-from typing import TYPE_CHECKING, Any
+from typing import Any, Protocol
 
 from fenceline.core.clock import HOST_CLOCK, Clock
 from fenceline.core.errors import Timeout
@@ -17,11 +17,20 @@ from fenceline.core.wait import Deadline
 from fenceline.model.event import Event
 from fenceline.observe.log_file import LogFile
 
-if TYPE_CHECKING:
-    from fenceline.observe.node_logs import NodeLogs
-
 Predicate = Callable[[Event], bool]
 Listener = Callable[[Event], None]
+
+
+class NodeLogSink(Protocol):
+    """Receives the nodes' own logs during one run; see ``node_logs.NodeLogs``."""
+
+    lines: EventLog
+
+    def add_lines(self, node: str, report: dict[str, Any], arrived_ns: int) -> None: ...
+    def add_file_part(self, node: str, report: dict[str, Any]) -> None: ...
+    def add_dump(self, node: str, text: str) -> None: ...
+    def forget_begun(self, node: str) -> None: ...
+    def close(self) -> None: ...
 
 
 class EventLog:
@@ -43,7 +52,7 @@ class EventLog:
         self.listeners: list[Listener] = []
         self.path: Path | None = None
         #: Where the nodes' own logs go during this segment. They are discarded while this is None.
-        self.node_logs: NodeLogs | None = None
+        self.node_logs: NodeLogSink | None = None
         self._changed = threading.Condition()
         self._events: list[Event] = []
         self._segment = 0
