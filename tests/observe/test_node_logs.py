@@ -186,7 +186,11 @@ def test_only_the_stacks_own_files_are_saved(node_logs, tmp_path):
     assert saved == {"pe-input-1.bz2": b"abcd", "2-pe-input-1.bz2": b"after a power cut"}
 
 
-@pytest.mark.parametrize("content", [b"not gzip", gzip.compress(b"{}\n"), gzip.compress(b"x" * 100)[:-9]])
+@pytest.mark.parametrize(
+    "content",
+    [b"not gzip", gzip.compress(b"{}\n"), gzip.compress(b"x" * 100)[:-9]],
+    ids=["not gzip", "not an event", "cut short"],
+)
 def test_a_damaged_file_is_reported(tmp_path, content):
     (tmp_path / FILE).write_bytes(content)
     with pytest.raises(ValueError, match="logs.jsonl.gz is damaged"):
