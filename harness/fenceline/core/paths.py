@@ -5,6 +5,7 @@ from __future__ import annotations
 import contextlib
 import os
 import subprocess
+from collections.abc import Iterator
 from pathlib import Path, PurePath, PurePosixPath
 
 from fenceline.core.errors import FencelineError
@@ -54,6 +55,20 @@ def create_file(folder: Path, name: str | PurePath, content: str | bytes, mode: 
     return path
 
 
+@contextlib.contextmanager
+def replacing(path: Path) -> Iterator[Path]:
+    """Yield a temporary path for a file that replaces ``path`` if the block succeeds, and is removed otherwise."""
+    partial = path.with_name(f".{path.name}.{os.getpid()}.partial")
+    try:
+        partial.unlink(missing_ok=True)
+        yield partial
+        partial.replace(path)
+    except BaseException:
+        with contextlib.suppress(OSError):
+            partial.unlink()
+        raise
+
+
 def replace_file(path: Path, content: str | bytes) -> Path:
     """Write ``content`` to ``path`` completely or not at all, and return ``path``. Text is written as UTF-8.
 
@@ -62,13 +77,10 @@ def replace_file(path: Path, content: str | bytes) -> Path:
     Raises:
         OSError: If the file cannot be written. An earlier file at ``path`` is then unchanged.
     """
-    partial = path.with_name(f".{path.name}.{os.getpid()}.partial")
     try:
-        partial.unlink(missing_ok=True)
-        create_file(partial.parent, partial.name, content).replace(path)
+        with replacing(path) as partial:
+            create_file(partial.parent, partial.name, content)
     except OSError as error:
-        with contextlib.suppress(OSError):
-            partial.unlink()
         raise OSError(error.errno, error.strerror, str(path)) from None
     return path
 

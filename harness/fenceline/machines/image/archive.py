@@ -19,6 +19,7 @@ from typing import IO, Annotated
 from pydantic import BaseModel, StringConstraints, ValidationError
 
 from fenceline.core.errors import FencelineError, HostError
+from fenceline.core.paths import replacing
 from fenceline.core.places import cache_dir
 from fenceline.machines.image.guest_image import (
     DRAFT_PREFIX,
@@ -50,7 +51,7 @@ class Manifest(BaseModel):
     """The contents of an archive.
 
     Attributes:
-        recipes: The keys of the standard image's and the kernel's recipes in the Fenceline that made the archive.
+        recipes: The output of `fenceline image key` and `fenceline kernel key` on the exporting host.
         entries: {folder in the cache: {file in that folder: SHA-256 in hex}}.
     """
 
@@ -69,7 +70,6 @@ def export_cache(archive: Path, images: Iterable[GuestImage], progress: Callable
         HostError: If a file cannot be read or written. An earlier file at ``archive`` is then unchanged.
     """
     manifest = Manifest(recipes=_recipes(), entries={})
-    partial = archive.with_name(f".{archive.name}.{os.getpid()}.partial")
 
     def add(folder: Path, files: Iterable[Path]) -> None:
         entry = folder.relative_to(cache_dir()).as_posix()
@@ -83,19 +83,18 @@ def export_cache(archive: Path, images: Iterable[GuestImage], progress: Callable
 
     try:
         archive.parent.mkdir(parents=True, exist_ok=True)
-        with zipfile.ZipFile(partial, "w", zipfile.ZIP_DEFLATED, compresslevel=1, strict_timestamps=False) as zipped:
+        with (
+            replacing(archive) as partial,
+            zipfile.ZipFile(partial, "w", zipfile.ZIP_DEFLATED, compresslevel=1, strict_timestamps=False) as zipped,
+        ):
             for image in images:
                 with using_image(image):
                     add(image.folder, _built_files(image))
             if kernel := kernel_compiler().compiled_kernel():
                 add(kernel.binary.parent, kernel.binary.parent.iterdir())
             zipped.writestr(MANIFEST, manifest.model_dump_json(indent=2))
-        partial.replace(archive)
     except OSError as error:
         raise HostError(f"can't write {archive}: {error}") from error
-    finally:
-        if partial.exists():
-            partial.unlink()
     return list(manifest.entries)
 
 
