@@ -47,6 +47,7 @@ nav:
       - reference/configuration-input.md
       - reference/run-folder.md
       - reference/platforms.md
+      - reference/driver-parity.md
       - reference/benchmarks.md
       - reference/defects.md
       - reference/seeded-defects.md

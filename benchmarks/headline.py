@@ -21,10 +21,7 @@ import time
 from pathlib import Path
 
 ROOT = Path(__file__).resolve().parents[1]
-SCENARIO = {
-    "uml": ("features/failover/heartbeat.feature", "-k", "triggers_fence"),
-    "libvirt": ("features/failover/emulated.feature",),
-}
+SCENARIO = ("features/failover/heartbeat.feature", "-k", "triggers_fence")
 FIGURES = (
     "start to answering (s)",
     "start to verdict (s)",
@@ -74,7 +71,7 @@ def measure(driver: str) -> dict[str, float] | None:
                 "-q",
                 f"--fenceline-driver={driver}",
                 f"--fenceline-runs-dir={scratch}/runs",
-                *SCENARIO[driver],
+                *SCENARIO,
             ],
             cwd=ROOT,
             env={**os.environ, "FENCELINE_BENCH_USAGE": str(usage)},

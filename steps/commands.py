@@ -27,7 +27,7 @@ _COMMAND_TIMEOUT_S = 120.0
 
 def _run(context: ScenarioContext, node: str, command: str) -> Result:
     cluster = context.cluster
-    result = cluster.session(node).run(command, within=_COMMAND_TIMEOUT_S * cluster.driver.slowdown, check=False)
+    result = cluster.session(node).run(command, within=_COMMAND_TIMEOUT_S, check=False)
     if result.status < 0:
         raise ClusterError(f"{node}: the connection was lost during `{command}`")
     context.run.log.record("scenario", node, "command", {"command": command, "status": result.status})

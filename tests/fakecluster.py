@@ -74,7 +74,7 @@ class FakeCluster:
         self.topology, self.log, self.consoles, self.log_progress = topology, log, consoles, log_progress
         self.clock = log.clock
         self.identity = "0badcafe"
-        self.driver = SimpleNamespace(name="fake", slowdown=1.0, boot_time=0.0)
+        self.driver = SimpleNamespace(name="fake", boot_time=0.0)
         self.capture = SimpleNamespace(
             start=lambda folder: folder.mkdir(), stop=lambda: (consoles.parent / "stopped").touch()
         )

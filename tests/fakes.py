@@ -320,7 +320,6 @@ class FakeCluster:
     is_running = Cluster.is_running
     power_on = Cluster.power_on
     state = Cluster.state
-    _scaled = Cluster._scaled
     problems = Cluster.problems
 
     def __init__(
@@ -336,7 +335,7 @@ class FakeCluster:
         self.bmcs = FakeBmcs()
         self.pdus = FakePdus()
         self.capture, self.append_client, self.client = FakeObserver(), FakeObserver(), FakeObserver()
-        self.driver = SimpleNamespace(name="uml", slowdown=1.0, boot_time=0.0)
+        self.driver = SimpleNamespace(name="uml", boot_time=0.0)
         self.bmc_password = "secret"
         self.owners = {service: topology.preferred_nodes(service)[0] for service in topology.services}
         self.stack = FakeStack(self)

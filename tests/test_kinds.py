@@ -84,7 +84,7 @@ class CoffeeHa(StackModel):
     def problems(self, topology):
         return ["stack.cup: empty"] if self.cup < 1 else []
 
-    def make(self, topology, sessions, bmc_password, is_reachable, slowdown):
+    def make(self, topology, sessions, bmc_password, is_reachable):
         return f"{topology.name} drinks"
 
 STACKS.register("coffee", CoffeeHa)

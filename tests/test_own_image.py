@@ -24,23 +24,14 @@ Feature: A custom image
       nodes:
         rs-01: &own {{memory: 1G, guest: {{image: {image}}}}}
         rs-02: *own
-      stack: {{token: 5s, dc_deadtime: 10s}}
-      fencing: {{delay: {{rs-02: 20s}}, timeout: 300s}}
-      services:
-        web:
-          failover_budget: 200s
-          group:
-            - {{kind: filesystem, lun: www, mountpoint: /srv/www, monitor: 30s, extra: &patient {{operations: {{start: {{timeout: 150s}}, stop: {{timeout: 150s}}, monitor: {{timeout: 150s}}}}}}}}
-            - {{kind: vip, address: 192.168.98.244, monitor: 30s, extra: *patient}}
-            - {{kind: daemon, name: nginx, monitor: 30s, extra: *patient}}
       """
     When the heartbeat network of the active node is cut
-    Then the active node is fenced within 150 seconds
-    And "web" relocates to the standby within 200 seconds
+    Then the active node is fenced within 20 seconds
+    And "web" relocates to the standby within 30 seconds
     And the file system was never mounted on two nodes
     And the VIP never had two owners
     And nothing was taken over before the fencing
-'''  # noqa: E501 - as in features/failover/emulated.feature
+'''
 
 
 @pytest.mark.slow
@@ -56,7 +47,16 @@ def test_nodes_run_a_third_party_image(tmp_path):
         )
     (tmp_path / "own.feature").write_text(FEATURE.format(image=image))
     done = subprocess.run(
-        [sys.executable, "-m", "pytest", "--driver=libvirt", "-q", "own.feature", f"--fenceline-allow-path={image}"],
+        [
+            sys.executable,
+            "-m",
+            "pytest",
+            "--driver=libvirt",
+            "--time-scale=10",
+            "-q",
+            "own.feature",
+            f"--fenceline-allow-path={image}",
+        ],
         cwd=tmp_path,
         stdout=subprocess.PIPE,
         stderr=subprocess.STDOUT,

@@ -127,7 +127,7 @@ def _configure_remote_runs(config: pytest.Config) -> None:
             "clusters) nor --fenceline-deb (the files are on this host)"
         )
     target, allure, progress = _remote_target(config), config.getoption("--alluredir", None), TerminalWriter(config)
-    options = option_arguments(config, "seed", "repeat", "rebuild", "release")
+    options = option_arguments(config, "seed", "repeat", "rebuild", "release", "time-scale", "no-snapshots")
     options += [f"--fenceline-gate={gate}" for gate in option(config, "gate")]  # they decide the test ids
     assert target is not None
     connect: Callable[[], Fleet | SshWorker]
@@ -314,12 +314,14 @@ def fenceline_pool(request: pytest.FixtureRequest) -> Iterator[ClusterPool]:
         option(config, "driver"),
         option(config, "libvirt-uri"),
         tuple(str(Path(path).absolute()) for path in option(config, "deb")),
+        option(config, "time-scale"),
     )
     pool = ClusterPool(
         options,
         Progress(TerminalWriter(config)),
         reuse=not option(config, "rebuild"),
         reuse_simulations=option(config, "reuse"),
+        snapshots=not option(config, "no-snapshots"),
     )
     config.stash[_POOL] = pool
     config.add_cleanup(pool.close)  # pytest skips the fixtures' teardown if another plugin fails at the session's end

@@ -130,12 +130,6 @@ def test_every_takeover_is_checked():
     assert result.verdict is FAIL and f"{A} took {VIP}" in result.reason
 
 
-def test_emulated_machines_get_a_longer_deadline():
-    log = Log().watch_links(0.05).baseline().ticks(0.1, 40, A, B).vip(9.5, A, False).vip(10, B).arp_sent(14, B)
-    log.add(2, "scenario", None, "ready", service="web", slowdown=3.0)
-    assert log.end(40).check(CHECK).verdict is PASS
-
-
 def test_a_good_run_passes():
     assert green().check(CHECK).verdict is PASS
     assert logs.farm() and Log(logs.farm()).baseline().ready(1).end(9).check(CHECK).verdict is Verdict.NOT_APPLICABLE

@@ -563,12 +563,8 @@ def test_wait_for_all_applies_after_corosync_was_killed(waits, impact, seen, ver
     assert result.verdict is verdict and ("budget" if verdict is FAIL else "no quorum") in result.reason
 
 
-def test_a_slow_machine_may_take_longer_to_come_back():
-    def log(**ready):
-        return outage(blackout().add(0.4, "scenario", None, "ready", service="web", **ready), 400, until=500)
-
-    assert log().check("liveness at the end").verdict is FAIL
-    assert log(slowdown=5).check("liveness at the end").verdict is PASS
+def test_a_service_must_come_back_after_a_blackout():
+    assert outage(blackout().ready(0.4), 400, until=500).check("liveness at the end").verdict is FAIL
 
 
 def test_the_longest_outage_is_named():

@@ -196,9 +196,6 @@ def test_the_settling_time_follows_from_the_stack():
     assert logs.topology().stack.forming_s == pytest.approx(2.2)
     assert load_topology("mysql-drbd-heartbeat").stack.forming_s == pytest.approx(3.5)
     assert load_topology("lvs-keepalived").stack.forming_s is None
-    slow = flap(fault(Log(logs.topology(3)).baseline(), 10, **CUT), 12, 60)
-    slow.add(2, "scenario", None, "ready", service="web", slowdown=6.0)
-    assert slow.end(60).check(SETTLES).verdict is PASS
 
 
 def test_the_good_run_settles():

@@ -324,17 +324,6 @@ def test_the_time_that_a_fault_adds_is_waited_for_too():
     assert ("an answer of web, which rs-01 had", 19.02) in pending_at(log, 12)
 
 
-def test_slow_machines_get_longer_deadlines():
-    log = add_fault(
-        Log().baseline().add(0.5, "scenario", None, "ready", service="web", slowdown=5.0).good(0, 12, A),
-        5,
-        "hang",
-        B,
-        lost=[B],
-    )
-    assert pending_at(log, 8) == [("hang on rs-02, which may not have shown yet", 26.02)]
-
-
 def test_detection_time_applies_without_fencing_too():
     log = add_fault(base(topology(fencing="none")).good(0, 12, A), 5, "cut-off", B, lost=[B])
     assert pending_at(log, 8) == [("cut-off on rs-02, which may not have shown yet", 9.22)]

@@ -35,6 +35,8 @@ class FakeHost(HostInfo):
             "kernel": KERNEL,
             "kvm": (True, "KVM booted the guest image's kernel"),
             "kvm_device": True,
+            "faketime": True,
+            "boot_s": 6.0,
             "free": {},
             "memory": 16 * GIB,
             "cores": 4,
@@ -78,7 +80,8 @@ class FakeHost(HostInfo):
         return self.values["image"]
 
     def exists(self, path):
-        return path != Path("/dev/kvm") or self.values["kvm_device"]
+        optional = {Path("/dev/kvm"): "kvm_device", libvirt_checks.LIBFAKETIME: "faketime"}
+        return path not in optional or self.values[optional[path]]
 
     def free_bytes(self, path):
         return self.values["free"].get(str(path), 100 * GIB)
@@ -109,6 +112,7 @@ def folders(monkeypatch):
     monkeypatch.setattr(checks.tempfile, "gettempdir", lambda: "/tmp")
     # The drivers look for these themselves.
     monkeypatch.setattr(libvirt_checks, "kvm_usable", lambda image: FakeHost.last.values["kvm"])
+    monkeypatch.setattr(libvirt_checks, "emulated_boot_s", lambda *_: FakeHost.last.values["boot_s"])
     monkeypatch.setattr(virtual_checks, "find_kernel", lambda: FakeHost.last.values["kernel"])
 
 
@@ -173,6 +177,10 @@ RED = [
     ("KVM", {"kvm_device": False}, "note", "no /dev/kvm", "", TCG),
     ("KVM", {"kvm": (False, "does not boot")}, "note", "does not boot", "", TCG),
     ("KVM", {"image": None}, "note", "once the guest image is built", "", TCG),
+    ("time scale", {"kvm_device": False}, "note", "--time-scale 5,", "", TCG),
+    ("time scale", {"kvm_device": False, "boot_s": 15.0}, "note", "--time-scale 13,", "", TCG),
+    ("time scale", {"kvm_device": False, "boot_s": None}, "note", "did not boot", "", TCG),
+    ("time scale", {"kvm_device": False, "faketime": False}, "missing", "", "apt-get install libfaketime", UML),
     ("virtual kernel", {"kernel": None}, "missing", "compiled once", "fenceline kernel build", REAL),
     (
         "virtual kernel",
@@ -269,8 +277,8 @@ def test_bootstrap_installs_everything_that_a_bare_host_lacks():
 
 def test_examining_the_real_host_is_quick():
     before = os.times()
-    # Skip the KVM probe, which runs once per boot.
-    results = run_checks(HostInfo(), [check for check in all_checks() if check is not libvirt_checks.check_kvm])
+    boot_a_kernel = (libvirt_checks.check_kvm, libvirt_checks.check_time_scale)
+    results = run_checks(HostInfo(), [check for check in all_checks() if check not in boot_a_kernel])
     assert format_report(results)
     assert sum(os.times()[:4]) - sum(before[:4]) < 3  # CPU seconds, since a busy host may stretch real time
 

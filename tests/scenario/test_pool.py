@@ -5,6 +5,7 @@ from __future__ import annotations
 import pytest
 
 from fenceline.cluster.cluster import ClusterOptions
+from fenceline.cluster.snapshots import SavedState, Snapshot
 from fenceline.core.errors import ClusterError, MachineError
 from fenceline.core.progress import Progress
 from fenceline.faults import make_fault
@@ -30,12 +31,15 @@ def rig(tmp_path, web, monkeypatch):
             self.begin_count = 0
             self.pool = ClusterPool(OPTIONS, Progress(self.lines.append))
 
-        def make(self, topology, log, consoles, options, progress):
+        def make(self, topology, log, consoles, options, progress, snapshot=None):
+            if snapshot:
+                snapshot.read_state()
             assert options is OPTIONS and log is self.pool.log
             (tmp_path / str(len(self.created))).mkdir()
             self.created.append(
                 FakeCluster(topology, log, tmp_path / str(len(self.created)) / "consoles", options, progress)
             )
+            self.created[-1].is_restored = snapshot is not None
             return self.created[-1]
 
         def begin(self):
@@ -312,3 +316,45 @@ def test_a_failed_cleanup_is_retried(rig, monkeypatch):
     assert rig.pool.release(cluster) == []
     assert rig.acquire() is cluster and next(answers, "asked twice") == "asked twice"
     assert rig.pool.reused == 1
+
+
+@pytest.fixture
+def snapshot(rig, tmp_path, monkeypatch):
+    """The place in the cache where ``rig`` keeps the snapshot of its clusters."""
+
+    def save(cluster):
+        draft = Snapshot(tmp_path / "draft")
+        draft.folder.mkdir(exist_ok=True)
+        draft.write_state(SavedState(secret=b"s", configuration="c", next_record=1))
+        return draft
+
+    place = Snapshot(tmp_path / "snapshots/web")
+    monkeypatch.setenv("FENCELINE_CACHE", str(tmp_path))
+    monkeypatch.setattr(FakeCluster, "save", save, raising=False)
+    monkeypatch.setattr(ClusterPool, "_snapshot_of", lambda *_: place)
+    return place
+
+
+def judged(verdict, reason=""):
+    return Judgement(verdict, reason, results=(CheckResult("single mount", verdict, reason),))
+
+
+def test_a_cluster_is_restored_after_a_clean_run(rig, snapshot):
+    rig.pool.release(rig.acquire(), judged(Verdict.PASS))
+    rig.pool.close()
+    assert rig.acquire().is_restored
+
+
+@pytest.mark.parametrize(
+    "judgement", [None, judged(Verdict.FAIL), judged(Verdict.UNKNOWN), judged(Verdict.PASS, VIOLATED_AS_EXPECTED)]
+)
+def test_no_snapshot_hides_a_bring_up_that_may_have_violated_an_invariant(rig, snapshot, judgement):
+    rig.pool.release(rig.acquire(), judgement)
+    assert not snapshot.exists
+
+
+def test_a_damaged_snapshot_is_removed_and_the_cluster_boots(rig, snapshot):
+    snapshot.folder.mkdir(parents=True)
+    (snapshot.folder / "snapshot.json").write_text("{")
+    assert not rig.acquire().is_restored
+    assert not snapshot.exists and rig.has_printed("booting the cluster, because its snapshot cannot be used")

@@ -88,7 +88,7 @@ def test_an_owner_query_raises_the_silence_too(context):
 
 
 def test_waiting_for_the_violation_queries_the_state(context):
-    context.run.log.record("scenario", None, "ready", {"service": "web", "roles": {}, "slowdown": 1.0})
+    context.run.log.record("scenario", None, "ready", {"service": "web", "roles": {}})
     with pytest.raises(AssertionError):
         invariant_violated(context, "cluster answers", "5")
     context.cluster.stack.broken = SILENT
@@ -97,7 +97,7 @@ def test_waiting_for_the_violation_queries_the_state(context):
 
 def test_the_judge_uses_the_logged_silence(context):
     context.cluster.stack.broken = SILENT
-    context.run.log.record("scenario", None, "ready", {"service": "web", "roles": {}, "slowdown": 1.0})
+    context.run.log.record("scenario", None, "ready", {"service": "web", "roles": {}})
     context.finish(SILENT)
     result = check("cluster answers", History(context.run.log.events(), context.cluster.topology))
     assert result.verdict is Verdict.FAIL, result.reason

@@ -157,9 +157,7 @@ class ScheduleExecutor:
             for active in cluster.faults.active
             if hasattr(active.fault, "heal_timeout_s")
         ]
-        deadline_ns = self.context.clock.now_ns() + round(
-            (_STOP_TIMEOUT_S * cluster.driver.slowdown + sum(extra_times_s)) * 1e9
-        )
+        deadline_ns = self.context.clock.now_ns() + round((_STOP_TIMEOUT_S + sum(extra_times_s)) * 1e9)
 
         def remaining_s() -> float:
             return max(0.0, (deadline_ns - self.context.clock.now_ns()) / 1e9)

@@ -23,6 +23,7 @@ def episode_runner(
     history: Path | None,
     log_progress: Callable[[str], None],
     reuse_simulations: bool = False,
+    time_scale: float | None = None,
 ) -> Iterator[EpisodeRunner]:
     """Yield a runner for machines of ``driver``. Its clusters are removed when the block ends, even on Ctrl-C.
 
@@ -33,13 +34,16 @@ def episode_runner(
         log_progress: Receives each line of progress.
         reuse_simulations: Whether clusters in virtual time are reused too. That is faster, but such runs cannot be
             replayed.
+        time_scale: See ``ClusterOptions``.
     """
     host = local_environment(driver, uri)
 
     def unsupported_reason(fault: str) -> str | None:
         return next(iter(unmet_requirements([fault], host)), None)
 
-    pool = ClusterPool(ClusterOptions(driver, uri), Progress(log_progress), reuse_simulations=reuse_simulations)
+    pool = ClusterPool(
+        ClusterOptions(driver, uri, time_scale=time_scale), Progress(log_progress), reuse_simulations=reuse_simulations
+    )
     try:
         yield EpisodeRunner(pool, folder, project.topologies, unsupported_reason, history)
     finally:

@@ -114,11 +114,7 @@ def sample_node(cluster: Any, node: str) -> tuple[str, int, int, int]:
         FencelineError: If the command fails, or its output is malformed.
     """
     names = " ".join(sorted(set(cluster.stack.daemons.values())))
-    out = (
-        cluster.session(node)
-        .run(f"daemons='{names}'\n{_SAMPLE_SCRIPT}", within=_COMMAND_TIMEOUT_S * cluster.driver.slowdown)
-        .out
-    )
+    out = cluster.session(node).run(f"daemons='{names}'\n{_SAMPLE_SCRIPT}", within=_COMMAND_TIMEOUT_S).out
     try:
         boot, memory, files, logs = out.split()
         return boot, int(memory), int(files), int(logs)

@@ -21,6 +21,7 @@ from fenceline.cluster.guests import Guests, changed_versions
 from fenceline.cluster.health import health_problems
 from fenceline.cluster.logs import GuestLogs
 from fenceline.cluster.services import Services
+from fenceline.cluster.snapshots import SavedState, Snapshot, configuration_hash
 from fenceline.cluster.waits import Waits
 from fenceline.core.clock import Clock
 from fenceline.core.disk_space import is_caused_by_full_disk
@@ -32,12 +33,15 @@ from fenceline.faults.base import FaultControl
 from fenceline.fencing.bmc import BmcRack
 from fenceline.fencing.pdu import PduRack
 from fenceline.fencing.progress import is_being_fenced
+from fenceline.fencing.virsh import VirshServer
 from fenceline.guest.ssh import Session
 from fenceline.host.sandbox import require_sandbox
 from fenceline.machines.drivers import ensure_driver_kernel, make_driver, make_fabric, needs_network
 from fenceline.machines.image.store import using_image
 from fenceline.machines.network.protocols import HostNetworks
-from fenceline.machines.protocol import DriverContext, HasListCommand, Machine, Power
+from fenceline.machines.protocol import DriverContext, HasListCommand, Machine, Power, SavesMachines
+from fenceline.model.addressing import hypervisor_address
+from fenceline.model.fencing import VIRSH
 from fenceline.model.topology import Topology
 from fenceline.observe.append_client import AppendClient
 from fenceline.observe.capture import Capture
@@ -62,17 +66,23 @@ class ClusterOptions:
         driver: The name of the machine driver.
         uri: The libvirt URI, for the libvirt driver.
         debs: Package files, or folders of them, to install in every guest.
+        time_scale: The factor by which all clocks are slowed down, or None for the driver's default.
     """
 
     driver: str = "auto"
     uri: str | None = None
     debs: tuple[str, ...] = ()
+    time_scale: float | None = None
 
 
 class Cluster:
     """The cluster of ``topology``. ``up`` builds it, and ``down`` removes it completely, even if it is half built.
 
-    Observations go to ``log``, and console output to ``consoles``/NODE.log.
+    Observations go to ``log``, and console output to ``consoles``/NODE.log. With a ``snapshot``, the machines are
+    restored from it instead of booted.
+
+    Raises:
+        ClusterError: If the snapshot cannot be read.
     """
 
     def __init__(
@@ -82,6 +92,7 @@ class Cluster:
         consoles: Path,
         options: ClusterOptions | None = None,
         progress: Progress | None = None,
+        snapshot: Snapshot | None = None,
     ) -> None:
         self.topology = topology
         self.log = log
@@ -90,7 +101,8 @@ class Cluster:
         self.identity = secrets.token_hex(4)
         self.consoles = consoles.absolute()  # libvirtd opens these files, and has another working directory
         self.machines: dict[str, Machine] = {}
-        self._secrets = Secrets(log.clock.random_bytes(32, "secrets"))
+        self._snapshot, self._saved = snapshot, snapshot.read_state() if snapshot else None
+        self._secrets = Secrets(self._saved.secret if self._saved else log.clock.random_bytes(32, "secrets"))
         self.bmc_password = self._secrets.bmc_password
         self._undo = contextlib.ExitStack()
         self._sessions: dict[str, Session] = {}
@@ -114,12 +126,11 @@ class Cluster:
                 for session in self._sessions.values():
                     session.wait(self.boot_deadline)
                 return
-            self.waits.healthy(
-                self._scaled(self.topology.boot_deadline + self.topology.form_deadline), may_clean_up=True
-            )
+            # A restored cluster was healthy when it was saved, so it has no failed actions to clean up.
+            self.waits.healthy(self.topology.boot_deadline + self.topology.form_deadline, may_clean_up=not self._saved)
             self.waits.workload()
         except FencelineError:
-            if self._sessions:
+            if self._sessions and not self._saved:
                 self.progress("the cluster did not come up: saving the guests' logs before taking it down")
                 self.guest_logs.collect(self.consoles.parent / "logs")
             self.down()
@@ -135,6 +146,8 @@ class Cluster:
         for image in self.guests.all_images():
             self._undo.enter_context(using_image(image))
         self.guests.check(topology, self.options.driver)
+        if VIRSH in topology.fencing.devices and not needs_network(self.options.driver, self.options.uri):
+            raise HostError("fencing with virsh does not work in virtual time: try another --driver")
         ensure_driver_kernel(self.options.driver, self.options.uri, self.progress)
         # The driver boots with the kernel of one of Fenceline's own images. Prefer that of a cluster node.
         images = [self.guests.images[node] for node in topology.cluster_nodes or topology.nodes]
@@ -161,10 +174,12 @@ class Cluster:
         self.driver = make_driver(self.options.driver, context, self.options.uri)
         self._undo.callback(self.driver.close)
         self.progress(f"{topology.name}: {len(topology.nodes)} machines on {self.driver.name}")
+        if (time_scale := self.clock.time_scale) != 1:
+            self.progress(f"time scale {time_scale:g}: each second in this run and its report lasts {time_scale:g} s")
         if isinstance(self.driver, HasListCommand):
             self.progress(f"to see the machines: {self.driver.list_command}")
         self._sessions = make_sessions(topology, self.driver, self.fabric, self._secrets, self.clock, self._undo)
-        self.stack = make_stack(topology, self._sessions, self.bmc_password, self.is_running, self.driver.slowdown)
+        self.stack = make_stack(topology, self._sessions, self.bmc_password, self.is_running)
         self.agents = Agents(topology.nodes, self.log, self.loop)
         self._make_machines()
         self.pdus = PduRack(self.fabric, topology, self.log, self.bmc_password, self.machines.__getitem__)
@@ -179,20 +194,38 @@ class Cluster:
             self.pdus.has_supply,
         )
         self._undo.callback(self.bmcs.close)
+        if VIRSH in topology.fencing.devices:
+            self._serve_fence_virsh()
         self.client = ClientObserver(self.fabric, topology, self.log, self.loop)
         self.routed_client = RoutedClientObserver(self.router, topology, self.log, self.loop)
         wire = WireObserver(self.fabric, topology, self.log, self.loop)
         writes = WriteObserver(self.fabric, topology, self.log, self.loop)
         self.capture = Capture(self.fabric, topology)
         self._undo.callback(self._stop_capture)
-        self.append_client = AppendClient(self.fabric, topology, self.log, self.loop)
+        first_record = self._saved.next_record if self._saved else 1
+        self.append_client = AppendClient(self.fabric, topology, self.log, self.loop, first_record)
         host = HostObserver(lambda: {node: machine.processes() for node, machine in self.machines.items()}, self.log)
         for observer in (self.client, self.routed_client, wire, writes, self.append_client, host):
             observer.start()
             self._undo.callback(observer.stop)
+        if self._snapshot and self._saved:
+            self._restore(self._snapshot, self._saved)
+            return
         # start the cluster nodes last: they wait for the storage host
         for node in sorted(topology.nodes, key=lambda name: topology.nodes[name].role == "cluster"):
             self.machines[node].start()
+
+    def _serve_fence_virsh(self) -> None:
+        server = VirshServer(
+            self.fabric.tcp_socket(),
+            str(hypervisor_address(self.topology)),
+            self.topology.service_nodes,
+            self.bmcs.control,
+            self.bmc_password,
+            self._secrets.host_key,
+            self.clock,
+        )
+        self._undo.callback(server.close)
 
     def _make_machines(self) -> None:
         plan = MachinePlan(
@@ -209,6 +242,45 @@ class Cluster:
             machine = self.machines[spec.name] = self.driver.create(spec)
             if (slowness := self.topology.nodes[spec.name].cpu_slowdown) != 1:
                 machine.slow_down(slowness)
+
+    # -- snapshots -----------------------------------------------------------------------------------------
+
+    def _configuration_hash(self) -> str:
+        return configuration_hash(machine.spec.seed_disk for machine in self.machines.values())
+
+    def save(self) -> Snapshot:
+        """Save the healthy cluster in its own folder, and wait until it is healthy again.
+
+        Only a driver whose kind implements ``TakesSnapshots`` supports this.
+
+        Raises:
+            FencelineError: If the machines cannot be saved, or the cluster is not healthy afterwards.
+            OSError: If the files cannot be written.
+        """
+        snapshot = Snapshot(self.folder / "snapshot")
+        snapshot.folder.mkdir()
+        self.append_client.stop()  # a saved database must have no open transaction
+        try:
+            cast(SavesMachines, self.driver).save(snapshot.folder)
+            next_record = self.append_client.unused_record()
+            snapshot.write_state(
+                SavedState(
+                    secret=self._secrets.secret, configuration=self._configuration_hash(), next_record=next_record
+                )
+            )
+        finally:
+            self.append_client.start()
+            self.waits.healthy(self.topology.form_deadline)
+            self.waits.workload()
+        return snapshot
+
+    def _restore(self, snapshot: Snapshot, saved: SavedState) -> None:
+        if saved.configuration != self._configuration_hash():
+            raise ClusterError("another version of Fenceline or of a plug-in has saved it")
+        cast(SavesMachines, self.driver).restore(snapshot.folder)
+        for session in self._sessions.values():
+            session.wait(self.boot_deadline)
+            session.run("systemctl kill --kill-who=main --signal=USR1 fenceline-agent")  # it reports its state again
 
     # -- power ---------------------------------------------------------------------------------------------
 
@@ -242,7 +314,7 @@ class Cluster:
         with contextlib.suppress(ClusterError):  # if the fence device never finishes, power the node on anyway
             self.poll(
                 lambda: self.is_running(node) or not is_being_fenced(self.log.events(), node, self.clock.now_ns()),
-                self.topology.fencing.timeout * self.driver.slowdown,
+                self.topology.fencing.timeout,
                 f"the fencing of {node} to finish",
             )
         self.pdus.reset(node)
@@ -276,11 +348,8 @@ class Cluster:
 
     @property
     def boot_deadline(self) -> float:
-        """Seconds within which a machine must boot, scaled up under emulation."""
-        return self.topology.boot_time + self._scaled(self.topology.boot_deadline)
-
-    def _scaled(self, seconds: float) -> float:
-        return seconds * self.driver.slowdown
+        """Seconds within which a machine must boot."""
+        return self.topology.boot_time + self.topology.boot_deadline
 
     def state(self, node: str | None = None) -> ClusterState:
         """Return the state that the cluster reports, or that ``node`` reports, and record it in the log.

@@ -51,9 +51,7 @@ class Services:
             return owner is not None
 
         try:
-            cluster.poll(
-                has_owner, OWNER_TIMEOUT_S * cluster.driver.slowdown, f"the cluster to report where {service} runs"
-            )
+            cluster.poll(has_owner, OWNER_TIMEOUT_S, f"the cluster to report where {service} runs")
         except ClusterError as error:
             if last_silence is not None:
                 raise last_silence from error
@@ -81,9 +79,7 @@ class Services:
             return bool(holders)
 
         try:
-            cluster.poll(
-                has_holder, OWNER_TIMEOUT_S * cluster.driver.slowdown, f"a member to hold the connection to {remote}"
-            )
+            cluster.poll(has_holder, OWNER_TIMEOUT_S, f"a member to hold the connection to {remote}")
         except ClusterError as error:
             raise ClusterError(f"no member holds the connection to {remote} ({error.message})") from error
         return holders[0]
@@ -105,7 +101,7 @@ class Services:
         try:
             event, _ = cluster.log.wait_for(
                 good_reply(service, since_ns),
-                REPLY_TIMEOUT_S * cluster.driver.slowdown,
+                REPLY_TIMEOUT_S,
                 f"{service} to answer",
                 since_ns,
             )
@@ -147,7 +143,7 @@ class Services:
         try:
             cluster.log.wait_for(
                 good_reply(service, since_ns, node),
-                MOVE_TIMEOUT_S * cluster.driver.slowdown,
+                MOVE_TIMEOUT_S,
                 f"{node} to answer for {service}",
                 since_ns,
             )

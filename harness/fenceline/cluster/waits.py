@@ -6,6 +6,7 @@ import contextlib
 from typing import Any
 
 from fenceline.cluster.health import is_quorate_and_complete
+from fenceline.core.clock import paced
 from fenceline.core.errors import ClusterError, Timeout
 from fenceline.core.wait import Deadline
 from fenceline.judge.timeline.host_load import host_delay_s
@@ -74,7 +75,7 @@ class Waits:
             Timeout: If either takes longer than the topology's ``form_deadline``.
         """
         cluster = self._cluster
-        within, since_ns = cluster.topology.form_deadline * cluster.driver.slowdown, cluster.clock.now_ns()
+        within, since_ns = cluster.topology.form_deadline, cluster.clock.now_ns()
         cluster.append_client.wait_acknowledged(within)
         for name, service in cluster.topology.services.items():
             if service.client is not None:
@@ -89,7 +90,7 @@ class Waits:
         cluster = self._cluster
         for name, service in cluster.topology.services.items():
             if service.client is not None and cluster.services.is_answering(name):
-                self._lock_test(name, service.builtin_daemon.grace + _LOCK_TEST_TIMEOUT_S * cluster.driver.slowdown)
+                self._lock_test(name, service.builtin_daemon.grace + _LOCK_TEST_TIMEOUT_S)
         cluster.client.wait_for_lost_probes()
 
     def _lock_test(self, service: str, within: float) -> None:
@@ -154,7 +155,7 @@ class Waits:
                     + self._host_overload_hint(deadline),
                     last_lines(cluster.consoles / f"{suspect}.log", "console"),
                 )
-            cluster.clock.sleep(0.2)
+            cluster.clock.sleep(paced(0.2, cluster.clock))
 
     def _machine_stays_off(self) -> bool:
         """Return whether a machine is off and stays off. A BMC that reboots it would power it on within seconds."""
@@ -165,7 +166,7 @@ class Waits:
         try:
             cluster.log.wait_for(
                 lambda event: event.kind == "power.on" and event.node == off,
-                5.0 * cluster.driver.slowdown,
+                5.0,
                 f"{off} to be switched on",
                 cluster.clock.now_ns(),
             )

@@ -1,8 +1,9 @@
 """The clock for all code that drives or observes a cluster. That code must not read the host's time or sleep itself.
 
-For machines that run in real time, the clock is the host's ``CLOCK_MONOTONIC``. The virtual driver supplies its own
-clock, on which waiting advances the simulation. All waiting must therefore go through the clock: for a duration
-(``sleep``), for another thread (``wait`` or a ``Flag``), and inside threads (start them with ``thread``).
+For machines that run in real time, the clock is the host's ``CLOCK_MONOTONIC``, slowed down by the time scale if the
+machines are emulated. The virtual driver supplies its own clock, on which waiting advances the simulation. All waiting
+must therefore go through the clock: for a duration (``sleep``), for another thread (``wait`` or a ``Flag``), and inside
+threads (start them with ``thread``).
 """
 
 from __future__ import annotations
@@ -17,6 +18,7 @@ from fenceline.core.poller import HostPoller, Poller
 
 #: One second in nanoseconds.
 SECOND = 1_000_000_000
+_EMULATION_PACE = 5
 
 
 class Clock(Protocol):
@@ -26,6 +28,8 @@ class Clock(Protocol):
     name: str
     #: Whether this is the clock of a simulation (virtual time), whose events depend only on the seed.
     is_repeatable: bool
+    #: The host's seconds in one second of this clock. Timeouts that the host's kernel enforces are multiplied by it.
+    time_scale: float
 
     @property
     def traffic(self) -> str | None:
@@ -71,33 +75,41 @@ class Clock(Protocol):
 
 
 class HostClock:
-    """The host's real time."""
+    """The host's real time, slowed down so that one second lasts ``time_scale`` seconds."""
 
     name = "real"
     is_repeatable = False
     traffic: str | None = None
 
+    def __init__(self, time_scale: float = 1.0) -> None:
+        self.time_scale = time_scale
+        self.set_time_of_day(time.time())
+
+    def set_time_of_day(self, seconds: float) -> None:
+        """Let the time of day continue from ``seconds``, as it does in machines that were stopped then."""
+        self._set_at_s, self._set_to_s = time.time(), seconds
+
     def now_ns(self) -> int:
-        return time.monotonic_ns()
+        return time.monotonic_ns() if self.time_scale == 1 else int(time.monotonic_ns() / self.time_scale)
 
     def now(self) -> float:
-        return time.monotonic()
+        return time.monotonic() / self.time_scale
 
     def time_of_day(self) -> float:
-        return time.time()
+        return self._set_to_s + (time.time() - self._set_at_s) / self.time_scale
 
     def sleep(self, seconds: float) -> None:
         if seconds > 0:
-            time.sleep(seconds)
+            time.sleep(seconds * self.time_scale)
 
     def wait(self, changed: threading.Condition, seconds: float | None) -> bool:
-        return changed.wait(seconds)
+        return changed.wait(seconds and seconds * self.time_scale)
 
     def random_bytes(self, size: int, label: str) -> bytes:
         return secrets.token_bytes(size)
 
     def poller(self) -> Poller:
-        return HostPoller()
+        return HostPoller(self.time_scale)
 
     def thread(self, work: Callable[[], object], name: str) -> threading.Thread:
         thread = threading.Thread(target=work, name=name, daemon=True)
@@ -107,6 +119,15 @@ class HostClock:
 
 #: For work on the host itself, such as building an image. Code that belongs to a cluster uses the cluster's clock.
 HOST_CLOCK = HostClock()
+
+
+def paced(interval_s: float, clock: Clock) -> float:
+    """Return the seconds between two requests that cost a guest CPU time, if ``interval_s`` is the usual interval.
+
+    Machines with a time scale are emulated and get fewer requests. At the usual rate, answering the client's probes
+    took two thirds of such a machine's CPU time, and the cluster missed its timeouts.
+    """
+    return interval_s if clock.time_scale == 1 else interval_s * _EMULATION_PACE
 
 
 class Flag:

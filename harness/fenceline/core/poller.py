@@ -38,9 +38,13 @@ class Poller(Protocol):
 
 
 class HostPoller:
-    """A poller for the host's file descriptors, and for objects that have ``fileno``."""
+    """A poller for the host's file descriptors, and for objects that have ``fileno``.
 
-    def __init__(self) -> None:
+    A timeout of one second lasts ``time_scale`` seconds.
+    """
+
+    def __init__(self, time_scale: float = 1.0) -> None:
+        self._time_scale = time_scale
         self._selector = selectors.DefaultSelector()
         self._wake_in, self._wake_out = socket.socketpair()
         for end in (self._wake_in, self._wake_out):
@@ -63,7 +67,7 @@ class HostPoller:
 
     def poll(self, seconds: float | None) -> list[tuple[Any, Callback]]:
         ready = []
-        for key, _ in self._selector.select(seconds):
+        for key, _ in self._selector.select(seconds and seconds * self._time_scale):
             if key.fileobj is self._wake_in:
                 with contextlib.suppress(BlockingIOError):
                     while self._wake_in.recv(4096):

@@ -1,1 +1,1 @@
-"""Virtual fencing devices: IPMI BMCs and SNMP power distribution units."""
+"""Virtual fencing devices: IPMI BMCs, SNMP power distribution units, and the hypervisor's login for fence_virsh."""

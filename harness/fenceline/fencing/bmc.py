@@ -12,7 +12,7 @@ from collections.abc import Callable, Mapping
 from dataclasses import dataclass
 from typing import Any, ClassVar
 
-from fenceline.core.clock import Task
+from fenceline.core.clock import Flag, Task
 from fenceline.core.errors import FencelineError, HostError
 from fenceline.core.key_derivation import derive_bytes
 from fenceline.core.wait import Deadline
@@ -194,6 +194,17 @@ class BmcRack:
     def mode(self, node: str) -> BmcMode:
         """Return the mode of the BMC of ``node``."""
         return self._devices[node].mode
+
+    def control(self, node: str, action: str, client: str) -> bool | None:
+        """Execute "status", "off" or "on" for a ``client`` that does not speak IPMI; see ``virsh.PowerControl``."""
+        answered, answers = Flag(self._log.clock), []
+
+        def reply(code: int, is_on: bool) -> None:
+            answers.append(is_on if code == OK else None)
+            answered.set()
+
+        self._loop.call_soon(lambda: self._handle_request(self._devices[node], action, client, reply))
+        return answers[0] if answered.wait(_CLOSE_TIMEOUT_S + self._cut_time_s) else None
 
     def has_pressed(self, node: str) -> bool:
         """Return whether a BMC has pressed the power button of ``node`` and is waiting for it to shut down."""

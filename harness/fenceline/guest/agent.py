@@ -34,6 +34,7 @@ import json
 import os
 import re
 import select
+import signal
 import socket
 import struct
 import sys
@@ -484,6 +485,10 @@ class Agent:
             for kind, data in self.drbd.snapshot():
                 self.out.put(kind, data)
 
+    def request_report(self, *_):
+        """Handle SIGUSR1: report the complete state again, for a host that has restored the node from a snapshot."""
+        self._call_from_thread(self.report_all)
+
     def run(self):
         """Watch the node forever."""
         self.report_all()
@@ -756,7 +761,9 @@ def main():
         config = json.load(file)
     with open("/proc/cpuinfo") as file:
         device = config.get("device") or default_device(file.read())
-    Agent(config, open_port(device)).run()
+    agent = Agent(config, open_port(device))
+    signal.signal(signal.SIGUSR1, agent.request_report)
+    agent.run()
 
 
 if __name__ == "__main__":

@@ -133,13 +133,13 @@ class Session:
         deadline = start_s + within
         transport, channel = self._open_channel(deadline)
         try:
-            channel.settimeout(max(0.1, deadline - self._clock.now()))
+            channel.settimeout(self._host_timeout_s(deadline, 0.1))
             channel.exec_command(line)
             if text is not None:
                 channel.sendall(text.encode())
             channel.shutdown_write()
             out, err = self._read_output(channel, deadline, line, self._clock)
-            if not channel.status_event.wait(max(0.05, deadline - self._clock.now())):
+            if not channel.status_event.wait(self._host_timeout_s(deadline, 0.05)):
                 raise Timeout(f"{self.node}: `{line}` did not end within {within:g} s", self._clock.now() - start_s)
             result = Result(line, channel.exit_status, out, err, self._clock.now() - start_s)
         except (TimeoutError, paramiko.SSHException, EOFError, OSError) as error:
@@ -151,6 +151,10 @@ class Session:
         finally:
             channel.close()
         return result.checked(self.node) if check else result
+
+    def _host_timeout_s(self, deadline: float, at_least_s: float) -> float:
+        """Return the time until ``deadline`` in the host's seconds, which sockets and paramiko count."""
+        return max(at_least_s, deadline - self._clock.now()) * self._clock.time_scale
 
     @staticmethod
     def _read_output(channel: paramiko.Channel, deadline: float, line: str, clock: Clock) -> tuple[str, str]:
@@ -180,7 +184,7 @@ class Session:
         for attempt in (1, 2):
             transport = self._ensure_transport(deadline)
             try:
-                return transport, transport.open_session(timeout=max(0.5, deadline - self._clock.now()))
+                return transport, transport.open_session(timeout=self._host_timeout_s(deadline, 0.5))
             except (paramiko.SSHException, EOFError, OSError) as error:
                 # A transport to a rebooted machine looks alive until it is used.
                 self._discard(transport)
@@ -190,7 +194,7 @@ class Session:
 
     def _ensure_transport(self, deadline: float) -> paramiko.Transport:
         """Return the connection, and open it if necessary. One caller connects while the others wait."""
-        if not self._connecting.acquire(timeout=max(0.0, deadline - self._clock.now())):
+        if not self._connecting.acquire(timeout=self._host_timeout_s(deadline, 0.0)):
             raise MachineError(f"{self.node}: no SSH: another command is still connecting")
         try:
             while True:
@@ -217,12 +221,13 @@ class Session:
         transport.close()
 
     def _open(self, deadline: float) -> paramiko.Transport:
-        remaining_s = max(0.5, deadline - self._clock.now())
+        remaining_s = self._host_timeout_s(deadline, 0.5)
         transport = None
         try:
             sock = self._connect(remaining_s)
             sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
-            sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_USER_TIMEOUT, _TCP_USER_TIMEOUT_MS)
+            user_timeout_ms = round(_TCP_USER_TIMEOUT_MS * self._clock.time_scale)
+            sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_USER_TIMEOUT, user_timeout_ms)
             transport = paramiko.Transport(sock)
             transport.banner_timeout = remaining_s
             transport.auth_timeout = remaining_s
@@ -231,7 +236,7 @@ class Session:
             if transport.get_remote_server_key().get_base64() != self._host_key:
                 raise MachineError(f"{self.node}: the guest's SSH host key is not the one of this run")
             transport.auth_publickey("root", self._key)
-            transport.set_keepalive(2)
+            transport.set_keepalive(round(2 * self._clock.time_scale))
             return transport
         except (paramiko.SSHException, EOFError, OSError) as error:
             if transport is not None:

@@ -36,6 +36,7 @@ def run_figures(history: History, reported: tuple[Outage, ...]) -> dict[str, Any
     )
     return {
         "seconds": since_start_s(history.end_ns),
+        "time_scale": history.time_scale,
         "events": len(history.events),
         "requests": len(requests),
         "requests_failed": sum(not request.ok for request in requests),

@@ -131,7 +131,7 @@ def _unnoticed_faults(history: History) -> Iterator[PendingItem]:
             and not impact_now.is_unmanaged(name, node)
         ):
             seconds = impact.io_timeout_s + topology.stack.monitor_s(topology, name) + _FIRST_ACTION_S
-            due_ns = min(injected_ns + history.scaled_ns(seconds), owned.end_ns + VISIBLE_AFTER_NS)
+            due_ns = min(injected_ns + to_ns(seconds), owned.end_ns + VISIBLE_AFTER_NS)
             yield PendingItem(f"the cluster to notice {record.title}", due_ns)
 
 
@@ -149,7 +149,7 @@ def _recent_faults(history: History) -> Iterator[PendingItem]:
         victims = impact.lost | impact.victims | partition_victims(topology, impact | Impact(lost=fenced))
         waits_ns = [_fencing_visible_ns(history, node) for node in topology.service_nodes if node in victims - fenced]
         if impact.left or impact.ineligible or impact.ineligible_for:
-            waits_ns.append(history.scaled_ns(detection_s(topology)))
+            waits_ns.append(to_ns(detection_s(topology)))
         if waits_ns or impact.disturbed or impact.stopped:
             due_ns = injected_ns + max([VISIBLE_AFTER_NS, *waits_ns])
             yield PendingItem(f"{record.title}, which may not have shown yet", due_ns)
@@ -162,7 +162,7 @@ def _fencing_visible_ns(history: History, node: str) -> int:
         seconds += fencing.delay.get(node, 0.0) + fencing.delay_max + fencing.priority_delay
     if SBD in fencing.devices:  # no request is visible: the node reads the poison pill, or its watchdog fires
         seconds += fencing.required_sbd.message_wait
-    return history.scaled_ns(seconds)
+    return to_ns(seconds)
 
 
 def _requested_fencings(history: History) -> Iterator[PendingItem]:
@@ -172,9 +172,7 @@ def _requested_fencings(history: History) -> Iterator[PendingItem]:
         since = Span(request.t_ns)
         is_off = history.of(PowerOff, node, since) or history.power_at(node, history.log_end_ns) == OFF
         if not (is_off or cut_replies(history, node, since) or node in unfenceable):
-            yield PendingItem(
-                f"the fencing of {node}", request.t_ns + history.scaled_ns(history.topology.fencing.timeout)
-            )
+            yield PendingItem(f"the fencing of {node}", request.t_ns + to_ns(history.topology.fencing.timeout))
 
 
 def _open_checks(history: History) -> Iterator[PendingItem]:
@@ -199,9 +197,9 @@ def _fence_loop(history: History) -> Iterator[PendingItem]:
     fenced = [event for event in fencing_events(history) if event.node in partition_victims(topology, impact)]
     if len(fenced) == 1 and has_quorum(topology, impact, frozenset({fenced[0].node})):
         start = first(history.of(AgentStart, fenced[0].node, Span(fenced[0].t_ns + 1)))
-        booted_ns = start.t_ns if start else fenced[0].t_ns + history.scaled_ns(topology.boot_time + _BOOT_S)
+        booted_ns = start.t_ns if start else fenced[0].t_ns + to_ns(topology.boot_time + _BOOT_S)
         fencing_ns = max(_fencing_visible_ns(history, node) for node in topology.cluster_nodes)
-        due_ns = booted_ns + history.scaled_ns(topology.stack.election_s) + fencing_ns
+        due_ns = booted_ns + to_ns(topology.stack.election_s) + fencing_ns
         yield PendingItem(f"what {fenced[0].node} does when it is back, alone", due_ns)
 
 
@@ -210,7 +208,7 @@ def _restarted_directors(history: History) -> Iterator[PendingItem]:
     # With VRRP, quorate means running as MASTER or BACKUP.
     for held in history.quorate() if history.topology.stack.moves_addresses_only else ():
         if held.ended is Ended.OPEN and held.span.start_ns > history.first_fault_ns:
-            due_ns = held.span.start_ns + history.scaled_ns(detection_s(history.topology))
+            due_ns = held.span.start_ns + to_ns(detection_s(history.topology))
             yield PendingItem(f"what {held.node} does now that it is back", due_ns)
 
 
@@ -221,7 +219,7 @@ def _remote_connections(history: History) -> Iterator[PendingItem]:
     for remote in topology.nodes_with("remote") if since_ns < FOREVER else ():
         if fencing_events(history, remote, Span(since_ns)):
             continue
-        due_ns = since_ns + history.scaled_ns(topology.stack.remote_timeout_s)
+        due_ns = since_ns + to_ns(topology.stack.remote_timeout_s)
         cut_off = {member for member, other in impact.unreachable_remotes if other == remote}
         if cut_off and (impact.unavailable | cut_off).issuperset(topology.cluster_nodes):
             yield PendingItem(f"the connection to {remote}, which has to move", due_ns)

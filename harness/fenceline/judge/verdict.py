@@ -5,7 +5,7 @@ from __future__ import annotations
 import json
 import traceback
 from collections.abc import Iterable
-from dataclasses import asdict
+from dataclasses import asdict, replace
 from pathlib import Path
 
 from fenceline.judge.check_results import Tally
@@ -52,7 +52,7 @@ def judge_history(history: History) -> Judgement:
     # The first result with the run's verdict gives the reason, so put safety violations before their consequences.
     results.sort(key=lambda result: not _is_safety(result))
     try:
-        reported = certain_outages(outages(history))
+        reported = tuple(replace(outage, time_scale=history.time_scale) for outage in certain_outages(outages(history)))
         degraded = tuple(period for name in history.topology.services for period in degraded_periods(history, name))
         figures = run_figures(history, reported)
     except Exception as error:  # noqa: BLE001 - a missing figure must not cost a proven violation

@@ -32,6 +32,7 @@ class ClusterSpec:
         run: An existing run folder.
         uri: The libvirt connection.
         debs: Debian packages to add to the guest image.
+        time_scale: The factor by which all clocks are slowed down, or None for the driver's default.
     """
 
     name: str
@@ -40,6 +41,7 @@ class ClusterSpec:
     driver: str = "auto"
     uri: str | None = None
     debs: tuple[str, ...] = ()
+    time_scale: float | None = None
 
 
 class StartupPipe:

@@ -129,7 +129,7 @@ class Supervisor:
         self._main.end()
 
     def _bring_up(self) -> None:
-        self.log.clock = make_clock(self.spec.driver, self.spec.uri)
+        self.log.clock = make_clock(self.spec.driver, self.spec.uri, time_scale=self.spec.time_scale)
         self.run.begin(self.topology, {"python": sys.version.split()[0]})
         try:
             self._cluster = self._make_cluster(
@@ -151,7 +151,7 @@ class Supervisor:
             "scenario",
             None,
             "ready",
-            {"service": next(iter(started_services), None), "slowdown": self._cluster.driver.slowdown},
+            {"service": next(iter(started_services), None), "time_scale": self.log.clock.time_scale},
         )
         ManualRebootWatcher(self._cluster, self.log)
         self._notes = Notes(self._cluster, self.log)

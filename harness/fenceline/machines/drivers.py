@@ -6,11 +6,13 @@ Throughout this module, ``uri`` is the libvirt URI that the user gave, if any.
 
 from __future__ import annotations
 
+import argparse
+import contextlib
 from collections.abc import Callable, Iterable, Sequence
-from typing import TYPE_CHECKING, Protocol
+from typing import TYPE_CHECKING, Any, Protocol
 
 from fenceline.core.errors import HostError
-from fenceline.machines.kinds import DRIVERS, CompilesKernel
+from fenceline.machines.kinds import DRIVERS, CompilesKernel, ScalesTime, TakesSnapshots, kinds_with
 
 if TYPE_CHECKING:  # keep imports light: every pytest run loads this module for its options
     from fenceline.core.clock import Clock
@@ -24,6 +26,9 @@ if TYPE_CHECKING:  # keep imports light: every pytest run loads this module for 
 
 #: The driver name that selects the best driver for this host.
 AUTO = "auto"
+#: The default time scale of emulated machines.
+EMULATION_TIME_SCALE = 5.0
+MAX_TIME_SCALE = 100
 
 
 class DriverKind(Protocol):
@@ -69,6 +74,29 @@ class DriverKind(Protocol):
         Raises:
             HostError: If the host cannot run the driver.
         """
+
+
+def parse_time_scale(text: str) -> float:
+    """Return the value of ``--time-scale``.
+
+    Raises:
+        argparse.ArgumentTypeError: If ``text`` is not a number from 1 to ``MAX_TIME_SCALE``.
+    """
+    with contextlib.suppress(ValueError):
+        if 1 <= float(text) <= MAX_TIME_SCALE:
+            return float(text)
+    raise argparse.ArgumentTypeError(f"{text!r} is not a time scale: give a number from 1 to {MAX_TIME_SCALE}")
+
+
+#: The settings of ``--time-scale``, for pytest and for the commands that start clusters.
+TIME_SCALE_OPTION: dict[str, Any] = {
+    "type": parse_time_scale,
+    "metavar": "FACTOR",
+    "help": (
+        "for libvirt without KVM: slow down all clocks, so that every timeout, deadline and budget lasts FACTOR times "
+        f"as long (default: {EMULATION_TIME_SCALE:g}; `fenceline doctor` suggests a value)"
+    ),
+}
 
 
 def driver_names() -> tuple[str, ...]:
@@ -123,13 +151,29 @@ def needs_network(name: str | None, uri: str | None = None) -> bool:
     return _find_kind(name or AUTO, uri).has_bridges
 
 
-def make_clock(name: str, uri: str | None = None, seed: int = 0) -> Clock:
-    """Return the clock for a new cluster of the driver ``name``; see ``DriverKind.clock``.
+def make_clock(name: str, uri: str | None = None, seed: int = 0, time_scale: float | None = None) -> Clock:
+    """Return the clock for a new cluster of the driver ``name``; see ``DriverKind.clock`` and ``ScalesTime``.
+
+    Raises:
+        HostError: If there is no such driver, or it does not support ``time_scale``.
+    """
+    kind = _find_kind(name, uri)
+    if isinstance(kind, ScalesTime):
+        return kind.scaled_clock(time_scale, uri)
+    if time_scale not in (None, 1):
+        drivers = " or ".join(f"--driver={name}" for name in kinds_with(ScalesTime))
+        raise HostError(f"the {kind.name} driver has no time scale: leave out --time-scale, or use {drivers}")
+    return kind.clock(seed)
+
+
+def snapshot_settings(name: str, uri: str | None, clock: Clock) -> str:
+    """Return the settings of the driver ``name`` for snapshots, or "" if it takes none; see ``TakesSnapshots``.
 
     Raises:
         HostError: If there is no such driver.
     """
-    return _find_kind(name, uri).clock(seed)
+    kind = _find_kind(name, uri)
+    return kind.snapshot_settings(clock) if isinstance(kind, TakesSnapshots) else ""
 
 
 def is_repeatable(name: str, uri: str | None = None) -> bool:
@@ -138,7 +182,7 @@ def is_repeatable(name: str, uri: str | None = None) -> bool:
     Raises:
         HostError: If there is no such driver.
     """
-    return make_clock(name, uri).is_repeatable
+    return _find_kind(name, uri).clock(0).is_repeatable
 
 
 def repeatable_driver() -> str:

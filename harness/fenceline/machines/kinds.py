@@ -48,7 +48,7 @@ class RealTimeKind:
                     f"networks.{name}.link_quality: only a network in virtual time has a configurable latency and "
                     "bandwidth: try another --driver, or the faults packet-delay and rate-limit"
                 )
-        return Fabric(identity, topology, journal)
+        return Fabric(identity, topology, journal, clock)
 
 
 @dataclass(frozen=True)
@@ -114,6 +114,26 @@ class CompilesKernel(Protocol):
 
     def kernel_key(self) -> str:
         """Return the cache key of the kernel's build settings."""
+
+
+@runtime_checkable
+class ScalesTime(Protocol):
+    """A kind that can slow down the clocks of its machines, so that slow machines keep their timeouts."""
+
+    def scaled_clock(self, time_scale: float | None, uri: str | None) -> Clock:
+        """Return a clock whose seconds last ``time_scale`` seconds. None selects the default for this host.
+
+        Raises:
+            HostError: If the machines cannot be slowed down on this host.
+        """
+
+
+@runtime_checkable
+class TakesSnapshots(Protocol):
+    """A kind whose driver implements ``protocol.SavesMachines``."""
+
+    def snapshot_settings(self, clock: Clock) -> str:
+        """Return the properties of the host that saved machines depend on, or "" if machines should boot instead."""
 
 
 @runtime_checkable

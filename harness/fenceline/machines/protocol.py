@@ -182,12 +182,10 @@ class Driver(Protocol):
     """Creates the machines of one cluster.
 
     Attributes:
-        slowdown: The factor by which deadlines are stretched for emulated machines. Failover budgets are not.
         boot_time: The default duration of a power-on in seconds, for topologies that set none.
     """
 
     name: str
-    slowdown: float
     boot_time: float
 
     def configure_guest(self, seed: SeedDisk) -> None:
@@ -198,6 +196,16 @@ class Driver(Protocol):
 
     def create(self, spec: MachineSpec) -> Machine: ...
     def close(self) -> None: ...
+
+
+class SavesMachines(Protocol):
+    """A driver that can save all its machines at one instant. Both methods raise ``HostError`` or ``MachineError``."""
+
+    def save(self, folder: Path) -> None:
+        """Save the memory and the disks of the running machines in ``folder``. The machines do not notice it."""
+
+    def restore(self, folder: Path) -> None:
+        """Start the machines from the state in ``folder``, instead of booting them."""
 
 
 @runtime_checkable

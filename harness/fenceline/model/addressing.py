@@ -105,6 +105,11 @@ def harness_address(topology: TopologyFields, network: str) -> IPv4Address:
     return _free_address(topology, network, _CLIENT if is_service else _HARNESS)
 
 
+def hypervisor_address(topology: TopologyFields) -> IPv4Address:
+    """Return the address at which ``fence_virsh`` logs in: that of the harness in the management network."""
+    return harness_address(topology, topology.networks_with("management")[0])
+
+
 def router_address(topology: TopologyFields, network: str) -> IPv4Address:
     """Return the address of the routed client's router in the service ``network``."""
     return _free_address(topology, network, _ROUTER)

@@ -81,9 +81,8 @@ fault.unconfirmed  fault     {id, reason}; {undone: true} if it was a command th
 fault.healed       fault     {id, seconds}: ``seconds`` is how long the healing and its confirmation took
 fault.unhealed     fault     {id, reason}
 scenario.begin     scenario  {name, feature, tags, seed}
-ready              scenario  {service, roles, slowdown}: the precondition held: the cluster is healthy, answers and
-                             acknowledges writes. ``slowdown`` is the factor by which the machines are
-                             slower than real ones
+ready              scenario  {service, roles, time_scale}: the precondition held: the cluster is healthy, answers and
+                             acknowledges writes. Each second of the log lasted ``time_scale`` seconds
 step               scenario  {text, status: begin | passed | failed | undecided | error, error, seconds}
 command            scenario  {command, status}: a step ran the shell command on node
 expect             scenario  {break: invariant name, always: false if the violation is optional} or

@@ -12,8 +12,8 @@ from fenceline.model.units import Duration
 
 #: The built-in device names. Every other name is a PDU. SCSI means persistent reservations (fence_scsi), which only cut
 #: a node off from its disks.
-IPMI, SBD, SCSI = "ipmi", "sbd", "scsi"
-#: The user name of the virtual BMCs.
+IPMI, SBD, SCSI, VIRSH = "ipmi", "sbd", "scsi", "virsh"
+#: The user name of the virtual BMCs, and of the hypervisor's login.
 BMC_USER = "fenceline"
 
 
@@ -64,12 +64,14 @@ class Pdu(Strict):
 class Fencing(Strict):
     """How nodes are fenced."""
 
-    method: Literal["ipmi", "sbd", "scsi", "levels", "none"] = "ipmi"
+    method: Literal["ipmi", "sbd", "scsi", "virsh", "levels", "none"] = Field(
+        "ipmi", description="virsh: through the hypervisor, with fence_virsh; not in virtual time"
+    )
     levels: tuple[tuple[Name, ...], ...] = Field(
         (),
         description=(
             "for the method levels: the fencing levels, tried in order; all devices of a level must succeed. A "
-            "device is ipmi, sbd, scsi, or a name from pdus"
+            "device is ipmi, sbd, scsi, virsh, or a name from pdus"
         ),
     )
     pdus: dict[Name, Pdu] = Field(
@@ -106,7 +108,7 @@ class Fencing(Strict):
     monitor_interval: Duration = Field(0.0, description="monitor interval of the fence devices; 0: no monitor")
     extra: dict[Name, Options] = Field(
         default_factory=dict,
-        description="parameters of the fence agents by device (ipmi, sbd, scsi, or a PDU), passed through unchanged",
+        description="parameters of the fence agents by device (such as ipmi, or a PDU), passed through unchanged",
     )
 
     @property
@@ -116,7 +118,7 @@ class Fencing(Strict):
 
     @property
     def devices(self) -> frozenset[str]:
-        """All devices in use: ipmi, sbd, scsi and names of PDUs."""
+        """All devices in use: ipmi, sbd, scsi, virsh and names of PDUs."""
         return frozenset(device for level in self.effective_levels for device in level)
 
     @property
@@ -145,7 +147,7 @@ class Fencing(Strict):
 
     def levels_of(self, node: str) -> tuple[tuple[str, ...], ...]:
         """Return the fencing levels of ``node``, without the PDUs that do not feed it and without empty levels."""
-        usable = {IPMI, SBD, SCSI, *(name for name, _ in self.outlets_of(node))}
+        usable = {IPMI, SBD, SCSI, VIRSH, *(name for name, _ in self.outlets_of(node))}
         levels = (tuple(device for device in level if device in usable) for level in self.effective_levels)
         return tuple(level for level in levels if level)
 

@@ -7,7 +7,7 @@ from collections.abc import Iterable
 from typing import TYPE_CHECKING
 
 from fenceline.model.addressing import MAX_HELPERS
-from fenceline.model.fencing import IPMI, SBD, SCSI
+from fenceline.model.fencing import IPMI, SBD, SCSI, VIRSH
 from fenceline.model.mistakes import Mistake
 from fenceline.model.stack import stacks_with
 from fenceline.model.storage import duplicate_problems, reserved_disks, scsi_storage_kind
@@ -17,7 +17,7 @@ if TYPE_CHECKING:
 
 
 #: Devices that can fence any node without the help of another device.
-_STANDALONE_DEVICES = (IPMI, SBD, SCSI)
+_STANDALONE_DEVICES = (IPMI, SBD, SCSI, VIRSH)
 #: Fence agent parameters that a topology field already sets.
 _PARAMETERS = {"pcmk_delay_base": "fencing.delay", "pcmk_delay_max": "fencing.delay_max"}
 
@@ -45,6 +45,9 @@ def fencing_problems(topology: TopologyFields) -> list[str]:
         problems.append(
             "fencing.priority_delay: delays nothing without a priority: set services.NAME.meta: {priority: 10}"
         )
+    if fencing.method == VIRSH and not topology.stack.manages_resources:
+        stacks = stacks_with("manages_resources")
+        problems.append(f"fencing.method: virsh is for the stack {stacks}, not {topology.stack.kind}")
     problems += [
         *_level_problems(topology),
         *_pdu_problems(topology),

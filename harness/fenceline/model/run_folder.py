@@ -42,6 +42,7 @@ class _Facts(BaseModel):
     topology: str = ""
     driver: str = ""
     driver_used: str | None = None  # the actual driver; ``driver`` is the requested one, which may be "auto"
+    time_scale: float = Field(1.0, ge=1)  # how long one second of the run lasted
     begun: str = ""  # the start time, in ISO format
     host: str = ""
     host_kernel: str = ""

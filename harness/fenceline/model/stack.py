@@ -296,7 +296,6 @@ class StackModel(Strict):
         sessions: Mapping[str, Any],
         bmc_password: str,
         is_reachable: Callable[[str], bool],
-        slowdown: float,
     ) -> Any:
         """Return the running stack. See ``fenceline.stacks.base.make_stack``."""
         raise NotImplementedError

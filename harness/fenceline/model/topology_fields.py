@@ -158,11 +158,9 @@ class TopologyFields(Strict):
         ),
     )
     boot_deadline: Duration = Field(
-        120.0, description="time within which a machine must answer once its guest executes (x 5 under emulation)"
+        120.0, description="time within which a machine must answer once its guest executes"
     )
-    form_deadline: Duration = Field(
-        120.0, description="time within which the cluster must be healthy and answer (x 5 under emulation)"
-    )
+    form_deadline: Duration = Field(120.0, description="time within which the cluster must be healthy and answer")
 
     @model_validator(mode="before")
     @classmethod

@@ -86,6 +86,7 @@ class Outage:
 
     ``end_ns`` is None if the log ends before a good reply. ``phases`` add up to ``seconds``. ``healing`` is true if the
     outage began while the faults were being healed after the last step. Such an outage is not a failover time.
+    Each of its seconds lasted ``time_scale`` seconds on the host.
     """
 
     service: str
@@ -97,6 +98,12 @@ class Outage:
     owner_before: str | None = None
     owner_after: str | None = None
     healing: bool = False
+    time_scale: float = 1.0
+
+
+def time_scale_text(time_scale: float) -> str:
+    """Return the words that follow a figure from a run with ``time_scale``, or "" if the run was not scaled."""
+    return "" if time_scale == 1 else f" at time scale {time_scale:g}"
 
 
 @dataclass(frozen=True, slots=True)

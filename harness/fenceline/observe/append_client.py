@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import itertools
 import socket
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 from typing import Any, Protocol
 
 from fenceline.core.errors import Timeout
@@ -48,9 +48,13 @@ class AppendClient:
     """Appends to every service that supports it, and records an ``append`` event for each record.
 
     A service that is active on all nodes is written to on each concurrently, and the event's ``to`` names the node.
+    Each service's records are numbered from ``first_record``.
     """
 
-    def __init__(self, fabric: Sockets, topology: Topology, log: EventLog, loop: ObserverLoop) -> None:
+    def __init__(
+        self, fabric: Sockets, topology: Topology, log: EventLog, loop: ObserverLoop, first_record: int = 1
+    ) -> None:
+        self._numbers: dict[str, Iterator[int]] = {}
         self._fabric, self._log = fabric, log
         self._nodes = set(topology.nodes)
         self._writers: dict[str, dict[Target, Writer]] = {}
@@ -58,7 +62,7 @@ class AppendClient:
             service = topology.services[name]
             if not service.supports_appends:
                 continue
-            numbers = itertools.count(1)
+            numbers = self._numbers[name] = itertools.count(first_record)
             self._writers[name] = {}
             for target in targets:
                 appends = AppendRecorder(target, numbers, log, self._nodes)
@@ -72,6 +76,10 @@ class AppendClient:
     def services(self) -> tuple[str, ...]:
         """The services that are written to."""
         return tuple(self._writers)
+
+    def unused_record(self) -> int:
+        """Return a record number above all that were used so far. Call it while the client is stopped."""
+        return max((next(numbers) for numbers in self._numbers.values()), default=1)
 
     def start(self) -> None:
         """Start writing. Idempotent."""
@@ -118,7 +126,7 @@ class AppendClient:
         def connect(within: float) -> socket.socket:
             sock = self._fabric.tcp_socket()
             try:
-                sock.settimeout(within)
+                sock.settimeout(within * self._log.clock.time_scale)
                 sock.connect(target)
             except OSError:
                 sock.close()

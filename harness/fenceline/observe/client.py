@@ -15,6 +15,7 @@ from collections.abc import Callable, Iterable
 from math import inf
 from typing import cast
 
+from fenceline.core.clock import paced
 from fenceline.core.errors import HostError, Timeout
 from fenceline.core.wait import Deadline
 from fenceline.machines.network.protocols import HostNetworks, Sockets
@@ -110,7 +111,8 @@ class ClientObserver(TimedObserver):
         self._dialogues = {name: prober.dialogue for name, prober in probers.items()}
         self._requests = {name: topology.services[name].probe_request for name in self._targets}
         self._usual_interval_s = {
-            name: topology.services[name].probe_interval_s or prober.interval for name, prober in probers.items()
+            name: topology.services[name].probe_interval_s or paced(prober.interval, log.clock)
+            for name, prober in probers.items()
         }
         self._nodes = set(topology.nodes)
         self._open_probes: dict[Target, list[_Probe]] = {

@@ -54,7 +54,7 @@ class HostObserver:
         before, sampled_at = waited_ns(self._tasks()), clock.now()
         while not stopping.wait(SAMPLE_INTERVAL_S):
             now, after = clock.now(), waited_ns(self._tasks())
-            seconds = waited_s(before, after)
+            seconds = {name: host_s / clock.time_scale for name, host_s in waited_s(before, after).items()}
             if any(value >= MIN_WAIT_S for value in seconds.values()):
                 self._log.record(
                     "host",

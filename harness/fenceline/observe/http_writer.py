@@ -9,6 +9,7 @@ import socket
 from collections.abc import Callable
 from typing import Any
 
+from fenceline.core.clock import paced
 from fenceline.observe.appends import APPEND_INTERVAL_S, APPEND_TIMEOUT_S, AppendRecorder
 from fenceline.observe.dialogue import HttpResponse
 from fenceline.observe.log import EventLog
@@ -27,8 +28,6 @@ class _Append:
 class HttpWriter(TimedObserver):
     """Appends to the ledger application at ``target``, with sockets from ``make_socket``."""
 
-    interval = APPEND_INTERVAL_S
-
     def __init__(
         self,
         target: tuple[str, int],
@@ -38,6 +37,7 @@ class HttpWriter(TimedObserver):
         loop: ObserverLoop,
     ) -> None:
         super().__init__(log, loop)
+        self.interval = paced(APPEND_INTERVAL_S, log.clock)
         self._target, self._appends, self._make_socket = target, appends, make_socket
         self._pending: _Append | None = None
 
@@ -101,7 +101,7 @@ class HttpWriter(TimedObserver):
             OSError, ValueError: If they cannot be read.
         """
         with self._make_socket() as sock:
-            sock.settimeout(within)
+            sock.settimeout(within * self._log.clock.time_scale)
             sock.connect(self._target)
             sock.sendall(b"GET /ledger HTTP/1.0\r\n\r\n")
             reply = HttpResponse(_MAX_BYTES)

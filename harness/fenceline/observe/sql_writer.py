@@ -10,7 +10,7 @@ from typing import Any
 
 import pymysql
 
-from fenceline.core.clock import Clock, Flag, Task
+from fenceline.core.clock import Clock, Flag, Task, paced
 from fenceline.model.daemon import DATABASE_USER, RECORDS_TABLE
 from fenceline.observe.appends import APPEND_INTERVAL_S, APPEND_TIMEOUT_S, AppendRecorder
 
@@ -75,7 +75,7 @@ class _WriterThread:
         self._task.join(2 * APPEND_TIMEOUT_S)
 
     def _main(self) -> None:
-        while not self._stopping.wait(APPEND_INTERVAL_S):
+        while not self._stopping.wait(paced(APPEND_INTERVAL_S, self._clock)):
             number, sent_ns, error = self._appends.next_number(), self._clock.now_ns(), None
             try:
                 self._append(number)

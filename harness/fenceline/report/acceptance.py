@@ -14,7 +14,7 @@ from typing import Any
 from fenceline.judge import judge, load_run
 from fenceline.model.load import TopologyError
 from fenceline.model.run_folder import read_run_facts, reporting_bad_events
-from fenceline.model.verdict import Verdict
+from fenceline.model.verdict import Verdict, time_scale_text
 from fenceline.report.pages import render
 from fenceline.report.tables import worst_failover
 from fenceline.report.timeline import timeline_svg
@@ -47,6 +47,7 @@ class Row:
     reason: str
     outage_s: float | None = None
     plus_minus: float = 0.0
+    time_scale: float = 1.0
     is_over: bool = True
     redundancy_s: float | None = None
     folder: str = ""
@@ -62,6 +63,7 @@ class Row:
             return "none"
         return (
             f"{self.outage_s:.2f} ± {self.plus_minus:.2f}"
+            + time_scale_text(self.time_scale)
             + ("" if self.is_over else ", not over")
             + (", as expected" if self.expected else "")
         )
@@ -89,6 +91,7 @@ def read_row(folder: Path, diagnostics: dict[str, list[dict[str, Any]]]) -> Row 
         reason=judgement.reason,
         outage_s=None if worst is None else worst.seconds,
         plus_minus=0.0 if worst is None else worst.plus_minus,
+        time_scale=info.get("time_scale", 1.0),
         is_over=worst is None or worst.end_ns is not None,
         redundancy_s=redundancy.get("restored_s") and redundancy.get("seconds"),
         folder=str(folder),

@@ -34,7 +34,7 @@ from allure_pytest.utils import get_status, get_status_details
 
 from fenceline.core.distribution import DISTRIBUTION
 from fenceline.model.run_folder import read_run_facts
-from fenceline.model.verdict import Judgement, Verdict
+from fenceline.model.verdict import Judgement, Verdict, time_scale_text
 from fenceline.report.allure_metadata import write_metadata
 from fenceline.report.attachments import LOGGER, attach_run_files, is_active
 from fenceline.report.tables import worst_failover
@@ -323,7 +323,7 @@ class AllureBridge:
         }
         values = defaultdict(set)
         for facts in runs:
-            driver = facts.get("driver_used") or facts.get("driver")
+            driver = f"{facts.get('driver_used') or facts.get('driver')}{time_scale_text(facts.get('time_scale', 1))}"
             for name, value in {"driver": driver, "host": facts.get("host"), **(facts.get("versions") or {})}.items():
                 values[name].add(str(value))
         environment |= {name: ", ".join(sorted(same_name)) for name, same_name in values.items()}

@@ -21,7 +21,7 @@ from fenceline.core.aliases import TOPOLOGY_KEYS, with_former_keys
 from fenceline.model.documents import parse_json, parse_yaml
 from fenceline.model.run_folder import read_run_facts, read_run_file, without_repetition
 from fenceline.model.units import parse_duration
-from fenceline.model.verdict import Verdict
+from fenceline.model.verdict import Verdict, time_scale_text
 
 NAME = "history.sqlite"
 VIRTUAL = "virtual"  # the driver whose times do not depend on the host
@@ -173,7 +173,8 @@ def record_run(db: sqlite3.Connection, folder: Path | str) -> bool:
             without_repetition(info["origin"]) if info.get("repeated") else info["origin"],
             info["topology"],
             topology_series_key(topology),
-            info.get("driver_used") or info["driver"],
+            # The scale is part of the series, so scaled runs are never compared with unscaled ones.
+            (info.get("driver_used") or info["driver"]) + time_scale_text(info.get("time_scale", 1)),
             info.get("host", ""),
             info["host_kernel"],
             json.dumps(info.get("versions") or {}, sort_keys=True),

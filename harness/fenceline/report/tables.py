@@ -9,7 +9,15 @@ import math
 import textwrap
 from collections import Counter, defaultdict
 
-from fenceline.model.verdict import VIOLATED_AS_EXPECTED, CheckResult, ExemptionUse, Judgement, Outage, Verdict
+from fenceline.model.verdict import (
+    VIOLATED_AS_EXPECTED,
+    CheckResult,
+    ExemptionUse,
+    Judgement,
+    Outage,
+    Verdict,
+    time_scale_text,
+)
 
 TOLERANCE_S = 0.001  # the largest accepted difference between an outage and the sum of its phases
 TEXT_WIDTH = 110  # columns of the terminal's table
@@ -44,6 +52,7 @@ def outage_text(outage: Outage) -> str:
         if (outage.owner_before or outage.owner_after)
         else ""
     )
+    scale = time_scale_text(outage.time_scale)
     when = "while the faults were healed, " if outage.healing else ""
     if outage.end_ns is None:
         owners = (
@@ -51,15 +60,16 @@ def outage_text(outage: Outage) -> str:
             if outage.owner_before and outage.owner_before == outage.owner_after
             else owners
         )
-        return f"{when}{outage.service} did not come back: down for at least {outage.seconds:.2f} s{owners}"
-    return f"{when}{outage.service} was down for {outage.seconds:.2f} s ± {outage.plus_minus:.2f} s{owners}"
+        return f"{when}{outage.service} did not come back: down for at least {outage.seconds:.2f} s{scale}{owners}"
+    return f"{when}{outage.service} was down for {outage.seconds:.2f} s ± {outage.plus_minus:.2f} s{scale}{owners}"
 
 
 def routed_texts(judgement: Judgement) -> list[str]:
     """Describe each outage that the client behind a router saw."""
+    scale = time_scale_text(judgement.figures.get("time_scale", 1))
     return [
         f"{routed['service']} {'was down for' if routed['is_over'] else 'is down, for at least'} "
-        f"{routed['seconds']:.2f} s ± {routed['plus_minus']:.2f} s for clients behind a router"
+        f"{routed['seconds']:.2f} s ± {routed['plus_minus']:.2f} s{scale} for clients behind a router"
         for routed in judgement.figures.get("routed_outages", ())
     ]
 

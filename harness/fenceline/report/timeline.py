@@ -14,7 +14,7 @@ from fenceline.core.paths import replace_file
 from fenceline.judge.timeline.history import History
 from fenceline.model.event import Event
 from fenceline.model.topology import Topology
-from fenceline.model.verdict import CheckResult, Judgement, Outage, Verdict
+from fenceline.model.verdict import CheckResult, Judgement, Outage, Verdict, time_scale_text
 from fenceline.report.drawing import lanes, palette
 from fenceline.report.drawing.client_lanes import draw_client
 from fenceline.report.drawing.frame import LEFT, PLOT_WIDTH, RIGHT_EDGE, WIDTH, Frame
@@ -264,6 +264,7 @@ def _draw_phase_sum(frame: Frame, outage: Outage) -> None:
     x, size = float(LEFT), 11
     warning = gap_text(outage)
     total = f"{'≠' if warning else '='} {outage.seconds:.2f} s ± {outage.plus_minus:.2f} s"
+    total += time_scale_text(outage.time_scale)
     total += " so far" if outage.end_ns is None else ""
     _draw_text_background(frame)
     terms = [

@@ -85,16 +85,16 @@ class ScenarioContext:
         reused_before = self.pool.reused
         self._cluster = self.pool.acquire(topology, begin, self.run.folder / "consoles", self.run.info.seed)
         self.run.note(reused=self.pool.reused > reused_before, given={"topology": self.given[0], "changes": changes})
-        self._cluster.waits.first_probes(_CLIENT_TIMEOUT_S * self._cluster.driver.slowdown)
+        self._cluster.waits.first_probes(_CLIENT_TIMEOUT_S)
         self._cluster.waits.workload()  # the cluster may be a reused one, or its services may just have been moved
-        self._cluster.waits.routed_replies(_CLIENT_TIMEOUT_S * self._cluster.driver.slowdown)
+        self._cluster.waits.routed_replies(_CLIENT_TIMEOUT_S)
         self.run.start_captures(self._cluster)
         self._assign_roles(topology, service)
         self.run.log.record(
             "scenario",
             None,
             "ready",
-            {"service": service, "roles": self._roles, "slowdown": self._cluster.driver.slowdown},
+            {"service": service, "roles": self._roles, "time_scale": self._cluster.clock.time_scale},
         )
         self.moments.mark_fault()  # until the first fault, deadlines count from here
 

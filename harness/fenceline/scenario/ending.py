@@ -14,7 +14,7 @@ from dataclasses import dataclass, field
 from typing import Any
 
 from fenceline.cluster.waits import try_cleanup
-from fenceline.core.clock import SECOND
+from fenceline.core.clock import SECOND, paced
 from fenceline.core.errors import ClusterError, FencelineError, Timeout
 from fenceline.faults.admin.cluster_software import configuration_digests
 from fenceline.judge.pending import PendingItem, may_change_pending, pending_effects, pending_items
@@ -92,7 +92,7 @@ def settle(
             deadlines[item.description].add(item.due_ns // SECOND)
         pending = [item for item in pending if len(deadlines[item.description]) <= _MAX_EXTENSIONS]
         if has_failed:
-            last_ns = (start_s + history.scaled_s(_MAX_WAIT_AFTER_FAILURE_S)) * 1e9
+            last_ns = (start_s + _MAX_WAIT_AFTER_FAILURE_S) * 1e9
             pending = [item for item in pending if item.due_ns <= last_ns]
         if not pending:
             if extensions_left == 0 or not _stopped_answering_since(log, history):
@@ -221,7 +221,7 @@ def heal_and_recover(cluster: Any) -> bool:
     recovery = _Recovery(cluster)
     start_s = log.clock.now()
     topology = cluster.topology
-    within = topology.boot_time + (topology.boot_deadline + topology.form_deadline) * cluster.driver.slowdown
+    within = topology.boot_time + (topology.boot_deadline + topology.form_deadline)
     recovery.wait(within)
     if recovery.problems and (resync_s := sum(kind.resync_s(cluster) for kind in storage_kinds_in(topology))):
         # a resync takes a time that depends on the disk's size, and resources that wait for it start afterwards
@@ -260,7 +260,7 @@ def _wait_for_first_member(cluster: Any) -> bool:
     with contextlib.suppress(ClusterError):
         cluster.poll(
             is_any_online,
-            cluster.topology.form_deadline * cluster.driver.slowdown,
+            cluster.topology.form_deadline,
             "a member to be online",
             backoff=_HEALTH_POLL_BACKOFF,
         )
@@ -287,7 +287,7 @@ class _Recovery:
                 within,
                 "the cluster to recover",
                 backoff=_HEALTH_POLL_BACKOFF,
-                interval_s=_HEALTH_POLL_INTERVAL_S,
+                interval_s=paced(_HEALTH_POLL_INTERVAL_S, self.cluster.clock),
             )
 
     def repair_and_check(self) -> bool:
@@ -319,7 +319,7 @@ class _Recovery:
 
     def _switch_on(self) -> None:
         cluster = self.cluster
-        grace_s = 0.0 if cluster.topology.fencing.action == "off" else _LEFT_OFF_S * cluster.driver.slowdown
+        grace_s = 0.0 if cluster.topology.fencing.action == "off" else _LEFT_OFF_S
         now = cluster.clock.now()
         for node, machine in cluster.machines.items():
             if machine.power() is not Power.OFF:

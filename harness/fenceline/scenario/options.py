@@ -28,6 +28,7 @@ _OPTIONS: dict[str, dict[str, Any]] = {
         "metavar": "URI",
         "help": "use this libvirt instead of a private one; qemu+ssh://HOST/system: the scenarios run on that host",
     },
+    "time-scale": drivers.TIME_SCALE_OPTION,
     "runs-dir": {"metavar": "DIR", "help": "where run folders go (default: reports/runs)"},
     "seed": {"type": int, "metavar": "N", "help": "the random seed (default: generated and printed)"},
     "repeat": {
@@ -80,6 +81,10 @@ _OPTIONS: dict[str, dict[str, Any]] = {
         "help": "after a scenario that did not pass, leave its cluster running and wait for `fenceline down`",
     },
     "rebuild": {"action": "store_true", "help": "build a new cluster for every scenario"},
+    "no-snapshots": {
+        "action": "store_true",
+        "help": "always boot emulated machines, instead of restoring a cluster that an earlier run has saved",
+    },
     "reuse": {
         "action": "store_true",
         "help": (

@@ -8,10 +8,12 @@ from functools import partial
 from pathlib import Path
 
 from fenceline.cluster.cluster import Cluster, ClusterOptions
-from fenceline.core.errors import FencelineError
+from fenceline.cluster.guests import Guests
+from fenceline.cluster.snapshots import Snapshot, publish
+from fenceline.core.errors import FencelineError, HostError, MachineError
 from fenceline.core.interrupts import uninterrupted
 from fenceline.core.progress import Progress
-from fenceline.machines.drivers import make_clock
+from fenceline.machines.drivers import make_clock, snapshot_settings
 from fenceline.model.load import dump_topology
 from fenceline.model.topology import Service, Topology
 from fenceline.model.verdict import Judgement
@@ -22,16 +24,25 @@ class ClusterPool:
     """Holds at most one running cluster. Two would compete for CPUs and distort each other's measurements.
 
     ``reuse`` keeps a real-time cluster between scenarios. ``reuse_simulations`` keeps one in virtual time, whose runs
-    are then no longer reproducible from their seeds.
+    are then no longer reproducible from their seeds. ``snapshots`` lets a driver restore a cluster instead of
+    booting it.
     """
 
     def __init__(
-        self, options: ClusterOptions, progress: Progress, reuse: bool = True, reuse_simulations: bool = False
+        self,
+        options: ClusterOptions,
+        progress: Progress,
+        reuse: bool = True,
+        reuse_simulations: bool = False,
+        snapshots: bool = True,
     ) -> None:
         self._options = options
         self.progress = progress
         self._reuse, self._reuse_simulations = reuse, reuse_simulations
+        self._uses_snapshots = snapshots
         self._cluster: Cluster | None = None
+        # the saved new cluster, and its place in the cache if the cluster's first scenario finds nothing wrong
+        self._unpublished: tuple[Snapshot, Snapshot] | None = None
         self.log = EventLog()
         self._is_healthy = False
         self.built = 0
@@ -43,12 +54,12 @@ class ClusterPool:
         return self._cluster
 
     def acquire(self, topology: Topology, begin: Callable[[], None], consoles: Path, seed: int = 0) -> Cluster:
-        """Return a healthy cluster of ``topology``, reused or newly built.
+        """Return a healthy cluster of ``topology``, reused, restored from a snapshot, or newly built.
 
         Args:
             topology: The cluster to provide.
             begin: Switches ``log`` to the scenario's own file. It is called before a new cluster is built, so that the
-                bring-up is judged too, or once a reused cluster is ready.
+                bring-up is judged too, or once a reused or restored cluster is ready.
             consoles: The folder for the console logs.
             seed: The seed of a new simulation.
 
@@ -75,7 +86,12 @@ class ClusterPool:
                 self.progress(f"{topology.name}: rebuilding the cluster, because it cannot be reused: {error.message}")
         self.close()
         self._is_healthy = False
-        self.log.clock = make_clock(self._options.driver, self._options.uri, seed)
+        self.log.clock = make_clock(self._options.driver, self._options.uri, seed, self._options.time_scale)
+        snapshot = self._snapshot_of(topology)
+        if snapshot and snapshot.exists and (restored := self._restore(topology, snapshot, consoles)):
+            begin()
+            restored.baseline()
+            return restored
         begin()
         cluster = self._cluster = Cluster(topology, self.log, consoles, self._options, self.progress)
         try:
@@ -87,12 +103,57 @@ class ClusterPool:
                 if has_preferred_node(service)
             ):
                 reset_placement(cluster)
+            if snapshot:
+                self._save(cluster, snapshot)
         except BaseException:
             self._cluster = None
             cluster.down()
             raise
         self.built += 1
         return cluster
+
+    def _snapshot_of(self, topology: Topology) -> Snapshot | None:
+        """Return the place for a snapshot of ``topology``, or None if its machines must boot."""
+        settings = snapshot_settings(self._options.driver, self._options.uri, self.log.clock)
+        if not (settings and self._uses_snapshots) or topology.stack.start == "never":
+            return None
+        try:
+            images = list(Guests(topology, self._options.debs, self.progress).images.values())
+        except FencelineError:  # building the cluster will report it, with a verdict
+            return None
+        return None if any(image.boots_itself for image in images) else Snapshot.of(topology, images, settings)
+
+    def _restore(self, topology: Topology, snapshot: Snapshot, consoles: Path) -> Cluster | None:
+        """Return the healthy cluster from ``snapshot``. If that fails, remove the snapshot and return None."""
+        self.log.switch(None)
+        try:
+            with self.progress.step(f"{topology.name}: restoring the cluster from a snapshot"):
+                self._cluster = Cluster(topology, self.log, consoles, self._options, self.progress, snapshot)
+                self._cluster.up()
+        except FencelineError as error:
+            self.progress(f"{topology.name}: booting the cluster, because its snapshot cannot be used: {error.message}")
+            self._cluster = None
+            snapshot.remove()
+        return self._cluster
+
+    def _save(self, cluster: Cluster, snapshot: Snapshot) -> None:
+        try:
+            with self.progress.step(f"{cluster.topology.name}: saving a snapshot"):
+                self._unpublished = cluster.save(), snapshot
+        except (HostError, MachineError, OSError) as error:  # the scenario does not need it
+            self.progress(f"{cluster.topology.name}: no snapshot was saved: {error}")
+
+    def _publish_snapshot(self, judgement: Judgement | None) -> None:
+        """Put a new snapshot into the cache, unless the run did not pass or violated an invariant.
+
+        The bring-up of a restored cluster is not judged again, so a snapshot must not hide a violation in it.
+        """
+        unpublished, self._unpublished = self._unpublished, None
+        if unpublished and judgement is not None and judgement.is_clean:
+            try:
+                publish(*unpublished)
+            except OSError as error:
+                self.progress(f"the snapshot was not kept: {error}")
 
     def mark_healthy(self, cluster: Cluster) -> None:
         """Note that ``cluster`` was healthy at the end of its scenario, which shortens the wait before reuse."""
@@ -110,6 +171,7 @@ class ClusterPool:
             A message for each fault that could not be healed.
         """
         self.log.switch(None)
+        self._publish_snapshot(judgement)
         if judgement is not None and not _permits_reuse(judgement, cluster):
             self.close()
             return []
@@ -121,6 +183,7 @@ class ClusterPool:
 
     def close(self) -> None:
         """Take the cluster down."""
+        self._unpublished = None
         if self._cluster is not None:
             with uninterrupted():
                 cluster, self._cluster = self._cluster, None

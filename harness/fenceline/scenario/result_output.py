@@ -14,7 +14,7 @@ from typing import TYPE_CHECKING, cast
 import pytest
 
 from fenceline.core.errors import FencelineError
-from fenceline.model.verdict import Judgement, Verdict
+from fenceline.model.verdict import Judgement, Verdict, time_scale_text
 from fenceline.scenario.names import example_row
 from fenceline.scenario.options import option
 
@@ -162,8 +162,9 @@ def record_in_history(config: pytest.Config, folder: Path, progress: Callable[[s
 
 
 def _title(item: pytest.Item, context: ScenarioContext) -> str:
-    """Return the scenario's title with its Examples values and its topology."""
+    """Return the scenario's title with its Examples values, its topology and its time scale."""
     details = [*map(str, example_row(item).values())]
     if context.run.topology is not None and context.run.topology.name not in details:
         details.append(context.run.topology.name)
-    return f"{context.run.info.scenario} ({', '.join(details)})" if details else context.run.info.scenario
+    title = f"{context.run.info.scenario} ({', '.join(details)})" if details else context.run.info.scenario
+    return title + time_scale_text(context.run.log.clock.time_scale)

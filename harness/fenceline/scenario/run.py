@@ -123,6 +123,7 @@ class Run:
                     "host": platform.node(),
                     "versions": versions | fingerprint.get("versions", {}),
                     "repetition": self.info.repetition,
+                    **({} if self.log.clock.time_scale == 1 else {"time_scale": self.log.clock.time_scale}),
                     **({"repeated": True} if self.info.is_repeated else {}),
                     **({} if self.info.point_ns is None else {"point_ns": self.info.point_ns}),
                 },

@@ -175,17 +175,15 @@ class SessionStack(ABC):
     Args:
         sessions: {node: its SSH session}.
         is_reachable: Returns whether a node is powered on and not paused.
-        slowdown: How many times slower than real hardware the machines are.
     """
 
     def __init__(
-        self, topology: Topology, sessions: Mapping[str, Session], is_reachable: Callable[[str], bool], slowdown: float
+        self, topology: Topology, sessions: Mapping[str, Session], is_reachable: Callable[[str], bool]
     ) -> None:
         self.topology = topology
         self.daemons = stack_daemons(topology)
         self._sessions = sessions
         self._is_reachable = is_reachable
-        self._slowdown = slowdown
 
     @abstractmethod
     def state(self, node: str | None = None, within: float = 10.0) -> ClusterState:
@@ -222,11 +220,11 @@ class SessionStack(ABC):
     def _run_with_timeout(self, node: str, arguments: Sequence[str], within: float) -> str:
         """Run ``arguments`` on ``node`` under timeout(1), and return the output.
 
-        The guest kills the command after ``within`` seconds, scaled by the slowdown. A hung command would otherwise
+        The guest kills the command after ``within`` seconds. A hung command would otherwise
         take CPU from the cluster for ever: crm_mon and crm_attribute of Pacemaker 2.1.5 spin in pcmk_dispatch_ipc when
         pacemakerd closes the connection.
         """
-        timeout_s = math.ceil(within * self._slowdown)
+        timeout_s = math.ceil(within)
         return self._sessions[node].run(["timeout", str(timeout_s), *arguments], within=timeout_s + 1).out
 
     def _first_non_owner(self, service: str) -> str:
@@ -282,7 +280,7 @@ class SessionStack(ABC):
         if isinstance(error, (MachineError, UnreadableOutput)):
             return False
         try:
-            self._sessions[node].run("true", within=_SSH_CHECK_TIMEOUT_S * self._slowdown)
+            self._sessions[node].run("true", within=_SSH_CHECK_TIMEOUT_S)
         except FencelineError:
             return False
         return True
@@ -293,7 +291,6 @@ def make_stack(
     sessions: Mapping[str, Session],
     bmc_password: str,
     is_reachable: Callable[[str], bool],
-    slowdown: float = 1.0,
 ) -> Stack:
     """Create the stack that ``topology`` names. See ``SessionStack`` for the arguments."""
-    return topology.stack.make(topology, sessions, bmc_password, is_reachable, slowdown)
+    return topology.stack.make(topology, sessions, bmc_password, is_reachable)

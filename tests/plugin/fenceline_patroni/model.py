@@ -63,11 +63,10 @@ class Patroni(StackModel):
         sessions: Mapping[str, Any],
         bmc_password: str,
         is_reachable: Callable[[str], bool],
-        slowdown: float,
     ) -> Any:
         from fenceline_patroni.stack import PatroniStack
 
-        return PatroniStack(topology, sessions, is_reachable, slowdown)
+        return PatroniStack(topology, sessions, is_reachable)
 
 
 STACKS.register("patroni", Patroni)

@@ -53,7 +53,7 @@ class PatroniStack(SessionStack):
             ClusterError: If no member answers.
         """
         statuses, seen_by = self._query_members(
-            lambda name: self._status(name, within * self._slowdown), node, "no member reports the cluster's state"
+            lambda name: self._status(name, within), node, "no member reports the cluster's state"
         )
         return status.cluster_state(self.topology, statuses, seen_by)
 

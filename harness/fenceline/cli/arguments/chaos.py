@@ -12,6 +12,7 @@ from pathlib import Path
 
 from fenceline.cli.arguments.base import Commands, add_json, add_topology, lazy, natural, positive, seconds
 from fenceline.core.aliases import current_invariant
+from fenceline.machines.drivers import TIME_SCALE_OPTION
 
 _CHAOS_EPILOG = """\
 exit status: 0 all invariants held; 1 one was violated; 2 it could not run (wrong usage, a bad schedule, profile
@@ -100,6 +101,7 @@ def _add_machines(parser: argparse.ArgumentParser, *, by_schedule: bool = False)
         default=None if by_schedule else drivers.AUTO,
         help="the driver of the machines (default: " + ("the schedule's)" if by_schedule else "auto)"),
     )
+    parser.add_argument("--time-scale", **TIME_SCALE_OPTION)
     parser.add_argument("--libvirt-uri", metavar="URI", help="use this libvirt instead of a private one")
     parser.add_argument(
         "-o", "--output", metavar="DIR", help="where run folders go (default: a new folder in reports/chaos)"

@@ -16,6 +16,7 @@ from fenceline.cli.arguments.base import (
     lazy,
     seconds,
 )
+from fenceline.machines.drivers import TIME_SCALE_OPTION
 
 _UP_EPILOG = """\
 The cluster runs in the background until `fenceline down`. Ctrl-C or a failure during the start removes it again.
@@ -39,6 +40,7 @@ def add_cluster(commands: Commands) -> None:
         default=drivers.AUTO,
         help="the driver of the machines (default: auto, which is libvirt if KVM works and otherwise uml)",
     )
+    up.add_argument("--time-scale", **TIME_SCALE_OPTION)
     up.add_argument("--libvirt-uri", metavar="URI", help="use this libvirt daemon instead of a private one")
     add_deb(up)
     up.add_argument("--name", help="the cluster's name (default: the topology's)")

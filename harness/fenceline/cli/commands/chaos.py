@@ -71,6 +71,7 @@ def console_runner(
     uri: str | None = None,
     history: Path | None = None,
     reuse_simulations: bool = False,
+    time_scale: float | None = None,
 ) -> Iterator[EpisodeRunner]:
     """Yield an episode runner that prints its progress, and cleans up on SIGTERM and SIGHUP too."""
     from fenceline.chaos import local_runner
@@ -78,7 +79,9 @@ def console_runner(
     interrupt_on_termination()
     with (
         reporting_full_disk(folder),
-        local_runner.episode_runner(folder, project, driver, uri, history, log_progress, reuse_simulations) as runner,
+        local_runner.episode_runner(
+            folder, project, driver, uri, history, log_progress, reuse_simulations, time_scale
+        ) as runner,
     ):
         yield runner
 
@@ -138,7 +141,7 @@ def run(args: argparse.Namespace) -> int:
     start_s, status = HOST_CLOCK.now(), 0
     try:
         with console_runner(
-            folder, project, args.driver, args.libvirt_uri, history, reuse_simulations=args.keep
+            folder, project, args.driver, args.libvirt_uri, history, args.keep, args.time_scale
         ) as runner:
             # A soak's duration is measured on the cluster's clock, which may be virtual.
             while not outcomes or (soak.elapsed_s if soak else HOST_CLOCK.now() - start_s) < args.time:
@@ -216,7 +219,12 @@ def replay(args: argparse.Namespace) -> int:
     folder, outcomes, status = output_folder(project, args.output, "replay"), [], 0
     try:
         with console_runner(
-            folder, project, args.driver or schedule.driver, args.libvirt_uri, project.runs.parent / NAME
+            folder,
+            project,
+            args.driver or schedule.driver,
+            args.libvirt_uri,
+            project.runs.parent / NAME,
+            time_scale=args.time_scale,
         ) as runner:
             for number in range(args.times):
                 log_progress(f"{number + 1} of {args.times}")
@@ -327,7 +335,9 @@ def shrink(args: argparse.Namespace) -> int:
     driver = args.driver or schedule.driver
     # In virtual time a repetition would be identical.
     times = args.times or (1 if is_repeatable(driver, args.libvirt_uri) else _REPETITIONS)
-    with console_runner(folder, project, driver, args.libvirt_uri, project.runs.parent / NAME) as runner:
+    with console_runner(
+        folder, project, driver, args.libvirt_uri, project.runs.parent / NAME, time_scale=args.time_scale
+    ) as runner:
         result = Shrinker(
             lambda candidate: runner.run(candidate, f"fenceline chaos shrink {args.schedule}"),
             lambda: deadline_s - HOST_CLOCK.now(),

@@ -64,7 +64,8 @@ def up(args: argparse.Namespace) -> int:
     start_s = HOST_CLOCK.now()
     raw = json.loads(topology.model_dump_json())
     log_progress(f"{name}: coming up; run folder: {folder}")
-    info = launch(ClusterSpec(name, raw, str(folder), args.driver, args.libvirt_uri, absolute(args.deb)), log_progress)
+    spec = ClusterSpec(name, raw, str(folder), args.driver, args.libvirt_uri, absolute(args.deb), args.time_scale)
+    info = launch(spec, log_progress)
     print(
         f"{name} is up after {HOST_CLOCK.now() - start_s:.1f} s on {info.driver}: "
         + ", ".join(

@@ -7,7 +7,7 @@ from collections.abc import Iterable, Sequence
 from dataclasses import asdict, is_dataclass
 from typing import Any
 
-from fenceline.model.verdict import DegradedPeriod
+from fenceline.model.verdict import DegradedPeriod, time_scale_text
 
 
 def table(head: Sequence[str], rows: Iterable[Sequence[str]]) -> list[str]:
@@ -124,7 +124,7 @@ def outage_lines(outage: dict[str, Any], open_end: str = "not over at the end of
     end = f"{outage['owner_before'] or 'nobody'} -> {outage['owner_after'] or 'nobody'}"
     if outage["end_ns"] is None:
         end = open_end
-    lines = [f"{outage['service']}: {_seconds(outage)}, {end}"]
+    lines = [f"{outage['service']}: {_seconds(outage)}{time_scale_text(outage.get('time_scale', 1))}, {end}"]
     lines += [f"  {phase['name']:<12}{_seconds(phase)}" for phase in outage["phases"] if phase["seconds"] > 0]
     return lines
 

@@ -57,13 +57,13 @@ echo libvirt-qemu:x:64055: >>/etc/group; }}
 grep -q ^host_uuid /etc/libvirt/libvirtd.conf || {{
 echo "host_uuid = \\"$(cat /proc/sys/kernel/random/uuid)\\"" >>/etc/libvirt/libvirtd.conf; sync; }}"""
 #: Move the node's interface into a bridge that takes over its name, MAC and address. A fault on that interface then
-#: affects both the node and the virtual machine.
+#: affects both the node and the virtual machine. Before Linux 6.2, only an interface that is down can be renamed.
 _BRIDGE = """\
 card=$(ip -o route get {address} | sed 's/.* dev \\([^ ]*\\).*/\\1/')
 if [ ! -e /sys/class/net/$card/bridge ]; then
 own=$(ip -o -4 addr show dev $card | sed 's/.* inet \\([^ ]*\\).*/\\1/')
 mac=$(cat /sys/class/net/$card/address)
-ip addr flush dev $card; ip link set $card down name $card-port
+ip addr flush dev $card; ip link set $card down; ip link set $card name $card-port
 ip link add $card address $mac type bridge forward_delay 0
 ip link set $card-port master $card up; ip link set $card up; ip addr add $own brd + dev $card
 fi

@@ -135,7 +135,7 @@ def wait_stopped(cluster: ClusterHandle, nodes: Sequence[str], since_ns: int | N
         try:
             cluster.poll(
                 partial(has_stopped, node),
-                _STOP_TIMEOUT_S * cluster.driver.slowdown,
+                _STOP_TIMEOUT_S,
                 f"the cluster software of {node} to stop",
                 FaultError,
             )
@@ -184,7 +184,7 @@ def wait_joined(cluster: ClusterHandle, nodes: Sequence[str]) -> float:
     return round(
         cluster.poll(
             have_joined,
-            cluster.topology.form_deadline * cluster.driver.slowdown,
+            cluster.topology.form_deadline,
             f"{', '.join(nodes)} to be online again",
             FaultError,
             backoff=_POLL_BACKOFF,
@@ -464,7 +464,7 @@ class NearQuorum(OnCluster, _SoftwareFault):
 
         cluster.poll(
             is_settled,
-            60 * cluster.driver.slowdown,
+            60,
             f"{', '.join(running)} to see each other and {'' if len(running) >= majority else 'no '}quorum",
             FaultError,
         )

@@ -78,7 +78,7 @@ class PduDead(OnCluster):
         topology = cluster.topology
         harness_ip = str(harness_address(topology, topology.networks_with("management")[0]))
         with cluster.fabric.udp_socket(harness_ip, 0) as sock:
-            sock.settimeout(_SNMP_TIMEOUT_S)
+            sock.settimeout(_SNMP_TIMEOUT_S * cluster.clock.time_scale)
             for outlet in topology.fencing.pdus[self.unit].outlets:
                 try:
                     sock.sendto(

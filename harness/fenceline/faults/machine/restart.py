@@ -177,9 +177,10 @@ class Shutdown(PowerOff):
         return common_impacts.machine_left(topology, self.node)
 
     def inject(self, cluster: ClusterHandle) -> None:
-        # The node may close the connection before it answers.
-        with contextlib.suppress(MachineError):
-            cluster.session(self.node).run("systemctl poweroff --no-block", within=20, check=False)
+        session = cluster.session(self.node)
+        session.wait(cluster.boot_deadline)  # it may be booting after a fencing
+        with contextlib.suppress(MachineError):  # the node may close the connection before it answers
+            session.run("systemctl poweroff --no-block", within=20, check=False)
 
     def confirm(self, cluster: ClusterHandle, since_ns: int) -> dict[str, Any]:
         shutdown_s = wait_for_event(

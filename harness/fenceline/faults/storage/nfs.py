@@ -46,7 +46,7 @@ _RECOVERY_TIMEOUT_S = 60.0
 def answers_null_call(cluster: ClusterHandle, address: str) -> bool:
     """Send a NULL call from the harness, and return whether an NFS server at ``address`` answers it."""
     with cluster.fabric.tcp_socket() as sock:
-        sock.settimeout(_CALL_TIMEOUT_S)
+        sock.settimeout(_CALL_TIMEOUT_S * cluster.clock.time_scale)
         try:
             sock.connect((address, nfs.PORT))
             sock.sendall(_NULL_CALL)

@@ -228,14 +228,14 @@ def _recovery_s(history: History, outage: Span, exempt_until_ns: int) -> float:
     boot). A storage host that only hung continues where it was, and adds no time.
     """
     topology, fencing = history.topology, history.topology.fencing
-    deadline_s = history.scaled_s(topology.form_deadline)
+    deadline_s = topology.form_deadline
     if any(off.span.overlaps(outage) for host in topology.nodes_with("storage") for off in history.off(host)):
         return deadline_s
     stop_s, fence_s = (
         MONITOR_TIMEOUT_S + topology.stack.action_timeout_s,
         fencing.timeout * len(fencing.effective_levels),
     )
-    timeout_s = history.scaled_s(max(stop_s, fence_s))
+    timeout_s = max(stop_s, fence_s)
     if all(surviving_partitions(topology, entry.impact) for entry in impairments(history, outage)):
         return timeout_s
     forming = history.logged(Span(exempt_until_ns, history.first_quorate_ns(exempt_until_ns)))

@@ -108,7 +108,7 @@ def _lossy_link_faults(history: History, interruption: Interruption) -> Iterator
     if history.topology.fencing.method != "none":
         return
     owner, at_ns = interruption.old_owner, interruption.start_ns
-    recently = Span(at_ns - history.scaled_ns(history.topology.stack.notice_s), at_ns)
+    recently = Span(at_ns - to_ns(history.topology.stack.notice_s), at_ns)
     for record in faults_during(history, recently):
         peers = {receiver for _, sender, receiver in record.impact.lossy_links if sender == owner}
         since = Span(max(record.begin.t_ns, interruption.owned_since_ns), at_ns)

@@ -74,7 +74,7 @@ def _limit(history: History, later: Interval) -> TimeLimit:
     ticks = history.of(Tick, later.node, taken.widened(SECOND, to_ns(WITHIN_S) + SECOND))
     pauses = (Span(before.t_ns, tick.t_ns) for before, tick in pairwise(ticks))
     starved_s = sum(pause.seconds for pause in pauses if pause.length_ns > TRUSTED_LATE_NS)
-    limit = TimeLimit(taken.start_ns, history.scaled_s(WITHIN_S) + starved_s)
+    limit = TimeLimit(taken.start_ns, WITHIN_S + starved_s)
     for record in (record for record in faults_during(history, taken) if later.node in record.begin.targets):
         delay_s = record.impact.longest_delay_s
         limit = limit.extended(history, DECLARED_DELAY, delay_s, f"for {record.title}", nodes=[later.node])

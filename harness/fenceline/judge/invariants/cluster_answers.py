@@ -43,7 +43,7 @@ def cluster_answers(history: History) -> CheckResult:
         span = Span(max(queries[0].asked_ns or queries[0].t_ns, history.ready_ns), queries[-1].t_ns)
         span &= Span(max((down.end_ns for down in all_down & [span]), default=span.start_ns))
         longest_s = max(longest_s, span.seconds)
-        limit = TimeLimit(span.start_ns, history.scaled_s(status_timeout_s(history.topology)))
+        limit = TimeLimit(span.start_ns, status_timeout_s(history.topology))
         for record in faults_during(history, span):
             limit = limit.extended(history, DECLARED_DELAY, record.impact.slower_s, f"for {record.title}")
         unreachable = ", ".join(sorted({node for query in queries for node in query.unreachable}))

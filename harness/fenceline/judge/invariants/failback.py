@@ -63,7 +63,7 @@ def failback(history: History) -> CheckResult:
 def missing_failbacks(history: History) -> Iterator[MissingFailback]:
     """Yield each service that stayed off its preferred node after a recovery, past its deadline or to the log's end."""
     topology = history.topology
-    within_s = history.scaled_s(_WITHIN_S) + (topology.stack.failback_s or 0)
+    within_s = _WITHIN_S + (topology.stack.failback_s or 0)
     for name in _failback_services(topology):
         for healthy in _healthy_spans(history):
             limit = TimeLimit(healthy.start_ns, within_s)

@@ -97,8 +97,8 @@ def _limit(history: History, loss: Loss, start_ns: int) -> TimeLimit:
         for entry in impairments(history, Span(start_ns), confirmed_only=True)
     )
     connection_s = 0.0 if loss.lost in topology.cluster_nodes else topology.stack.remote_timeout_s
-    limit = TimeLimit(start_ns, history.scaled_s(len(queue) * fencing_within_s(topology) + connection_s))
-    return limit.extended(history, DECLARED_DELAY, history.scaled_s(delay_s), "for a slow fencing", nodes=[loss.lost])
+    limit = TimeLimit(start_ns, len(queue) * fencing_within_s(topology) + connection_s)
+    return limit.extended(history, DECLARED_DELAY, delay_s, "for a slow fencing", nodes=[loss.lost])
 
 
 def _is_safe(history: History, loss: Loss, until_ns: int) -> bool:

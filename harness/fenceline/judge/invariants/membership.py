@@ -59,7 +59,7 @@ def membership_settles(history: History) -> CheckResult:
     tally, stack, formed = Tally("membership settles"), history.topology.stack, 0
     if stack.forming_s is None:
         return tally.result("", otherwise=f"{stack.kind} has no membership")
-    allowed_ns = history.scaled_ns(_ROUNDS * stack.forming_s)
+    allowed_ns = to_ns(_ROUNDS * stack.forming_s)
     settling = IntervalSet(span.widened(after_ns=allowed_ns) for span in _causes(history))
     unstable = list(_unstable_periods(history, allowed_ns))
     for node in history.topology.cluster_nodes:

@@ -12,7 +12,7 @@ from fenceline.judge.registry import invariant
 from fenceline.judge.timeline.eligibility import eligible_nodes
 from fenceline.judge.timeline.events import View
 from fenceline.judge.timeline.history import History
-from fenceline.judge.timeline.intervals import Ended, Interval, IntervalSet, Span, check_overlap, is_after
+from fenceline.judge.timeline.intervals import Ended, Interval, IntervalSet, Span, check_overlap, is_after, to_ns
 from fenceline.judge.timeline.node_states import BASELINE_NS
 from fenceline.judge.timeline.ownership import Interruption, interruptions, resource_intervals
 from fenceline.judge.timeline.resources import describe_start, resource_keys
@@ -138,7 +138,7 @@ def _judge_preference(history: History, tally: Tally, move: Interruption) -> Non
     if move.new_owner is None:
         return
     name, arrived_ns = move.service, move.span.end_ns
-    span = move.span.widened(history.scaled_ns(_ELIGIBLE_AFTER_S)) & Span(history.ready_ns)
+    span = move.span.widened(to_ns(_ELIGIBLE_AFTER_S)) & Span(history.ready_ns)
     view, domain = history.last(View, move.new_owner, arrived_ns), history.topology.services[name].domain
     for node in eligible_nodes(history, move, span):
         if not domain.prefers(node, move.new_owner) or (view and node not in view.members):

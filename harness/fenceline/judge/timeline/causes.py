@@ -91,7 +91,7 @@ class Causes:
 
     def __init__(self, history: History) -> None:
         self._history = history
-        self.reaction_ns = history.scaled_ns(reaction_time_s(history.topology))
+        self.reaction_ns = to_ns(reaction_time_s(history.topology))
         self.downtime = {
             node: [Span(off.span.start_ns, returned_ns(history, node, off.span.start_ns)) for off in history.off(node)]
             for node in history.topology.nodes

@@ -412,9 +412,9 @@ class FaultBegin(Event):
 
 @event_type("ready")
 class Ready(Event):
-    """The cluster is healthy and answers. Its machines are slower than real ones by the factor ``slowdown``."""
+    """The cluster is healthy and answers. Each second of the log lasted ``time_scale`` seconds."""
 
-    slowdown: float = 1.0
+    time_scale: float = 1.0
 
 
 @event_type("step")

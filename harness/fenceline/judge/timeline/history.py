@@ -10,7 +10,7 @@ from typing import Any, Concatenate, ParamSpec, TypeVar, cast
 
 from fenceline.core.clock import SECOND
 from fenceline.judge.timeline.events import EVENT_TYPES, E, LinkChange, PowerOn, Ready, typed
-from fenceline.judge.timeline.intervals import FOREVER, Edge, Interval, IntervalSet, Key, Span, by_start, to_ns
+from fenceline.judge.timeline.intervals import FOREVER, Edge, Interval, IntervalSet, Key, Span, by_start
 from fenceline.judge.timeline.node_states import OFF, ON, POWER, QUORUM, node_intervals
 from fenceline.judge.timeline.resources import all_resource_keys
 from fenceline.model.event import DECISION_SOURCE, Event
@@ -142,13 +142,10 @@ class History:
         """When the first fault began, or FOREVER."""
         return first_ns(self.events_of("fault.begin", "fault.injected"))
 
-    def scaled_s(self, seconds: float) -> float:
-        """Return ``seconds`` multiplied by the factor by which the run's machines are slower than real ones."""
-        return seconds * next((ready.slowdown for ready in self.of(Ready)), 1.0)
-
-    def scaled_ns(self, seconds: float) -> int:
-        """Return ``scaled_s`` in nanoseconds."""
-        return to_ns(self.scaled_s(seconds))
+    @property
+    def time_scale(self) -> float:
+        """How many of the host's seconds each second of the log lasted. No check depends on it."""
+        return next((ready.time_scale for ready in self.of(Ready)), 1.0)
 
     def logged(self, span: Span) -> Span:
         """Return the part of ``span`` that the log covers."""

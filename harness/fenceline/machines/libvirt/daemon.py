@@ -11,6 +11,7 @@ import contextlib
 import os
 import shutil
 import signal
+import socket
 import subprocess
 import threading
 from pathlib import Path
@@ -101,6 +102,13 @@ def open_connection(uri: str) -> libvirt.virConnect:
         raise HostError(f"can't connect to libvirt at {uri}: {error}") from error
 
 
+def _is_listening(path: Path) -> bool:
+    """Return whether the Unix socket at ``path`` accepts connections. Its file exists a moment earlier."""
+    with socket.socket(socket.AF_UNIX) as probe:
+        probe.setblocking(False)
+        return probe.connect_ex(str(path)) == 0
+
+
 class Libvirtd:
     """A private libvirtd with all its files in ``folder``. Call ``start`` first.
 
@@ -187,8 +195,7 @@ class Libvirtd:
 
     def _wait_for_socket(self) -> None:
         deadline = HOST_CLOCK.now() + START_TIMEOUT_S
-        socket = self.folder / "run/libvirt-sock"
-        while not socket.exists():
+        while not _is_listening(self.folder / "run/libvirt-sock"):
             assert self._process is not None
             if self._process.poll() is not None or HOST_CLOCK.now() > deadline:
                 raise HostError("libvirtd does not start", last_lines(self._log, "log"))

@@ -27,6 +27,10 @@ KERNEL_ARGUMENTS = (
     "mitigations=off",
     "quiet",
 )
+_EMULATION_ARGUMENTS = (
+    "norandmaps",  # QEMU caches translated code by its address, so it would translate each new process again
+    "no_timer_check",  # Linux waits a fixed number of CPU cycles for the slowed timer, and panics; KVM guests skip this
+)
 #: The XML namespace for settings of QEMU itself (libvirt.org/drvqemu.html).
 _QEMU = "{http://libvirt.org/schemas/domain/qemu/1.0}"
 
@@ -88,6 +92,16 @@ def domain_xml(spec: MachineSpec, settings: DomainSettings) -> str:
     return ET.tostring(domain, encoding="unicode")
 
 
+def memory_snapshot_xml(domain: str, path: Path) -> str:
+    """Return the XML of a snapshot that saves only the memory of the domain with the XML ``domain``, in ``path``."""
+    snapshot = ET.Element("domainsnapshot")
+    ET.SubElement(snapshot, "memory", snapshot="external", file=str(path))
+    disks = ET.SubElement(snapshot, "disks")
+    for target in ET.fromstring(domain).iterfind("devices/disk/target"):
+        ET.SubElement(disks, "disk", name=target.attrib["dev"], snapshot="no")
+    return ET.tostring(snapshot, encoding="unicode")
+
+
 def interface_xml(nic: Nic, plugged: bool) -> str:
     """Return the XML of the card ``nic`` with the given link state, for ``virDomainUpdateDeviceFlags``."""
     return ET.tostring(_interface(nic, plugged), encoding="unicode")
@@ -125,7 +139,8 @@ def _add_boot(domain: ET.Element, settings: DomainSettings) -> None:
     _add_text(boot, "kernel", str(settings.kernel))
     if settings.initrd is not None:
         _add_text(boot, "initrd", str(settings.initrd))
-    _add_text(boot, "cmdline", " ".join(KERNEL_ARGUMENTS))
+    arguments = KERNEL_ARGUMENTS + (_EMULATION_ARGUMENTS if settings.hypervisor == "qemu" else ())
+    _add_text(boot, "cmdline", " ".join(arguments))
 
 
 def _add_cpu(domain: ET.Element, hypervisor: Hypervisor) -> None:

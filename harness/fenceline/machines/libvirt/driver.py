@@ -6,8 +6,11 @@ import contextlib
 import queue
 import shlex
 import threading
+from pathlib import Path
+from typing import cast
 from urllib.parse import urlsplit
 
+from fenceline.core.clock import HostClock
 from fenceline.core.errors import HostError
 
 try:
@@ -26,12 +29,11 @@ from fenceline.machines.libvirt.machine import LibvirtMachine
 from fenceline.machines.libvirt.support import Boot, HypervisorConnection
 from fenceline.machines.protocol import DriverContext, MachineSpec
 
-#: How many times slower an emulated guest is than one with KVM. Deadlines are stretched by this factor.
-EMULATION_SLOWDOWN = 5.0
+_TIME_FILE = "time-of-day"  # in a snapshot: the time on the guests' clocks, in seconds since 1970
 
 
 class LibvirtDriver:
-    """Creates libvirt machines; see ``protocol.Driver`` and ``protocol.HasListCommand``.
+    """Creates libvirt machines; see ``Driver``, ``HasListCommand`` and ``SavesMachines`` in ``protocol``.
 
     Without ``uri``, a private libvirtd is started inside the cluster's network namespace (the fabric). A libvirt at a
     given ``uri`` must also run inside that namespace, because the machines' taps are there.
@@ -51,7 +53,7 @@ class LibvirtDriver:
                 f"--fenceline-libvirt-uri qemu+ssh://{host}/system` runs scenarios there, and `ssh {host} "
                 "fenceline ...` the other commands"
             )
-        self._clock = context.clock
+        self._clock = cast(HostClock, context.clock)  # the kind made it
         self._machines: dict[str, LibvirtMachine] = {}
         self._by_uuid: dict[str, LibvirtMachine] = {}
         # (machine, boot, reason, time in ns), or None to end the worker thread
@@ -71,10 +73,7 @@ class LibvirtDriver:
             kind = self._select_hypervisor(context)
             if self._daemon is not None:
                 self._daemon.probe_capabilities(self._connection, kind)
-            self.slowdown = EMULATION_SLOWDOWN if kind == "qemu" else 1.0
-            self._host = HypervisorConnection(
-                context, self._connection, kind, connection_uri, self.slowdown, self._daemon
-            )
+            self._host = HypervisorConnection(context, self._connection, kind, connection_uri, self._daemon)
             for event_id, listener in (
                 (libvirt.VIR_DOMAIN_EVENT_ID_LIFECYCLE, self._on_lifecycle),
                 (libvirt.VIR_DOMAIN_EVENT_ID_REBOOT, self._on_reboot),
@@ -97,7 +96,8 @@ class LibvirtDriver:
         assert self._connection is not None
         if self._connection.getType() == "TEST":
             return "test"
-        return "kvm" if kvm_usable(context.image)[0] else "qemu"
+        # Under KVM a guest reads the processor's clock, which cannot be slowed down.
+        return "kvm" if context.clock.time_scale == 1 and kvm_usable(context.image)[0] else "qemu"
 
     def configure_guest(self, seed: SeedDisk) -> None:
         """Do nothing: libvirt machines need no additions to their seed disk (files and boot commands)."""
@@ -110,6 +110,28 @@ class LibvirtDriver:
         self._machines[spec.name] = machine
         self._by_uuid[machine.uuid] = machine
         return machine
+
+    def save(self, folder: Path) -> None:
+        with contextlib.ExitStack() as resume:
+            for machine in self._machines.values():
+                resume.enter_context(machine.suspended())
+            time_of_day = self._clock.time_of_day()
+            resume.callback(self._clock.set_time_of_day, time_of_day)
+            for machine in self._machines.values():
+                machine.save(folder)
+        (folder / _TIME_FILE).write_text(repr(time_of_day))
+
+    def restore(self, folder: Path) -> None:
+        try:
+            time_of_day = float((folder / _TIME_FILE).read_text())
+        except (OSError, ValueError) as error:
+            raise HostError(f"{folder / _TIME_FILE} cannot be read") from error
+        for machine in self._machines.values():
+            machine.load(folder)
+        # Fenceline adopts the guests' time of day, so that no guest sees a clock jump.
+        self._clock.set_time_of_day(time_of_day)
+        for machine in self._machines.values():
+            machine.run_loaded()
 
     def _on_lifecycle(
         self, _connection: libvirt.virConnect, domain: libvirt.virDomain, event: int, _detail: int, _opaque: object

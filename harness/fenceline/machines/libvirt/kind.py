@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING, Any
 from fenceline.machines.kinds import DRIVERS, RealTimeKind
 
 if TYPE_CHECKING:
+    from fenceline.core.clock import Clock
     from fenceline.machines.doctor.checks import Check
     from fenceline.machines.doctor.host_info import HostInfo
     from fenceline.machines.image.guest_image import GuestImage
@@ -18,7 +19,7 @@ _PREFERRED_TO_UML = 2  # the UML driver's preference is 1
 
 
 class Libvirt(RealTimeKind):
-    """The libvirt driver's ``DriverKind``, which also implements ``kinds.BootsDisks`` and ``kinds.HasUndoActions``.
+    """The libvirt driver's ``DriverKind``, with several of the optional capabilities in ``machines.kinds``.
 
     It is selected automatically only with working KVM or a libvirt URI.
     """
@@ -40,6 +41,16 @@ class Libvirt(RealTimeKind):
             return 0
         image = find_image()
         return _PREFERRED_TO_UML if image is not None and kvm_usable(image)[0] else 0
+
+    def scaled_clock(self, time_scale: float | None, uri: str | None) -> Clock:
+        from fenceline.machines.libvirt.time_scale import scaled_clock
+
+        return scaled_clock(time_scale, uri)
+
+    def snapshot_settings(self, clock: Clock) -> str:
+        from fenceline.machines.libvirt.time_scale import emulation_settings
+
+        return emulation_settings(clock)
 
     def kernel(self, image: GuestImage) -> str:
         return next(

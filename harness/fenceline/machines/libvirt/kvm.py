@@ -53,7 +53,7 @@ def kvm_usable(image: GuestImage) -> tuple[bool, str]:
         cached = json.loads(cache_file.read_text())
         return bool(cached["usable"]), str(cached["reason"])
     usable, reason = probe(
-        [emulator, *_qemu_arguments(kernel)], PROBE_TIMEOUT_S, Sandbox(cached=[kernel], devices=[DEVICE])
+        [emulator, *qemu_arguments(kernel, "kvm", "host")], PROBE_TIMEOUT_S, Sandbox(cached=[kernel], devices=[DEVICE])
     )
     with contextlib.suppress(OSError):  # if the result cannot be cached, the next call probes again
         cache_file.parent.mkdir(parents=True, exist_ok=True)
@@ -71,7 +71,8 @@ def _cache_key(kernel: Path, emulator: Path) -> str:
     return hashlib.sha256("\n".join(facts).encode()).hexdigest()[:16]
 
 
-def _qemu_arguments(kernel: Path) -> list[str]:
+def qemu_arguments(kernel: Path, accelerator: str, cpu_model: str) -> list[str]:
+    """Return the arguments that boot ``kernel`` without disk or network, with its console on standard output."""
     return [
         "-nodefaults",
         "-no-user-config",
@@ -80,9 +81,9 @@ def _qemu_arguments(kernel: Path) -> list[str]:
         "-nic",
         "none",
         "-accel",
-        "kvm",
+        accelerator,
         "-cpu",
-        "host",
+        cpu_model,
         "-m",
         "256",
         "-no-reboot",
@@ -99,7 +100,7 @@ def probe(command: list[str], timeout_s: float, sandbox: Sandbox) -> tuple[bool,
     """Run ``command`` in ``sandbox`` for at most ``timeout_s``. Return whether a kernel started, and the reason."""
     with sandbox.running(command, stdout=subprocess.PIPE, stderr=subprocess.STDOUT) as child:
         assert child.stdout is not None
-        output, has_ended = _read_until(child.stdout.fileno(), _FIRST_LINE, HOST_CLOCK.now() + timeout_s)
+        output, has_ended = read_until(child.stdout.fileno(), _FIRST_LINE, HOST_CLOCK.now() + timeout_s)
     if _FIRST_LINE in output:
         return True, "KVM booted the guest image's kernel"
     last_line = output.decode(errors="replace").strip().splitlines()[-1:]
@@ -109,7 +110,7 @@ def probe(command: list[str], timeout_s: float, sandbox: Sandbox) -> tuple[bool,
     )
 
 
-def _read_until(fd: int, marker: bytes, deadline: float) -> tuple[bytes, bool]:
+def read_until(fd: int, marker: bytes, deadline: float) -> tuple[bytes, bool]:
     """Read ``fd`` until ``marker`` or the ``deadline``. Return the data, and whether end of file was reached."""
     output = b""
     with selectors.DefaultSelector() as selector:

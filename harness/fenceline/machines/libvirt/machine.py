@@ -15,6 +15,7 @@ import threading
 import uuid
 from collections.abc import Callable, Iterator
 from dataclasses import replace
+from pathlib import Path
 
 import libvirt
 
@@ -26,7 +27,8 @@ from fenceline.host.sandbox import Sandbox, program_pid
 from fenceline.machines.base import MachineBase
 from fenceline.machines.console import FileTail, shutdown_reason
 from fenceline.machines.image.guest_image import GuestImage
-from fenceline.machines.libvirt.domain import DomainSettings, domain_xml, interface_xml, is_plugged
+from fenceline.machines.libvirt.domain import DomainSettings, domain_xml, interface_xml, is_plugged, memory_snapshot_xml
+from fenceline.machines.libvirt.elf_kernel import uncompressed_kernel
 from fenceline.machines.libvirt.kvm import DEVICE
 from fenceline.machines.libvirt.sandboxed import LAUNCHER_VARIABLE, write_launcher
 from fenceline.machines.libvirt.support import (
@@ -34,12 +36,14 @@ from fenceline.machines.libvirt.support import (
     Boot,
     HypervisorConnection,
     base_image,
+    copy_file,
     machine_errors,
     make_overlay,
 )
+from fenceline.machines.libvirt.time_scale import qemu_environment
 from fenceline.machines.protocol import AgentStream, FileStream, MachineSpec, Nic
 
-_PANIC_TIMEOUT_S = 10.0  # multiplied by the driver's slowdown
+_PANIC_TIMEOUT_S = 10.0
 _PANIC_MESSAGE = b"Kernel panic - not syncing"
 _AGENT_BUFFER_BYTES = 2**20
 
@@ -59,7 +63,8 @@ class LibvirtMachine(MachineBase):
         self._agent_read_fd: int | None = None
         self._agent_write_fd: int | None = None
         self._unplugged: set[str] = set()
-        self.domain_name = f"{host.context.fabric.namespace}-{spec.name}"
+        # A private libvirtd has no other domains, and a saved machine can be restored only under its old name.
+        self.domain_name = spec.name if host.daemon else f"{host.context.fabric.namespace}-{spec.name}"
         self.uuid = str(uuid.uuid5(uuid.NAMESPACE_DNS, f"{self.domain_name}.fenceline"))
         self.overlay = spec.folder / "root.qcow2"
         self._agent = spec.folder / "agent"  # the FIFO for the guest agent's serial port
@@ -74,7 +79,7 @@ class LibvirtMachine(MachineBase):
                 name=self.domain_name,
                 uuid=self.uuid,
                 hypervisor=self.host.kind,
-                kernel=image.qemu_kernel,
+                kernel=self._kernel(),
                 initrd=image.qemu_initrd,
                 overlay=self.overlay,
                 agent=self._agent,
@@ -83,6 +88,10 @@ class LibvirtMachine(MachineBase):
                 environment={LAUNCHER_VARIABLE: str(self._launcher)} if self.host.daemon else {},
             ),
         )
+
+    def _kernel(self) -> Path | None:
+        kernel = self.image.qemu_kernel
+        return uncompressed_kernel(kernel) if kernel and self.host.kind == "qemu" else kernel
 
     def _emulator(self) -> str:
         # The user's own libvirt confines QEMU according to its configuration.
@@ -96,7 +105,7 @@ class LibvirtMachine(MachineBase):
         system = (
             Sandbox(readable=[image.rootfs])
             if image.boots_itself
-            else Sandbox(cached=[base_image(image.rootfs), *filter(None, [image.qemu_kernel, image.qemu_initrd])])
+            else Sandbox(cached=[base_image(image.rootfs), *filter(None, [self._kernel(), image.qemu_initrd])])
         )
         return replace(
             system,
@@ -111,15 +120,19 @@ class LibvirtMachine(MachineBase):
             image = self.image
             base = image.rootfs if image.boots_itself else base_image(image.rootfs)
             make_overlay(self.overlay, base, image.facts["format"] if image.boots_itself else "raw")
-        if self.host.daemon is not None:
-            write_launcher(self._launcher, self.spec.memory, self._sandbox_grants())
-        self._open_agent()
+        self._prepare_launch()
         with self._launch_errors(f"{self.name} does not start"):
             self.launch(lambda: self.host.connection.createXML(self.xml(), self._start_flags))
             stamp_ns = self.context.clock.now_ns()
             if self._start_flags:
                 self._current_boot.domain.resume()
         self.emit("power.on", stamp_ns)
+
+    def _prepare_launch(self) -> None:
+        if self.host.daemon is not None:
+            environment = qemu_environment(self.context.clock)
+            write_launcher(self._launcher, self.spec.memory, self._sandbox_grants(), environment)
+        self._open_agent()
 
     @property
     def _start_flags(self) -> int:
@@ -272,14 +285,13 @@ class LibvirtMachine(MachineBase):
             console = FileTail(self.spec.console)
             with machine_errors(f"{self.name} can't be given an NMI"):
                 boot.domain.injectNMI()
-            timeout_s = _PANIC_TIMEOUT_S * self.host.slowdown
-            deadline = Deadline(self.context.clock, timeout_s)
+            deadline = Deadline(self.context.clock, _PANIC_TIMEOUT_S)
             while not (boot.panicked.wait(0.02) or console.contains(_PANIC_MESSAGE)):
                 if boot.gone.is_set():
                     break
                 if deadline.has_passed:
                     raise MachineError(
-                        f"{self.name} did not panic within {timeout_s:g} s of an NMI: "
+                        f"{self.name} did not panic within {_PANIC_TIMEOUT_S:g} s of an NMI: "
                         "is kernel.unknown_nmi_panic off in the guest?"
                     )
             self._record_power_off("panic", self._cut_power())
@@ -290,6 +302,57 @@ class LibvirtMachine(MachineBase):
 
     def agent_stream(self) -> AgentStream | None:
         return None if self._agent_read_fd is None else FileStream(self._agent_read_fd)
+
+    # Snapshots
+
+    def _saved_disks(self, folder: Path) -> dict[Path, Path]:
+        """Return {disk: its copy in ``folder``} for the disks that the guest writes to."""
+        disks = (self.overlay, *self.spec.disks)
+        return {disk: folder / f"{self.name}.disk{number}" for number, disk in enumerate(disks)}
+
+    @contextlib.contextmanager
+    def suspended(self) -> Iterator[None]:
+        """Stop the CPUs during the block. Unlike ``pause`` this is no event: all other machines are stopped too."""
+        with self.lock:
+            self._require_running()
+            self._suspend()
+            try:
+                yield
+            finally:
+                self._continue()
+
+    def save(self, folder: Path) -> None:
+        """Save the memory and the disks of the ``suspended`` machine in ``folder``."""
+        with machine_errors(f"{self.name} can't be saved"):
+            self._current_boot.domain.snapshotCreateXML(
+                memory_snapshot_xml(self.xml(), folder / f"{self.name}.memory"),
+                libvirt.VIR_DOMAIN_SNAPSHOT_CREATE_NO_METADATA,
+            )
+        for disk, copy in self._saved_disks(folder).items():
+            copy_file(disk, copy)
+
+    def load(self, folder: Path) -> None:
+        """Load the state that ``save`` wrote to ``folder``. The CPUs stay stopped until ``run_loaded``."""
+        for disk, copy in self._saved_disks(folder).items():
+            copy_file(copy, disk)
+        connection = self.host.connection
+
+        def restore() -> libvirt.virDomain:
+            connection.restoreFlags(str(folder / f"{self.name}.memory"), self.xml(), libvirt.VIR_DOMAIN_SAVE_PAUSED)
+            return connection.lookupByUUIDString(self.uuid)
+
+        with self.lock:
+            self._prepare_launch()
+            with self._launch_errors(f"{self.name} can't be restored"):
+                self.launch(restore)
+
+    def run_loaded(self) -> None:
+        """Start the CPUs after ``load``."""
+        with self.lock:
+            self._require_power()
+            stamp_ns = self.context.clock.now_ns()
+            self._continue()
+            self.emit("power.on", stamp_ns)
 
     # Cables
 

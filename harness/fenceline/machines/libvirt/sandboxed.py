@@ -10,6 +10,7 @@ from __future__ import annotations
 import hashlib
 import os
 import shlex
+from collections.abc import Mapping
 from dataclasses import replace
 from pathlib import Path
 
@@ -48,8 +49,10 @@ def ensure_wrapper(qemu: Path, folder: Path) -> Path:
     return wrapper
 
 
-def write_launcher(path: Path, memory_bytes: int, access: Sandbox) -> None:
+def write_launcher(path: Path, memory_bytes: int, access: Sandbox, environment: Mapping[str, str]) -> None:
     """Write the launcher of a guest with ``memory_bytes`` that needs the files and devices of ``access``.
+
+    Only QEMU gets the variables of ``environment``, and not the programs that set up its sandbox.
 
     Raises:
         HostError: If this host cannot provide the sandbox.
@@ -65,4 +68,5 @@ def write_launcher(path: Path, memory_bytes: int, access: Sandbox) -> None:
         shares_pids=True,
     )
     path.unlink(missing_ok=True)
-    create_file(path.parent, path.name, _LAUNCHER.format(sandbox=shlex.join(sandbox.command_prefix())), 0o700)
+    prefix = [*sandbox.command_prefix(), "env", *(f"{name}={value}" for name, value in environment.items())]
+    create_file(path.parent, path.name, _LAUNCHER.format(sandbox=shlex.join(prefix)), 0o700)

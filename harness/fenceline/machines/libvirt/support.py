@@ -29,7 +29,6 @@ class HypervisorConnection:
     """The state that all machines of a driver share.
 
     Attributes:
-        slowdown: How many times slower than real hardware the machines are.
         daemon: Fenceline's private libvirtd, or None if the user's own libvirt runs the machines.
     """
 
@@ -37,7 +36,6 @@ class HypervisorConnection:
     connection: libvirt.virConnect
     kind: Hypervisor
     uri: str
-    slowdown: float
     daemon: Libvirtd | None
 
 

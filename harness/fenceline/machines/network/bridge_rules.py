@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Sequence
 
+from fenceline.core.clock import Clock
 from fenceline.machines.network.external_host import ExternalHost
 from fenceline.machines.network.measurement import Watch, count_frames, flood
 from fenceline.machines.network.packets import Drop, Shaping, parse_nft_counters
@@ -14,6 +15,8 @@ class BridgeRules:
 
     Each named rule set has its own nftables table.
     """
+
+    clock: Clock
 
     def run(self, arguments: Sequence[str], text: str | None = None) -> str:
         """Run a command in the namespace."""
@@ -110,7 +113,8 @@ table bridge {name} {{
             HostError: If the host's kernel lacks the discipline (the message contains "unknown"), or the port is
                 already shaped.
         """
-        self.run(["tc", "qdisc", "add", "dev", self.tap(node, network), "root", *shaping.tc])
+        on_host = shaping.slowed(self.clock.time_scale)
+        self.run(["tc", "qdisc", "add", "dev", self.tap(node, network), "root", *on_host.tc])
 
     def is_shaped(self, node: str, network: str, discipline: str) -> bool:
         """Return whether ``discipline`` (see ``Shaping.discipline``) is active for ``node`` in ``network``."""

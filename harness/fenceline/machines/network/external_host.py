@@ -26,6 +26,7 @@ class ExternalHost:
                 f"link set {port} master {fabric.bridge(network)} up",
             ]
         )
+        self._time_scale = fabric.clock.time_scale
         self._socket = fabric.packet_socket(name, ETH_P_ARP)
 
     def send(self, frame: bytes) -> None:
@@ -34,7 +35,7 @@ class ExternalHost:
 
     def receive(self, within: float) -> bytes | None:
         """Return the next frame, or None if none arrives in ``within`` seconds."""
-        self._socket.settimeout(within)
+        self._socket.settimeout(within * self._time_scale)
         try:
             return self._socket.recv(2048)
         except TimeoutError:

@@ -12,7 +12,7 @@ import os
 from collections.abc import Iterator, Sequence
 from pathlib import Path
 
-from fenceline.core.clock import HOST_CLOCK
+from fenceline.core.clock import HOST_CLOCK, Clock
 from fenceline.core.errors import HostError
 from fenceline.core.wait import Deadline
 from fenceline.host import rootless
@@ -48,7 +48,8 @@ class Fabric(HostSockets, HostDevices, BridgeRules):
 
     is_on_host = True
 
-    def __init__(self, identity: str, topology: Topology, journal: Journal) -> None:
+    def __init__(self, identity: str, topology: Topology, journal: Journal, clock: Clock = HOST_CLOCK) -> None:
+        self.clock = clock
         self.namespace = f"fl-{identity}"
         self.topology = topology
         self._journal = journal
@@ -67,11 +68,13 @@ class Fabric(HostSockets, HostDevices, BridgeRules):
         self._fd = os.open(NETNS_DIR / self.namespace, os.O_RDONLY | os.O_CLOEXEC)
         lines = ["link set lo up"]
         topology = self.topology
-        for network, settings in topology.networks.items():
+        for number, (network, settings) in enumerate(topology.networks.items()):
             bridge = self.bridge(network)
             # Without STP and forward delay a port forwards at once. Without snooping, totem's multicast passes.
             lines += [
                 f"link add {bridge} type bridge forward_delay 0 stp_state 0 mcast_snooping 0",
+                # Restored machines have the harness's address in their ARP caches, so it must not be random.
+                f"link set {bridge} address 52:54:00:00:00:{number:02x}",
                 f"link set {bridge} addrgenmode none",
                 f"link set {bridge} up",
             ]
@@ -106,9 +109,12 @@ class Fabric(HostSockets, HostDevices, BridgeRules):
         with self.entered():
             for network in (*self.topology.networks_with("service"), *self.topology.networks_with("management")):
                 folder = Path(f"/proc/sys/net/ipv4/neigh/{self.bridge(network)}")
-                (folder / "retrans_time_ms").write_text("100")
-                (folder / "delay_first_probe_time").write_text("1")
-                (folder / "base_reachable_time_ms").write_text("2000")
+                for name, value in {
+                    "retrans_time_ms": 100,
+                    "delay_first_probe_time": 1,
+                    "base_reachable_time_ms": 2000,
+                }.items():
+                    (folder / name).write_text(str(round(value * self.clock.time_scale)))
 
     def bridge(self, network: str) -> str:
         """Return the name of the bridge of ``network``."""
@@ -172,12 +178,12 @@ class Fabric(HostSockets, HostDevices, BridgeRules):
                 Ether(dst="ff:ff:ff:ff:ff:ff", src=bridge_mac)
                 / ARP(op="who-has", hwsrc=bridge_mac, psrc="0.0.0.0", pdst=node_address)
             )
-            deadline = Deadline(HOST_CLOCK, within)
+            deadline = Deadline(self.clock, within)
             while (remaining_s := deadline.remaining_s) > 0:
                 sock.send(probe)
-                retry = Deadline(HOST_CLOCK, min(0.1, remaining_s))
+                retry = Deadline(self.clock, min(0.1, remaining_s))
                 while (wait_s := retry.remaining_s) > 0:
-                    sock.settimeout(wait_s)
+                    sock.settimeout(wait_s * self.clock.time_scale)
                     try:
                         packet = Ether(sock.recv(2048))
                     except TimeoutError:

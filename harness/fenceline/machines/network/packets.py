@@ -9,7 +9,7 @@ from __future__ import annotations
 import functools
 import json
 from collections.abc import Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 
 from fenceline.machines.network import frame_layout as layout
 
@@ -133,6 +133,16 @@ class Shaping:
 
     BURST = 6000  # bytes that pass the rate limit at once
     QUEUE = 0.1  # seconds that a packet may wait for the rate limit
+
+    def slowed(self, time_scale: float) -> Shaping:
+        """Return the shaping in the host's time, for machines whose seconds last ``time_scale`` seconds."""
+        return replace(
+            self,
+            delay=self.delay * time_scale,
+            jitter=self.jitter * time_scale,
+            period=self.period * time_scale,
+            rate=self.rate / time_scale,
+        )
 
     @property
     def discipline(self) -> str:

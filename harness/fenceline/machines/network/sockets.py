@@ -101,6 +101,9 @@ FrameFilter = ArpFrames | TcpTo
 class HostSockets:
     """Creates sockets inside a network namespace. A subclass defines how to enter it and names its devices."""
 
+    #: The clock of the timestamps of frames.
+    clock: Clock = HOST_CLOCK
+
     @contextlib.contextmanager
     def entered(self) -> Iterator[None]:
         """Move the calling *thread* into the namespace during the block. Sockets created there stay in it."""
@@ -151,7 +154,7 @@ class HostSockets:
             # Bind to all protocols: a single-protocol socket sees a frame only after the bridge, which consumes it.
             sock = self.packet_socket(self.tap(node, network), ETH_P_ALL, _FROM_MACHINE + frame_filter.program)
         sock.setblocking(False)
-        return FrameSocket(sock)
+        return FrameSocket(sock, self.clock)
 
     def packet_socket(self, device: str, protocol: int = ETH_P_ALL, program: BpfProgram = ()) -> socket.socket:
         """Return a socket for the frames of ``protocol`` on ``device`` that ``program`` accepts.
@@ -189,7 +192,7 @@ class FrameSocket:
 
     @property
     def mac(self) -> bytes:
-        """The device's MAC address. It is not cached: a bridge's address changes when it gets its first port."""
+        """The device's MAC address."""
         return self._socket.getsockname()[4]
 
     def read(self) -> tuple[bytes, int] | None:
@@ -227,7 +230,7 @@ def attach_filter(sock: socket.socket, program: BpfProgram) -> None:
 
 
 def kernel_timestamp_ns(ancillary: list[tuple[int, int, bytes]], clock: Clock = HOST_CLOCK) -> int:
-    """Convert a message's kernel timestamp to ns on ``clock``, the host's. Return the current time if it has none.
+    """Convert a message's kernel timestamp to ns on the real-time ``clock``. Return the current time if it has none.
 
     The kernel uses CLOCK_REALTIME. The offset between the two clocks is sampled now, just after the timestamp, so a
     step of the wall clock affects only the messages of that moment. The sample is repeated if the thread was preempted
@@ -241,7 +244,7 @@ def kernel_timestamp_ns(ancillary: list[tuple[int, int, bytes]], clock: Clock = 
                 if after - before < _MAX_SAMPLE_GAP_NS:
                     break
             age_ns = realtime_ns - (seconds * 1_000_000_000 + nanoseconds)
-            return after - min(max(age_ns, 0), _MAX_AGE_NS)
+            return after - int(min(max(age_ns, 0), _MAX_AGE_NS) / clock.time_scale)
     return clock.now_ns()
 
 

@@ -55,6 +55,7 @@ class StickyRouter(HostSockets):
             ]
             router_commands += [
                 f"link set in-{card} addrgenmode none",
+                f"link set in-{card} address 52:54:00:00:01:00",  # fixed, for the ARP caches of restored machines
                 f"addr add {router_address(topology, network)}/{topology.networks[network].subnet.prefixlen} "
                 f"dev in-{card}",
                 f"link set in-{card} up",
@@ -67,7 +68,8 @@ class StickyRouter(HostSockets):
                 (folder / "base_reachable_time_ms").write_text(_NEVER_EXPIRES_MS)
                 (folder / "delay_first_probe_time").write_text(_NEVER_EXPIRES_S)
                 (folder / "gc_stale_time").write_text(_NEVER_EXPIRES_S)
-                (folder / "retrans_time_ms").write_text("250")  # for the first request, before an entry exists
+                # for the first request, before an entry exists
+                (folder / "retrans_time_ms").write_text(str(round(250 * fabric.clock.time_scale)))
                 (folder / "locktime").write_text("0")  # the latest announcement always wins
 
     @contextlib.contextmanager

@@ -215,7 +215,6 @@ class UmlDriver:
     """Creates UML machines; see ``protocol.Driver``."""
 
     name = "uml"
-    slowdown = 1.0
 
     def __init__(self, context: DriverContext) -> None:
         self._context = context

@@ -108,6 +108,7 @@ class VirtualClock:
 
     name = "virtual"
     is_repeatable = True
+    time_scale = 1.0
 
     def __init__(
         self, seed: int = 0, epoch: int = EPOCH, make_poller: Callable[[VirtualClock], Poller] | None = None

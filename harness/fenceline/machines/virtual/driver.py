@@ -259,7 +259,6 @@ class VirtualDriver:
     """Creates simulated machines; see ``protocol.Driver``."""
 
     name = "virtual"
-    slowdown = 1.0
     #: Its guests boot in 0.5 s and would be back before Corosync missed them, so Pacemaker would fence them again.
     boot_time = 4.0
 

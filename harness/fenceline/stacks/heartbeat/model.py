@@ -27,11 +27,10 @@ class Heartbeat(HeartbeatSettings):
         sessions: Mapping[str, Any],
         bmc_password: str,
         is_reachable: Callable[[str], bool],
-        slowdown: float,
     ) -> Any:
         from fenceline.stacks.heartbeat.stack import HeartbeatStack
 
-        return HeartbeatStack(cast("Topology", topology), sessions, bmc_password, is_reachable, slowdown)
+        return HeartbeatStack(cast("Topology", topology), sessions, bmc_password, is_reachable)
 
 
 STACKS.register("heartbeat", Heartbeat)

@@ -30,9 +30,8 @@ class HeartbeatStack(SessionStack):
         sessions: Mapping[str, Session],
         bmc_password: str,
         is_reachable: Callable[[str], bool],
-        slowdown: float = 1.0,
     ) -> None:
-        super().__init__(topology, sessions, is_reachable, slowdown)
+        super().__init__(topology, sessions, is_reachable)
         self._bmc_password = bmc_password
         self._secret = derive_bytes(bmc_password, "heartbeat", 20).hex()
         # Heartbeat records neither moves nor standbys, so this object remembers them.
@@ -74,7 +73,7 @@ class HeartbeatStack(SessionStack):
             ClusterError: If no member answers.
         """
         statuses, seen_by = self._query_members(
-            lambda name: self._status(name, within * self._slowdown), node, "no member reports the cluster's state"
+            lambda name: self._status(name, within), node, "no member reports the cluster's state"
         )
         return status.cluster_state(self.topology, statuses, seen_by, frozenset(self._on_standby))
 

@@ -29,11 +29,10 @@ class Keepalived(KeepalivedSettings):
         sessions: Mapping[str, Any],
         bmc_password: str,
         is_reachable: Callable[[str], bool],
-        slowdown: float,
     ) -> Any:
         from fenceline.stacks.keepalived.stack import KeepalivedStack
 
-        return KeepalivedStack(cast("Topology", topology), sessions, is_reachable, slowdown)
+        return KeepalivedStack(cast("Topology", topology), sessions, is_reachable)
 
 
 STACKS.register("keepalived", Keepalived)

@@ -31,9 +31,8 @@ class KeepalivedStack(SessionStack):
         topology: Topology,
         sessions: Mapping[str, Session],
         is_reachable: Callable[[str], bool],
-        slowdown: float = 1.0,
     ) -> None:
-        super().__init__(topology, sessions, is_reachable, slowdown)
+        super().__init__(topology, sessions, is_reachable)
         self._moved: dict[str, str] = {}  # {service: the target of its last move}
 
     def seed_member(self, node: str, seed: SeedDisk) -> None:
@@ -83,7 +82,7 @@ class KeepalivedStack(SessionStack):
             ClusterError: If no director answers.
         """
         statuses, seen_by = self._query_members(
-            lambda name: self._status(name, within * self._slowdown), node, "no director reports its state"
+            lambda name: self._status(name, within), node, "no director reports its state"
         )
         return status.cluster_state(self.topology, statuses, seen_by)
 

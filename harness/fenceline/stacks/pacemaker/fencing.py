@@ -8,8 +8,8 @@ from __future__ import annotations
 from collections.abc import Iterator
 from xml.etree import ElementTree as ET
 
-from fenceline.model.addressing import bmc_address, pdu_address
-from fenceline.model.fencing import BMC_USER, IPMI, SBD, SCSI
+from fenceline.model.addressing import bmc_address, hypervisor_address, pdu_address
+from fenceline.model.fencing import BMC_USER, IPMI, SBD, SCSI, VIRSH
 from fenceline.model.storage import reserved_disks, scsi_storage_kind
 from fenceline.model.topology import Topology
 from fenceline.model.units import format_duration
@@ -86,6 +86,8 @@ def add_levels(configuration: ET.Element, topology: Topology) -> None:
 def _device_ids(topology: Topology, node: str, device: str) -> Iterator[str]:
     if device == IPMI:
         yield f"fence-{node}"
+    elif device == VIRSH:
+        yield f"fence-{node}-{VIRSH}"
     elif device == SBD:
         yield _SBD_DEVICE
     elif device == SCSI:
@@ -112,6 +114,20 @@ def _per_node_devices(topology: Topology, node: str, password: str) -> Iterator[
                 **common,
                 **_node_delay_parameters(topology, node, IPMI),
                 **fencing.extra.get(IPMI, {}),
+            },
+        )
+    if VIRSH in fencing.devices:
+        yield (
+            f"fence-{node}-{VIRSH}",
+            "fence_virsh",
+            {
+                "ip": str(hypervisor_address(topology)),
+                "username": BMC_USER,
+                "password": password,
+                "plug": node,
+                **common,
+                **_node_delay_parameters(topology, node, VIRSH),
+                **fencing.extra.get(VIRSH, {}),
             },
         )
     for pdu, outlet in fencing.outlets_of(node):

@@ -41,11 +41,10 @@ class Pacemaker(PacemakerSettings):
         sessions: Mapping[str, Any],
         bmc_password: str,
         is_reachable: Callable[[str], bool],
-        slowdown: float,
     ) -> Any:
         from fenceline.stacks.pacemaker.stack import PacemakerStack
 
-        return PacemakerStack(cast("Topology", topology), sessions, bmc_password, is_reachable, slowdown)
+        return PacemakerStack(cast("Topology", topology), sessions, bmc_password, is_reachable)
 
 
 STACKS.register("pacemaker", Pacemaker)

@@ -65,9 +65,8 @@ class PacemakerStack(SessionStack):
         sessions: Mapping[str, Session],
         bmc_password: str,
         is_reachable: Callable[[str], bool],
-        slowdown: float = 1.0,
     ) -> None:
-        super().__init__(topology, sessions, is_reachable, slowdown)
+        super().__init__(topology, sessions, is_reachable)
         self._bmc_password = bmc_password
         self._authkey = derive_bytes(bmc_password, "corosync", AUTHKEY_BYTES // 2).hex()
         self._remote_authkey = derive_bytes(bmc_password, "pacemaker-remote", AUTHKEY_BYTES).hex()
@@ -149,8 +148,7 @@ class PacemakerStack(SessionStack):
         """Return the cluster state as seen by ``node``, or by the first member that is online and has quorum.
 
         Other members are unreliable: a Pacemaker that has just started knows no nodes, and an isolated one reports only
-        itself. If no member has quorum, the first online member is used. Each member gets ``within`` seconds, scaled by
-        the slowdown.
+        itself. If no member has quorum, the first online member is used. Each member gets ``within`` seconds.
 
         Raises:
             ClusterError: If no member answers.

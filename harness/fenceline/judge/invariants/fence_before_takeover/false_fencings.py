@@ -50,7 +50,7 @@ def _kept_running(history: History, claim: ConsideredFenced) -> bool:
     An administrator's confirmation is not the cluster's mistake. Any takeover that follows is still checked.
     """
     node, topology = claim.target, history.topology
-    recently = Span(claim.t_ns - history.scaled_ns(fencing_within_s(topology)), claim.t_ns)
+    recently = Span(claim.t_ns - to_ns(fencing_within_s(topology)), claim.t_ns)
     losses = [loss for loss in all_losses(history) if loss.lost == node and loss.span.touches(recently)]
     since_ns = max((stopped_since_ns(history, loss) for loss in losses), default=recently.start_ns)
     span, afterwards = Span(min(since_ns, claim.t_ns), claim.t_ns), Span(claim.t_ns, claim.t_ns + DEVICE_TOLERANCE_NS)
@@ -61,7 +61,7 @@ def _kept_running(history: History, claim: ConsideredFenced) -> bool:
     if resumed := first(
         history.of(Resumed, node, Span(claim.t_ns)) if history.power_at(node, claim.t_ns) == PAUSED else ()
     ):
-        afterwards = Span(resumed.t_ns, resumed.t_ns + history.scaled_ns(fencing_within_s(topology)))
+        afterwards = Span(resumed.t_ns, resumed.t_ns + to_ns(fencing_within_s(topology)))
         was_stopped = was_stopped or _was_off(history, node, Span(claim.t_ns, resumed.t_ns))
     is_running = afterwards.end_ns <= history.log_end_ns and history.ran_throughout(node, afterwards)
     return is_running and not (was_stopped or is_declared or _is_late_confirmation(history, claim, recently))

@@ -167,7 +167,7 @@ def _judge_incidents(history: History, tally: Tally, name: str, required: list[O
 def _judge_degraded(history: History, tally: Tally, period: DegradedPeriod) -> None:
     """Check that a service does not fail a share of its requests for longer than its budget."""
     name, span = period.service, Span(period.start_ns, period.end_ns)
-    budget_s = history.scaled_s(history.topology.services[name].failover_budget)
+    budget_s = history.topology.services[name].failover_budget
     if span.seconds <= budget_s:
         return
     uses = [*expected_outage(history, name, span), *degraded_by_fault(history, name, span)]

@@ -25,7 +25,7 @@ def judge_unexplained_outages(history: History, tally: Tally, outages: list[Outa
     They are limited to ``MAX_UNEXPLAINED_S``, both singly and in total. "moved only for cause" checks services that
     stopped or moved. ``symptom`` describes the outages, such as "was down".
     """
-    allowed_s = history.scaled_s(MAX_UNEXPLAINED_S)
+    allowed_s = MAX_UNEXPLAINED_S
     short: list[tuple[Span, list[Cause]]] = []
     for outage in (outage for outage in outages if history.is_ready and outage.start_ns >= history.ready_ns):
         span, soon = history.span_of(outage), Span(outage.start_ns, outage.start_ns + to_ns(allowed_s))
@@ -55,7 +55,7 @@ def judge_unexplained_outages(history: History, tally: Tally, outages: list[Outa
 
 def judge_unexplained_degradation(history: History, tally: Tally, period: DegradedPeriod) -> None:
     """Check a degraded period that began without a related fault. Its share of failures counts as downtime."""
-    name, span, allowed_s = period.service, Span(period.start_ns, period.end_ns), history.scaled_s(MAX_UNEXPLAINED_S)
+    name, span, allowed_s = period.service, Span(period.start_ns, period.end_ns), MAX_UNEXPLAINED_S
     lost = Span(span.start_ns, span.start_ns + span.length_ns * period.failed // period.requests)
     soon = Span(span.start_ns, span.start_ns + to_ns(allowed_s))
     nearby = _nearby_faults(history, soon)
@@ -80,7 +80,7 @@ def judge_each_node(history: History, tally: Tally, name: str) -> None:
     fault affects the service or a resource stopped there. For a node that was off, the time starts when it is a member
     again.
     """
-    causes, budget_s = causes_of(history), history.scaled_s(history.topology.services[name].failover_budget)
+    causes, budget_s = causes_of(history), history.topology.services[name].failover_budget
     for node in sorted(history.topology.service_nodes) if history.is_ready else ():
         requests = [request for request in writes_or_probes(history, name) if request.recipient == node]
         stops = [stop.span for stop in instance_interruptions(history, name, node) if stop.how is not Ended.OFF]
@@ -107,7 +107,7 @@ def _is_left_behind(history: History, name: str, node: str, gap: Span, nearby: l
         return True
     outages = filter(gap.overlaps, map(history.span_of, client_outages(history, name)))
     since_ns = max(gap.start_ns, *(span.end_ns for span in outages), *(cause.span.start_ns for cause in nearby))
-    is_overdue = Span(since_ns, gap.end_ns).seconds > history.scaled_s(topology.services[name].failover_budget)
+    is_overdue = Span(since_ns, gap.end_ns).seconds > topology.services[name].failover_budget
     return is_overdue and not any(_may_disturb(topology, name, {node}, cause, owners_only=True) for cause in nearby)
 
 
