@@ -32,9 +32,9 @@ Row = dict[str, str]
 _INTRODUCTION = """\
 # Verdicts by driver
 
-`python -m benchmarks.parity` generates this page. Each cell is the latest run of a scenario on a driver. A seeded defect
-passes if the invariants in brackets are violated, as its scenario expects. The `libvirt` runs used QEMU's emulation
-with a [time scale](../how-to/kvm.md#without-kvm), not KVM.
+`python -m benchmarks.parity` generates this page. Each cell is the latest run of a scenario on a driver. A seeded
+defect passes if the invariants in brackets are violated, as its scenario expects. The `libvirt` runs used QEMU's
+emulation with a [time scale](../how-to/kvm.md#without-kvm), not KVM.
 """
 
 
@@ -92,7 +92,7 @@ def write_rows(rows: list[Row]) -> None:
 
 
 def record(rows: list[Row], runs: Path) -> None:
-    """Enter the result of each finished run in the folder ``runs`` into ``rows``. A later run replaces an earlier one."""
+    """Enter the result of each finished run in the folder ``runs`` into ``rows``. The latest run counts."""
     for path in sorted(runs.glob("2*/verdict.json")):
         facts, verdict = read_run_facts(path.parent), json.loads(path.read_text())
         driver = facts.get("driver_used") or facts["driver"]

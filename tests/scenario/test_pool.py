@@ -336,7 +336,7 @@ def snapshot(rig, tmp_path, monkeypatch):
 
 
 def judged(verdict, reason=""):
-    return Judgement(verdict, reason, results=(CheckResult("single mount", verdict, reason),))
+    return Judgement(verdict, (CheckResult("single mount", verdict, reason),))
 
 
 def test_a_cluster_is_restored_after_a_clean_run(rig, snapshot):
