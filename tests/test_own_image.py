@@ -46,17 +46,9 @@ def test_nodes_run_a_third_party_image(tmp_path):
             timeout=3600,
         )
     (tmp_path / "own.feature").write_text(FEATURE.format(image=image))
+    options = ["--driver=libvirt", "--time-scale=10", f"--fenceline-allow-path={image}"]
     done = subprocess.run(
-        [
-            sys.executable,
-            "-m",
-            "pytest",
-            "--driver=libvirt",
-            "--time-scale=10",
-            "-q",
-            "own.feature",
-            f"--fenceline-allow-path={image}",
-        ],
+        [sys.executable, "-m", "pytest", "-q", "own.feature", *options],
         cwd=tmp_path,
         stdout=subprocess.PIPE,
         stderr=subprocess.STDOUT,

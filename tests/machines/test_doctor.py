@@ -213,6 +213,7 @@ RED = [
     ("memory", {"memory": GIB}, "missing", "1.0 GiB available", "stop other programs", NONE),
     ("memory", {"memory": 2 * GIB}, "note", "enough for two nodes", "", BOTH),
     ("cores", {"cores": 1}, "note", "one core", "", BOTH),
+    ("python packages", {"requirements": ["libvirt-python>=9"]}, "missing", "libvirt-python", "pip install", UML),
     ("python packages", {"requirements": None}, "missing", "not installed", "pip install", NONE),
     ("python packages", {"versions": {"pytest": "9.0"}}, "missing", "PyYAML", "pip install", NONE),
     (

@@ -32,7 +32,7 @@ def plug_in(monkeypatch):
 
 @pytest.fixture
 def no_kvm(monkeypatch):
-    monkeypatch.setattr(guest_image, "find_image", lambda: None)
+    monkeypatch.setattr(guest_image, "find_any_image", lambda: None)
 
 
 def test_the_shipped_drivers_come_from_the_registry():
@@ -44,7 +44,7 @@ def test_auto_selects_libvirt_with_kvm_and_uml_without(monkeypatch, no_kvm):
     assert resolve_driver_name("auto") == "uml"
     assert resolve_driver_name("auto", "qemu:///system") == "libvirt"
     assert resolve_driver_name("uml", "qemu:///system") == "uml"
-    monkeypatch.setattr(guest_image, "find_image", lambda: "an image")
+    monkeypatch.setattr(guest_image, "find_any_image", lambda: "an image")
     for works, chosen in ((True, "libvirt"), (False, "uml")):
         monkeypatch.setattr(kvm, "kvm_usable", lambda image, works=works: (works, ""))
         assert resolve_driver_name("auto") == chosen

@@ -15,6 +15,7 @@ from pathlib import Path
 from types import SimpleNamespace
 
 import pytest
+import yaml
 
 from fenceline.host.sandbox import Sandbox
 from fenceline.machines.image import guest_image, rootfs
@@ -24,6 +25,8 @@ from fenceline.machines.kinds import DRIVERS
 from fenceline.machines.uml import kernel as uml_kernel
 from fenceline.machines.uml.kernel import UmlKernelError
 from fenceline.model.guest import Guest
+from fenceline.model.load import dump_topology, load_topology
+from fenceline.model.topology import Topology
 from tests.checks import assert_shell
 from tests.clocks import WAIT_TIMEOUT_S, eventually
 
@@ -97,6 +100,46 @@ def test_packages_are_parsed():
     assert result.extract == ("linux-image-amd64",)
 
 
+def test_only_the_wanted_groups_of_packages_are_installed():
+    text = "base\n[a]\none\nextract two\n[b]\nthree\n"
+    assert read_packages(text).install == ("base", "one", "three")
+    assert read_packages(text, {"b"}) == rootfs.PackageList(("base", "three"), ())
+    assert "fence-agents" not in " ".join(rootfs.packages_for("trixie", ()).install)
+
+
+@pytest.mark.parametrize(
+    ("name", "groups"),
+    [("web-iscsi", {"pacemaker"}), ("haproxy-keepalived", set()), ("mysql-drbd-heartbeat", {"heartbeat", "mariadb"})],
+)
+def test_a_topology_needs_only_its_groups(name, groups):
+    assert load_topology(name).package_groups == groups <= rootfs.package_groups()
+
+
+def test_a_resource_that_names_no_packages_gets_all_groups():
+    raw = yaml.safe_load(dump_topology(load_topology("pgsql-iscsi")))
+    for resource in raw["services"]["pgsql"]["group"]:
+        resource.pop("packages", None)
+    assert Topology.model_validate(raw).package_groups is None
+
+
+def test_a_build_starts_from_the_largest_layer_and_earlier_topologies_keep_their_image(cache):
+    def build(guest, groups):
+        plan = guest_image._plan(guest, groups)
+        (finished(cache, plan.key) / rootfs.LAYER).touch()
+        return plan
+
+    first = build(Guest(), {"pacemaker"})
+    assert first.base is None and find_image(groups=()).key == first.key
+    assert find_image(groups={"mariadb"}) is None and find_image() is None
+    second = build(Guest(), {"mariadb"})
+    assert second.base.parent.name == first.key and second.groups == {"pacemaker", "mariadb"}
+    assert build(Guest(packages=("snmp",)), ()).base.parent.name == second.key
+    assert build(Guest(), None).key == recipe_key()
+    assert find_image(groups={"pacemaker"}).key == first.key
+    for other in (Guest(release="trixie"), Guest(sources=("deb http://mirror.example/debian bookworm main",))):
+        assert guest_image._plan(other, ()).base is None
+
+
 def test_a_bad_package_line_is_named():
     with pytest.raises(ImageError, match=r"packages.txt:2: .*two words"):
         read_packages("corosync\ntwo words\n")
@@ -114,7 +157,7 @@ def test_a_release_replaces_packages_of_the_recipe(monkeypatch, tmp_path):
     assert [package for package in packages if package not in newer] == ["fence-agents"]
     agents, python = sorted(set(newer) - set(packages), reverse=True)
     assert agents.startswith("~n^fence-agents-") and python == "python3-pacemaker"
-    assert newer[newer.index(agents) - 1] == "haproxy" and rootfs.packages_for("sid").install == newer
+    assert newer[newer.index(agents) - 1] == "resource-agents" and rootfs.packages_for("sid").install == newer
     before = recipe_key(Guest(release="trixie"))
     shutil.copytree(rootfs.RELEASES, tmp_path / "releases")
     monkeypatch.setattr(rootfs, "RELEASES", tmp_path / "releases")

@@ -119,7 +119,7 @@ def test_too_little_space_is_reported(monkeypatch):
 
 def test_sources_that_debian_lacks_are_named(monkeypatch, tmp_path):
     monkeypatch.setattr(kernel_build, "private_apt", lambda work, log: [])
-    monkeypatch.setattr(kernel_build, "find_image", lambda: fake_image(tmp_path, uml_kernel_version="7.1.4"))
+    monkeypatch.setattr(kernel_build, "find_any_image", lambda: fake_image(tmp_path, uml_kernel_version="7.1.4"))
     monkeypatch.setattr(kernel_build, "_candidate_version", lambda options, package: "")
     with pytest.raises(KernelBuildError, match="Debian has no package linux-source-7.1"):
         kernel_build.fetch_source(tmp_path, tmp_path / "log", print)

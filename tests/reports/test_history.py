@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import contextlib
 import json
 import shutil
 import sqlite3
@@ -296,7 +295,7 @@ def test_virtual_and_real_time_are_never_compared(tmp_path):
 def test_a_scaled_run_is_not_in_the_series_of_unscaled_runs(tmp_path):
     plain, scaled = (make_run(tmp_path, number, driver="libvirt") for number in (1, 2))
     (scaled / "run.json").write_text(json.dumps(json.loads((scaled / "run.json").read_text()) | {"time_scale": 5}))
-    with contextlib.closing(history.connect(tmp_path / history.NAME)) as db:
+    with history.opened(tmp_path / history.NAME) as db:
         assert history.record_run(db, plain) and history.record_run(db, scaled)
-        drivers = [row[0] for row in db.execute("SELECT driver FROM runs ORDER BY driver")]
+        drivers = [row[0] for row in db.execute("SELECT driver FROM run ORDER BY driver")]
     assert drivers == ["libvirt", "libvirt at time scale 5"]

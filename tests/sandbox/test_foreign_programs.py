@@ -82,6 +82,7 @@ programs="/bin/sh /bin/bash /bin/cat /bin/env /bin/ln /bin/tar /bin/touch"
 cp -L --parents $programs $(ldd $programs | grep -o '/lib[^ ]*') "$root" 2>/dev/null
 for name in vmlinuz initrd packages; do echo $name >"$root/fenceline-out-$name"; done
 echo 1700000000 >"$root/../archive-date"
+touch "$root/../layer.tar"
 """
 
 
@@ -93,10 +94,11 @@ def build(tmp_path, monkeypatch):
         monkeypatch.setattr(rootfs, "_mmdebstrap", lambda *_: ["bash", "-c", _TINY_SYSTEM + while_installing])
         for name in ("work", "result"):
             (tmp_path / name).mkdir()
-        rootfs.make_rootfs(tmp_path / "work", tmp_path / "result", [], tmp_path / "log", lambda _: None, guest)
+        rootfs.make_rootfs(tmp_path / "work", tmp_path / "result", list, tmp_path / "log", lambda _: None, guest)
         return (tmp_path / "log").read_text()
 
     monkeypatch.setattr(rootfs, "ROOTFS_SIZE", 2**28)
+    monkeypatch.setattr(rootfs, "_recipe_script", lambda *_: "true")
     return run
 
 
@@ -114,6 +116,12 @@ def test_package_scripts_have_the_network_but_no_host_files(build, markers):
     log = build(Guest(), markers.attack())
     assert "reached-the-host" in log
     markers.assert_untouched(log.replace("reached-the-host", ""))
+
+
+@needs_root
+def test_a_guest_with_additions_leaves_no_layer_for_other_images(build, tmp_path):
+    build(Guest(packages=("foreign",)))
+    assert not (tmp_path / "result" / rootfs.LAYER).exists()
 
 
 @needs_root

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Collection, Iterator, Sequence
 
 from fenceline.core.errors import ClusterError
 from fenceline.core.progress import Progress
@@ -44,19 +44,18 @@ class Guests:
         topology: Topology,
         debs: tuple[str, ...],
         progress: Progress,
-        ensure: Callable[[Progress, Guest], GuestImage] = ensure_image,
+        ensure: Callable[[Progress, Guest, Collection[str] | None], GuestImage] = ensure_image,
     ) -> None:
-        overrides = Guest(debs=debs)
+        overrides, groups = Guest(debs=debs), topology.package_groups
         guests = {node: overrides.merged_over(topology.guest_of(node)) for node in topology.nodes}
         #: The current image of each node.
-        self.images = {node: ensure(progress, guest) for node, guest in guests.items()}
+        self.images = {node: ensure(progress, guest, groups) for node, guest in guests.items()}
         self._initial = dict(self.images)
         # build these now: a cluster in the middle of an upgrade cannot wait for an image build
-        self._upgrades = (
-            {node: ensure(progress, overrides.merged_over(topology.upgraded_guest_of(node))) for node in topology.nodes}
-            if topology.upgrade
-            else {}
-        )
+        self._upgrades = {
+            node: ensure(progress, overrides.merged_over(topology.upgraded_guest_of(node)), groups)
+            for node in (topology.nodes if topology.upgrade else ())
+        }
         self._deb_packages = sorted(
             {path.name.partition("_")[0] for guest in guests.values() for path in deb_files(guest)}
         )

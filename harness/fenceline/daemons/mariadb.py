@@ -40,6 +40,7 @@ class MariaDB(DaemonKind):
     port = 3306
     process = "mariadbd"
     protocol = "mysql"
+    package_groups = frozenset({"mariadb"})
     supports_appends = True
     stored_data = "its data"
 

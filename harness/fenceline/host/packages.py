@@ -8,4 +8,4 @@ from pathlib import Path
 def host_packages() -> list[str]:
     """Return the Debian packages that a host needs for all features of Fenceline."""
     lines = Path(__file__).with_name("packages.txt").read_text(encoding="utf-8").splitlines()
-    return [line for line in lines if not line.startswith("#")]
+    return list(dict.fromkeys(line for line in lines if not line.startswith("#")))

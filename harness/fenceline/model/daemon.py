@@ -47,6 +47,8 @@ class DaemonKind:
     #: The shell command that kills the application if it consists of kernel threads, like nfsd, which signals do not
     #: reach. It must fail if none is running. Empty for an ordinary process.
     kill_command: ClassVar[str] = ""
+    #: The optional groups in the guest image's recipe (``packages.txt``) that the application needs.
+    package_groups: ClassVar[frozenset[str]] = frozenset()
 
     def restarts(self, agent: str) -> bool:
         """Return whether the application restarts by itself after a crash, if the resource ``agent`` started it."""

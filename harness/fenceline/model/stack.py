@@ -153,6 +153,8 @@ class StackModel(Strict):
     membership: ClassVar[Path | None] = None
     #: Additional Debian packages for the guest image.
     packages: ClassVar[frozenset[str]] = frozenset()
+    #: The optional groups in the guest image's recipe (``packages.txt``) that the stack needs. None means all.
+    package_groups: ClassVar[frozenset[str] | None] = None
     #: The stack's logs, which the guest agent streams to the host.
     log_format: ClassVar[LogFormat] = LogFormat()
     #: (file, pattern with the groups ``target`` and ``why``) for the log lines in which a member wants to fence a node.

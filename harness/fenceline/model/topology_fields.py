@@ -184,6 +184,16 @@ class TopologyFields(Strict):
         packages |= virtual_machine_packages(self) | ({"snmp"} if self.fencing.pdus else set())
         return frozenset(packages | set(self.stack.packages))
 
+    @property
+    def package_groups(self) -> frozenset[str] | None:
+        """The optional groups of packages that its guests need, or None for all if that cannot be known."""
+        resources = [resource for service in self.services.values() for resource in service.group]
+        has_unknown_needs = any(isinstance(resource, AgentResource) and not resource.packages for resource in resources)
+        if self.stack.package_groups is None or self.stack.runs_own_configuration or has_unknown_needs:
+            return None
+        daemons = (resource.daemon_kind for resource in resources if resource.kind == "daemon")
+        return self.stack.package_groups.union(*(daemon.package_groups for daemon in daemons))
+
     def guest_of(self, node: str) -> Guest:
         """Return the guest system of ``node``."""
         base, overrides = self.guest.with_packages(self.packages), self.nodes[node].guest

@@ -21,7 +21,7 @@ from fenceline.core.interrupts import uninterrupted
 from fenceline.core.paths import replace_file
 from fenceline.judge.verdict import judge, judgement_to_json
 from fenceline.machines.drivers import DRIVERS
-from fenceline.machines.image.guest_image import find_image, recipe_key
+from fenceline.machines.image.guest_image import find_any_image, required_key
 from fenceline.model.event import trace_hash
 from fenceline.model.load import dump_topology
 from fenceline.model.topology import Topology
@@ -35,12 +35,13 @@ def software_fingerprint(driver: str, topology: Topology) -> dict[str, Any]:
 
     These are ``code``, a hash of Fenceline's code, and the ``versions`` of this installation's kernel and image.
     """
-    image = find_image()
+    image = find_any_image()
+    keys = (required_key(topology.guest_of(node), topology.package_groups) for node in topology.nodes)
     return {
         "code": code_key(),
         "versions": {
             "kernel": (image and DRIVERS.find(driver).kernel(image)) or "none",
-            "image": " and ".join(dict.fromkeys(recipe_key(topology.guest_of(node)) for node in topology.nodes)),
+            "image": " and ".join(dict.fromkeys(keys)),
         },
     }
 

@@ -31,13 +31,14 @@ def doctor(args: argparse.Namespace) -> int:
     return 0 if diagnosis.is_ready else 1
 
 
-def _guests(topology: str | None, debs: Sequence[str]) -> list[Guest]:
-    """Return the settings of each image that Fenceline builds for ``topology``, or those of the standard image."""
+def _guests(topology: str | None, debs: Sequence[str]) -> list[tuple[Guest, frozenset[str] | None]]:
+    """Return the guest and the package groups of each image that ``topology`` needs, or of the standard image."""
     from fenceline.model.guest import Guest
     from fenceline.model.load import load_topology
 
-    guests = [Guest()] if topology is None else load_topology(topology, current_project().topologies).guests
-    return [Guest(debs=absolute(debs)).merged_over(guest) for guest in guests if not guest.image]
+    loaded = None if topology is None else load_topology(topology, current_project().topologies)
+    guests, groups = (loaded.guests, loaded.package_groups) if loaded else ([Guest()], None)
+    return [(Guest(debs=absolute(debs)).merged_over(guest), groups) for guest in guests if not guest.image]
 
 
 def image_build(args: argparse.Namespace) -> int:
@@ -45,7 +46,7 @@ def image_build(args: argparse.Namespace) -> int:
     from fenceline.machines.image.guest_image import ensure_image
     from fenceline.machines.image.store import disk_usage
 
-    images = [ensure_image(log_progress, guest) for guest in _guests(args.topology, args.deb)]
+    images = [ensure_image(log_progress, guest, groups) for guest, groups in _guests(args.topology, args.deb)]
     for image in dict.fromkeys(images):
         print(
             f"path: {image.rootfs.parent}\nkey:  {image.key}\nsize: {disk_usage(image.rootfs.parent) / 2**20:.0f} MiB"
@@ -55,7 +56,7 @@ def image_build(args: argparse.Namespace) -> int:
 
 def image_prune(args: argparse.Namespace) -> int:
     """Remove the cached images that no known topology needs."""
-    from fenceline.machines.image.guest_image import recipe_key
+    from fenceline.machines.image.guest_image import recipe_key, required_key
     from fenceline.machines.image.rootfs import ImageError
     from fenceline.machines.image.store import list_images, prune
     from fenceline.model.load import TopologyError, known_topologies, load_topology
@@ -63,7 +64,8 @@ def image_prune(args: argparse.Namespace) -> int:
     wanted = {recipe_key()}
     for path in known_topologies(current_project().topologies):
         try:
-            wanted |= {recipe_key(guest) for guest in load_topology(str(path)).guests}
+            topology = load_topology(str(path))
+            wanted |= {required_key(guest, topology.package_groups) for guest in topology.guests}
         except (TopologyError, ImageError) as error:
             # A topology that cannot be read might need any image.
             raise HostError(f"nothing is removed: {error}") from error
@@ -151,8 +153,8 @@ def cache_export(args: argparse.Namespace) -> int:
 
     images = {}
     for topology in args.topologies or [None]:
-        for guest in _guests(topology, args.deb):
-            image = find_image(guest)
+        for guest, groups in _guests(topology, args.deb):
+            image = find_image(guest, groups)
             if image is None:
                 command = ["fenceline image build", *filter(None, [topology]), *(f"--deb {deb}" for deb in args.deb)]
                 raise HostError(f"a guest image is not in the cache; build it: {' '.join(command)}")

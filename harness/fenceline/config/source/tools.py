@@ -103,7 +103,7 @@ class Tools:
 
 def find_tools() -> Tools | None:
     """Return the tools, or None if the guest image is not built or there is no sandbox to run them in."""
-    image = find_image()
+    image = find_image(groups={"pacemaker"})
     return Tools(image) if image and not NO_SANDBOX.is_given and not sandbox_problem() else None
 
 

@@ -268,7 +268,8 @@ def check_python_packages(host: HostInfo) -> Check:
             State.MISSING,
             ", ".join(missing),
             "pip install /path/to/fenceline; in a checkout: script/bootstrap",
-            (RUN,),
+            # script/features leaves this package out unless the driver needs it
+            ("libvirt",) if all(name.startswith("libvirt-python") for name in missing) else (RUN,),
         )
     return Check("python packages", State.OK, f"{len(requirements)} of {len(requirements)}")
 

@@ -14,7 +14,7 @@ from fenceline.core.distribution import DISTRIBUTION
 from fenceline.core.places import search_path
 from fenceline.host import rootless, sandbox
 from fenceline.journal.journal import state_dir
-from fenceline.machines.image.guest_image import GuestImage, find_image
+from fenceline.machines.image.guest_image import GuestImage, find_any_image
 
 _LOCK_GRACE_S = 2.0  # the owner of a younger journal may not have locked it yet
 
@@ -61,7 +61,7 @@ class HostInfo:
         return ""
 
     def image(self) -> GuestImage | None:
-        return find_image()
+        return find_any_image()
 
     def exists(self, path: Path) -> bool:
         return path.exists()

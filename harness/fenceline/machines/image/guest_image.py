@@ -2,6 +2,10 @@
 
 The folder ``recipe/`` determines the image's contents. A hash of that folder is the image's key, so a changed recipe
 gives a new image. A build runs in a temporary folder in the cache and becomes visible through one rename.
+
+The recipe's large packages are in optional groups. In this module, ``groups`` names those that a topology needs,
+and None means all. A build starts from the largest cached layer and keeps its groups, so each image of a guest contains
+the earlier ones. A topology uses the smallest that has its groups, which therefore stays the same.
 """
 
 from __future__ import annotations
@@ -9,13 +13,15 @@ from __future__ import annotations
 import contextlib
 import fcntl
 import hashlib
+import itertools
 import json
 import os
 import re
 import shutil
 import subprocess
 import tempfile
-from collections.abc import Callable, Iterator, Mapping
+from collections.abc import Callable, Collection, Iterator, Mapping
+from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any
@@ -30,12 +36,14 @@ from fenceline.host import rootless
 from fenceline.host.sandbox import require_sandbox
 from fenceline.machines.image.apt import debian_source, read_host_sources
 from fenceline.machines.image.rootfs import (
+    LAYER,
     OUTPUTS,
     RECIPE,
     ROOTFS_SIZE,
     ImageError,
     deb_files,
     make_rootfs,
+    package_groups,
     release_files,
 )
 from fenceline.machines.kinds import BootsOwnKernel, kinds_with
@@ -83,7 +91,7 @@ def _recipe_files() -> list[Path]:
 
 
 def recipe_key(guest: Guest = DEFAULT_GUEST) -> str:
-    """Return the cache key of the image for ``guest``.
+    """Return the cache key of the image for ``guest`` with all groups of packages.
 
     It is a hash of the format, the release, the name and content of every recipe file, and the additions of ``guest``.
     Fields that ``guest`` leaves empty do not affect the key.
@@ -145,12 +153,57 @@ def _image_folder(key: str) -> Path:
     return cache_dir() / "images" / key
 
 
-def find_image(guest: Guest = DEFAULT_GUEST) -> GuestImage | None:
+def _keys(guest: Guest, groups: Collection[str] | None) -> dict[frozenset[str], str]:
+    """Return {its groups: its key} for each possible image of ``guest`` that has ``groups``, from the smallest."""
+    complete_key, all_groups = recipe_key(guest), package_groups()
+    optional = [] if groups is None else sorted(all_groups - set(groups))
+    return {
+        all_groups - set(omitted): (
+            hashlib.sha256(f"{complete_key} without {omitted}".encode()).hexdigest()[:16] if omitted else complete_key
+        )
+        for count in range(len(optional), -1, -1)
+        for omitted in itertools.combinations(optional, count)
+    }
+
+
+def find_image(guest: Guest = DEFAULT_GUEST, groups: Collection[str] | None = None) -> GuestImage | None:
     """Return the cached image of the current recipe for ``guest``, or None. Raise ImageError as ``recipe_key`` does."""
-    return load_image(_image_folder(recipe_key(guest)))
+    return next(filter(None, (load_image(_image_folder(key)) for key in _keys(guest, groups).values())), None)
 
 
-def ensure_image(progress: Callable[[str], None] = print, guest: Guest = DEFAULT_GUEST) -> GuestImage:
+def find_any_image() -> GuestImage | None:
+    """Return a cached image without additions, or None. It suits a caller that needs only the kernels."""
+    return find_image(DEFAULT_GUEST, ())
+
+
+def required_key(guest: Guest, groups: Collection[str] | None) -> str:
+    """Return the key of the image that ``ensure_image`` would return. Raise ImageError as ``recipe_key`` does."""
+    cached = find_image(guest, groups)
+    return cached.key if cached else _plan(guest, groups).key
+
+
+@dataclass(frozen=True)
+class _Plan:
+    """How to build an image: its ``key``, its ``groups``, and the layer that is its ``base``, if there is one."""
+
+    key: str
+    groups: frozenset[str]
+    base: Path | None
+
+
+def _plan(guest: Guest, groups: Collection[str] | None) -> _Plan:
+    wanted, base = package_groups() if groups is None else package_groups() & set(groups), None
+    # A guest's own sources may have other versions of the packages in a layer.
+    for cached_groups, key in reversed({} if guest.sources else _keys(Guest(release=guest.release), ()).items()):
+        if (_image_folder(key) / LAYER).is_file() and load_image(_image_folder(key)):
+            wanted, base = wanted | cached_groups, _image_folder(key) / LAYER
+            break
+    return _Plan(_keys(guest, wanted)[wanted], wanted, base)
+
+
+def ensure_image(
+    progress: Callable[[str], None] = print, guest: Guest = DEFAULT_GUEST, groups: Collection[str] | None = None
+) -> GuestImage:
     """Return the image of the current recipe for ``guest``, and build it (some minutes) unless it is cached.
 
     Raises:
@@ -158,10 +211,9 @@ def ensure_image(progress: Callable[[str], None] = print, guest: Guest = DEFAULT
     """
     if guest.image:
         return _user_supplied_image(guest)
-    if cached := find_image(guest):
+    if cached := find_image(guest, groups):
         return cached
-    key = recipe_key(guest)
-    store = _image_folder(key).parent
+    store = cache_dir() / "images"
     try:
         store.mkdir(parents=True, exist_ok=True)
     except OSError as error:
@@ -169,11 +221,11 @@ def ensure_image(progress: Callable[[str], None] = print, guest: Guest = DEFAULT
             f"can't use the cache {store}: {error.strerror}; set FENCELINE_CACHE to another folder"
         ) from error
     with builder_lock(store, progress, "the guest image"):
-        if cached := find_image(guest):  # another process built it during the wait
+        if cached := find_image(guest, groups):  # another process built it during the wait
             return cached
         _remove_stale(store, progress)
         _check_host(store)
-        return _build(key, guest, store, progress)
+        return _build(_plan(guest, groups), guest, store, progress)
 
 
 def unpacked_programs(image: GuestImage) -> Path:
@@ -328,24 +380,27 @@ def _check_host(store: Path) -> None:
         raise ImageError(f"can't build the guest image: {error}") from error
 
 
-def _build(key: str, guest: Guest, store: Path, progress: Callable[[str], None]) -> GuestImage:
-    start_s = HOST_CLOCK.now()
+def _build(plan: _Plan, guest: Guest, store: Path, progress: Callable[[str], None]) -> GuestImage:
+    key, start_s = plan.key, HOST_CLOCK.now()
     work_folder = Path(tempfile.mkdtemp(prefix=DRAFT_PREFIX, dir=store))
     log = store / f"{key}.log"  # outlives a failed build
     log.write_text("")
     final_folder = _image_folder(key)
     try:
-        progress(f"building the guest image {key}, {guest.release} (once, some minutes); log: {log}")
+        progress(f"building the guest image {key}, {guest.release} (once, one to three minutes); log: {log}")
         result_folder = work_folder / "result"
         result_folder.mkdir()
-        kernels = [
-            kind.install_kernel(result_folder, final_folder, log, progress)
-            for kind in kinds_with(BootsOwnKernel).values()
-        ]
-        make_rootfs(work_folder, result_folder, kernels, log, progress, guest)
+        kinds = kinds_with(BootsOwnKernel).values()
+        with ThreadPoolExecutor(1) as background:  # dpkg uses only one core
+            fetched = background.submit(
+                lambda: [kind.install_kernel(result_folder, final_folder, log, progress) for kind in kinds]
+            )
+            make_rootfs(work_folder, result_folder, fetched.result, log, progress, guest, plan.groups, plan.base)
+        kernels = fetched.result()
         facts = {
             "key": key,
             "guest": guest.model_dump(mode="json", exclude_defaults=True),
+            "groups": sorted(plan.groups),
             **{name: fact for kernel in kernels for name, fact in kernel.facts.items()},
             "sizes": file_sizes(result_folder, OUTPUTS),
             "build_seconds": round(HOST_CLOCK.now() - start_s, 1),

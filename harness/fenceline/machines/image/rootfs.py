@@ -11,7 +11,7 @@ import shlex
 import shutil
 import subprocess
 import threading
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Collection, Sequence
 from dataclasses import dataclass, replace
 from pathlib import Path
 
@@ -36,6 +36,18 @@ PROGRESS_INTERVAL_S = 10.0
 FS_UUID = "fe4ce11e-0000-4000-8000-00000000f11e"
 #: The files of a finished image.
 OUTPUTS = ("rootfs.ext4", "vmlinuz", "initrd", "packages.txt")
+#: An optional file of a finished image: its system with the packages installed, before any other change. A later
+#: build starts from it and installs only what is missing.
+LAYER = "layer.tar"
+#: What mmdebstrap sets up anew for each build, and the downloads.
+_NOT_IN_LAYER = (
+    "./etc/apt/sources.list*",
+    "./etc/apt/apt.conf.d/*mmdebstrap",
+    "./etc/resolv.conf",
+    "./var/cache/apt/*",
+    "./fenceline-debs",
+)
+_TAR = "tar --xattrs --xattrs-include='*' --numeric-owner --exclude='./dev/*' --exclude='./proc/*' --exclude='./sys/*'"
 #: The files in the host's /etc that apt and mmdebstrap need to find and trust a mirror. auth.conf is left out.
 _HOST_FILES_FOR_APT = tuple(
     Path("/etc", name)
@@ -50,6 +62,12 @@ _HOST_FILES_FOR_APT = tuple(
         "apt/trusted.gpg.d",
     )
 )
+#: Prepares for programs that run inside the new system in $root.
+_PREPARE_CHROOT = 'unset TMPDIR; mount --rbind /dev "$root/dev"; mount --rbind /proc "$root/proc"'
+_EXCLUDE_DOCUMENTATION = (
+    r"""printf 'path-exclude=/usr/share/%s/*\n' man doc locale info >"$1/etc/dpkg/dpkg.cfg.d/docs" """
+)
+_GROUP = re.compile(r"^\[(\w+)\]$", re.MULTILINE)
 _PROXIES = ("http_proxy", "https_proxy", "no_proxy")
 
 
@@ -65,44 +83,53 @@ class PackageList:
     extract: tuple[str, ...]  # only unpacked, not installed
 
 
-def read_packages(text: str) -> PackageList:
-    """Parse the package list: one name, or "extract NAME", per line; # begins a comment.
+def read_packages(text: str, groups: Collection[str] | None = None) -> PackageList:
+    """Parse the package list: one name, "extract NAME" or "[GROUP]" per line; # begins a comment.
+
+    The result has the packages before the first group, and those of ``groups``. None means all groups.
 
     Raises:
         ImageError: If a line has another form.
     """
-    install, extract = [], []
+    install, extract, is_wanted = [], [], True
     for number, line in enumerate(text.splitlines(), 1):
-        fields = line.split("#")[0].split()
-        match fields:
+        match line.split("#")[0].split():
             case []:
                 pass
+            case [name] if group := _GROUP.fullmatch(name):
+                is_wanted = groups is None or group[1] in groups
             case ["extract", name]:
-                extract.append(name)
+                extract += [name] if is_wanted else []
             case [name]:
-                install.append(name)
+                install += [name] if is_wanted else []
             case _:
                 raise ImageError(f"{RECIPE / 'packages.txt'}:{number}: not a package: {line!r}")
     return PackageList(tuple(install), tuple(extract))
 
 
-def packages_for(release: str) -> PackageList:
-    """Return the recipe's packages, with the replacements for ``release`` applied.
+def package_groups() -> frozenset[str]:
+    """Return the names of the recipe's optional groups of packages."""
+    return frozenset(_GROUP.findall((RECIPE / "packages.txt").read_text()))
+
+
+def packages_for(release: str, groups: Collection[str] | None = None) -> PackageList:
+    """Return the recipe's packages as ``read_packages`` does, with the replacements for ``release`` applied.
 
     Raises:
         ImageError: If a line is malformed, or replaces a package that is not in the recipe.
     """
-    recipe_packages = read_packages((RECIPE / "packages.txt").read_text())
+    text = (RECIPE / "packages.txt").read_text()
+    recipe_packages = read_packages(text, groups)
     replacements_file = _release_file(release, "txt")
     install = list(recipe_packages.install)
     for line in replacements_file.read_text().splitlines() if replacements_file else ():
         name, *replacements = line.split("#")[0].split() or [""]
-        if name and (name not in install or not replacements):
+        if name and (name not in read_packages(text).install or not replacements):
             raise ImageError(
                 f"{replacements_file}: {line!r}: expected the name of a package of the recipe, followed by its "
                 "replacements"
             )
-        if name:
+        if name in install:
             install[install.index(name) : install.index(name) + 1] = replacements
     return PackageList(tuple(install), recipe_packages.extract)
 
@@ -110,24 +137,39 @@ def packages_for(release: str) -> PackageList:
 def make_rootfs(
     work: Path,
     result: Path,
-    kernels: Sequence[ImageKernel],
+    kernels: Callable[[], Sequence[ImageKernel]],
     log: Path,
     progress: Callable[[str], None],
     guest: Guest,
+    groups: Collection[str] | None = None,
+    base: Path | None = None,
 ) -> None:
     """Build the files of an image into ``result``, using the empty folder ``work``.
 
     Packages and ``guest.run`` are untrusted code, so every stage runs in a sandbox of its own. Only the first has the
     host's network. Only the last can write to ``result``, and by then no untrusted process is left.
 
+    Args:
+        work: An empty folder.
+        result: The folder for ``OUTPUTS``. It also gets a ``LAYER`` if ``guest`` adds nothing to the recipe.
+        kernels: Returns the drivers' kernels. It is called after the packages are installed.
+        log: The file for the tools' output.
+        progress: Receives progress messages.
+        guest: The release, and the additions to the recipe.
+        groups: The recipe's optional groups of packages to install, or None for all.
+        base: The ``LAYER`` of another image to start from.
+
     Raises:
         ImageError: If the build fails, or the host's apt sources have no Debian mirror.
     """
-    packages = packages_for(guest.release)
-    layer, scratch = work / "layer", work / "scratch"
-    install_script, customize_script = _prepare_layer(layer, guest, packages)
-    shutil.copytree(RECIPE, layer / "recipe")
-    create_file(layer, "hook.sh", _hook(layer, scratch, kernels, packages, install_script), 0o755)
+    packages = packages_for(guest.release, groups)
+    inputs, scratch = work / "inputs", work / "scratch"
+    install_script, customize_script = _prepare_inputs(inputs, guest, packages)
+    shutil.copytree(RECIPE, inputs / "recipe")
+    saves_layer = guest.model_dump(exclude={"release"}) == Guest().model_dump(exclude={"release"})
+    names = [*packages.install, *sorted(guest.packages)]
+    hook = _hook(scratch, names if base else [], saves_layer, packages.extract, install_script)
+    create_file(inputs, "hook.sh", hook, 0o755)
     scratch.mkdir()
     outputs = [create_file(result, name, "") for name in OUTPUTS]
     host_sources = release_sources(guest.release, read_host_sources())
@@ -135,7 +177,7 @@ def make_rootfs(
     # Of the guest's sources, only the paths that were checked when its topology was loaded are shown to apt.
     local_paths = [*_local_paths(host_sources), *(Path(path) for line in guest.sources for path in source_paths(line))]
     offline = Sandbox(
-        cached=[layer],
+        cached=[inputs],
         writable=[scratch],
         acts_as_root=True,
         processes=1024,
@@ -144,14 +186,21 @@ def make_rootfs(
     online = replace(
         offline,
         shares_network=True,
-        cached=[layer, *(kernel.modules for kernel in kernels)],
+        cached=[inputs, *filter(None, [base])],
         readable=[path for path in (*_HOST_FILES_FOR_APT, *local_paths) if path.exists()],
         environment={**offline.environment, **{name: os.environ[name] for name in _PROXIES if name in os.environ}},
     )
     exporting = replace(offline, readable=[Path("/etc/mke2fs.conf")], writable=[scratch, *outputs])
     build_progress = _BuildProgress(progress)
-    _run_logged(online, _mmdebstrap(guest, packages, layer / "hook.sh", sources), log, build_progress)
+    _run_logged(online, _mmdebstrap(guest.release, names, base, inputs / "hook.sh", sources), log, build_progress)
+    if saves_layer:  # only Debian's own packages have run
+        (scratch / LAYER).rename(result / LAYER)
+        os.chown(result / LAYER, os.geteuid(), os.getegid(), follow_symlinks=False)
     root_assignment = f"root={shlex.quote(str(scratch / 'root'))}\n"
+    ready_kernels = kernels()
+    with_kernels = replace(offline, cached=[inputs, *(kernel.modules for kernel in ready_kernels)])
+    recipe_script = _recipe_script(inputs / "recipe", ready_kernels)
+    _run_logged(with_kernels, ["sh", "-euc", root_assignment + recipe_script], log, build_progress)
     if customize_script:
         _run_logged(offline, ["sh", "-euc", root_assignment + customize_script], log, build_progress)
     _run_logged(exporting, ["sh", "-euc", root_assignment + _export_script(result)], log, build_progress)
@@ -160,10 +209,18 @@ def make_rootfs(
         path.chmod(0o444 if path.suffix == ".ext4" else 0o644)
 
 
-def _mmdebstrap(guest: Guest, packages: PackageList, hook: Path, sources: Sequence[str]) -> list[str]:
+def _mmdebstrap(
+    release: str, packages: Sequence[str], base: Path | None, hook: Path, sources: Sequence[str]
+) -> list[str]:
+    """Return the command that installs ``packages`` in a new system, or unpacks ``base``, and then runs ``hook``."""
+    if base is None:
+        contents = ["--variant=minbase", f"--include={','.join(packages)}"]
+    else:
+        unpack = f'{_TAR} -C "$1" -xpf {shlex.quote(str(base))}'
+        contents = ["--variant=custom", f"--setup-hook={unpack}", "--skip=chroot/start-stop-daemon"]
     return [
         "mmdebstrap",
-        "--variant=minbase",
+        *contents,
         "--architectures=amd64",
         "--format=null",
         "--skip=cleanup",  # the hook has copied the system by then, and the recipe has removed what the cleanup needs
@@ -174,10 +231,10 @@ def _mmdebstrap(guest: Guest, packages: PackageList, hook: Path, sources: Sequen
         '--aptopt=Acquire::Retries "2"',
         *_proxy_options(),
         "--dpkgopt=force-unsafe-io",  # an interrupted build is discarded anyway
-        *[f"--dpkgopt=path-exclude=/usr/share/{d}/*" for d in ("man", "doc", "locale", "info")],
-        f"--include={','.join([*packages.install, *sorted(guest.packages)])}",
+        # As --dpkgopt, this would make mmdebstrap start a Python program for each essential package.
+        f"--extract-hook={_EXCLUDE_DOCUMENTATION}",
         f"--customize-hook={shlex.quote(str(hook))} \"$1\"",
-        guest.release,
+        release,
         "-",
         *sources,
     ]  # fmt: skip
@@ -229,42 +286,42 @@ def deb_files(guest: Guest) -> list[Path]:
     return debs
 
 
-def _prepare_layer(layer: Path, guest: Guest, packages: PackageList) -> tuple[str, str]:
-    """Put what ``guest`` adds to the recipe into the new folder ``layer``.
+def _prepare_inputs(inputs: Path, guest: Guest, packages: PackageList) -> tuple[str, str]:
+    """Put what ``guest`` adds to the recipe into the new folder ``inputs``.
 
     Returns:
         Two shell scripts that work on the new system in $root: one that installs packages, and one that adds the
         guest's files and runs its commands. Either may be empty.
     """
-    layer.mkdir()
-    quoted = shlex.quote(str(layer))
+    inputs.mkdir()
+    quoted = shlex.quote(str(inputs))
     install, customize = [], []
     if (script := release_script(guest.release)) is not None:
-        shutil.copy(script, layer / "release")
+        shutil.copy(script, inputs / "release")
         install += [
             f'cp {quoted}/release "$root/fenceline-release"',
             'chroot "$root" sh /fenceline-release',
             'rm "$root/fenceline-release"',
         ]
     if debs := deb_files(guest):
-        (layer / "debs").mkdir()
+        (inputs / "debs").mkdir()
         for path in debs:
-            shutil.copy(path, layer / "debs")
-        install.append(f'cp -r {quoted}/debs "$root/fenceline-layer"')
+            shutil.copy(path, inputs / "debs")
+        install.append(f'cp -r {quoted}/debs "$root/fenceline-added"')
         # A .deb of a package that the recipe only unpacks replaces its download: installing it would cause a conflict.
         for name in packages.extract:
             if any(path.name.startswith(f"{name}_") for path in debs):
                 install += [
                     f'rm -f "$root/fenceline-debs/{name}"_*.deb',
-                    f'mv "$root/fenceline-layer/{name}"_*.deb "$root/fenceline-debs/"',
+                    f'mv "$root/fenceline-added/{name}"_*.deb "$root/fenceline-debs/"',
                 ]
         install += [
             'DEBIAN_FRONTEND=noninteractive chroot "$root" sh -c \'exec apt-get -o APT::Sandbox::User=root '
-            "-y -q --allow-downgrades --no-install-recommends install /fenceline-layer/*.deb'",
-            'rm -rf "$root/fenceline-layer"',
+            "-y -q --allow-downgrades --no-install-recommends install /fenceline-added/*.deb'",
+            'rm -rf "$root/fenceline-added"',
         ]
     for name, text in guest.files.items():
-        create_file(layer / "files", name.lstrip("/"), text, 0o755 if text.startswith("#!") else 0o644)
+        create_file(inputs / "files", name.lstrip("/"), text, 0o755 if text.startswith("#!") else 0o644)
     if guest.files:
         # Unpacked from inside, so that a link in the new system, such as /var/run, leads where it does in the guest.
         customize.append(
@@ -272,11 +329,10 @@ def _prepare_layer(layer: Path, guest: Guest, packages: PackageList) -> tuple[st
             'chroot "$root" tar -x --no-same-owner --no-overwrite-dir --keep-directory-symlink'
         )
     if guest.run:
-        create_file(layer, "run", "\n".join(["set -eux", *guest.run]) + "\n")
+        create_file(inputs, "run", "\n".join(["set -eux", *guest.run]) + "\n")
         customize += [
             "echo 'fenceline: running guest.run'",
-            'mount --rbind /dev "$root/dev"',
-            'mount --rbind /proc "$root/proc"',
+            _PREPARE_CHROOT,
             f'cp {quoted}/run "$root/fenceline-run"',
             'chroot "$root" sh /fenceline-run',
             'rm "$root/fenceline-run"',
@@ -284,24 +340,24 @@ def _prepare_layer(layer: Path, guest: Guest, packages: PackageList) -> tuple[st
     return "\n".join(install), "\n".join(customize)
 
 
-def _hook(layer: Path, scratch: Path, kernels: Sequence[ImageKernel], packages: PackageList, install: str) -> str:
+def _hook(scratch: Path, packages: Sequence[str], saves_layer: bool, extract: Sequence[str], install: str) -> str:
     """Return mmdebstrap's customize hook, which gets the new system's folder as $1.
 
-    The hook applies the recipe, runs the script ``install``, and copies the system to ``scratch``/root.
+    The hook installs ``packages``, writes ``scratch``/``LAYER`` if it ``saves_layer``, downloads the packages to
+    ``extract``, runs the script ``install``, and copies the system to ``scratch``/root.
     """
-    modules = "\n".join(
-        f'cp -r --no-preserve=ownership {shlex.quote(str(kernel.modules))} "$root/usr/lib/modules/{kernel.version}"'
-        for kernel in kernels
-    )
+    add_packages = f"""echo 'fenceline: adding packages to the cached layer'
+DEBIAN_FRONTEND=noninteractive chroot "$root" apt-get -o APT::Sandbox::User=root -yq install {shlex.join(packages)}"""
+    exclusions = shlex.join(f"--exclude={pattern}" for pattern in _NOT_IN_LAYER)
     return f"""#!/bin/sh
 set -eu
-root=$1 recipe={shlex.quote(str(layer / "recipe"))} scratch={shlex.quote(str(scratch))}
-echo 'fenceline: customizing'
-mkdir -p "$root/usr/lib/fenceline" "$root/usr/lib/modules" "$root/fenceline-debs"
-cp -r --no-preserve=ownership "$recipe/overlay/." "$root/"
-{modules}
+root=$1 scratch={shlex.quote(str(scratch))}
+{add_packages if packages else ""}
+{f'{_TAR} {exclusions} -C "$root" -cf "$scratch/{LAYER}" .' if saves_layer else ""}
+echo 'fenceline: downloading the kernel'
+mkdir "$root/fenceline-debs"
 # An "extract" package may be a metapackage (linux-image-amd64): its dependency is meant.
-for name in {" ".join(packages.extract)}; do
+for name in {" ".join(extract)}; do
     real=$(chroot "$root" apt-cache depends "$name" |
         sed -n 's/^ *Depends: \\(linux-image-[0-9].*\\)/\\1/p')
     chroot "$root" sh -c 'cd /fenceline-debs && exec apt-get -o APT::Sandbox::User=root download "$1"' \\
@@ -310,15 +366,29 @@ done
 sed -n 's/^Date: //p' "$root"/var/lib/apt/lists/*InRelease |
     while read -r day; do date -d "$day" +%s; done | sort -n | tail -n 1 >"$scratch/archive-date"
 {install}
-mkdir "$root/fenceline-tools"
-cp "$recipe/prune-modules" "$recipe/make-initrd" "$recipe/customize.sh" "$root/fenceline-tools/"
-chroot "$root" sh /fenceline-tools/customize.sh
-rm -rf "$root/fenceline-tools" "$root/fenceline-debs"
 # mmdebstrap removes its folder when it ends. The copy leaves out what it has mounted in there.
 mkdir "$scratch/root"
-tar -C "$root" --xattrs --xattrs-include='*' --exclude='./dev/*' --exclude='./proc/*' --exclude='./sys/*' -c . |
-    tar -C "$scratch/root" --xattrs --xattrs-include='*' --numeric-owner -xp
-mkdir "$scratch/root/dev/pts" "$scratch/root/dev/shm"
+find "$root" -mindepth 1 -maxdepth 1 ! -name dev ! -name proc ! -name sys -exec cp -al -t "$scratch/root" {{}} +
+cd "$scratch/root"
+mkdir dev dev/pts dev/shm proc sys
+"""
+
+
+def _recipe_script(recipe: Path, kernels: Sequence[ImageKernel]) -> str:
+    """Return the script that applies the folder ``recipe`` and the ``kernels``' modules to the system in $root."""
+    modules = "\n".join(
+        f'cp -r --no-preserve=ownership {shlex.quote(str(kernel.modules))} "$root/usr/lib/modules/{kernel.version}"'
+        for kernel in kernels
+    )
+    return f"""
+recipe={shlex.quote(str(recipe))}
+echo 'fenceline: customizing'
+mkdir -p "$root/usr/lib/fenceline" "$root/usr/lib/modules" "$root/fenceline-tools"
+cp -r --no-preserve=ownership "$recipe/overlay/." "$root/"
+{modules}
+cp "$recipe/prune-modules" "$recipe/make-initrd" "$recipe/customize.sh" "$root/fenceline-tools/"
+{_PREPARE_CHROOT}
+chroot "$root" sh /fenceline-tools/customize.sh
 """
 
 
@@ -354,7 +424,10 @@ class _BuildProgress:
     def line(self, text: str) -> None:
         """Process one line of the build's output."""
         # A stage is announced by mmdebstrap ("I: ..."), by the scripts of this module, or by those of the recipe.
-        if match := re.match(r"I: (?!success)(.+?)\.*$|fenceline: (.+)|(initrd: .+|modules of .+)", text):
+        if match := re.match(
+            r"I: (?!success|running --|using|skipping|chroot arch|automatically|finding)(.+?)\.*$|fenceline: (.+)|(initrd: .+|modules of .+)",
+            text,
+        ):
             self._stage = next(group for group in match.groups() if group)
             self._progress(f"{self._elapsed()} {self._stage}")
         elif re.match(r"E:|W: Failed|mkfs|sh:|cp:|.*[Nn]o space left", text) or "error:" in text:

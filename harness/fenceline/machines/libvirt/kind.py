@@ -32,14 +32,14 @@ class Libvirt(RealTimeKind):
 
     def preference(self, uri: str | None) -> int:
         from fenceline.host import rootless
-        from fenceline.machines.image.guest_image import find_image
+        from fenceline.machines.image.guest_image import find_any_image
         from fenceline.machines.libvirt.kvm import kvm_usable
 
         if uri:
             return _PREFERRED_TO_UML
         if rootless.is_inside():  # a private libvirtd needs real root
             return 0
-        image = find_image()
+        image = find_any_image()
         return _PREFERRED_TO_UML if image is not None and kvm_usable(image)[0] else 0
 
     def scaled_clock(self, time_scale: float | None, uri: str | None) -> Clock:

@@ -19,7 +19,7 @@ from fenceline.core.errors import HostError
 from fenceline.core.places import search_path
 from fenceline.host.sandbox import Sandbox
 from fenceline.machines.drivers import EMULATION_TIME_SCALE, MAX_TIME_SCALE
-from fenceline.machines.image.guest_image import find_image
+from fenceline.machines.image.guest_image import find_any_image
 from fenceline.machines.libvirt.kvm import DEVICE, EMULATOR, kvm_usable, qemu_arguments, read_until
 
 LIBFAKETIME = Path("/usr/lib/x86_64-linux-gnu/faketime/libfaketimeMT.so.1")
@@ -41,7 +41,7 @@ def scaled_clock(time_scale: float | None, uri: str | None) -> Clock:
             raise HostError("a time scale needs Fenceline's private libvirtd: leave out --time-scale or --libvirt-uri")
         time_scale = 1.0
     elif time_scale is None:
-        image = find_image()
+        image = find_any_image()
         has_kvm = DEVICE.exists() if image is None else kvm_usable(image)[0]
         time_scale = 1.0 if has_kvm else EMULATION_TIME_SCALE
     if time_scale != 1 and not LIBFAKETIME.exists():

@@ -19,11 +19,11 @@ if [ -d /fenceline-unpack ]; then
     for old in lib sbin bin; do
         [ -d /fenceline-unpack/$old ] || continue
         mkdir -p /fenceline-unpack/usr/$old
-        cp -a /fenceline-unpack/$old/. /fenceline-unpack/usr/$old/
+        cp -al /fenceline-unpack/$old/. /fenceline-unpack/usr/$old/
         rm -rf /fenceline-unpack/$old
     done
     rm -rf /fenceline-unpack/usr/share/doc /fenceline-unpack/usr/share/man
-    cp -a /fenceline-unpack/. /
+    cp -alf /fenceline-unpack/. /
     rm -rf /fenceline-unpack
 fi
 for folder in /usr/lib/modules/*; do depmod "${folder##*/}"; done
@@ -81,7 +81,7 @@ sed -i -e 's/^\(\s*\)#* *udev_sync *=.*/\1udev_sync = 0/' \
 sed -i -e 's/^node.startup *=.*/node.startup = manual/' /etc/iscsi/iscsid.conf
 rm -f /etc/iscsi/initiatorname.iscsi
 # Pacemaker writes its own log; a copy to syslog costs and tells nothing new.
-sed -i -e 's/^# *PCMK_logfacility=.*/PCMK_logfacility=none/' \
+[ ! -e /etc/default/pacemaker ] || sed -i -e 's/^# *PCMK_logfacility=.*/PCMK_logfacility=none/' \
     -e 's,^# *PCMK_logfile=.*,PCMK_logfile=/var/log/pacemaker/pacemaker.log,' /etc/default/pacemaker
 mkdir -p /var/log/corosync /var/log/pacemaker /etc/fenceline /root/.ssh
 chmod 700 /root/.ssh

@@ -23,7 +23,7 @@ from fenceline.core.clock import HOST_CLOCK
 from fenceline.core.errors import HostError
 from fenceline.core.places import cache_dir
 from fenceline.machines.image.debs import ToolError, private_apt, run_logged
-from fenceline.machines.image.guest_image import builder_lock, find_image
+from fenceline.machines.image.guest_image import builder_lock, find_any_image
 from fenceline.machines.uml.kernel import kernel_in
 
 RECIPE = Path(__file__).with_name("kernel")
@@ -50,8 +50,12 @@ _REPRODUCIBLE_BUILD = (
     "KBUILD_BUILD_HOST=fenceline",
     "KBUILD_BUILD_VERSION=1",
 )
+#: gcc spends half of its time on the headers. These options save a part of that, and do not change the optimisation.
+_FASTER_COMPILER = "KCFLAGS=-pipe -ftrack-macro-expansion=0 --param=ggc-min-heapsize=524288"
+#: Large folders that a UML kernel does not use.
+_UNUSED_SOURCES = ("*/drivers/gpu/drm/amd/include", "*/arch/*/boot/dts", "*/tools/perf")
 _OUTPUTS = ("linux", "config")
-_APPROXIMATE_FILE_COUNT = 1600  # for progress messages
+_APPROXIMATE_FILE_COUNT = 1450  # for progress messages
 
 
 class KernelBuildError(HostError):
@@ -112,7 +116,7 @@ def find_kernel() -> VirtualKernel | None:
 
 
 def ensure_kernel(progress: Callable[[str], None]) -> VirtualKernel:
-    """Return the kernel of the current recipe, and build it (10 to 30 minutes) unless it is cached.
+    """Return the kernel of the current recipe, and build it (about 10 minutes) unless it is cached.
 
     Raises:
         KernelBuildError: If a tool, disk space or the sources are missing, a patch does not apply, the sources do not
@@ -163,17 +167,18 @@ def _build(store: Path, work: Path, progress: Callable[[str], None]) -> VirtualK
     key = recipe_key()
     log = store / f"{key}.log"  # outlives a failed build
     log.write_text("")
-    progress(f"building the virtual machines' kernel (once, 10 to 30 minutes); log: {log}")
+    progress(f"building the virtual machines' kernel (once, about 10 minutes); log: {log}")
     archive, version = fetch_source(work, log, progress)
     tree = work / "tree"
     tree.mkdir()
     progress(f"unpacking the sources of Linux {version}")
-    run_logged(["tar", "-xf", str(archive), "-C", str(tree), "--strip-components=1"], log, "unpacking the sources")
+    options = ["--use-compress-program=xz -T0", "--strip-components=1", *(f"--exclude={p}" for p in _UNUSED_SOURCES)]
+    run_logged(["tar", "-xf", str(archive), "-C", str(tree), *options], log, "unpacking the sources")
     apply_patches(tree, log)
     configure(tree, log)
     progress(f"compiling with {_jobs()} jobs")
     run_logged(
-        ["make", "ARCH=um", f"-j{_jobs()}", *_REPRODUCIBLE_BUILD, "linux"],
+        ["make", "ARCH=um", f"-j{_jobs()}", *_REPRODUCIBLE_BUILD, _FASTER_COMPILER, "linux"],
         log,
         "compiling the kernel",
         cwd=tree,
@@ -216,7 +221,7 @@ def fetch_source(work: Path, log: Path, progress: Callable[[str], None]) -> tupl
     """
     progress("reading Debian's package list")
     options = private_apt(work, log)
-    image = find_image()
+    image = find_any_image()
     series = _series(kernel_in(image).version if image else _candidate_version(options, "user-mode-linux"))
     package = f"linux-source-{series}"
     version = _candidate_version(options, package)

@@ -26,6 +26,7 @@ class HeartbeatSettings(StackModel):
     moves_by_preferred_node: ClassVar[bool] = True  # hb_takeover moves all services with one preferred node together
     # Heartbeat does not fence a dead node that gave up its resources before (see hb_rsc_recover_dead_resources).
     spares_idle: ClassVar[bool] = True
+    package_groups: ClassVar[frozenset[str]] = frozenset({"heartbeat"})
     packets: ClassVar[str] = "heartbeat"
     known_daemons: ClassVar[Mapping[str, str]] = {"heartbeat": "heartbeat", "ipfail": "ipfail"}
     optional_daemons: ClassVar[frozenset[str]] = frozenset({"ipfail"})

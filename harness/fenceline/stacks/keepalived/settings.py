@@ -58,6 +58,7 @@ class KeepalivedSettings(StackModel):
     moves_addresses_only: ClassVar[bool] = True
     runs_everywhere: ClassVar[bool] = True
     membership: ClassVar[Path] = Path(__file__).with_name("membership.py")
+    package_groups: ClassVar[frozenset[str]] = frozenset()
     packets: ClassVar[str] = "vrrp"
     known_daemons: ClassVar[Mapping[str, str]] = {"keepalived": "keepalived", "haproxy": "haproxy"}
     serving_daemons: ClassVar[frozenset[str]] = frozenset({"haproxy"})

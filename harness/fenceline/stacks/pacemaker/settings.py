@@ -82,6 +82,7 @@ class PacemakerSettings(StackModel):
     has_leader: ClassVar[bool] = True
     on_corosync: ClassVar[bool] = True
     heartbeat_kbit: ClassVar[int] = 200
+    package_groups: ClassVar[frozenset[str]] = frozenset({"pacemaker"})
     packets: ClassVar[str] = "totem"
     #: The process names are cut to 15 characters, as the kernel does.
     known_daemons: ClassVar[Mapping[str, str]] = {
