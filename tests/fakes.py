@@ -362,7 +362,10 @@ class FakeCluster:
         self.faults = FaultControl(self)
         # One image for each kind of guest. Their files are never read.
         self.guests = Guests(
-            topology, (), self.progress, lambda _, guest: fake_image(consoles.parent, key=guest.model_dump_json())
+            topology,
+            (),
+            self.progress,
+            lambda _, guest, groups: fake_image(consoles.parent, key=guest.model_dump_json()),
         )
 
     def up(self) -> None:

@@ -14,7 +14,7 @@ from tests.fakes import fake_image
 def guests(tmp_path, release=None):
     """Return the guests of web-iscsi, with an upgrade to ``release``."""
 
-    def ensure(progress, guest) -> GuestImage:
+    def ensure(progress, guest, groups) -> GuestImage:
         image = fake_image(tmp_path / guest.release, guest.release)
         image.folder.mkdir(exist_ok=True)
         image.packages.write_text(f"corosync=3\npacemaker={guest.release}\n")

@@ -15,7 +15,6 @@ from pathlib import Path
 from types import SimpleNamespace
 
 import pytest
-import yaml
 
 from fenceline.host.sandbox import Sandbox
 from fenceline.machines.image import guest_image, rootfs
@@ -25,8 +24,7 @@ from fenceline.machines.kinds import DRIVERS
 from fenceline.machines.uml import kernel as uml_kernel
 from fenceline.machines.uml.kernel import UmlKernelError
 from fenceline.model.guest import Guest
-from fenceline.model.load import dump_topology, load_topology
-from fenceline.model.topology import Topology
+from fenceline.model.load import load_topology
 from tests.checks import assert_shell
 from tests.clocks import WAIT_TIMEOUT_S, eventually
 
@@ -116,10 +114,11 @@ def test_a_topology_needs_only_its_groups(name, groups):
 
 
 def test_a_resource_that_names_no_packages_gets_all_groups():
-    raw = yaml.safe_load(dump_topology(load_topology("pgsql-iscsi")))
-    for resource in raw["services"]["pgsql"]["group"]:
-        resource.pop("packages", None)
-    assert Topology.model_validate(raw).package_groups is None
+    topology = load_topology("pgsql-iscsi")
+    service = topology.services["pgsql"]
+    unknown = service.model_copy(update={"group": (service.daemon.model_copy(update={"packages": ()}),)})
+    assert topology.package_groups == {"pacemaker"}
+    assert topology.model_copy(update={"services": {"pgsql": unknown}}).package_groups is None
 
 
 def test_a_build_starts_from_the_largest_layer_and_earlier_topologies_keep_their_image(cache):
@@ -299,7 +298,7 @@ def test_an_interrupted_build_ends_its_children(tmp_path):
     watch = rootfs._BuildProgress(stop)
     lock = tmp_path / "lock"
     lock.touch()
-    script = f"flock {lock} sh -c \"echo 'I: begun...'; sleep 60\""
+    script = f"flock {lock} sh -c \"echo 'fenceline: begun'; sleep 60\""
     with pytest.raises(Stop):
         rootfs._run_logged(Sandbox(writable=[lock]), ["sh", "-c", script], tmp_path / "log", watch)
     assert subprocess.run(["flock", "--nonblock", lock, "true"], check=False).returncode == 0
@@ -421,12 +420,12 @@ def test_guest_additions_are_applied_after_the_packages(tmp_path):
         (tmp_path / name).touch()
     guest = Guest(debs=(str(tmp_path),), files={"/etc/x": "text", "/usr/bin/y": "#!/bin/sh\n"}, run=("echo 'a b'",))
     layer = tmp_path / "layer"
-    before, after = rootfs._prepare_layer(layer, guest, read_packages("pacemaker\nextract pacemaker-remote\n"))
+    before, after = rootfs._prepare_inputs(layer, guest, read_packages("pacemaker\nextract pacemaker-remote\n"))
     assert_shell(f"{before}\n{after}")
     assert (layer / "files/etc/x").read_text() == "text" and os.access(layer / "files/usr/bin/y", os.X_OK)
-    assert 'fenceline-layer/pacemaker-remote"_*.deb' in before and "/fenceline-layer/*.deb" in before
+    assert 'fenceline-added/pacemaker-remote"_*.deb' in before and "/fenceline-added/*.deb" in before
     assert (layer / "run").read_text() == "set -eux\necho 'a b'\n" and "fenceline-run" in after
-    assert rootfs._prepare_layer(tmp_path / "none", Guest(), read_packages("")) == ("", "")
+    assert rootfs._prepare_inputs(tmp_path / "none", Guest(), read_packages("")) == ("", "")
 
 
 @pytest.mark.skipif(shutil.which("dpkg-deb") is None, reason="needs dpkg-deb")

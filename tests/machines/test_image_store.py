@@ -25,7 +25,7 @@ def store(tmp_path, monkeypatch):
         folder = tmp_path / "images" / key
         folder.mkdir(parents=True)
         (folder / "rootfs.ext4").write_bytes(b"x" * 4096)
-        (folder / "image.json").write_text(json.dumps({"key": key, **facts}))
+        (folder / "image.json").write_text(json.dumps({"key": key, "sizes": {"rootfs.ext4": 4096}, **facts}))
         (folder.parent / f"{key}.log").touch()
         return fake_image(folder, key)
 

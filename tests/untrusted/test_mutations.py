@@ -255,7 +255,7 @@ def build(topology, output):
         if guest.image:
             ensure_image(print, guest)
             continue
-        script = rootfs._prepare_layer(output / f"layer-{number}", guest, rootfs.PackageList((), ()))
+        script = rootfs._prepare_inputs(output / f"layer-{number}", guest, rootfs.PackageList((), ()))
         assert TOKEN not in str(script) + str(guest.packages) + guest.release
         if guest.debs:
             recipe_key(guest)

@@ -58,7 +58,7 @@ def test_the_writers_refuse_what_did_not_pass_the_model(tmp_path, host):
         make_disk(tmp_path / "disk.raw", 2**23, "ext4", "www", {"../host/secret": "overwritten"})
     guest = Guest().model_copy(update={"files": {"/../../host/secret": "overwritten"}})
     with pytest.raises(FencelineError):
-        rootfs._prepare_layer(tmp_path / "layer", guest, rootfs.PackageList((), ()))
+        rootfs._prepare_inputs(tmp_path / "layer", guest, rootfs.PackageList((), ()))
     assert (host / "secret").read_text() == SECRET
 
 

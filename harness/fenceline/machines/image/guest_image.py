@@ -194,7 +194,8 @@ class _Plan:
 def _plan(guest: Guest, groups: Collection[str] | None) -> _Plan:
     wanted, base = package_groups() if groups is None else package_groups() & set(groups), None
     # A guest's own sources may have other versions of the packages in a layer.
-    for cached_groups, key in reversed({} if guest.sources else _keys(Guest(release=guest.release), ()).items()):
+    candidates = {} if guest.sources else _keys(Guest(release=guest.release), ())
+    for cached_groups, key in reversed(candidates.items()):
         if (_image_folder(key) / LAYER).is_file() and load_image(_image_folder(key)):
             wanted, base = wanted | cached_groups, _image_folder(key) / LAYER
             break

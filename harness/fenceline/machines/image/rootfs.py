@@ -65,7 +65,11 @@ _HOST_FILES_FOR_APT = tuple(
 #: Prepares for programs that run inside the new system in $root.
 _PREPARE_CHROOT = 'unset TMPDIR; mount --rbind /dev "$root/dev"; mount --rbind /proc "$root/proc"'
 _EXCLUDE_DOCUMENTATION = (
-    r"""printf 'path-exclude=/usr/share/%s/*\n' man doc locale info >"$1/etc/dpkg/dpkg.cfg.d/docs" """
+    r"""printf 'path-exclude=/usr/share/%s/*\n' man doc locale info >"$1"/etc/dpkg/dpkg.cfg.d/doc"""
+)
+#: A stage of the build is announced by mmdebstrap ("I: ..."), by the scripts of this module, or by those of the recipe.
+_STAGE = re.compile(
+    r"I: ((?:running apt|downloading|extracting|installing).+?)\.*$|fenceline: (.+)|(initrd: .+|modules of .+)"
 )
 _GROUP = re.compile(r"^\[(\w+)\]$", re.MULTILINE)
 _PROXIES = ("http_proxy", "https_proxy", "no_proxy")
@@ -423,11 +427,7 @@ class _BuildProgress:
 
     def line(self, text: str) -> None:
         """Process one line of the build's output."""
-        # A stage is announced by mmdebstrap ("I: ..."), by the scripts of this module, or by those of the recipe.
-        if match := re.match(
-            r"I: (?!success|running --|using|skipping|chroot arch|automatically|finding)(.+?)\.*$|fenceline: (.+)|(initrd: .+|modules of .+)",
-            text,
-        ):
+        if match := _STAGE.match(text):
             self._stage = next(group for group in match.groups() if group)
             self._progress(f"{self._elapsed()} {self._stage}")
         elif re.match(r"E:|W: Failed|mkfs|sh:|cp:|.*[Nn]o space left", text) or "error:" in text:
