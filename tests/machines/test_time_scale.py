@@ -55,7 +55,7 @@ def test_a_program_with_the_environment_for_qemu_follows_the_clock():
     clock.set_time_of_day(1_000_000_000)
     start_s = time.monotonic()
     output = subprocess.check_output(
-        ["bash", "-c", "sleep 0.05; echo $EPOCHSECONDS"], env=os.environ | time_scale.qemu_environment(clock)
+        ["sh", "-c", "sleep 0.05; date +%s"], env=os.environ | time_scale.qemu_environment(clock)
     )
     assert time.monotonic() - start_s >= 0.5
     assert 1_000_000_000 - 1 <= int(output) <= 1_000_000_000 + time.monotonic() - start_s
