@@ -200,6 +200,8 @@ def make_rootfs(
     if saves_layer:  # only Debian's own packages have run
         (scratch / LAYER).rename(result / LAYER)
         os.chown(result / LAYER, os.geteuid(), os.getegid(), follow_symlinks=False)
+        with (result / LAYER).open("rb") as layer:  # start writing it to disk, so that the final flush is short
+            os.posix_fadvise(layer.fileno(), 0, 0, os.POSIX_FADV_DONTNEED)
     root_assignment = f"root={shlex.quote(str(scratch / 'root'))}\n"
     ready_kernels = kernels()
     with_kernels = replace(offline, cached=[inputs, *(kernel.modules for kernel in ready_kernels)])
