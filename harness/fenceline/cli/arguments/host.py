@@ -77,7 +77,7 @@ def add_kernel(commands: Commands) -> None:
         "build",
         lazy("host", "kernel_build"),
         "build the kernel, unless it is in the cache",
-        "Takes about 10 minutes, and needs a compiler but no root. The source is Debian's linux-source, from the\n"
+        "Takes 10 to 20 minutes, and needs a compiler but no root. The source is Debian's linux-source, from the\n"
         "mirror in the host's /etc/apt. The cache is ~/.cache/fenceline, or FENCELINE_CACHE.",
     )
     kernel.add("path", lazy("host", "kernel_path"), "print the kernel's file")

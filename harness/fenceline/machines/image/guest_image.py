@@ -388,7 +388,7 @@ def _build(plan: _Plan, guest: Guest, store: Path, progress: Callable[[str], Non
     log.write_text("")
     final_folder = _image_folder(key)
     try:
-        progress(f"building the guest image {key}, {guest.release} (once, one to three minutes); log: {log}")
+        progress(f"building the guest image {key}, {guest.release} (once, a few minutes); log: {log}")
         result_folder = work_folder / "result"
         result_folder.mkdir()
         kinds = kinds_with(BootsOwnKernel).values()

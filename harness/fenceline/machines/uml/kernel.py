@@ -90,7 +90,7 @@ def kernel_for(image: GuestImage) -> UmlKernel:
     compiled = kernel_compiler().compiled_kernel()
     if compiled is None:
         raise HostError(
-            f"{KERNEL_VARIABLE}={_COMPILED}: it is not built yet: fenceline kernel build (about 10 minutes, once)"
+            f"{KERNEL_VARIABLE}={_COMPILED}: it is not built yet: fenceline kernel build (10 to 20 minutes, once)"
         )
     return replace(
         debian_kernel,

@@ -50,8 +50,6 @@ _REPRODUCIBLE_BUILD = (
     "KBUILD_BUILD_HOST=fenceline",
     "KBUILD_BUILD_VERSION=1",
 )
-#: gcc spends half of its time on the headers. These options save a part of that, and do not change the optimisation.
-_FASTER_COMPILER = "KCFLAGS=-pipe -ftrack-macro-expansion=0 --param=ggc-min-heapsize=524288"
 #: Large folders that a UML kernel does not use.
 _UNUSED_SOURCES = ("*/drivers/gpu/drm/amd/include", "*/arch/*/boot/dts", "*/tools/perf")
 _OUTPUTS = ("linux", "config")
@@ -116,7 +114,7 @@ def find_kernel() -> VirtualKernel | None:
 
 
 def ensure_kernel(progress: Callable[[str], None]) -> VirtualKernel:
-    """Return the kernel of the current recipe, and build it (about 10 minutes) unless it is cached.
+    """Return the kernel of the current recipe, and build it (10 to 20 minutes) unless it is cached.
 
     Raises:
         KernelBuildError: If a tool, disk space or the sources are missing, a patch does not apply, the sources do not
@@ -167,7 +165,7 @@ def _build(store: Path, work: Path, progress: Callable[[str], None]) -> VirtualK
     key = recipe_key()
     log = store / f"{key}.log"  # outlives a failed build
     log.write_text("")
-    progress(f"building the virtual machines' kernel (once, about 10 minutes); log: {log}")
+    progress(f"building the virtual machines' kernel (once, 10 to 20 minutes); log: {log}")
     archive, version = fetch_source(work, log, progress)
     tree = work / "tree"
     tree.mkdir()
@@ -178,7 +176,7 @@ def _build(store: Path, work: Path, progress: Callable[[str], None]) -> VirtualK
     configure(tree, log)
     progress(f"compiling with {_jobs()} jobs")
     run_logged(
-        ["make", "ARCH=um", f"-j{_jobs()}", *_REPRODUCIBLE_BUILD, _FASTER_COMPILER, "linux"],
+        ["make", "ARCH=um", f"-j{_jobs()}", *_REPRODUCIBLE_BUILD, "linux"],
         log,
         "compiling the kernel",
         cwd=tree,

@@ -80,7 +80,7 @@ class Virtual:
         kernel = self.compiled_kernel()
         if kernel is None:  # compiling must happen before the simulation pins this process to one CPU
             raise HostError(
-                "the virtual driver's kernel is not built yet: fenceline kernel build (about 10 minutes, once)"
+                "the virtual driver's kernel is not built yet: fenceline kernel build (10 to 20 minutes, once)"
             )
         missing = missing_kernel_feature(context.fabric.topology, kernel.options())
         if missing:
