@@ -104,6 +104,10 @@ INCONSISTENT = {
         {"fencing": {"method": "scsi"}, "stack": {"kind": "heartbeat"}},
         "fencing.method: scsi is for the stack",
     ),
+    "hypervisor fencing of another stack": (
+        {"fencing": {"method": "virsh"}, "stack": {"kind": "heartbeat"}},
+        "fencing.method: virsh is for the stack",
+    ),
     "reservations without a disk": (
         {"fencing": {"method": "scsi"}, "storage__iscsi": None},
         "fencing.method: scsi cuts a lost node off from its disks, but there is no LUN",

@@ -273,8 +273,8 @@ def folder(tmp_path, monkeypatch):
     monkeypatch.setattr(
         "fenceline.machines.virtual.kernel_build.find_kernel", lambda: SimpleNamespace(source="7.2", recipe="k")
     )
-    monkeypatch.setattr(run_module, "recipe_key", lambda guest: "im")
-    monkeypatch.setattr(run_module, "find_image", lambda: SimpleNamespace(key="im"))
+    monkeypatch.setattr(run_module, "required_key", lambda guest, groups: "im")
+    monkeypatch.setattr(run_module, "find_any_image", lambda: SimpleNamespace(key="im"))
     (tmp_path / "events.jsonl").write_text("{}\n")
     (tmp_path / "topology.yaml").write_text(dump_topology(load_topology("web-iscsi")))
 

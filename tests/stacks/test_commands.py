@@ -36,7 +36,7 @@ def test_stack_implements_exactly_its_declared_abilities(topology, sessions):
 
 class OnlineStack(SessionStack):
     def __init__(self, sessions, *names):
-        super().__init__(load_topology("web-iscsi"), sessions, lambda name: name != "n1", 1.0)
+        super().__init__(load_topology("web-iscsi"), sessions, lambda name: name != "n1")
         self.names = names
 
     def state(self, node=None, within=10.0):
@@ -94,7 +94,7 @@ def test_choice_of_the_member_that_reports_the_state(topology, running, stopped,
 @pytest.mark.parametrize(
     ("topology", "node"), [("web-iscsi", "rs-02"), ("web-nfs-heartbeat", "node2"), ("lvs-keepalived", "lb2")]
 )
-def test_every_stack_gives_slow_machines_more_time(topology, node, sessions, monkeypatch):
+def test_every_stack_limits_the_time_of_a_command(topology, node, sessions, monkeypatch):
     inputs = []
 
     def run(command, within=None, check=True):
@@ -102,10 +102,10 @@ def test_every_stack_gives_slow_machines_more_time(topology, node, sessions, mon
         return Result()
 
     monkeypatch.setattr(sessions[node], "run", run)
-    stack = make_stack(load_topology(topology), sessions, "pw", lambda name: True, 5.0)
+    stack = make_stack(load_topology(topology), sessions, "pw", lambda name: True)
     assert stack.command(["uptime"], node, within=10) == "said"
     # The guest itself kills a command that hangs.
-    assert inputs == [("timeout", "50", "uptime", 51)]
+    assert inputs == [("timeout", "10", "uptime", 11)]
 
 
 class Result:

@@ -69,7 +69,7 @@ def test_the_build_sees_no_host_path_that_is_hidden_in_a_remote_uri(tmp_path, ho
     for name in ("work", "result"):
         (tmp_path / name).mkdir()
     guest = Guest(sources=(f"deb http://a/file:{host} ./", f"deb file:{tmp_path}/work ./"))
-    rootfs.make_rootfs(tmp_path / "work", tmp_path / "result", [], tmp_path / "log", print, guest)
+    rootfs.make_rootfs(tmp_path / "work", tmp_path / "result", list, tmp_path / "log", print, guest)
     assert tmp_path / "work" in sandboxes[0].readable and host not in sandboxes[0].readable
 
 

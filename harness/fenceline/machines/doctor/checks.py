@@ -19,7 +19,7 @@ from fenceline.host.rootless import missing_capabilities
 from fenceline.journal.journal import state_dir
 from fenceline.machines.doctor.host_info import HostInfo
 from fenceline.machines.image.guest_image import SPACE_NEEDED, recipe_key
-from fenceline.machines.kinds import BootsOwnKernel, kinds_with
+from fenceline.machines.kinds import DRIVERS, BootsOwnKernel, kinds_with
 
 GIB = 2**30
 # for the topology web-iscsi: two nodes of 512 MiB, a storage host of 256 MiB, the harness
@@ -268,8 +268,8 @@ def check_python_packages(host: HostInfo) -> Check:
             State.MISSING,
             ", ".join(missing),
             "pip install /path/to/fenceline; in a checkout: script/bootstrap",
-            # script/features leaves this package out unless the driver needs it
-            ("libvirt",) if all(name.startswith("libvirt-python") for name in missing) else (RUN,),
+            # Only a driver needs its bindings, so script/features may have left them out.
+            tuple(driver for driver in DRIVERS if all(name.startswith(f"{driver}-") for name in missing)) or (RUN,),
         )
     return Check("python packages", State.OK, f"{len(requirements)} of {len(requirements)}")
 

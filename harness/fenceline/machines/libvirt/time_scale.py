@@ -11,7 +11,6 @@ import math
 import re
 import shutil
 import subprocess
-import time
 from pathlib import Path
 
 from fenceline.core.clock import HOST_CLOCK, Clock, HostClock
@@ -66,7 +65,7 @@ def qemu_environment(clock: Clock) -> dict[str, str]:
     if clock.time_scale == 1:
         return {}
     # The offset sets the real-time clock of a machine that boots to the time of day that the other machines have.
-    offset_s = clock.time_of_day() - time.time()
+    offset_s = clock.time_of_day() - HOST_CLOCK.time_of_day()
     return {
         "LD_PRELOAD": str(LIBFAKETIME),
         "FAKETIME": f"{offset_s:+.3f} x{1 / clock.time_scale:.12f}",
