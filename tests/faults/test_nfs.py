@@ -116,9 +116,8 @@ def test_hang_drops_only_nfs_traffic(net):  # noqa: F811 - the fixture
     storage = net.cluster.topology.storage.model_copy(
         update={"iscsi": None, "nfs": Nfs(server="san-01", exports=[{"name": "www"}])}
     )
-    cluster = SimpleNamespace(
-        topology=net.cluster.topology.model_copy(update={"storage": storage}), fabric=net.cluster.fabric
-    )
+    topology = net.cluster.topology.model_copy(update={"storage": storage})
+    cluster = SimpleNamespace(topology=topology, fabric=net.cluster.fabric, clock=HostClock())
     fault = make_fault("nfs-hang")
     fault.inject(cluster)
     try:

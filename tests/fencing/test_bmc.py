@@ -25,9 +25,10 @@ FIRST, OTHER = "rs-01", "rs-02"
 
 
 class BlockingClock(HostClock):
-    """The host's clock, but every sleep lasts until ``go_on`` is set."""
+    """The host's clock, but every sleep lasts until ``proceed`` is set."""
 
     def __init__(self) -> None:
+        super().__init__()
         self.proceed = threading.Event()
 
     def sleep(self, seconds: float) -> None:

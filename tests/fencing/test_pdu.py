@@ -109,6 +109,7 @@ def test_a_wrong_community_gets_no_reply(bench):
 def test_a_dead_pdu_is_confirmed_and_keeps_its_outlets_on(bench, monkeypatch):
     class Site:
         topology, fabric, pdus, bmc_password = bench.topology, bench.fabric, bench.units, "secret"
+        clock = bench.fabric.clock
 
     fault = make_fault("pdu-dead", unit="pdu-a")
     monkeypatch.setattr("fenceline.faults.fencing.pdu._SNMP_TIMEOUT_S", WAIT_TIMEOUT_S)  # long enough for a live PDU
