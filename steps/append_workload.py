@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from fenceline.core.clock import paced
 from fenceline.model.event import Event
 from fenceline.scenario.context import ScenarioContext
 from fenceline.steps.assertions import assert_invariant
@@ -24,9 +25,8 @@ def _acknowledged(service: str, count: int):
 
 @when(phrase(r"(?P<count>\d+) records have been acknowledged by <service> within <seconds>"))
 def records_acknowledged(context: ScenarioContext, count: str, service: str, seconds: str) -> None:
-    context.await_event(
-        _acknowledged(service, int(count)), float(seconds), f"{count} acknowledged records of {service}"
-    )
+    timeout_s = paced(float(seconds), context.clock)  # with a time scale, the client writes less often
+    context.await_event(_acknowledged(service, int(count)), timeout_s, f"{count} acknowledged records of {service}")
 
 
 @then(phrase(r"(?P<count>\d+) more records are acknowledged by <service> within <seconds>"))

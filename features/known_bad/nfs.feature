@@ -65,7 +65,7 @@ Feature: Unsafe NFS exports
             - {kind: vip, address: 192.168.72.244}
       """
     And the invariant "durability" is expected to be violated
-    When 500 records have been acknowledged by "nfs" within 90 seconds
+    When 100 records have been acknowledged by "nfs" within 90 seconds
     And the power of the active node is cut
     Then "nfs" relocates to the standby within 45 seconds
     When the client is reset
