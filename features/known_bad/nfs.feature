@@ -65,7 +65,8 @@ Feature: Unsafe NFS exports
             - {kind: vip, address: 192.168.72.244}
       """
     And the invariant "durability" is expected to be violated
-    When 100 records have been acknowledged by "nfs" within 90 seconds
+    # The records must fill more than a page, because the client writes the file's last page again with the next record.
+    When 500 records have been acknowledged by "nfs" within 90 seconds
     And the power of the active node is cut
     Then "nfs" relocates to the standby within 45 seconds
     When the client is reset

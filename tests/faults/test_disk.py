@@ -9,7 +9,7 @@ from fenceline.faults import make_fault
 from fenceline.guest.seed import SeedDisk
 from fenceline.machines.protocol import Power
 from fenceline.model.load import load_topology
-from fenceline.storage.iscsi.device_mapper import device
+from fenceline.storage.device_mapper import device
 from fenceline.storage.iscsi.target import seed_target
 from tests.checks import assert_shell
 

@@ -132,7 +132,7 @@ def test_disk_failure_is_confirmed_and_healed(cluster):
     broken = fault("drbd-disk-failure", FIRST)
     since = cluster.clock.now_ns()
     broken.inject(cluster)
-    assert "enable_faults" in cluster.session(FIRST).commands[-1]
+    assert 'fl-drbd-r0 --table "0 $(blockdev --getsz $D) error"' in cluster.session(FIRST).commands[-1]
     with pytest.raises(FaultError, match="node1's disk of r0 to be Failed or Diskless"):
         broken.confirm(cluster, since)
     report_disk(cluster, SECOND, "Diskless")
@@ -141,7 +141,7 @@ def test_disk_failure_is_confirmed_and_healed(cluster):
     report_disk(cluster, FIRST, "Diskless")
     assert broken.confirm(cluster, since)
     broken.heal(cluster)
-    assert "echo 0 >" in cluster.session(FIRST).commands[-1] and "attach r0" in cluster.session(FIRST).commands[-1]
+    assert "linear $D 0" in cluster.session(FIRST).commands[-1] and "attach r0" in cluster.session(FIRST).commands[-1]
     with pytest.raises(FaultError, match="to be the same"):
         broken.confirm_healed(cluster)
 

@@ -17,7 +17,7 @@ from fenceline.faults.step_text import StepText
 from fenceline.machines.protocol import Power
 from fenceline.model import common_impacts
 from fenceline.model.impact import Impact
-from fenceline.storage.iscsi.device_mapper import DMSETUP, device, find_disk, mapping
+from fenceline.storage.device_mapper import DMSETUP, device, find_disk, mapping, swap_table_command
 
 if TYPE_CHECKING:
     from fenceline.faults.cluster_handle import ClusterHandle
@@ -76,11 +76,6 @@ class _DiskFault(OnCluster):
             f"{find_disk(number)}; M={device(self.lun)}; N=$(blockdev --getsz $D)\n{script}", within=60, check=check
         )
 
-    def _swap_table_command(self, table: str) -> str:
-        """Return shell code that swaps the table. Pending I/O completes first, and new I/O waits."""
-        name = mapping(self.lun)
-        return f'{DMSETUP} load {name} --table "{table}" && {DMSETUP} suspend {name}; {DMSETUP} resume {name}'
-
     def _check_has_no_fault(self, cluster: ClusterHandle) -> None:
         output = self._run(cluster, f"{DMSETUP} table {mapping(self.lun)}; cat /sys/block/${{D##*/}}/dev").out
         table, disk_number = output.splitlines()
@@ -95,7 +90,7 @@ class _DiskFault(OnCluster):
         self._run(cluster, self._undo_command())
 
     def _undo_command(self) -> str:
-        return self._swap_table_command("0 $N linear $D 0")
+        return swap_table_command(self.lun, "0 $N linear $D 0")
 
     def _try_read(self, cluster: ClusterHandle) -> tuple[bool, float]:
         """Read one block with direct I/O, and return whether that succeeded and the seconds taken."""
@@ -147,7 +142,8 @@ class DiskErrors(_DiskFault):
         # dm-flakey is up for 0 s and down for 1 s in turn. Without a feature flag, all I/O fails while it is down.
         self._run(
             cluster,
-            "modprobe dm-flakey && " + self._swap_table_command(f"0 $N flakey $D 0 0 1{_FLAKEY_FEATURES[self.what]}"),
+            "modprobe dm-flakey && "
+            + swap_table_command(self.lun, f"0 $N flakey $D 0 0 1{_FLAKEY_FEATURES[self.what]}"),
         )
 
     def confirm(self, cluster: ClusterHandle, since_ns: int) -> dict[str, Any]:
@@ -228,7 +224,7 @@ class DiskDelay(_DiskFault):
     def inject(self, cluster: ClusterHandle) -> None:
         self._check_has_no_fault(cluster)
         self._run(
-            cluster, "modprobe dm-delay && " + self._swap_table_command(f"0 $N delay $D 0 {self.delay * 1000:.0f}")
+            cluster, "modprobe dm-delay && " + swap_table_command(self.lun, f"0 $N delay $D 0 {self.delay * 1000:.0f}")
         )
 
     def confirm(self, cluster: ClusterHandle, since_ns: int) -> dict[str, Any]:
@@ -293,7 +289,7 @@ class WriteCacheLies(_DiskFault):
             f"modprobe -a dm-snapshot && modprobe brd rd_size={cache_kib} && "
             f"dd if=/dev/zero of=/dev/ram{number} bs=4096 count=1 oflag=direct status=none && "
             f'{DMSETUP} create {self._cache} --table "0 $N snapshot $D /dev/ram{number} P 8" && '
-            + self._swap_table_command(f"0 $N linear /dev/mapper/{self._cache} 0"),
+            + swap_table_command(self.lun, f"0 $N linear /dev/mapper/{self._cache} 0"),
         )
 
     def confirm(self, cluster: ClusterHandle, since_ns: int) -> dict[str, Any]:

@@ -33,15 +33,12 @@ if TYPE_CHECKING:
 #: This module's section of the fault reference: title, how the faults are injected, how they are healed.
 FAMILY = (
     "DRBD",
-    "with DRBD's own commands and fault injection, or with a rule on the switch that cuts the link",
+    "with DRBD's own commands, with the device mapper, or with a rule on the switch that cuts the link",
     "the rule is deleted, the disk is reattached or the split brain is resolved; DRBD then resynchronises",
 )
 
 _NOTICE_MARGIN_S = 10.0  # added to DRBD's own timeouts when waiting for a state change
 _SYNC_MARGIN_S = 120.0  # added to the time that the resync itself takes
-#: Bits of enable_faults (drbd_int.h): reads and writes of data, metadata and resync.
-_ALL_IO = 0b111111
-_MODULE_PARAMETERS = "/sys/module/drbd/parameters"
 
 
 def resource_settings(cluster: ClusterHandle, resource: str) -> Drbd:
@@ -297,12 +294,7 @@ class DrbdDiskFailure(_ReplicaFault):
 
     def inject(self, cluster: ClusterHandle) -> None:
         resource_settings(cluster, self.resource)  # raises for an unknown resource
-        minor = drbd.minor(cluster.topology, self.resource)
-        self._run(
-            cluster,
-            f"cd {_MODULE_PARAMETERS} && echo 100 > fault_rate && echo {1 << minor} > fault_devs && "
-            f"echo {_ALL_IO} > enable_faults",
-        )
+        self._run(cluster, drbd.set_disk_command(cluster.topology, self.resource, fails=True))
 
     def confirm(self, cluster: ClusterHandle, since_ns: int) -> dict[str, Any]:
         waited = self._wait_for_disk_state(cluster, ("Failed", "Diskless"), since_ns)
@@ -312,8 +304,8 @@ class DrbdDiskFailure(_ReplicaFault):
         if is_up_after_boot(cluster, self.node):
             self._run(
                 cluster,
-                f"echo 0 > {_MODULE_PARAMETERS}/enable_faults; case $(drbdadm dstate {self.resource}) in "
-                f"Diskless/*) drbdadm attach {self.resource};; esac",
+                f"{drbd.set_disk_command(cluster.topology, self.resource, fails=False)}; "
+                f"case $(drbdadm dstate {self.resource}) in Diskless/*) drbdadm attach {self.resource};; esac",
             )
             if self.node not in configured_nodes(cluster, self.resource):
                 # DRBD failed to start there, and the cluster retries only after a cleanup.

@@ -13,7 +13,8 @@ from fenceline.guest.seed import SeedDisk
 from fenceline.model.addressing import address
 from fenceline.model.filesystems import CLUSTER_FILESYSTEMS
 from fenceline.model.topology import Topology
-from fenceline.storage.disks import FIRST_DISK, clustered_mkfs, initial_content, make_disk
+from fenceline.storage import device_mapper
+from fenceline.storage.disks import clustered_mkfs, initial_content, make_disk
 from fenceline.storage.drbd.model import Drbd
 
 FIRST_PORT = 7788
@@ -58,6 +59,20 @@ def network(topology: Topology, name: str) -> str:
 def backing_disk(name: str) -> str:
     """Return the path of the link to the backing disk, on each node."""
     return f"/dev/fenceline/drbd-{name}"
+
+
+def _mapped_name(name: str) -> str:
+    return f"drbd-{name}"
+
+
+def set_disk_command(topology: Topology, name: str, *, fails: bool) -> str:
+    """Return shell code that makes all I/O on a node's backing disk of the resource ``name`` fail, or work again.
+
+    Distributions build their kernels without DRBD's own fault injection, so this uses the device mapper.
+    """
+    table = f"0 $(blockdev --getsz $D) {'error' if fails else 'linear $D 0'}"
+    swap_table = device_mapper.swap_table_command(_mapped_name(name), table)
+    return f"{device_mapper.find_disk(minor(topology, name))}; {swap_table}"
 
 
 def make_disks(topology: Topology, node: str, folder: Path) -> tuple[Path, ...]:
@@ -137,11 +152,11 @@ def seed_node(topology: Topology, node: str, seed: SeedDisk, secret: str) -> Non
     seed.setup.append("modprobe drbd")
     for index, drbd in enumerate(topology.storage.drbd):
         seed.add(f"/etc/drbd.d/{drbd.name}.res", resource_file(topology, drbd.name, secret), 0o600)
-        letter = chr(ord(FIRST_DISK) + index)
-        disk = backing_disk(drbd.name)
+        disk, mapped = backing_disk(drbd.name), _mapped_name(drbd.name)
         meta = f"drbdmeta --force {index} v08 {disk} internal"
         seed.setup += [
-            f"D=/dev/ubd{letter}; [ -b $D ] || D=/dev/vd{letter}; mkdir -p /dev/fenceline; ln -sfn $D {disk}",
+            *device_mapper.mapping_lines(index, mapped),
+            f"mkdir -p /dev/fenceline; ln -sfn {device_mapper.device(mapped)} {disk}",
             # Never replace existing metadata, or a node that was off would claim to be up to date. Record the full size
             # as the last agreed size, because DRBD marks a device that has grown as entirely out of sync.
             f"if {meta} dump-md 2>&1 | grep -q 'No valid meta'; then {meta} create-md; {meta} dump-md > /run/drbd.md; "

@@ -77,7 +77,7 @@ class IscsiKind(StorageKind):
         return disk_path(name)
 
     def backing(self, topology: Topology, name: str) -> str:
-        from fenceline.storage.iscsi.device_mapper import device
+        from fenceline.storage.device_mapper import device
 
         return device(name)
 

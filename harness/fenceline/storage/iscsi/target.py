@@ -14,9 +14,9 @@ from fenceline.model.addressing import address
 from fenceline.model.filesystems import CLUSTER_FILESYSTEMS
 from fenceline.model.storage import reserved_disks
 from fenceline.model.topology import Topology
+from fenceline.storage.device_mapper import device, mapping_lines
 from fenceline.storage.disks import clustered_mkfs, initial_content, make_disk
 from fenceline.storage.iscsi import clustered_lvm
-from fenceline.storage.iscsi.device_mapper import device, mapping_lines
 from fenceline.storage.iscsi.model import Iscsi
 
 PORT = 3260  # RFC 7143, 13.1

@@ -1,4 +1,4 @@
-"""The device-mapper devices in front of a storage machine's disks.
+"""The device-mapper devices in front of the data disks: a storage machine's LUNs, and DRBD's backing disks.
 
 A fault can replace a device's table while it is in use, to make the disk slow, failing or lossy. Guests have no udev,
 so ``dmsetup`` creates the device nodes itself.
@@ -13,7 +13,7 @@ DMSETUP = "DM_DISABLE_UDEV=1 dmsetup"
 
 
 def device(name: str) -> str:
-    """Return the device path of the disk ``name`` on its storage machine."""
+    """Return the device path of the disk ``name`` on the machine that has it."""
     return f"/dev/mapper/{mapping(name)}"
 
 
@@ -35,3 +35,9 @@ def mapping_lines(number: int, name: str) -> list[str]:
         find_disk(number),
         f'[ -e {device(name)} ] || {DMSETUP} create {mapping(name)} --table "0 $(blockdev --getsz $D) linear $D 0"',
     ]
+
+
+def swap_table_command(name: str, table: str) -> str:
+    """Return shell code that gives the disk ``name`` another ``table``. Pending I/O completes first; new I/O waits."""
+    mapped = mapping(name)
+    return f'{DMSETUP} load {mapped} --table "{table}" && {DMSETUP} suspend {mapped}; {DMSETUP} resume {mapped}'
