@@ -52,6 +52,14 @@ def test_records_acknowledged(context, write):
         append_workload.records_acknowledged(context, "4", "web", "0.2")
 
 
+def test_the_wait_for_records_is_longer_if_a_time_scale_slows_the_writer(context, monkeypatch):
+    timeouts_s = []
+    monkeypatch.setattr(context, "await_event", lambda predicate, timeout_s, what: timeouts_s.append(timeout_s))
+    monkeypatch.setattr(context.clock, "time_scale", 8)
+    append_workload.records_acknowledged(context, "500", "web", "90")
+    assert timeouts_s == [450]
+
+
 def test_more_records_acknowledged(context, write):
     for number in range(1, 4):
         write(number)
