@@ -122,7 +122,7 @@ HOST_CLOCK = HostClock()
 
 
 def paced(interval_s: float, clock: Clock) -> float:
-    """Return the seconds between two requests that cost a guest CPU time, if ``interval_s`` is the usual interval.
+    """Stretch ``interval_s``, the usual seconds for one or more requests to a guest, if ``clock`` has a time scale.
 
     Machines with a time scale are emulated and get fewer requests. At the usual rate, answering the client's probes
     took two thirds of such a machine's CPU time, and the cluster missed its timeouts.

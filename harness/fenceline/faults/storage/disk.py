@@ -140,11 +140,8 @@ class DiskErrors(_DiskFault):
     def inject(self, cluster: ClusterHandle) -> None:
         self._check_has_no_fault(cluster)
         # dm-flakey is up for 0 s and down for 1 s in turn. Without a feature flag, all I/O fails while it is down.
-        self._run(
-            cluster,
-            "modprobe dm-flakey && "
-            + swap_table_command(self.lun, f"0 $N flakey $D 0 0 1{_FLAKEY_FEATURES[self.what]}"),
-        )
+        table = f"0 $N flakey $D 0 0 1{_FLAKEY_FEATURES[self.what]}"
+        self._run(cluster, f"modprobe dm-flakey && {swap_table_command(self.lun, table)}")
 
     def confirm(self, cluster: ClusterHandle, since_ns: int) -> dict[str, Any]:
         observed = {"reads": self._try_read(cluster)[0], "writes": self._try_write(cluster)}

@@ -294,7 +294,7 @@ class DrbdDiskFailure(_ReplicaFault):
 
     def inject(self, cluster: ClusterHandle) -> None:
         resource_settings(cluster, self.resource)  # raises for an unknown resource
-        self._run(cluster, drbd.set_disk_command(cluster.topology, self.resource, fails=True))
+        self._run(cluster, drbd.fail_disk_command(cluster.topology, self.resource))
 
     def confirm(self, cluster: ClusterHandle, since_ns: int) -> dict[str, Any]:
         waited = self._wait_for_disk_state(cluster, ("Failed", "Diskless"), since_ns)
@@ -304,7 +304,7 @@ class DrbdDiskFailure(_ReplicaFault):
         if is_up_after_boot(cluster, self.node):
             self._run(
                 cluster,
-                f"{drbd.set_disk_command(cluster.topology, self.resource, fails=False)}; "
+                f"{drbd.repair_disk_command(cluster.topology, self.resource)}; "
                 f"case $(drbdadm dstate {self.resource}) in Diskless/*) drbdadm attach {self.resource};; esac",
             )
             if self.node not in configured_nodes(cluster, self.resource):

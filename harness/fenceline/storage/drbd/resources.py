@@ -65,13 +65,21 @@ def _mapped_name(name: str) -> str:
     return f"drbd-{name}"
 
 
-def set_disk_command(topology: Topology, name: str, *, fails: bool) -> str:
-    """Return shell code that makes all I/O on a node's backing disk of the resource ``name`` fail, or work again.
+def fail_disk_command(topology: Topology, name: str) -> str:
+    """Return shell code that makes all I/O fail on a node's backing disk of the resource ``name``.
 
-    Distributions build their kernels without DRBD's own fault injection, so this uses the device mapper.
+    Debian builds its kernel without DRBD's own fault injection, so this uses the device mapper.
     """
-    table = f"0 $(blockdev --getsz $D) {'error' if fails else 'linear $D 0'}"
-    swap_table = device_mapper.swap_table_command(_mapped_name(name), table)
+    return _swap_target_command(topology, name, "error")
+
+
+def repair_disk_command(topology: Topology, name: str) -> str:
+    """Return shell code that undoes ``fail_disk_command``."""
+    return _swap_target_command(topology, name, "linear $D 0")
+
+
+def _swap_target_command(topology: Topology, name: str, target: str) -> str:
+    swap_table = device_mapper.swap_table_command(_mapped_name(name), f"0 $(blockdev --getsz $D) {target}")
     return f"{device_mapper.find_disk(minor(topology, name))}; {swap_table}"
 
 

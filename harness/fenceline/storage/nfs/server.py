@@ -7,7 +7,8 @@ from pathlib import Path
 from fenceline.guest.seed import SeedDisk
 from fenceline.model.addressing import address
 from fenceline.model.topology import Topology
-from fenceline.storage.disks import FIRST_DISK, initial_content, make_disk
+from fenceline.storage.device_mapper import find_disk
+from fenceline.storage.disks import initial_content, make_disk
 from fenceline.storage.nfs.model import Nfs
 
 PORT = 2049  # RFC 8881, 2.9.3
@@ -74,9 +75,8 @@ def seed_server(topology: Topology, seed: SeedDisk) -> None:
         "".join(f"{path(name)} {export_options(topology, name, number)}\n" for number, name in fsids(nfs).items()),
     )
     for number, export in enumerate(nfs.exports):
-        letter = chr(ord(FIRST_DISK) + number)
         seed.setup += [
-            f"D=/dev/ubd{letter}; [ -b $D ] || D=/dev/vd{letter}",  # User-Mode Linux's name, or else virtio's
+            find_disk(number),
             f"mkdir -p {path(export.name)}",
             f"mount -o noatime $D {path(export.name)}",
         ]
