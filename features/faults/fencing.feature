@@ -3,7 +3,12 @@ Feature: Slow and failing fence devices
 
   @fencing @tour
   Scenario: A slow fence device only delays the takeover
-    Given the topology "web-iscsi" is up and "web" is answering
+    # The device confirms the reboot 8 s after it has switched the node on. A node that has booted by then rejoins, and
+    # may get its service back.
+    Given the topology "web-iscsi" is up and "web" is answering, with
+      """
+      boot_time: 20s
+      """
     And the fencing device of the active node is 4 seconds slow
     When the active node hangs
     Then the active node is fenced within 30 seconds
