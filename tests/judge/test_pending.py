@@ -265,6 +265,14 @@ def test_an_open_outage_is_waited_for_until_its_budget_is_used_up():
     assert log.check("liveness at the end").verdict == "FAIL"
 
 
+@pytest.mark.parametrize(("end_s", "is_pending", "verdict"), [(17, True, "UNKNOWN"), (20, False, "FAIL")])
+def test_a_time_limit_is_waited_for_until_a_busy_host_no_longer_explains_the_excess(end_s, is_pending, verdict):
+    log = add_fault(base().good(0, 5, A), 5, "power-off", A, lost=[A]).off(5.01, A, "power_off")
+    log.bad(5, end_s, took=0.001).add(9, "host", None, "host.waited", over=3, seconds={B: 3})
+    assert bool(pending_at(log.end(end_s), end_s)) == is_pending
+    assert log.check("liveness at the end").verdict == verdict
+
+
 def test_a_service_that_answers_but_acknowledges_no_record_is_waited_for():
     log = base().good(0, 12, A).append(4, 1, A)
     for number, sent in enumerate((5, 7, 9), 2):

@@ -7,7 +7,7 @@ the log. An item past its deadline is dropped, because the checks then have all 
 from __future__ import annotations
 
 from collections.abc import Collection, Iterator
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from functools import reduce
 from itertools import product
 from operator import or_
@@ -21,10 +21,11 @@ from fenceline.judge.invariants.arp_announcements import pending_announcements
 from fenceline.judge.invariants.failback import missing_failbacks
 from fenceline.judge.invariants.lost_members import unfenced_losses
 from fenceline.judge.invariants.routed_clients import routed_limit
-from fenceline.judge.timeline.events import AgentStart, Expectation, Paused, PowerOff, Request, Status, typed
+from fenceline.judge.timeline.events import AgentStart, Expectation, HostWait, Paused, PowerOff, Request, Status, typed
 from fenceline.judge.timeline.fault_records import FaultRecord, fault_records, is_running_its_course
 from fenceline.judge.timeline.fencings import cut_replies, cut_requests, fencing_events
 from fenceline.judge.timeline.history import History, first
+from fenceline.judge.timeline.host_load import host_delay_s
 from fenceline.judge.timeline.impairment import impact_at
 from fenceline.judge.timeline.intervals import FOREVER, Ended, Span, to_ns
 from fenceline.judge.timeline.node_states import OFF, ON
@@ -62,18 +63,35 @@ _RELEVANT_KINDS = (
 
 @dataclass(frozen=True, slots=True)
 class PendingItem:
-    """Something that is worth waiting for until ``due_ns``, or until ``service`` answers."""
+    """Something that is worth waiting for until ``due_ns``, or until ``service`` answers.
+
+    ``timed_from_ns`` is the start of the time limit, if an invariant judges the item by one.
+    """
 
     description: str
     due_ns: int
     service: str | None = None
+    timed_from_ns: int | None = None
 
 
 def pending_items(history: History, now_ns: int) -> list[PendingItem]:
     """Return what is pending at ``now_ns``, the end of ``history``. The list is empty if everything has settled."""
     finders = _timed_faults, _unnoticed_faults, _fence_loop, _restarted_directors, _unanswered_services, _open_outages
     items = (item for find in (*finders, _remote_connections, _open_checks) for item in find(history))
+    items = (_with_host_delay(history, item, now_ns) for item in items)
     return [*pending_effects(history, now_ns), *(item for item in items if item.due_ns > now_ns)]
+
+
+def _with_host_delay(history: History, item: PendingItem, now_ns: int) -> PendingItem:
+    """Extend an overdue time limit by the time that the machines waited for a host CPU.
+
+    The judge blames the cluster only for an excess beyond that time, so a log that ends earlier would be UNKNOWN.
+    """
+    if item.timed_from_ns is None or item.due_ns > now_ns:
+        return item
+    delay_s = host_delay_s(history.of(HostWait), Span(item.timed_from_ns, now_ns))
+    # The margin covers the samples that arrive before the log is closed.
+    return replace(item, due_ns=item.due_ns + to_ns(delay_s) + _BUDGET_MARGIN_NS) if delay_s else item
 
 
 def pending_effects(history: History, now_ns: int) -> list[PendingItem]:
@@ -177,12 +195,16 @@ def _requested_fencings(history: History) -> Iterator[PendingItem]:
 
 def _open_checks(history: History) -> Iterator[PendingItem]:
     """Yield what invariants are waiting for: the fencing of a lost node, a failback, or an announcement."""
-    for loss, due_ns in unfenced_losses(history):
-        yield PendingItem(f"the fencing of {loss.lost}, which {loss.survivor} has lost", due_ns)
+
+    def item(description: str, limit: TimeLimit) -> PendingItem:
+        return PendingItem(description, limit.due_ns, timed_from_ns=limit.start_ns)
+
+    for loss, limit in unfenced_losses(history):
+        yield item(f"the fencing of {loss.lost}, which {loss.survivor} has lost", limit)
     for failback in missing_failbacks(history):
-        yield PendingItem(f"the return of {failback.service} to {failback.preferred}", failback.limit.due_ns)
-    for held, due_ns in pending_announcements(history):
-        yield PendingItem(f"the announcement of {held.key[1]} by {held.node}", due_ns)
+        yield item(f"the return of {failback.service} to {failback.preferred}", failback.limit)
+    for held, limit in pending_announcements(history):
+        yield item(f"the announcement of {held.key[1]} by {held.node}", limit)
 
 
 def _fence_loop(history: History) -> Iterator[PendingItem]:
@@ -294,7 +316,7 @@ def _open_outages(history: History) -> Iterator[PendingItem]:
 
     def item(outage: Outage, limit: TimeLimit, whom: str = "") -> PendingItem:
         due_ns = limit.due_ns + to_ns(outage.plus_minus) + _BUDGET_MARGIN_NS
-        return PendingItem(f"{outage.service}, which does not answer{whom}", due_ns, outage.service)
+        return PendingItem(f"{outage.service}, which does not answer{whom}", due_ns, outage.service, limit.start_ns)
 
     def ongoing(outages: list[Outage]) -> list[Outage]:
         return split_expected(history, (outage for outage in outages if outage.end_ns is None))[0]

@@ -55,12 +55,12 @@ def new_owner_announces_itself(history: History) -> CheckResult:
     return tally.result(reason, otherwise="no takeover of an address required an announcement")
 
 
-def pending_announcements(history: History) -> Iterator[tuple[Interval, int]]:
-    """Yield (new owner's interval, deadline) for each announcement that is still missing from the log."""
+def pending_announcements(history: History) -> Iterator[tuple[Interval, TimeLimit]]:
+    """Yield (new owner's interval, limit) for each announcement that is still missing from the log."""
     for _, later in _takeovers(history):
         limit = _limit(history, later)
         if _must_announce(history, later, limit) and _announcement(history, later) is None:
-            yield later, limit.due_ns
+            yield later, limit
 
 
 def _takeovers(history: History) -> Iterator[tuple[Interval, Interval]]:

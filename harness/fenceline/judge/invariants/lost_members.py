@@ -50,11 +50,11 @@ def lost_member_is_fenced(history: History) -> CheckResult:
     return tally.result(lost and f"no lost member was left unfenced: {lost}", otherwise="no member was lost")
 
 
-def unfenced_losses(history: History) -> Iterator[tuple[Loss, int]]:
-    """Yield (loss, deadline) for each lost node that has not been fenced in time. The log may end before that."""
+def unfenced_losses(history: History) -> Iterator[tuple[Loss, TimeLimit]]:
+    """Yield (loss, limit) for each lost node that has not been fenced in time. The log may end before that."""
     for loss in all_losses(history) if history.topology.fencing.method != "none" else ():
         if limit := _unfenced(history, loss)[0]:
-            yield loss, limit.due_ns
+            yield loss, limit
 
 
 def _unfenced(history: History, loss: Loss) -> tuple[TimeLimit | None, list[ExemptionUse]]:
