@@ -153,11 +153,12 @@ Feature: Failures that the failover budget does not reveal
 
   @control
   Scenario: A flapping track script is tolerated with a high fall count
+    # The script counts its runs, so that it starts with a success: keepalived applies a first failure at once.
     Given the topology "haproxy-keepalived" is up and "web" is answering, with
       """
       stack:
         track_scripts:
-          load: {script: "/usr/bin/bash -c '[ $(hostname) = lb2 ] || [ $(( $(date +%s) / 8 % 2 )) = 0 ]'", weight: -150, fall: 20}
+          load: {script: "/usr/bin/bash -c 'echo >>/run/checks; [ $(hostname) = lb2 ] || [ $(( $(wc -l </run/checks) / 8 % 2 )) = 0 ]'", weight: -150, fall: 20}
       """
     Then "web" stays on the active node for 20 seconds
 

@@ -31,6 +31,8 @@ Feature: Applications that run outside the cluster's control
     Given the topology "web-iscsi" is up and "web" is answering
     And the invariant "one instance" is expected to be violated
     And the invariant "fence before takeover" is expected to be violated
+    # On a slow machine, the standby has the mount for over a second before it opens the port too.
+    And the invariant "group together" may also be violated
     When the process of "web" hangs
     And the active node is rebooted
     Then the invariant "one instance" is violated within 60 seconds
@@ -44,6 +46,8 @@ Feature: Applications that run outside the cluster's control
       """
     And the invariant "one instance" is expected to be violated
     And the invariant "fence before takeover" is expected to be violated
+    # On a slow machine, the standby has the mount for over a second before it opens the port too.
+    And the invariant "group together" may also be violated
     When the process of "web" hangs
     Then "web" relocates to the standby within 45 seconds
     And the invariant "one instance" is violated within 50 seconds
