@@ -19,6 +19,8 @@ import sys
 import tempfile
 from pathlib import Path
 
+from fenceline.judge.verdict import load_run
+from fenceline.model.event import is_event
 from fenceline.model.run_folder import read_run_facts
 from fenceline.model.verdict import VIOLATED_AS_EXPECTED, time_scale_text
 
@@ -33,8 +35,9 @@ _INTRODUCTION = """\
 # Verdicts by driver
 
 `python -m benchmarks.parity` generates this page. Each cell is the latest run of a scenario on a driver. A seeded
-defect passes if the invariants in brackets are violated, as its scenario expects. The `libvirt` runs used QEMU's
-emulation with a [time scale](../how-to/kvm.md#without-kvm), not KVM.
+defect passes if the invariants in brackets are violated, as its scenario expects. Violations that a scenario only
+allows depend on timing, and are left out. The `libvirt` runs used QEMU's emulation with a
+[time scale](../how-to/kvm.md#without-kvm), not KVM.
 """
 
 
@@ -96,10 +99,14 @@ def record(rows: list[Row], runs: Path) -> None:
     for path in sorted(runs.glob("2*/verdict.json")):
         facts, verdict = read_run_facts(path.parent), json.loads(path.read_text())
         driver = facts.get("driver_used") or facts["driver"]
+        optional = {
+            event.data["break"] for event in load_run(path.parent)[0] if is_event("expect", always=False)(event)
+        }
         violated = sorted(
             result["check"]
             for result in verdict["findings"]
-            if result["verdict"] == "FAIL" or result["reason"].startswith(VIOLATED_AS_EXPECTED)
+            if result["verdict"] == "FAIL"
+            or (result["reason"].startswith(VIOLATED_AS_EXPECTED) and result["check"] not in optional)
         )
         result = verdict["verdict"] + (f" ({', '.join(violated)})" if violated else "")
         for row in rows:

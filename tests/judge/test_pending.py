@@ -273,6 +273,11 @@ def test_a_time_limit_is_waited_for_until_a_busy_host_no_longer_explains_the_exc
     assert log.check("liveness at the end").verdict == verdict
 
 
+def test_an_overloaded_host_at_most_doubles_a_wait():
+    log = base().good(0, 5, A).bad(5, 40, took=0.001).add(39, "host", None, "host.waited", over=34, seconds={B: 34})
+    assert pending_at(log.end(40), 40) == []
+
+
 def test_a_service_that_answers_but_acknowledges_no_record_is_waited_for():
     log = base().good(0, 12, A).append(4, 1, A)
     for number, sent in enumerate((5, 7, 9), 2):

@@ -89,9 +89,11 @@ def _with_host_delay(history: History, item: PendingItem, now_ns: int) -> Pendin
     """
     if item.timed_from_ns is None or item.due_ns > now_ns:
         return item
-    delay_s = host_delay_s(history.of(HostWait), Span(item.timed_from_ns, now_ns))
+    delay_ns = to_ns(host_delay_s(history.of(HostWait), Span(item.timed_from_ns, now_ns)))
+    # An overloaded host adds delay as fast as time passes, so the limit is at most doubled.
+    delay_ns = min(delay_ns, item.due_ns - item.timed_from_ns)
     # The margin covers the samples that arrive before the log is closed.
-    return replace(item, due_ns=item.due_ns + to_ns(delay_s) + _BUDGET_MARGIN_NS) if delay_s else item
+    return replace(item, due_ns=item.due_ns + delay_ns + _BUDGET_MARGIN_NS) if delay_ns else item
 
 
 def pending_effects(history: History, now_ns: int) -> list[PendingItem]:
