@@ -6,6 +6,7 @@ from types import SimpleNamespace
 
 import pytest
 
+from fenceline.core.clock import HostClock
 from fenceline.core.errors import FaultError
 from fenceline.faults import make_fault
 from fenceline.faults.fencing import bmc
@@ -13,6 +14,7 @@ from fenceline.fencing.bmc import BmcMode
 from fenceline.fencing.client import query_bmc
 from fenceline.machines.protocol import Power
 from fenceline.model.impact import Impact
+from fenceline.model.load import load_topology
 from tests.fencing.conftest import bench, shared_bench  # noqa: F401 - fixtures
 
 FAULTS = [
@@ -210,3 +212,14 @@ def test_missing_device_is_refused(cluster):
         make_fault("fence-device-lies", node="san-01").inject(cluster)
     with pytest.raises(FaultError, match="no node 'san-01'"):
         make_fault("fence-device-wrong-node", node="rs-01", other="san-01").inject(cluster)
+
+
+def test_ipmitool_on_the_host_waits_longer_with_a_time_scale(monkeypatch):
+    commands = []
+    monkeypatch.setattr("fenceline.fencing.client._run_on_host", lambda cluster, node, *rest: commands.append(rest))
+    scaled = SimpleNamespace(
+        topology=load_topology("web-iscsi"), clock=HostClock(8), fabric=SimpleNamespace(is_on_host=True)
+    )
+    query_bmc(scaled, "rs-01", "power", "status", timeout_s=6)
+    ((arguments, timeout_s),) = commands
+    assert arguments[arguments.index("-N") + 1] == "48" and timeout_s > 96

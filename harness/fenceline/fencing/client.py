@@ -55,6 +55,9 @@ def query_bmc(cluster: BmcCluster, node: str, *command: str, timeout_s: float = 
     Raises:
         HostError: If ipmitool is not installed, or no node is running that could send the request.
     """
+    run = _run_on_host if cluster.fabric.is_on_host else _run_in_guest
+    if cluster.fabric.is_on_host:  # the host's programs do not run on the cluster's clock
+        timeout_s *= cluster.clock.time_scale
     # -E takes the password from IPMI_PASSWORD, -N is the timeout of one attempt, and -R the number of attempts.
     arguments = [
         "ipmitool",
@@ -74,7 +77,6 @@ def query_bmc(cluster: BmcCluster, node: str, *command: str, timeout_s: float = 
         *command,
     ]
     start_s = cluster.clock.now()
-    run = _run_on_host if cluster.fabric.is_on_host else _run_in_guest
     result = run(cluster, node, arguments, 2 * timeout_s + _TIMEOUT_MARGIN_S)
     seconds = cluster.clock.now() - start_s
     if result is None:
