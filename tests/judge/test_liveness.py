@@ -595,6 +595,14 @@ def test_a_record_in_flight_at_the_end_is_ignored():
     assert log.check("liveness at the end").verdict is PASS
 
 
+@pytest.mark.parametrize(("last_write_s", "verdict"), [(1.5, FAIL), (9, PASS)])
+def test_a_record_in_flight_does_not_hide_the_time_without_writes_before_a_failover(last_write_s, verdict):
+    log = base().fault(last_write_s, "disk-vanishes", A, impact=Impact(ineligible=frozenset({A})))
+    log.append(last_write_s, 1, A).good(0, 15, A, interval_s=0.1).bad(15, 17).good(17, 18, B, interval_s=0.1)
+    log.append(last_write_s + 0.1, 2, A, ok=False).append(15, 3, A, ok=False, took=2).end(18)
+    assert log.check("liveness at the end").verdict is verdict
+
+
 def test_a_service_that_just_returned_may_have_a_record_in_flight():
     log = base().fault(12, "hang", A, impact=Impact(victims=frozenset({A}))).append(11.8, 1, A)
     log.good(0, 12, A, interval_s=0.1).bad(12, 17).good(17, 18, A, interval_s=0.1)

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator
+from dataclasses import replace
 
 from fenceline.core.clock import SECOND
 from fenceline.judge.timeline.events import Request
@@ -52,14 +53,23 @@ def write_outages(history: History, service: str) -> list[Outage]:
 
     Its disk may be full or read-only. A write that was in flight when the log ended does not count.
     """
-
-    def may_be_in_flight(outage: Outage) -> bool:
-        since_ns = max((span.end_ns for span in _without_replies(history, outage)), default=outage.start_ns)
-        return outage.end_ns is None and history.end_ns - since_ns <= _IN_FLIGHT_NS
-
     writes = requests_of(history, service, WRITES) if history.topology.services[service].active == "one" else []
-    found = _find_outages(history, service, writes)
-    return [outage for outage in found if _exceeds_client_outages(history, outage) and not may_be_in_flight(outage)]
+    found = (_without_write_in_flight(history, outage) for outage in _find_outages(history, service, writes))
+    return [outage for outage in found if outage and _exceeds_client_outages(history, outage)]
+
+
+def _without_write_in_flight(history: History, outage: Outage) -> Outage | None:
+    """Return ``outage`` without its end, if the log ends so soon after the probes recovered that a write may be open.
+
+    Return None if the probes also failed for all but a moment of the rest.
+    """
+    without_replies = _without_replies(history, outage)
+    known = Span(outage.start_ns, max((span.end_ns for span in without_replies), default=outage.start_ns))
+    if outage.end_ns is not None or history.end_ns - known.end_ns > _IN_FLIGHT_NS:
+        return outage
+    if known.seconds - without_replies.seconds <= _IN_FLIGHT_NS / SECOND:
+        return None
+    return replace(outage, end_ns=known.end_ns, seconds=known.seconds)
 
 
 def ownership_outages(history: History, service: str) -> list[Outage]:
