@@ -289,7 +289,7 @@ def resources_held(context: ScenarioContext, node: str, service: str) -> list[st
     resources = {f"mount {resource.mountpoint}" for resource in settings.filesystems}
     resources |= {f"address {resource.address}" for resource in settings.vips}
     other_ports = {other.daemon.port for name, other in topology.services.items() if name != service and other.daemon}
-    if settings.daemon and not topology.stack.runs_everywhere and settings.daemon.port not in other_ports:
+    if settings.daemon and not topology.runs_everywhere(service) and settings.daemon.port not in other_ports:
         resources.add(f"listen {settings.daemon.port}")
     if not resources:
         return sorted(

@@ -11,7 +11,10 @@ from fenceline.scenario.vip_tracker import VipTracker
 from fenceline.steps.assertions import assert_invariant, is_fenced, outage_at_most
 from fenceline.steps.patterns import phrase, then
 
-_SPLIT_BRAIN_INVARIANTS = ("single mount", "single writer", "single VIP owner", "one instance", "no split brain")
+_SPLIT_BRAIN_INVARIANTS = (
+    *("single mount", "single writer", "single VIP owner", "single primary"),
+    *("one instance", "no split brain"),
+)
 
 
 def _budget(context: ScenarioContext, service: str) -> str:

@@ -101,6 +101,7 @@ def test_the_set_of_commands():
         ("fault", "heal"),
         ("down",),
         ("judge",),
+        ("export",),
         ("reap",),
         ("open",),
         ("logs",),

@@ -24,6 +24,8 @@ ALLOWED = {
     "harness/fenceline/stacks/heartbeat/membership.py": "runs in a guest",
     "harness/fenceline/stacks/keepalived/membership.py": "runs in a guest",
     "harness/fenceline/stacks/pacemaker/membership.py": "runs in a guest",
+    "harness/fenceline/stacks/patroni/membership.py": "runs in a guest",
+    "harness/fenceline/stacks/sentinel/membership.py": "runs in a guest",
     "harness/fenceline/faults/process/resource_agent.py": "a script that is put into a guest",
     "harness/fenceline/faults/machine/clock.py": "scripts that are put into a guest",
     "harness/fenceline/machines/doctor/host_info.py": "the age of files on the host",

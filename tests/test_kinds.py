@@ -52,7 +52,7 @@ def test_a_stack_model_is_complete(kind):
     model = STACKS[kind](kind=kind)
     assert issubclass(STACKS[kind], StackModel) and model.kind == kind
     assert model.member_timeout_s > 0 and model.notice_s >= model.detection_s > 0
-    assert model.packets and model.base_units and model.first_process
+    assert (model.packets or model.replicates) and model.base_units and model.first_process
     assert model.log_format.files and all(file.startswith("/var/log/") for file in model.log_format.files)
     assert set(model.base_units) <= set(model.units(sample()))
     assert model.daemons(sample()) and model.quorum
@@ -215,6 +215,7 @@ STORAGE_ALLOWED = {
     "harness/fenceline/faults/storage/reservation.py": "faults of a LUN's reservation",
     "harness/fenceline/faults/storage/iscsi.py": "faults of the iSCSI session",
     "harness/fenceline/judge/timeline/replica_states.py": "the states of DRBD replicas",
+    "harness/fenceline/faults/storage/vanished_disk.py": "deletes the SCSI device of a LUN",
     "harness/fenceline/judge/invariants/single_writer.py": "DRBD allows only one primary",
     "harness/fenceline/machines/virtual/kind.py": "lists the storage that virtual time does not support",
 }
@@ -410,7 +411,7 @@ group = raw["services"]["web"]["group"]
 group[2] = {"kind": "daemon", "name": "grinder"}
 topology, seed = parse_topology(raw, "here"), SeedDisk()
 service = topology.services["web"]
-seed_daemon(seed, "web", service)
+seed_daemon(seed, topology, "web")
 errors = []
 for change in (lambda: group.pop(0), lambda: group[-1].update(name="grnder")):
     change()

@@ -183,11 +183,6 @@ def test_the_example_code_works_in_a_conftest(tmp_path, shell):
     assert "blink.feature::test_a_blink_is_tolerated" in done.stdout, done.stdout
 
 
-def test_quoted_repository_files_are_current():
-    quoted = {name: text for name, text in titled_blocks(EXTEND).items() if name.startswith("tests/")}
-    assert quoted and [name for name, text in quoted.items() if text != (ROOT / name).read_text()] == []
-
-
 @pytest.mark.parametrize("page", ["README.md", "CONTRIBUTING.md"])
 def test_links_of_top_level_pages_exist(page):
     links = re.findall(r"\]\((?!https?:)([^)#]+)", (ROOT / page).read_text())

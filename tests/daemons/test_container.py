@@ -18,23 +18,23 @@ from tests.clocks import WAIT_TIMEOUT_S
 OCFS2, GFS2 = load_topology("kvm-ocfs2"), load_topology("gfs2-iscsi")
 
 
-def seeded(service):
+def seeded(topology, service):
     seed = SeedDisk()
-    seed_daemon(seed, "x", service)
+    seed_daemon(seed, topology, service)
     return seed.files
 
 
 def test_only_container_services_get_the_container_files():
-    files = seeded(OCFS2.services["guest-1"])
+    files = seeded(OCFS2, "guest-1")
     assert {
         "/usr/lib/ocf/resource.d/fenceline/container",
         "/usr/lib/fenceline/container.sh",
         "/usr/lib/fenceline/ledger.py",
     } <= set(files)
-    other = seeded(GFS2.services["farm"])
+    other = seeded(GFS2, "farm")
     assert "/usr/lib/fenceline/container.sh" not in other and "/usr/lib/fenceline/ledger.py" in other
     assert not container.is_container(OCFS2.services["images"])
-    assert agent_parameters("guest-2", OCFS2.services["guest-2"]) == {
+    assert agent_parameters(OCFS2, "guest-2") == {
         "root": "/srv/images/guest-2",
         "port": "8082",
         "sync": "1",
@@ -42,14 +42,14 @@ def test_only_container_services_get_the_container_files():
 
 
 AGENTS = {
-    name: seeded(service)[f"/usr/lib/ocf/resource.d/fenceline/{name}"][0]
-    for name, service in (("container", OCFS2.services["guest-1"]), ("ledger", GFS2.services["farm"]))
+    name: seeded(topology, service)[f"/usr/lib/ocf/resource.d/fenceline/{name}"][0]
+    for name, topology, service in (("container", OCFS2, "guest-1"), ("ledger", GFS2, "farm"))
 }
 
 
 @pytest.mark.parametrize(
     "text",
-    [AGENTS["container"], seeded(OCFS2.services["guest-1"])["/usr/lib/fenceline/container.sh"][0], AGENTS["ledger"]],
+    [AGENTS["container"], seeded(OCFS2, "guest-1")["/usr/lib/fenceline/container.sh"][0], AGENTS["ledger"]],
 )
 def test_scripts_are_valid_shell(text):
     assert_shell(text)

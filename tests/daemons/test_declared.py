@@ -41,7 +41,7 @@ def test_postgresql_in_the_cib():
 def test_all_placeholders_are_filled(name, service):
     seed = SeedDisk()
     topology = load_topology(name)
-    seed_daemon(seed, service, topology.services[service])
+    seed_daemon(seed, topology, service)
     conf = "".join(text for path, (text, _) in seed.files.items() if path.startswith("/etc")) + "".join(seed.setup)
     assert conf and "@" not in conf and topology.services[service].filesystem.mountpoint in conf
 

@@ -27,7 +27,7 @@ def test_defaults_and_overrides():
 
 def test_seeded_files(web):
     seed = SeedDisk()
-    seed_daemon(seed, "mysql", topology().services["mysql"])
+    seed_daemon(seed, topology(), "mysql")
     conf = seed.files["/etc/mysql/my.cnf"][0].splitlines()
     assert {
         "datadir=/data/mysql",
@@ -38,7 +38,7 @@ def test_seeded_files(web):
     assert all(line.endswith(";") for line in seed.files["/etc/mysql/fenceline.sql"][0].splitlines())
     assert "/etc/nginx/fenceline-mysql.conf" not in seed.files
     other = SeedDisk()
-    seed_daemon(other, "web", web.services["web"])
+    seed_daemon(other, web, "web")
     assert "/etc/mysql/my.cnf" not in other.files and "/etc/nginx/fenceline-web.conf" in other.files
 
 
@@ -55,7 +55,7 @@ def test_ocf_agent_runs_mariadbd_directly():
     resource = primitive()
     assert (resource.get("class"), resource.get("provider"), resource.get("type")) == ("ocf", "heartbeat", "mysql")
     parameters = {pair.get("name"): pair.get("value") for pair in resource.findall("instance_attributes/nvpair")}
-    assert parameters == agent_parameters("mysql", topology().services["mysql"])
+    assert parameters == agent_parameters(topology(), "mysql")
     assert parameters["binary"] == "/usr/sbin/mariadbd" and parameters["datadir"] == "/data/mysql"
     unit = primitive(agent="systemd:mariadb")
     assert unit.get("class") == "systemd" and unit.find("instance_attributes") is None

@@ -151,12 +151,12 @@ def test_memory_written_during_a_migration_arrives(disks):
 
 def test_only_machine_services_get_the_libvirt_files():
     seed, other = SeedDisk(), SeedDisk()
-    for name, service in TOPOLOGY.services.items():
-        seed_daemon(seed, name, service)
-    seed_daemon(other, "guest-1", load_topology("kvm-ocfs2").services["guest-1"])
+    for name in TOPOLOGY.services:
+        seed_daemon(seed, TOPOLOGY, name)
+    seed_daemon(other, load_topology("kvm-ocfs2"), "guest-1")
     assert "/etc/libvirt/hooks/qemu" in seed.files and "/etc/libvirt/hooks/qemu" not in other.files
     assert sum("libvirtd" in line for line in seed.late) == 1  # one for all machines
-    assert agent_parameters("guest-2", TOPOLOGY.services["guest-2"])["config"] == "/etc/fenceline/machines/guest-2.xml"
+    assert agent_parameters(TOPOLOGY, "guest-2")["config"] == "/etc/fenceline/machines/guest-2.xml"
     for text in (seed.files["/etc/libvirt/hooks/qemu"][0], "\n".join(seed.setup)):
         assert_shell(text)
 

@@ -25,6 +25,10 @@ from tests.fakes import make_cluster
 #: Faults that are not listed use the first compatible topology of FITS_ALL, with names from it.
 EXAMPLES: dict[str, tuple[str, dict, dict | None]] = {
     "ban": ("web-iscsi", {"service": "web", "node": "rs-02"}, {"service": "web", "node": "rs-01"}),
+    "bond-leg-fails": ("web-bond", {"node": "rs-01", "network": "service"}, None),
+    "etcd-lost": ("pgsql-patroni", {}, None),
+    "patroni-paused": ("pgsql-patroni", {}, None),
+    "replication-lag": ("pgsql-paf", {"node": "db-02", "service": "pgsql"}, None),
     "clock-drift": ("web-iscsi", {"node": "rs-01"}, {"node": "rs-01", "percent": -5}),
     "clock-step": ("web-iscsi", {"node": "rs-01"}, {"node": "rs-01", "seconds": -60}),
     "clock-strobe": ("web-iscsi", {"node": "rs-01"}, {"node": "rs-01", "seconds": 30}),

@@ -84,7 +84,7 @@ def wrapped_agent(tmp_path, fault, topology=None):
     agent.chmod(0o755)
     program = tmp_path / "program"
     text = fault._wrapper_script("/x/nginx", topology or load_topology("web-iscsi"))
-    program.write_text(text.replace("/run/fenceline-agent-web/", f"{tmp_path}/"))
+    program.write_text(text.replace("/run/fenceline-agent-web/resource.d/original/", f"{tmp_path}/"))
     program.chmod(0o755)
 
     # a fake sleep that prints its duration
@@ -161,7 +161,7 @@ def test_impact_of_agent_faults(web):
 @pytest.mark.parametrize(
     ("name", "parameters", "message"),
     [
-        ("agent-fails", {"action": "monitor"}, "not one of start, stop"),
+        ("agent-fails", {"action": "promote"}, "not one of start, stop"),
         ("agent-slow", {"seconds": 0.1}, "from 0.5"),
         ("mount-busy", {"by": "magic"}, "not one of process, kernel"),
         ("component-stop", {"how": "burn"}, "stop, kill"),

@@ -61,7 +61,7 @@ def test_addresses_are_unique(topology):
         if settings.role == "service":
             used += [service.vip.address for service in topology.services.values() if service.vip]
         assert len(used) == len(set(used)), network
-        assert all(used_address in settings.subnet for used_address in used)
+        assert all(map(settings.has, used))
         assert not {settings.subnet.network_address, settings.subnet.broadcast_address} & set(used)
 
 
@@ -81,8 +81,8 @@ def test_macs_are_unique_and_map_to_their_node(topology):
 
 def test_interfaces_are_numbered_without_gaps(topology):
     for node in topology.nodes:
-        names = [device(topology, node, network) for network in topology.networks_of(node)]
-        assert names == [f"eth{number}" for number in range(len(names))]
+        for number, network in enumerate(topology.networks_of(node)):
+            assert device(topology, node, network) == (topology.networks[network].device or f"eth{number}")
 
 
 def test_addresses_match_the_documented_plan(web):

@@ -61,7 +61,53 @@ SBD = {
     "fencing__sbd": {"luns": ["sbd"]},
     "storage__iscsi__luns__1": {"name": "sbd", "size": "4M", "filesystem": None},
 }
+IPV6 = {"networks__service__subnet6": "fd00:1::/64", "services__web__group__1__address": "fd00:1::1000"}
 INCONSISTENT = {
+    "IPv6 heartbeats": (
+        {"networks__heartbeat__subnet6": "fd00:1::/64"},
+        "networks.heartbeat.subnet6: only the service",
+    ),
+    "public IPv6": (
+        {"networks__service__subnet6": "2a00::/64"},
+        "networks.service.subnet6: 2a00::/64 is not a private /64",
+    ),
+    "IPv6 VIP without a subnet": (
+        {"services__web__group__1__address": "fd00:1::1000"},
+        "services.web.group.1.address: fd00:1::1000 is not in networks.service.subnet6",
+    ),
+    "low IPv6 VIP": (
+        {**IPV6, "services__web__group__1__address": "fd00:1::11"},
+        "services.web.group.1.address: fd00:1::11 may be a fixed address",
+    ),
+    "IPv6 for Heartbeat": (
+        {**IPV6, "stack": {"kind": "heartbeat"}},
+        "services.web.group.1.address: an IPv6 address is for the stack",
+    ),
+    "IPv6 for the ledger": (
+        {**IPV6, "services__web__group__2__name": "ledger"},
+        "services.web.group.1.address: Fenceline sets up ledger only for IPv4",
+    ),
+    "management bond": ({"networks__management__bond": {}}, "networks.management.bond: the management network cannot"),
+    "ARP monitor alone": (
+        {"nodes__rs_02": GONE, "networks__service__bond": {"monitor": "arp"}},
+        "networks.service.bond.monitor: arp needs a second member",
+    ),
+    "local disk on a mount": (
+        {"services__web__group__2": {"kind": "resource", "agent": "lsb:x", "local_disk": {"mountpoint": "/srv/www"}}},
+        "services.web.group.2.local_disk: each service can have one",
+    ),
+    "corosync key with a field": (
+        {"stack__corosync": {"totem.token": "9"}},
+        "stack.corosync.totem.token: is already set by stack.token",
+    ),
+    "corosync value with a brace": (
+        {"stack__corosync": {"totem.x": "1\n}"}},
+        "stack.corosync: the value of totem.x must be one line",
+    ),
+    "corosync key with a config": (
+        {"stack__corosync": {"totem.x": "1"}, "stack__config": "own"},
+        "stack.corosync: has no effect with stack.config",
+    ),
     "remote for keepalived": (
         {"nodes__far": {"role": "remote"}, "stack": {"kind": "keepalived"}},
         "nodes.far.role: remote nodes are for the stack pacemaker",

@@ -76,9 +76,7 @@ def topology(port: int):
 @contextlib.contextmanager
 def observing(server_or_port, log, loop):
     port = server_or_port if isinstance(server_or_port, int) else server_or_port.port
-    observer = ClientObserver(
-        None, topology(port), log, loop, lambda: socket.socket(socket.AF_INET, socket.SOCK_STREAM)
-    )
+    observer = ClientObserver(None, topology(port), log, loop, socket.socket)
     observer.start()
     try:
         yield observer
@@ -280,9 +278,9 @@ def test_a_changed_reply_counts_as_activity(simulation, monkeypatch):
 def test_the_routed_client_probes_from_the_router_with_its_own_event_kind(log, loop, server):
     entered = []
 
-    def inside():
+    def inside(family):
         entered.append(True)
-        return socket.socket()
+        return socket.socket(family)
 
     observer = RoutedClientObserver(Thing(tcp_socket=inside), topology(server.port), log, loop)
     observer.start()
@@ -390,7 +388,7 @@ def test_a_service_that_is_active_on_all_nodes_is_probed_on_each(log, loop, serv
     where = {"n1": "127.0.0.1", "n2": "127.0.0.2"}
     with pytest.MonkeyPatch.context() as patch:
         patch.setattr(targets, "address", lambda topology, node, network: where[node])
-        observer = ClientObserver(None, both, log, loop, lambda: socket.socket(socket.AF_INET, socket.SOCK_STREAM))
+        observer = ClientObserver(None, both, log, loop, socket.socket)
     observer.start()
     try:
         observer.wait_answering("farm", WAIT_TIMEOUT_S)

@@ -15,11 +15,12 @@ import pytest
 from fenceline.core.clock import HOST_CLOCK
 from fenceline.core.errors import Timeout
 from fenceline.model.daemon import RECORDS_TABLE
+from fenceline.observe import database_client
 from fenceline.observe.append_client import AppendClient
 from fenceline.observe.client import ClientObserver
+from fenceline.observe.database_sessions import MysqlSession
 from fenceline.observe.dialogue import Answer
 from fenceline.observe.mysql import MysqlDialogue, packet
-from fenceline.observe.sql_writer import SqlWriter, open_connection
 from tests.clocks import WAIT_TIMEOUT_S
 
 # recorded on node1 of mysql-iscsi
@@ -183,6 +184,7 @@ def topology(port):
         active="one",
         client=None,
         supports_appends=True,
+        guarantees=None,
     )
     return Thing(services={"mysql": service}, nodes={"node1": 1, "node2": 2})
 
@@ -239,7 +241,7 @@ def test_rows_are_committed_and_read_back(log, loop, database):
 
 
 def test_a_silent_database_times_out_and_is_disconnected(log, loop, database, monkeypatch):
-    monkeypatch.setattr("fenceline.observe.sql_writer.APPEND_TIMEOUT_S", 0.5)
+    monkeypatch.setattr("fenceline.observe.database_client.APPEND_TIMEOUT_S", 0.5)
     client = AppendClient(_Host(), topology(database.port), log, loop)
     client.start()
     try:
@@ -261,7 +263,7 @@ def test_a_silent_database_times_out_and_is_disconnected(log, loop, database, mo
 
 
 def test_the_end_does_not_wait_for_a_silent_database(log, loop, database, monkeypatch):
-    monkeypatch.setattr("fenceline.observe.sql_writer.APPEND_TIMEOUT_S", 2 * WAIT_TIMEOUT_S)
+    monkeypatch.setattr("fenceline.observe.database_client.APPEND_TIMEOUT_S", 2 * WAIT_TIMEOUT_S)
     client = AppendClient(_Host(), topology(database.port), log, loop)
     client.start()
     try:
@@ -275,7 +277,7 @@ def test_the_end_does_not_wait_for_a_silent_database(log, loop, database, monkey
 
 def test_a_stop_in_the_middle_of_a_connect_ends_that_thread_for_good(database, monkeypatch):
     """Otherwise its late connection would keep writing beside that of the next start."""
-    monkeypatch.setattr("fenceline.observe.sql_writer.APPEND_TIMEOUT_S", 0.1)
+    monkeypatch.setattr("fenceline.observe.database_client.APPEND_TIMEOUT_S", 0.1)
     trying, proceed, connections, ended = threading.Event(), threading.Event(), [], []
 
     def connect(within):
@@ -288,22 +290,20 @@ def test_a_stop_in_the_middle_of_a_connect_ends_that_thread_for_good(database, m
 
     numbers = iter(range(1, 10_000))
     done = threading.Event()
-    writer = SqlWriter(
-        ("127.0.0.1", database.port),
+    writer = database_client.DatabaseWriter(
+        Thing(connect=connect, log_in=MysqlSession, clock=HOST_CLOCK),
         Thing(next_number=lambda: next(numbers), record_result=lambda *row: (ended.append(row), done.set())),
-        connect,
-        HOST_CLOCK,
     )
     writer.start()
     assert trying.wait(WAIT_TIMEOUT_S)
-    late = next(thread for thread in threading.enumerate() if thread.name == "fenceline-sql")
+    late = next(thread for thread in threading.enumerate() if thread.name == "fenceline-database")
     writer.stop()
     writer.start()
     assert done.wait(WAIT_TIMEOUT_S)  # the second one writes
     proceed.set()
     late.join(WAIT_TIMEOUT_S)
     assert not late.is_alive()
-    (last,) = [thread for thread in threading.enumerate() if thread.name == "fenceline-sql"]
+    (last,) = [thread for thread in threading.enumerate() if thread.name == "fenceline-database"]
     writer.stop()
     last.join(WAIT_TIMEOUT_S)
     assert all(sock.fileno() == -1 for sock in connections if sock)  # nothing is left open
@@ -314,5 +314,6 @@ def test_a_login_is_the_same_from_every_process(database, monkeypatch):
     target = ("127.0.0.1", database.port)
     for pid in (9999, 10000):
         monkeypatch.setattr("os.getpid", lambda pid=pid: pid)
-        open_connection(target, socket.create_connection(target), WAIT_TIMEOUT_S)._force_close()
+        with socket.create_connection(target) as sock:
+            MysqlSession(sock, WAIT_TIMEOUT_S)
     assert len(database.logins) == 2 and len(set(database.logins)) == 1

@@ -9,6 +9,7 @@ import time
 from pathlib import Path
 
 import pytest
+from scapy.layers.inet6 import ICMPv6ND_NA, ICMPv6ND_NS, IPv6
 from scapy.layers.l2 import ARP, Ether
 
 from fenceline.machines.network.sockets import kernel_timestamp_ns
@@ -54,6 +55,30 @@ def test_claims(raw, how):
 )
 def test_no_claims(raw):
     assert dissect(raw) is None
+
+
+@pytest.mark.parametrize(
+    ("source", "message", "how"),
+    [
+        ("fd00::1", ICMPv6ND_NA(tgt="fd00::1000", S=0), "gratuitous"),
+        ("fd00::1", ICMPv6ND_NA(tgt="fd00::1000", S=1), "reply"),
+        ("::", ICMPv6ND_NS(tgt="fd00::1000"), "dad"),
+        ("fd00::1", ICMPv6ND_NS(tgt="fd00::1000"), None),
+    ],
+    ids=["announcement", "reply", "duplicate address detection", "request"],
+)
+def test_ipv6_claims(source, message, how):
+    raw = bytes(Ether(src=MAC, dst="33:33:00:00:00:01") / IPv6(src=source, dst="ff02::1") / message)
+    assert dissect(raw) == (how and ArpClaim("fd00::1000", MAC, how))
+    assert dissect(raw[:-1]) is None
+
+
+def test_scapy_parses_the_neighbour_solicitation():
+    raw = who_has("fd00::1000", "fd00::9", bytes.fromhex("020000000001"))
+    request = Ether(raw)
+    assert (request[IPv6].dst, request[ICMPv6ND_NS].tgt) == ("ff02::1:ff00:1000", "fd00::1000")
+    del request[ICMPv6ND_NS].cksum
+    assert bytes(request) == raw
 
 
 def test_scapy_parses_the_arp_request():

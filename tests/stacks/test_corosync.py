@@ -100,3 +100,11 @@ def test_timeouts_and_encryption():
     assert (settings["token"], settings["consensus"], settings["join"]) == ("1500", "2000", "500")
     assert not {"crypto_cipher", "crypto_hash"} & set(settings)
     assert not {"consensus", "join"} & set(conf()["totem"])
+
+
+def test_any_setting_is_passed_through():
+    topology = raw()
+    topology["stack"]["corosync"] = {"totem.config_version": 1, "totem.interface.knet_ping_interval": 50, "a.b.c": "d"}
+    conf = parsed(corosync_conf(parse_topology(topology, "x"), {"totem.config_version": "2", "totem.token": "8000"}))
+    assert (conf["totem"]["config_version"], conf["totem"]["token"], conf["a"]) == ("2", "8000", {"b": {"c": "d"}})
+    assert {interface["knet_ping_interval"] for interface in conf["totem"]["interface"]} == {"50"}

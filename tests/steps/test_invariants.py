@@ -8,7 +8,7 @@ from fenceline.core.errors import Undecided
 from fenceline.judge.registry import INVARIANTS
 from fenceline.stacks.keepalived.model import Keepalived
 from fenceline.steps import assertions
-from tests.judge import logs, test_placement
+from tests.judge import logs, register_logs, test_placement
 from tests.steps.colours import SOON, green, invariant_holds, red
 
 
@@ -59,11 +59,17 @@ BROKEN = {
         lambda: test_placement.apart().app(20, logs.A).end(40),
         "placement: .*app and web were both on rs-01",
     ),
+    "single primary": (register_logs.two_primaries, "single primary: .*rs-01 and rs-02 both acknowledged"),
+    "no stale reads": (register_logs.back_in_time, "no stale reads: .*was 1.990 s stale"),
+    "monotonic reads": (register_logs.back_in_time, "monotonic reads: .*went back in time"),
+    "linearizability": (register_logs.back_in_time, "linearizability: .*no order explains"),
 }
 
 
 def passing_log(name: str) -> logs.Log:
     """Return a log in which the invariant ``name`` has something to look at, and holds."""
+    if "guarantees" in INVARIANTS[name].needs:
+        return register_logs.consistent()
     return test_placement.apart().app(20, logs.B).end(40) if name == "placement" else logs.green().write(5, logs.A)
 
 

@@ -127,7 +127,7 @@ def _filled(pattern: str, words: dict[str, str]) -> str:
     pattern = re.sub(r"\(\?P<\w+>(\[a-z\]\[A-Za-z0-9-\]\*|\[a-z-\]\+)\)", "one-word", pattern)  # a name
     pattern = re.sub(r"\(\?P<\w+>([a-z -]+)(\|[a-z -]+)+\)", r"\1", pattern)  # a choice
     pattern = re.sub(r"\(\?P<\w+>(\.|\[\^:\])\+\)", "so be it", pattern)  # anything
-    return pattern.replace("seconds?", "seconds").replace('"?', "").removesuffix("$")
+    return pattern.replace("seconds?", "seconds").replace('"?', "").replace(r"\.", ".").removesuffix("$")
 
 
 @pytest.mark.parametrize(

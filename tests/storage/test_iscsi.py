@@ -43,7 +43,7 @@ def test_names_and_portal(web):
     assert iscsi.target_name(web) == "iqn.2026-01.io.fenceline:web-iscsi"
     assert iscsi.initiator_name(web, "rs-01") == "iqn.2026-01.io.fenceline:web-iscsi:rs-01"
     assert iscsi.initiator_name(web, "rs-01") != iscsi.initiator_name(web, "rs-02")
-    assert iscsi.portal(web) == "10.71.3.41:3260"
+    assert iscsi.portals(web) == ["10.71.3.41:3260"]
 
 
 def test_the_target_exports_every_lun_on_a_disk_of_its_own(two_luns, target):
@@ -51,7 +51,7 @@ def test_the_target_exports_every_lun_on_a_disk_of_its_own(two_luns, target):
     assert re.findall(r"ln -s \S+/(\w+) \$G/lun/lun_(\d)/", target) == [("www", "0"), ("raw", "1")]
     assert re.findall(r"vpd_unit_serial", target) == ["vpd_unit_serial"] * 2
     assert f"iscsi/{iscsi.target_name(two_luns)}/tpgt_1" in target
-    assert f"np/{iscsi.portal(two_luns)}" in target
+    assert f"np/{iscsi.portals(two_luns)[0]}" in target
     # Regression: the last ext4 commit was lost when the target lost power.
     assert target.count("/attrib/emulate_fua_write") == target.count("echo 0 > ") == 2
     assert target.endswith("echo 1 > $G/enable")  # last, so that no initiator logs in to a partial target

@@ -17,7 +17,8 @@ from __future__ import annotations
 
 import hashlib
 import json
-from collections.abc import Callable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from itertools import product
 from pathlib import Path
 from typing import Any, Literal
 
@@ -143,16 +144,20 @@ def topology_key(topology: Topology) -> str:
     schedule as before. For the same reason, renamed keys are hashed under their former names.
     """
     raw = with_former_keys(json.loads(topology.model_dump_json()), TOPOLOGY_KEYS)
-    newer_fields = [(raw, "side_by_side", None)] + [
-        (resource, name, unset)
-        for service in raw["services"].values()
-        for resource in service["group"]
-        if resource["kind"] == "daemon"
-        for name, unset in (("every", None), ("deep_monitor", "0ms"))
+    resources = [resource for service in raw["services"].values() for resource in service["group"]]
+    newer_fields: list[tuple[Iterable[dict[str, Any]], dict[str, Any]]] = [
+        ([raw], {"side_by_side": None}),
+        ([raw["stack"]], {"corosync": {}}),
+        ([raw["storage"].get("iscsi") or {}], {"multipath": None}),
+        (raw["networks"].values(), {"subnet6": None, "bond": None}),
+        (raw["services"].values(), {"guarantees": None}),
+        ((entry for entry in resources if entry["kind"] == "daemon"), {"every": None, "deep_monitor": "0ms"}),
+        (resources, {"promotable": False, "local_disk": None}),
     ]
-    for mapping, name, unset in newer_fields:
-        if mapping[name] == unset:
-            del mapping[name]
+    for mappings, unset_values in newer_fields:
+        for mapping, (name, unset) in product(mappings, unset_values.items()):
+            if name in mapping and mapping[name] == unset:
+                del mapping[name]
     return hashlib.sha256(yaml.safe_dump(raw, sort_keys=False).encode()).hexdigest()[:12]
 
 

@@ -46,6 +46,7 @@ def make_parser() -> argparse.ArgumentParser:
     cluster.add_fault(commands)
     runs.add_viewing(commands)
     runs.add_judge(commands)
+    runs.add_export(commands)
     runs.add_replay(commands)
     chaos.add_sweep(commands)
     runs.add_history(commands)

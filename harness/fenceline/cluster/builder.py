@@ -35,6 +35,7 @@ from fenceline.model.daemon import DAEMON_KINDS
 from fenceline.model.load import dump_topology
 from fenceline.model.storage import storage_kinds_in
 from fenceline.model.topology import Topology
+from fenceline.storage.local_disks import make_local_disks, seed_local_disks
 
 _FENCE_AGENT = Path(fence.__file__)
 
@@ -165,7 +166,7 @@ class MachinePlan:
             path for kind in storage_kinds_in(topology) for path in kind.make_disks(topology, node, self.folder)
         )
         path = self.folder / f"{node}.seed"
-        self._seed(node).write(path)
+        self._seed(node, len(disks)).write(path)
         nics = tuple(
             Nic(network, self.fabric.mac(node, network), self.fabric.bridge(network), self.fabric.tap(node, network))
             for network in topology.networks_of(node)
@@ -179,13 +180,13 @@ class MachinePlan:
             path,
             folder,
             self.consoles / f"{node}.log",
-            disks,
+            (*disks, *make_local_disks(topology, node, self.folder)),
             topology.boot_time or self.driver.boot_time,
             self.images[node],
             settings.role == "storage",
         )
 
-    def _seed(self, node: str) -> SeedDisk:
+    def _seed(self, node: str, storage_disk_count: int) -> SeedDisk:
         topology, settings, kinds = self.topology, self.topology.nodes[node], storage_kinds_in(self.topology)
         agent_settings = {name: value for kind in kinds for name, value in kind.agent_settings(topology, node).items()}
         seed = create_seed_disk(topology, node, self.secrets.key, self.secrets.host_key, agent_settings)
@@ -193,6 +194,7 @@ class MachinePlan:
             daemon.seed_helper(topology, node, seed)
         for kind in kinds:
             kind.seed(topology, node, seed, self.secrets.storage)
+        seed_local_disks(topology, node, seed, storage_disk_count)
         if settings.role == "cluster":
             self.stack.seed_member(node, seed)
         else:

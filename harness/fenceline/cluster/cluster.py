@@ -49,6 +49,7 @@ from fenceline.observe.client import ClientObserver, RoutedClientObserver
 from fenceline.observe.host import HostObserver
 from fenceline.observe.log import EventLog
 from fenceline.observe.loop import ObserverLoop
+from fenceline.observe.register_clients import RegisterClients
 from fenceline.observe.wire import WireObserver
 from fenceline.observe.writes import WriteObserver
 from fenceline.stacks.base import make_stack
@@ -110,7 +111,7 @@ class Cluster:
         self.services = Services(self)
         self.waits = Waits(self)
         self.guest_logs = GuestLogs(self)
-        self.faults: FaultControl = FaultControl(self, lambda: self.client.prepare_for_change())
+        self.faults: FaultControl = FaultControl(self, self._prepare_for_change)
 
     # -- building ------------------------------------------------------------------------------------------
 
@@ -204,8 +205,17 @@ class Cluster:
         self._undo.callback(self._stop_capture)
         first_record = self._saved.next_record if self._saved else 1
         self.append_client = AppendClient(self.fabric, topology, self.log, self.loop, first_record)
+        self.register_clients = RegisterClients(self.fabric, topology, self.log)
         host = HostObserver(lambda: {node: machine.processes() for node, machine in self.machines.items()}, self.log)
-        for observer in (self.client, self.routed_client, wire, writes, self.append_client, host):
+        for observer in (
+            self.client,
+            self.routed_client,
+            wire,
+            writes,
+            self.append_client,
+            self.register_clients,
+            host,
+        ):
             observer.start()
             self._undo.callback(observer.stop)
         if self._snapshot and self._saved:
@@ -214,6 +224,10 @@ class Cluster:
         # start the cluster nodes last: they wait for the storage host
         for node in sorted(topology.nodes, key=lambda name: topology.nodes[name].role == "cluster"):
             self.machines[node].start()
+
+    def _prepare_for_change(self) -> None:
+        self.register_clients.note_activity()
+        self.client.prepare_for_change()
 
     def _serve_fence_virsh(self) -> None:
         server = VirshServer(
@@ -260,6 +274,7 @@ class Cluster:
         snapshot = Snapshot(self.folder / "snapshot")
         snapshot.folder.mkdir()
         self.append_client.stop()  # a saved database must have no open transaction
+        self.register_clients.stop()
         try:
             cast(SavesMachines, self.driver).save(snapshot.folder)
             next_record = self.append_client.unused_record()
@@ -270,6 +285,7 @@ class Cluster:
             )
         finally:
             self.append_client.start()
+            self.register_clients.start()
             self.waits.healthy(self.topology.form_deadline)
             self.waits.workload()
         return snapshot

@@ -42,15 +42,18 @@ def health_problems(cluster: ClusterHandle) -> list[str]:
         # a node that has just resumed does not know yet about the fencing that another node has requested
         for node in sorted(_nodes_that_requested_fencing(cluster) - {state.seen_by}):
             problems = problems or state_problems(cluster, cluster.state(node))
+        for kind in storage_kinds_in(cluster.topology):
+            problems += kind.health_problems(cluster)
     except FencelineError as error:
         return [error.message]
-    problems += [problem for kind in storage_kinds_in(cluster.topology) for problem in kind.health_problems(cluster)]
     # services without an address or an application are not probed
     problems += [
         f"{name} does not answer on {'every node' if service.active == 'all' else 'its VIP'}"
         for name, service in cluster.topology.services.items()
         if serves_clients(service) and not cluster.services.is_answering(name)
     ]
+    if any(service.guarantees for service in cluster.topology.services.values()):
+        problems += cluster.register_clients.problems()
     try:
         # last, because it runs a command on every member
         return problems or cluster.stack.redundancy_problems()

@@ -11,33 +11,33 @@ import shlex
 from fenceline.daemons.resource_agent import prepare_agent
 from fenceline.guest.seed import SeedDisk
 from fenceline.model.declared_daemons import AgentResource, fill_markers
-from fenceline.model.topology import Service
+from fenceline.model.topology import Topology
 
 PREPARE_AGENT = "ocf:fenceline:prepare"
 _AGENT_FILE = "/usr/lib/ocf/resource.d/fenceline/prepare"
 
 
-def placeholder_values(name: str, service: Service, resource: AgentResource) -> dict[str, str]:
+def placeholder_values(topology: Topology, name: str, resource: AgentResource) -> dict[str, str]:
     """Return the values of the placeholders in the texts of ``resource``.
 
     Topology validation rejects a placeholder that has no value.
     """
-    values = {"service": name}
+    service, values = topology.services[name], {"service": name, "nodes": ",".join(topology.cluster_nodes)}
     if resource.port is not None:
         values["port"] = str(resource.port)
-    if service.filesystem is not None:
-        values["mountpoint"] = service.filesystem.mountpoint
+    if disk := resource.local_disk or service.filesystem or service.local_disk:
+        values["mountpoint"] = disk.mountpoint
     if service.vip is not None:
         values["address"] = str(service.vip.address)
     return values
 
 
-def seed_declared(seed: SeedDisk, name: str, service: Service) -> None:
-    """Add the files and boot commands of the declared applications of ``service`` to ``seed``."""
-    for resource in service.group:
+def seed_declared(seed: SeedDisk, topology: Topology, name: str) -> None:
+    """Add the files and boot commands of the declared applications of the service ``name`` to ``seed``."""
+    for resource in topology.services[name].group:
         if not isinstance(resource, AgentResource):
             continue
-        placeholders = placeholder_values(name, service, resource)
+        placeholders = placeholder_values(topology, name, resource)
         for path, text in resource.files.items():
             seed.add(path, fill_markers(text, placeholders))
         seed.setup += [fill_markers(line, placeholders) for line in resource.setup]
@@ -45,16 +45,16 @@ def seed_declared(seed: SeedDisk, name: str, service: Service) -> None:
             seed.add(_AGENT_FILE, prepare_agent(), 0o755)
 
 
-def parameters(name: str, service: Service, resource: AgentResource) -> dict[str, str]:
+def parameters(topology: Topology, name: str, resource: AgentResource) -> dict[str, str]:
     """Return the parameters of the agent of ``resource``."""
-    placeholders = placeholder_values(name, service, resource)
+    placeholders = placeholder_values(topology, name, resource)
     return {key: fill_markers(text, placeholders) for key, text in resource.parameters.items()}
 
 
-def prepare_parameters(name: str, service: Service, resource: AgentResource) -> dict[str, str]:
+def prepare_parameters(topology: Topology, name: str, resource: AgentResource) -> dict[str, str]:
     """Return the parameters of the agent that prepares the disk of ``resource``."""
     assert resource.prepare is not None
-    placeholders = placeholder_values(name, service, resource)
+    placeholders = placeholder_values(topology, name, resource)
     return {
         "creates": fill_markers(resource.prepare.creates, placeholders),
         "run": fill_markers(resource.prepare.run, placeholders),

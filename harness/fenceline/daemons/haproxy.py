@@ -15,6 +15,7 @@ class HAProxy(DaemonKind):
     # identify a topology.
     agent = "ocf:heartbeat:nginx"
     is_proxy = True
+    supports_ipv6 = True
 
     def problems(self, topology: TopologyView) -> list[str]:
         if topology.stack.moves_addresses_only:

@@ -23,6 +23,7 @@ class Nginx(DaemonKind):
 
     name = "nginx"
     is_default = True
+    supports_ipv6 = True
     agent = "ocf:heartbeat:nginx"
 
     def seed(self, seed: SeedDisk, name: str, service: Service) -> None:
@@ -30,7 +31,8 @@ class Nginx(DaemonKind):
         root = daemon.document_root or service.required_filesystem.mountpoint
         # With an OCF agent, each service gets its own process.
         pid = f"/run/nginx-{name}.pid" if daemon.agent.startswith("ocf:") else "/run/nginx.pid"
-        seed.add(config_path(name, daemon), nginx_conf(daemon.port, root, pid))
+        has_ipv6 = any(vip.address.version == 6 for vip in service.vips)
+        seed.add(config_path(name, daemon), nginx_conf(daemon.port, root, pid, has_ipv6))
         if service.filesystem is None:
             # Without a shared file system, every node gets the same page.
             seed.add(f"{root}/index.html", f"{name}\n")
@@ -98,8 +100,9 @@ def _return_path_commands(topology: Topology, service: Service) -> list[str]:
     return [*lines, f"ip addr add {vip}/32 dev lo"]
 
 
-def nginx_conf(port: int, root: str, pid: str = "/run/nginx.pid") -> str:
+def nginx_conf(port: int, root: str, pid: str = "/run/nginx.pid", has_ipv6: bool = False) -> str:
     """Return a complete nginx.conf that serves ``root`` and names the answering node in a header."""
+    listen = f"[::]:{port} ipv6only=off" if has_ipv6 else port
     return f"""\
 user www-data;
 worker_processes 1;
@@ -112,7 +115,7 @@ http {{
     # which node answered: the client observer reads it
     add_header X-Node $hostname;
     server {{
-        listen {port};
+        listen {listen};
         root {root};
     }}
 }}

@@ -16,19 +16,21 @@ from fenceline.model.virtual_machines import is_virtual_machine
 EXPORT_AGENT = nfs_server.AGENT
 
 
-def seed_daemon(seed: SeedDisk, name: str, service: Service) -> None:
-    """Add to ``seed`` what the application of ``service`` needs, if it has one."""
+def seed_daemon(seed: SeedDisk, topology: Topology, name: str) -> None:
+    """Add to ``seed`` what the application of the service ``name`` needs, if it has one."""
+    service = topology.services[name]
     if isinstance(service.daemon, Daemon):
         service.daemon.daemon_kind.seed(seed, name, service)
     container.seed_container(seed, service)
     machine.seed_machine(seed, name, service)
-    declared.seed_declared(seed, name, service)
+    declared.seed_declared(seed, topology, name)
 
 
-def agent_parameters(name: str, service: Service) -> dict[str, str]:
-    """Return the parameters of the OCF agent that runs the application of ``service``."""
+def agent_parameters(topology: Topology, name: str) -> dict[str, str]:
+    """Return the parameters of the OCF agent that runs the application of the service ``name``."""
+    service = topology.services[name]
     if isinstance(service.daemon, AgentResource):
-        return declared.parameters(name, service, service.daemon)
+        return declared.parameters(topology, name, service.daemon)
     if is_virtual_machine(service):
         return machine.parameters(name)
     if container.is_container(service):

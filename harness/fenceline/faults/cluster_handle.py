@@ -64,6 +64,7 @@ class ClusterHandle(Protocol):
     driver: Any
     bmcs: Any
     pdus: Any
+    register_clients: Any
 
     @property
     def clock(self) -> Clock: ...

@@ -233,6 +233,8 @@ class NameList(ParameterType):
     def parse(self, value: Any) -> tuple[str, ...]:
         if not isinstance(value, (str, list, tuple)):
             raise ValueError(f"{value!r} is not a list of {self.description}")
+        if value == "" and not self.min_length:
+            return ()
         names = tuple(name.strip() for name in value.split(",")) if isinstance(value, str) else _names(value)
         if len(names) < self.min_length or not all(names):
             raise ValueError("name at least one")

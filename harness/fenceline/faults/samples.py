@@ -74,6 +74,8 @@ class RoleMap:
         names_by_role["service"] = self.service
         for role in ("heartbeat", "service", "storage", "management"):
             names = topology.networks_with(role)
+            if role == "heartbeat" and not names:
+                names = topology.stack.heartbeat_networks(topology)
             if names:
                 names_by_role[f"{role}-net"] = names[0]
                 names_by_role[f"{role}-nets"] = ",".join(names)
@@ -156,7 +158,10 @@ def fault_from_sample(role_map: RoleMap, name: str, sample: str) -> Any | None:
         assignments = role_map.with_names(text).split()
     except KeyError:
         return None
-    fault = make_fault(name, **dict(assignment.split("=", 1) for assignment in assignments))
+    parameters = dict(assignment.split("=", 1) for assignment in assignments)
+    if "networks" in parameters:  # one network may carry both the heartbeats and the service
+        parameters["networks"] = ",".join(dict.fromkeys(parameters["networks"].split(",")))
+    fault = make_fault(name, **parameters)
     return fault if incompatibility(fault, role_map.topology) is None else None
 
 

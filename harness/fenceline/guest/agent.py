@@ -56,7 +56,8 @@ IN_MODIFY, IN_CLOSE_WRITE = 0x2, 0x8  # sys/inotify.h
 LOG_LINE_LENGTH = 500  # characters
 SOFT_LIMIT = 64 * 1024  # queued bytes above which ticks and notes are dropped
 HARD_LIMIT = 4 * SOFT_LIMIT  # queued bytes above which everything is dropped, and reported again later
-RTMGRP_IPV4_IFADDR = 0x10
+RTMGRP_IPV4_IFADDR, RTMGRP_IPV6_IFADDR = 0x10, 0x100
+IFA_F_DADFAILED, IFA_F_TENTATIVE = 0x08, 0x40  # linux/if_addr.h
 NLMSG_ERROR, NLMSG_DONE = 2, 3
 SOCK_DIAG_BY_FAMILY = 20  # linux/sock_diag.h
 TCP_LISTEN = 10
@@ -108,6 +109,7 @@ def netlink_messages(data):
 def parse_addresses(data):
     """Return (ip, interface index, present) for each RTM_NEWADDR and RTM_DELADDR message in ``data``.
 
+    An IPv6 address is present once its duplicate address detection has passed. If that has failed, ``present`` is None.
     The end of a dump appears in the list as None.
 
     Raises:
@@ -118,12 +120,16 @@ def parse_addresses(data):
         if kind == NLMSG_DONE:
             changes.append(None)
         if kind in (RTM_NEWADDR, RTM_DELADDR):
-            family, index = struct.unpack_from("=B3xI", message, 16)
+            family, flags, index = struct.unpack_from("=BxBxI", message, 16)
             attributes = parse_attributes(message[24:])
             # On a point-to-point link IFA_ADDRESS is the peer's address, so prefer IFA_LOCAL.
             raw = attributes.get(IFA_LOCAL, attributes.get(IFA_ADDRESS, b""))
             if family == socket.AF_INET and len(raw) == 4:
                 changes.append((socket.inet_ntoa(raw), index, kind == RTM_NEWADDR))
+            elif family == socket.AF_INET6 and len(raw) == 16:
+                is_added = kind == RTM_NEWADDR
+                present = None if is_added and flags & IFA_F_DADFAILED else is_added and not flags & IFA_F_TENTATIVE
+                changes.append((socket.inet_ntop(family, raw), index, present))
     return changes
 
 
@@ -433,7 +439,7 @@ class Agent:
         self._mountinfo = os.open("/proc/self/mountinfo", os.O_RDONLY)
         self._poll.register(self._mountinfo, select.POLLPRI | select.POLLERR)
         self._netlink = socket.socket(socket.AF_NETLINK, socket.SOCK_RAW | socket.SOCK_NONBLOCK, 0)
-        self._netlink.bind((0, RTMGRP_IPV4_IFADDR))
+        self._netlink.bind((0, RTMGRP_IPV4_IFADDR | RTMGRP_IPV6_IFADDR))
         self._poll.register(self._netlink, select.POLLIN)
         self._diag = socket.socket(socket.AF_NETLINK, socket.SOCK_RAW, 4)  # NETLINK_SOCK_DIAG
         self._listeners, self._ports_may_have_changed = None, True
@@ -577,7 +583,7 @@ class Agent:
     def _request_address_dump(self):
         self._dump = set()
         request = struct.pack("=IHHII", 24, RTM_GETADDR, 0x301, 1, 0)  # NLM_F_REQUEST | NLM_F_DUMP
-        self._netlink.send(request + struct.pack("=BBBBI", socket.AF_INET, 0, 0, 0, 0))
+        self._netlink.send(request + struct.pack("=BBBBI", socket.AF_UNSPEC, 0, 0, 0, 0))
 
     def _check_addresses(self):
         while True:
@@ -602,8 +608,10 @@ class Agent:
             device = socket.if_indextoname(index)
         except OSError:  # the device has been removed
             device = self.devices.get(key, str(index))
-        if present != (key in self.devices):
-            self.out.put("address", {"ip": ip, "device": device, "present": present})
+        if present is None:
+            self.out.put("dad.failed", {"ip": ip, "device": device})
+        if bool(present) != (key in self.devices):
+            self.out.put("address", {"ip": ip, "device": device, "present": bool(present)})
         if present:
             self.devices[key] = device
         else:

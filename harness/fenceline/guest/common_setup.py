@@ -14,12 +14,12 @@ from types import MappingProxyType
 from typing import Any
 
 from fenceline.guest import lock_holder
+from fenceline.guest.bond import LOAD_DRIVER, bond_commands, bond_of
 from fenceline.guest.seed import SeedDisk
 from fenceline.guest.ssh import KeyPair
-from fenceline.model.addressing import address, device, mac
+from fenceline.model.addressing import address, device, ipv6_commands, mac
 from fenceline.model.service import Service
 from fenceline.model.topology import Topology
-from fenceline.model.topology_fields import NetworkRole
 from fenceline.model.virtual_machines import is_virtual_machine
 
 #: The image build keeps packages from starting their services. In a running machine they may do so.
@@ -100,8 +100,9 @@ def _etc_hosts(topology: Topology) -> str:
     # management address.
     lines = ["127.0.0.1 localhost"]
     for name in topology.nodes:
-        role: NetworkRole = "heartbeat" if name in topology.service_nodes else "management"
-        networks = [network for network in topology.networks_with(role) if network in topology.networks_of(name)]
+        heartbeat_networks = topology.networks_with("heartbeat") or topology.stack.heartbeat_networks(topology)
+        candidates = heartbeat_networks if name in topology.service_nodes else topology.networks_with("management")
+        networks = [network for network in candidates if network in topology.networks_of(name)]
         if networks:
             lines.append(f"{address(topology, name, networks[0])} {name}")
     return "\n".join(lines) + "\n"
@@ -109,6 +110,8 @@ def _etc_hosts(topology: Topology) -> str:
 
 def _network_commands(topology: Topology, node: str) -> list[str]:
     lines = ["ip link set lo up"]
+    if any(bond_of(topology, node, network) for network in topology.networks_of(node)):
+        lines.append(LOAD_DRIVER)
     for network in topology.networks_of(node):
         node_address = address(topology, node, network)
         prefix = topology.networks[network].subnet.prefixlen
@@ -118,9 +121,12 @@ def _network_commands(topology: Topology, node: str) -> list[str]:
             f'for card in /sys/class/net/*; do read -r is <$card/address; if [ "$is" = '
             f"{mac(topology, node, network)} ]; then name=${{card##*/}}; "
             f'[ "$name" = {device_name} ] || ip link set "$name" down name {device_name}; fi; done',
+            *(bond_commands(topology, node, network, bond) if (bond := bond_of(topology, node, network)) else ()),
             f"ip link set {device_name} up",
             f"ip addr add {node_address}/{prefix} brd + dev {device_name}",
         ]
+        if ipv6 := ipv6_commands(topology, network, node_address, device_name):
+            lines += ["modprobe ipv6", *(f"ip {command}" for command in ipv6)]
     return lines
 
 

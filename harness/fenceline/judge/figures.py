@@ -11,8 +11,9 @@ from fenceline.judge.timeline.fault_records import fault_records
 from fenceline.judge.timeline.fencings import fencing_events
 from fenceline.judge.timeline.history import History
 from fenceline.judge.timeline.outages import routed_outages
-from fenceline.judge.timeline.records import lost_records, writes_to
+from fenceline.judge.timeline.records import lost_records, recovery_point, writes_to
 from fenceline.judge.timeline.redundancy import redundancy
+from fenceline.judge.timeline.registers import databases
 from fenceline.judge.timeline.requests import is_lost, requests_of
 from fenceline.model.verdict import Outage
 
@@ -61,6 +62,7 @@ def run_figures(history: History, reported: tuple[Outage, ...]) -> dict[str, Any
         ],
         "fenced": [{"node": event.node, "at_s": since_start_s(event.t_ns)} for event in fencing_events(history)],
         "acknowledged_lost": {name: len(lost_records(history, name)) for name in services if writes_to(history, name)},
+        "rpo": {name: point for name, _ in databases(history) if (point := recovery_point(history, name))},
         "faults": [
             {
                 "id": record.begin.id,

@@ -17,7 +17,7 @@ from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Iterable
-from ipaddress import IPv4Address, IPv4Network
+from ipaddress import IPv4Address, IPv4Network, IPv6Address
 from typing import TYPE_CHECKING
 
 if TYPE_CHECKING:
@@ -39,6 +39,7 @@ MAX_OF_ROLE: dict[NodeRole, int] = {
     "client": MAX_HELPERS,
 }
 VIP_FIRST = 128
+IPV6_PREFIX_LENGTH = 64
 _FREE_LAST = 239  # higher addresses may be Fenceline's: see ``_free_address``
 #: The host number of the first machine of each role.
 _FIRST = {"cluster": 11, "remote": 31, "storage": 41, "quorum-device": 51, "real-server": 61, "client": 71}
@@ -86,6 +87,32 @@ def management_address(topology: TopologyFields, node: str) -> IPv4Address:
 def service_subnet(topology: TopologyFields) -> IPv4Network:
     """Return the subnet of the floating addresses."""
     return topology.networks[topology.networks_with("service")[0]].subnet
+
+
+def vip_with_prefix(topology: TopologyFields, vip: IPv4Address | IPv6Address) -> str:
+    """Return ``vip`` with the prefix length of its network, such as "192.168.98.244/24"."""
+    return f"{vip}/{service_subnet(topology).prefixlen if vip.version == 4 else IPV6_PREFIX_LENGTH}"
+
+
+def ipv6_address(topology: TopologyFields, network: str, ipv4: IPv4Address) -> IPv6Address | None:
+    """Return the IPv6 address of the host that has ``ipv4`` in ``network``, or None if that has no IPv6 subnet."""
+    settings = topology.networks[network]
+    if settings.subnet6 is None:
+        return None
+    return settings.subnet6.network_address + (int(ipv4) - int(settings.subnet.network_address))
+
+
+def with_ipv6(topology: TopologyFields, network: str, ipv4: IPv4Address) -> list[IPv4Address | IPv6Address]:
+    """Return ``ipv4``, and the same host's IPv6 address if ``network`` has an IPv6 subnet."""
+    return [ipv4, *filter(None, [ipv6_address(topology, network, ipv4)])]
+
+
+def ipv6_commands(topology: TopologyFields, network: str, ipv4: IPv4Address, interface: str) -> list[str]:
+    """Return the arguments of ``ip`` that give a host its IPv6 addresses in ``network``, if there are any."""
+    ipv6 = ipv6_address(topology, network, ipv4)
+    # Linux refreshes its neighbour cache only from a link-local address.
+    addresses = [ipv6, IPv6Address("fe80::") + int(ipv4)] if ipv6 else []
+    return [f"addr replace {each}/{IPV6_PREFIX_LENGTH} dev {interface} nodad" for each in addresses]
 
 
 def bmc_address(topology: TopologyFields, node: str) -> IPv4Address:
@@ -139,7 +166,7 @@ def taken_addresses(topology: TopologyFields, network: str) -> dict[IPv4Address,
         resource.address: name
         for name, service in topology.services.items()
         for resource in service.group
-        if resource.kind == "vip"
+        if resource.kind == "vip" and isinstance(resource.address, IPv4Address)
     }
     return owners
 

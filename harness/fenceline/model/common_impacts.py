@@ -206,9 +206,9 @@ def links_lost(topology: Topology, links: Collection[Link]) -> Impact:
     for kind in storage_kinds_in(topology):
         impact |= kind.links_lost(topology, frozenset(links))
     for host in topology.nodes_with("storage"):
-        impact |= _storage_host_unreachable(
-            topology, host, _unreachable_peers(host, topology.networks_with("storage")[:1], links)
-        )
+        networks = topology.networks_with("storage")
+        paths = frozenset((node, name) for name in networks for node in _unreachable_peers(host, [name], links))
+        impact |= paths_lost(topology, host, paths)
     for node in topology.nodes_with("remote"):
         # a member holds the connection to a remote node, over the first heartbeat network
         lost = _unreachable_peers(node, topology.networks_with("heartbeat")[:1], links) & members
@@ -253,6 +253,18 @@ def fence_device_failed(topology: Topology, node: str, device: str) -> Impact:
         return Impact()
     delay_s = topology.fencing.timeout * sum(device in level for level in levels[:-1])
     return Impact(dead_devices=frozenset({(node, device)})) | (fencing_slower([node], delay_s) if delay_s else Impact())
+
+
+def paths_lost(topology: Topology, host: str, paths: frozenset[tuple[str, str]]) -> Impact:
+    """Return the impact of losing ``paths`` to the storage host ``host``. Each is (node, storage network)."""
+    networks = topology.networks_with("storage")
+    cut_off = frozenset(node for node, _ in paths if all((node, network) in paths for network in networks))
+    remaining = frozenset(path for path in paths if path[0] not in cut_off)
+    impact = _storage_host_unreachable(topology, host, cut_off) | Impact(lost_paths=remaining)
+    for node in sorted({node for node, _ in remaining}):
+        # I/O waits until the path has timed out, and then takes another.
+        impact |= services_slowed(services_of(topology, host), _io_blocked(topology).io_timeout_s, node)
+    return impact
 
 
 def _storage_host_unreachable(topology: Topology, host: str, machines: frozenset[str]) -> Impact:

@@ -2,11 +2,13 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterator
 from itertools import combinations
 from typing import TYPE_CHECKING
 
 from fenceline.model.addressing import (
     CLIENT_NAME,
+    IPV6_PREFIX_LENGTH,
     MAX_OF_ROLE,
     VIP_FIRST,
     address,
@@ -34,6 +36,8 @@ _REQUIRED_NETWORKS: dict[NetworkRole, str] = {
 }
 #: The memory below which a guest does not boot.
 _MIN_MEMORY_BYTES = 192 * 2**20
+#: The first host number in an IPv6 subnet that no machine has.
+_FIRST_FREE_IPV6 = 0x1000
 #: The roles that at most one network may have.
 _SINGLE_NETWORKS: tuple[NetworkRole, ...] = ("management", "storage", "service")
 
@@ -59,12 +63,14 @@ def topology_problems(topology: TopologyFields) -> list[str]:
 def _network_problems(topology: TopologyFields) -> list[str]:
     problems = []
     for role, reason in _REQUIRED_NETWORKS.items():
-        if not topology.networks_with(role):
+        # Some stacks send their heartbeats over the service network.
+        if not (topology.networks_with(role) or (role == "heartbeat" and topology.stack.replicates)):
             problems.append(f"networks: no network has the role {role}: {reason}")
     if topology.services and not topology.networks_with("service"):
         problems.append("networks: services need a network with the role service")
     for role in _SINGLE_NETWORKS:
-        if len(topology.networks_with(role)) > 1:
+        has_paths = role == "storage" and any(kind.is_multipath(topology) for kind in storage_kinds_in(topology))
+        if len(topology.networks_with(role)) > 1 and not has_paths:
             problems.append(f"networks: more than one network has the role {role}")
     prefix = longest_prefix(node.role for node in topology.nodes.values())
     for name, network in topology.networks.items():
@@ -74,6 +80,7 @@ def _network_problems(topology: TopologyFields) -> list[str]:
             problems.append(f"networks.{name}.subnet: {network.subnet} is not a private range")
         if network.subnet.is_loopback:
             problems.append(f"networks.{name}.subnet: {network.subnet} is the loopback range")
+        problems += _redundancy_problems(topology, name)
     for (first_name, first), (second_name, second) in combinations(topology.networks.items(), 2):
         if first.subnet.overlaps(second.subnet):
             problems.append(
@@ -81,6 +88,20 @@ def _network_problems(topology: TopologyFields) -> list[str]:
                 f"{first.subnet}"
             )
     return problems
+
+
+def _redundancy_problems(topology: TopologyFields, name: str) -> Iterator[str]:
+    network, path = topology.networks[name], f"networks.{name}"
+    if network.subnet6 is not None and network.role != "service":
+        yield f"{path}.subnet6: only the service network can have IPv6"
+    if network.subnet6 is not None and (
+        network.subnet6.prefixlen != IPV6_PREFIX_LENGTH or not network.subnet6.is_private
+    ):
+        yield f"{path}.subnet6: {network.subnet6} is not a private /64, such as fd00:1::/64"
+    if network.bond is not None and network.role == "management":
+        yield f"{path}.bond: the management network cannot have one, because Fenceline repairs a bond through it"
+    if network.bond is not None and network.bond.monitor == "arp" and len(topology.cluster_nodes) < 2:
+        yield f"{path}.bond.monitor: arp needs a second member to answer"
 
 
 def _fixed_addresses(topology: TopologyFields, network: str) -> dict[object, str]:
@@ -195,6 +216,8 @@ def _disk_problems(topology: TopologyFields, path: str, filesystem: Filesystem) 
 def _vip_problems(topology: TopologyFields, path: str, vip: Vip, network: str) -> list[str]:
     problems = []
     subnet = topology.networks[network].subnet
+    if vip.address.version == 6:
+        return list(_ipv6_vip_problems(topology, path, vip, network))
     if vip.address not in subnet:
         problems.append(f"{path}.address: {vip.address} is not in the service network {subnet}")
     elif vip.address in (fixed := _fixed_addresses(topology, network)):
@@ -205,6 +228,21 @@ def _vip_problems(topology: TopologyFields, path: str, vip: Vip, network: str) -
     elif vip.address == subnet.broadcast_address:
         problems.append(f"{path}.address: {vip.address} is the broadcast address of the service network")
     return problems
+
+
+def _ipv6_vip_problems(topology: TopologyFields, path: str, vip: Vip, network: str) -> Iterator[str]:
+    subnet = topology.networks[network].subnet6
+    if subnet is None or vip.address not in subnet:
+        yield f"{path}.address: {vip.address} is not in networks.{network}.subnet6; set that to its /64"
+    elif int(vip.address) - int(subnet.network_address) < _FIRST_FREE_IPV6:
+        yield f"{path}.address: {vip.address} may be a fixed address; those from ::{_FIRST_FREE_IPV6:x} up are free"
+    if not topology.stack.supports_ipv6:
+        yield f"{path}.address: an IPv6 address is for the stack {stacks_with('supports_ipv6')}"
+    service = next(service for service in topology.services.values() if any(vip is own for own in service.vips))
+    for resource in service.group:
+        is_ipv4_only = resource.kind == "daemon" and not resource.daemon_kind.supports_ipv6
+        if is_ipv4_only or resource.kind == "virtual-server":
+            yield f"{path}.address: Fenceline sets up {getattr(resource, 'name', resource.kind)} only for IPv4"
 
 
 def _application_problems(topology: TopologyFields, path: str, service: Service, resource: Resource) -> list[str]:
@@ -253,6 +291,11 @@ def _service_problems(topology: TopologyFields) -> list[str]:
                     if seen_disks.setdefault(disk, name) != name:
                         problems.append(f"{path}.{disk[0]}: {disk[1]!r} is already used by {seen_disks[disk]}")
                 problems += _disk_problems(topology, path, resource)
+            if resource.kind == "resource" and resource.local_disk:
+                mountpoint = resource.local_disk.mountpoint
+                if mountpoint in seen_mounts or resource.local_disk is not service.local_disk:
+                    problems.append(f"{path}.local_disk: each service can have one, with a mountpoint of its own")
+                seen_mounts[mountpoint] = name
             problems += _application_problems(topology, path, service, resource)
         if service.daemon and service.virtual_server:
             problems.append(f"services.{name}.group: use either a daemon or a virtual-server, not both")

@@ -19,6 +19,8 @@ from fenceline.model.topology_view import TopologyView
 DATABASE_USER = "fenceline"
 #: The table into which test clients commit numbered records, to detect lost writes.
 RECORDS_TABLE = "fenceline.ledger"
+#: The table of the keys that concurrent clients read and write, with the columns id and value.
+REGISTERS_TABLE = "fenceline.registers"
 
 
 class DaemonKind:
@@ -37,6 +39,8 @@ class DaemonKind:
     protocol: ClassVar[str] = "http"
     #: Whether it supports the append workload: clients commit numbered records and read them back.
     supports_appends: ClassVar[bool] = False
+    #: Whether it listens on an IPv6 VIP.
+    supports_ipv6: ClassVar[bool] = False
     #: Whether it is a load balancer, which forwards requests to other machines (real servers).
     is_proxy: ClassVar[bool] = False
     #: Completes the error message "NAME keeps ... on the group's file system", for example "its data". Empty if the

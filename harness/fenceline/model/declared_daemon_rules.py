@@ -2,10 +2,13 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterator
 from typing import TYPE_CHECKING
 
 from fenceline.model.declared_daemons import AgentResource, fill_markers
+from fenceline.model.guarantees import DATABASE_PROTOCOLS
 from fenceline.model.pacemaker_options import FIELD_BY_PROPERTY, misspelt_options
+from fenceline.model.stack import stacks_with
 
 if TYPE_CHECKING:
     from fenceline.model.service import Resource, Service
@@ -37,6 +40,7 @@ def declared_problems(topology: TopologyFields) -> list[str]:
         if service.meta and not topology.stack.manages_resources:
             problems.append(f"services.{name}.meta: {topology.stack.kind} has no meta attributes")
         problems += _duplicate_problems(topology, name, service)
+        problems += _replication_problems(topology, name, service)
     if topology.stack.manages_resources:
         options = {field: getattr(topology.stack, field) for field in ("properties", "resource_defaults")}
         problems += [
@@ -69,10 +73,11 @@ def _agent_problems(topology: TopologyFields, path: str, service: Service, resou
         problems.append(f"{path}.parameters: only OCF agents take parameters; configure {resource.agent} with files")
     if resource.unknown_markers:
         problems.append(
-            f"{path}: there is no @{resource.unknown_markers[0]}@; there are @address@, @mountpoint@, @port@ and "
-            "@service@"
+            f"{path}: there is no @{resource.unknown_markers[0]}@; there are @address@, @mountpoint@, @nodes@, "
+            "@port@ and @service@"
         )
-    for marker, value in (("mountpoint", service.filesystem), ("address", service.vip), ("port", resource.port)):
+    disk = service.filesystem or service.local_disk
+    for marker, value in (("mountpoint", disk), ("address", service.vip), ("port", resource.port)):
         if value is None and _mentions(resource, marker):
             problems.append(f"{path}: uses @{marker}@, but the group has none")
     if (
@@ -82,6 +87,49 @@ def _agent_problems(topology: TopologyFields, path: str, service: Service, resou
     ):
         problems.append(f"{path}: uses @mountpoint@, so it must come after the file system in the group")
     return problems
+
+
+def _replication_problems(topology: TopologyFields, name: str, service: Service) -> Iterator[str]:
+    path = f"services.{name}"
+    meta_by_path = {f"{path}.meta": service.meta}
+    for index, resource in enumerate(service.group):
+        if resource.kind != "virtual-server":
+            meta_by_path[f"{path}.group.{index}.extra.meta"] = resource.extra.meta
+        if isinstance(resource, AgentResource) and resource.promotable:
+            yield from _promotable_problems(topology, f"{path}.group.{index}", service, resource)
+        if isinstance(resource, AgentResource) and resource.local_disk and not topology.is_replicated(name):
+            yield f"{path}.group.{index}.local_disk: the data would not move with the service; use a filesystem"
+    for meta_path in (meta_path for meta_path, meta in meta_by_path.items() if "promotable" in meta):
+        yield (
+            f"{meta_path}.promotable: only a clone has this attribute; make the first resource of the group "
+            "{kind: resource, agent: ..., promotable: true}"
+        )
+    if (guarantees := service.guarantees) is None:
+        return
+    if not isinstance(service.daemon, AgentResource) or service.protocol not in DATABASE_PROTOCOLS or not service.vip:
+        protocols = ", ".join(DATABASE_PROTOCOLS)
+        yield f"{path}.guarantees: the group needs a vip, and a {{kind: resource}} with one of the probes {protocols}"
+    if guarantees.write_quorum > (copies := len(topology.cluster_nodes) if topology.is_replicated(name) else 1):
+        yield f"{path}.guarantees.write_quorum: is {guarantees.write_quorum}, but the data has only {copies} copies"
+    for field in ("vip_reads", "node_reads"):
+        if guarantees.rpo and getattr(guarantees, field).linearizable:
+            yield f"{path}.guarantees.{field}.linearizable: a database that may lose writes is not; set rpo: 0s"
+
+
+def _promotable_problems(
+    topology: TopologyFields, path: str, service: Service, resource: AgentResource
+) -> Iterator[str]:
+    reasons = {
+        f"is for the stack {stacks_with('manages_resources')}": not topology.stack.manages_resources,
+        f"needs an OCF agent, because {resource.agent} cannot promote": not resource.agent.startswith("ocf:"),
+        "must be the first resource of its group": resource is not service.group[0],
+        "needs another resource in its group, such as a vip, that follows the promotion": len(service.group) == 1,
+        "excludes active: all": service.active == "all",
+        "excludes prepare, which is for a shared disk; use setup": resource.prepare is not None,
+        "is not supported with remote nodes": bool(topology.nodes_with("remote")),
+        "is not supported with a restricted domain": service.domain.restricted,
+    }
+    yield from (f"{path}.promotable: {reason}" for reason, applies in reasons.items() if applies)
 
 
 def _mentions(resource: AgentResource, marker: str) -> bool:

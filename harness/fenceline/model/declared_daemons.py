@@ -18,14 +18,14 @@ from fenceline.core.aliases import TOPOLOGY_KEYS, with_current_keys
 from fenceline.core.errors import FencelineError
 from fenceline.core.registry import Registry
 from fenceline.model.documents import read_mapping
-from fenceline.model.strict import AbsoluteGuestPath, GuestPath, Name, Strict
-from fenceline.model.units import Duration
+from fenceline.model.strict import AbsoluteGuestPath, GuestPath, Mountpoint, Name, Strict
+from fenceline.model.units import Duration, Size
 
 #: The raw YAML mapping of each declared application, by name.
 DAEMONS: Registry[dict[str, Any]] = Registry("daemon")
 
 #: Placeholders for the group's values in parameters, files and shell commands: @mountpoint@, ...
-MARKERS = ("address", "mountpoint", "port", "service")
+MARKERS = ("address", "mountpoint", "nodes", "port", "service")
 _MARKER = re.compile(r"@([a-z]+)@")
 
 
@@ -60,6 +60,13 @@ class Prepare(Strict):
     run: str = Field(description="a shell command")
 
 
+class LocalDisk(Strict):
+    """A disk of each member, with an ext4 file system that is mounted at boot."""
+
+    mountpoint: Mountpoint
+    size: Size = 512 * 2**20
+
+
 ProbeInterval = Annotated[
     Duration | None,
     Field(
@@ -85,9 +92,17 @@ class AgentResource(Strict):
         default_factory=dict,
         description=(
             "parameters of the resource agent; @mountpoint@, @address@, @port@ and @service@ are replaced with the "
-            "group's values, here, in files and in shell commands"
+            "group's values, and @nodes@ with the members' names and commas, here, in files and in shell commands"
         ),
     )
+    promotable: bool = Field(
+        False,
+        description=(
+            "Pacemaker: run it on every member as a promotable clone, and the rest of the group on a promoted "
+            "instance; it comes first in the group, and extra.meta holds the clone's meta attributes"
+        ),
+    )
+    local_disk: LocalDisk | None = Field(None, description="a disk of each member, for its copy of replicated data")
     port: int | None = Field(
         None, ge=1, le=65535, description="the TCP port that it listens on, which shows observers where it runs"
     )

@@ -26,6 +26,8 @@ link.up            fabric    {network}
 arp                wire      {ip, mac, how: gratuitous | reply}: node is the owner of the MAC address, or None
 arp.sent           wire      {ip, mac}: node announced the address on its own cable, whether or not the switch
                              forwarded the announcement
+dad                wire      {ip, mac}: node asked whether the IPv6 address is free (duplicate address detection). For
+                             IPv6, the two kinds above stand for neighbour advertisements
 wire.watch         wire      {addresses: [ip, ...]}: from here on, every cable is watched for announcements
 reply              client    {service, ok, sent_ns, from: node name or None, status, error, to: the probed node, if
                              each node has its own address, connect_ns: how long the TCP handshake took, None if it
@@ -34,11 +36,16 @@ reply.routed       client    the same for a client behind a router, which learns
 append             client    {service, id, ok, sent_ns, from, error, to}: record id was acknowledged, or got no answer
 ledger.read        client    {service, sent_ns, from, to, records: [[id, node, sequence], ...]}: all stored records
 ledger.unread      client    {service, error, to}: the records could not be read
+register.invoke    client    {service, client, to, action: write, key, value, sent_ns}: a concurrent client sends a
+                             write to a node's own address or, if ``to`` is None, to the VIP
+register.result    client    the same for a read or write that has ended, with {result: ok | failed | indeterminate,
+                             error}. node is the server. A read of a key that has no value gives the value None
 write              storage   {lun, count}: write commands of node to a shared disk, the last at t_ns
 scsi.key           storage   {lun, registered, writes, preempted}: whether node's key is registered for a disk, whether
                              node may write to it, and whether its key was just preempted, which fences it
 mount              guest     {source, mountpoint, fstype, mounted: bool}
 address            guest     {ip, device, present: bool}
+dad.failed         guest     {ip, device}: another host has the IPv6 address, so node cannot use it
 listen             guest     {port, present: bool}
 quorum             guest     {quorate: bool, members: [node, ...], ring: Corosync's id of the membership}
 drbd.role          guest     {resource, role: Primary | Secondary | Unconfigured}

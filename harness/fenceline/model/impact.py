@@ -57,6 +57,9 @@ class Impact:
     #: SBD disks that all nodes have lost, while at least half of the disks remain. The judge combines all active
     #: faults to see whether more than half are lost.
     lost_sbd_disks: frozenset[str] = frozenset()
+    #: (node, network) for each path to the storage host that a node has lost, while it has others. The judge combines
+    #: all active faults to see whether a node has lost all.
+    lost_paths: frozenset[tuple[str, str]] = frozenset()
     #: Nodes that cannot fence others, because they reach no fence device.
     unable_to_fence: frozenset[str] = frozenset()
     #: Nodes that may be fenced although they are not lost, for example because a daemon died or a stop failed.

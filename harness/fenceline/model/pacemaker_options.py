@@ -6,6 +6,7 @@ would ignore.
 
 from __future__ import annotations
 
+import re
 from collections.abc import Iterable, Iterator, Sequence
 
 #: Cluster properties that the judge relies on, and the topology field that sets each.
@@ -134,3 +135,10 @@ def cib_header(schema: str) -> dict[str, str]:
         "admin_epoch": "1",  # with 0, an empty CIB becomes the newer one as soon as a DC writes to it
         "have-quorum": "0",
     }
+
+
+def corosync_setting_problem(key: str, value: str) -> str | None:
+    """Return why ``key`` and ``value`` cannot be one line of corosync.conf, or None if they can."""
+    if not re.fullmatch(r"[a-z_]+(\.[a-z0-9_]+)+", key):
+        return f"{key!r} is not the path of a setting, such as totem.config_version"
+    return None if re.fullmatch(r"[^\n\r{}]+", value) else f"the value of {key} must be one line without braces"

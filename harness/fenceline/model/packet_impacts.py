@@ -230,6 +230,8 @@ def traffic_lost(topology: Topology, network: str, kind: str, percent: float) ->
 def _disk_packets_lost(topology: Topology, network: str, packets: str, percent: float) -> Impact:
     if percent < CUT_PERCENT:
         return _retransmissions(topology, network, percent) if percent > TOLERATED_PERCENT else Impact()
+    if len(topology.networks_with("storage")) > 1:  # it is one of several paths
+        return links_lost(topology, links_of(topology, network))
     return reduce(
         or_, (kind.packets_lost(topology) for kind in storage_kinds_in(topology) if kind.packets == packets), Impact()
     )

@@ -6,23 +6,23 @@ writes (the append workload).
 
 from __future__ import annotations
 
-from ipaddress import IPv4Address
 from typing import TYPE_CHECKING, Annotated, Literal
 
-from pydantic import AfterValidator, Field, model_validator
+from pydantic import AfterValidator, Field, IPvAnyAddress, model_validator
 
 from fenceline.model.daemon import DAEMON_KINDS, DaemonKind, default_daemon
-from fenceline.model.declared_daemons import AgentResource, Extra, Options, ProbeInterval
+from fenceline.model.declared_daemons import AgentResource, Extra, LocalDisk, Options, ProbeInterval
+from fenceline.model.guarantees import Guarantees
 from fenceline.model.storage import storage_kinds, with_disk_fields
 from fenceline.model.strict import GuestPath, Mountpoint, Name, Strict
 from fenceline.model.units import Duration
 
 
 class Vip(Strict):
-    """A floating IPv4 address of a service network."""
+    """A floating address of the service network. An IPv6 address needs the network's ``subnet6``."""
 
     kind: Literal["vip"]
-    address: IPv4Address
+    address: IPvAnyAddress
     monitor: Duration = 5.0
     extra: Extra = Extra()
 
@@ -209,6 +209,9 @@ class Service(Strict):
     )
     domain: FailoverDomain = FailoverDomain()
     failover_budget: Duration = Field(45.0, description="the longest downtime that a survivable fault may cause")
+    guarantees: Guarantees | None = Field(
+        None, description="for a database that is probed with pgsql, mysql or redis: what its clients may rely on"
+    )
     client: NfsClient | None = Field(
         None, description="for an nfs-server: the client machine through which it is probed"
     )
@@ -275,6 +278,17 @@ class Service(Strict):
         )
 
     @property
+    def promotable(self) -> AgentResource | None:
+        """The resource that runs on every member and is promoted where the rest of the group runs, if there is one."""
+        return next((item for item in self.group if isinstance(item, AgentResource) and item.promotable), None)
+
+    @property
+    def local_disk(self) -> LocalDisk | None:
+        """The disk on which each member keeps its own copy of the service's data, if there is one."""
+        disks = (resource.local_disk for resource in self.group if isinstance(resource, AgentResource))
+        return next(filter(None, disks), None)
+
+    @property
     def virtual_server(self) -> VirtualServer | None:
         """The group's IPVS service, if it has one."""
         return next((resource for resource in self.group if isinstance(resource, VirtualServer)), None)
@@ -338,7 +352,9 @@ class Service(Strict):
     @property
     def supports_appends(self) -> bool:
         """Whether it supports the append workload: clients commit numbered records and read them back."""
-        return self.client is not None or (isinstance(self.daemon, Daemon) and self.daemon.daemon_kind.supports_appends)
+        if isinstance(self.daemon, Daemon) and self.daemon.daemon_kind.supports_appends:
+            return True
+        return self.client is not None or self.guarantees is not None
 
     @property
     def real_servers(self) -> tuple[str, ...]:

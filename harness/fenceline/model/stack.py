@@ -119,18 +119,22 @@ class StackModel(Strict):
     moves_addresses_only: ClassVar[bool] = False
     #: Whether a service's applications run on every member, so that only the address has an owner.
     runs_everywhere: ClassVar[bool] = False
+    #: Whether it manages a database with a replica on every member, like Patroni. This implies ``runs_everywhere``.
+    replicates: ClassVar[bool] = False
     #: Whether the members elect a leader that decides for all, such as Pacemaker's DC.
     has_leader: ClassVar[bool] = False
     #: Whether it uses Corosync. It then has ``token`` and ``consensus`` in seconds, its members have votes, and the
     #: guest agent reports quorum.
     on_corosync: ClassVar[bool] = False
+    #: Whether it can move an IPv6 address.
+    supports_ipv6: ClassVar[bool] = False
     #: Whether a lost member that ran no resources is left unfenced.
     spares_idle: ClassVar[bool] = False
     #: Whether services with the same preferred node always move together.
     moves_by_preferred_node: ClassVar[bool] = False
     #: The rate in kbit/s below which a member misses heartbeats.
     heartbeat_kbit: ClassVar[int] = 20
-    #: The kind of traffic (``fenceline.faults.network.traffic``) that carries the heartbeats.
+    #: The kind of traffic (``fenceline.faults.network.traffic``) that carries the heartbeats, or "" if there is none.
     packets: ClassVar[str] = ""
     #: The timeout in seconds for starting or stopping a resource.
     action_timeout_s: ClassVar[float] = 40.0

@@ -134,6 +134,14 @@ class StorageKind:
         """Return the impact of losing all of its traffic."""
         return Impact()
 
+    def is_multipath(self, topology: TopologyView) -> bool:
+        """Return whether the nodes reach the storage host through every storage network, and need only one of them."""
+        return False
+
+    def packages(self, topology: TopologyView) -> frozenset[str]:
+        """Return the additional Debian packages that the guests need for it."""
+        return frozenset()
+
     def io_timeout_s(self, topology: TopologyView) -> float:
         """Return for how many seconds I/O blocks after the loss of the storage host. 0 if it never fails by itself."""
         return 0.0

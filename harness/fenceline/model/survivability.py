@@ -108,6 +108,10 @@ def _obstacle_in(
     if not eligible:
         domain = ", ".join(topology.preferred_nodes(service))
         return Obstacle(Lack.NODE, f"no node of its failover domain ({domain}) is eligible to run it")
+    if settings.guarantees and len(eligible) < settings.guarantees.write_quorum:
+        remaining = ", ".join(sorted(eligible))
+        text = f"a write needs {settings.guarantees.write_quorum} nodes, and only {remaining} can take part"
+        return Obstacle(Lack.NODE, text)
     for other in (other for other in settings.apart_from if other not in impact.stopped):
         if len(eligible) == 1 and eligible == _eligible_nodes(topology, other, impact, partition):
             text = f"only {min(eligible)} is left, and is needed for {other}, which must run on a different node"
@@ -325,7 +329,9 @@ def affects_service(
 
 def spans_nodes(topology: Topology, service: str) -> bool:
     """Return whether ``service`` depends on several nodes, because it runs or has a replica on each of them."""
-    return topology.services[service].active == "all" or any(
+    if topology.services[service].active == "all" or topology.is_replicated(service):
+        return True
+    return any(
         service in common_impacts.services_on(topology, disk.name)
         for kind in storage_kinds_in(topology)
         if kind.promotes

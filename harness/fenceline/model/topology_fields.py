@@ -7,7 +7,7 @@ two-node quorum has two nodes) are in ``consistency.py``, and ``Topology`` check
 from __future__ import annotations
 
 from collections.abc import Iterable
-from ipaddress import IPv4Address, IPv4Network
+from ipaddress import IPv4Address, IPv4Network, IPv6Address, IPv6Network
 from typing import TYPE_CHECKING, Annotated, Any, Literal, Union
 
 from pydantic import Field, model_validator
@@ -90,11 +90,24 @@ class LinkQuality(Strict):
     bandwidth: Bandwidth = Field(10**9, description="per interface, for example 100Mbit")
 
 
+class Bond(Strict):
+    """An active-backup bond of two legs. The first is active whenever the bond considers it working."""
+
+    monitor: Literal["mii", "arp"] = Field(
+        "mii", description="mii: a leg works while it has a link; arp: while another member answers ARP through it"
+    )
+    interval: Duration = Field(0.1, ge=0.01, le=10, description="miimon or arp_interval")
+
+
 class Network(Strict):
     """A layer 2 segment: one virtual switch between the machines."""
 
     role: NetworkRole
     subnet: IPv4Network
+    subnet6: IPv6Network | None = Field(
+        None, description="for the service network: a /64 for IPv6 VIPs; each machine gets an address in it too"
+    )
+    bond: Bond | None = Field(None, description="the members connect to this network through a bond of two interfaces")
     device: Annotated[str, Field(pattern=r"^[A-Za-z][A-Za-z0-9_.-]{0,14}$")] | None = Field(
         None,
         description=(
@@ -104,6 +117,10 @@ class Network(Strict):
     link_quality: LinkQuality | None = Field(
         None, description="latency, jitter and bandwidth, for example between two sites; virtual time only"
     )
+
+    def has(self, address: IPv4Address | IPv6Address) -> bool:
+        """Return whether ``address`` is in one of the network's subnets."""
+        return address in self.subnet or (self.subnet6 is not None and address in self.subnet6)
 
 
 class TopologyFields(Strict):
@@ -182,7 +199,7 @@ class TopologyFields(Strict):
             for package in resource.packages
         }
         packages |= virtual_machine_packages(self) | ({"snmp"} if self.fencing.pdus else set())
-        return frozenset(packages | set(self.stack.packages))
+        return self.stack.packages.union(packages, *(kind.packages(self) for kind in storage_kinds_in(self)))
 
     @property
     def package_groups(self) -> frozenset[str] | None:
@@ -285,6 +302,14 @@ class TopologyFields(Strict):
             for resource in service.group
             if isinstance(resource, Filesystem) and self.filesystem_type(resource) in CLUSTER_FILESYSTEMS
         )
+
+    def is_replicated(self, service: str) -> bool:
+        """Return whether the application of ``service`` runs on every member, and keeps a copy of its data there."""
+        return self.stack.replicates or self.services[service].promotable is not None
+
+    def runs_everywhere(self, service: str) -> bool:
+        """Return whether the application of ``service`` runs on every member, not only where its address is."""
+        return self.stack.runs_everywhere or self.is_replicated(service)
 
     def storage_host(self, service: str) -> str | None:
         """Return the host of ``service``'s file system. None if it has no file system, or the disks are local."""

@@ -7,8 +7,7 @@ must survive. The service is a database, or the ledger: Fenceline's small HTTP s
 from __future__ import annotations
 
 import itertools
-import socket
-from collections.abc import Callable, Iterator
+from collections.abc import Iterator
 from typing import Any, Protocol
 
 from fenceline.core.errors import Timeout
@@ -17,10 +16,11 @@ from fenceline.machines.network.protocols import Sockets
 from fenceline.model.event import Event, is_event
 from fenceline.model.topology import Topology
 from fenceline.observe.appends import AppendRecorder
+from fenceline.observe.database_client import Database, DatabaseWriter
+from fenceline.observe.database_sessions import SESSIONS
 from fenceline.observe.http_writer import HttpWriter
 from fenceline.observe.log import EventLog
 from fenceline.observe.loop import ObserverLoop
-from fenceline.observe.sql_writer import SqlWriter
 from fenceline.observe.targets import Target, all_targets, target_fields
 
 
@@ -55,7 +55,7 @@ class AppendClient:
         self, fabric: Sockets, topology: Topology, log: EventLog, loop: ObserverLoop, first_record: int = 1
     ) -> None:
         self._numbers: dict[str, Iterator[int]] = {}
-        self._fabric, self._log = fabric, log
+        self._log = log
         self._nodes = set(topology.nodes)
         self._writers: dict[str, dict[Target, Writer]] = {}
         for name, targets in all_targets(topology).items():
@@ -67,8 +67,8 @@ class AppendClient:
             for target in targets:
                 appends = AppendRecorder(target, numbers, log, self._nodes)
                 self._writers[name][target] = (
-                    SqlWriter(target.endpoint, appends, self._connector(target.endpoint), log.clock)
-                    if service.protocol == "mysql"
+                    DatabaseWriter(Database(service.protocol, target.endpoint, fabric, log.clock), appends)
+                    if service.protocol in SESSIONS
                     else HttpWriter(target.endpoint, appends, fabric.tcp_socket, log, loop)
                 )
 
@@ -121,19 +121,6 @@ class AppendClient:
 
     def _all_writers(self) -> list[Writer]:
         return [writer for writers in self._writers.values() for writer in writers.values()]
-
-    def _connector(self, target: tuple[str, int]) -> Callable[[float], socket.socket]:
-        def connect(within: float) -> socket.socket:
-            sock = self._fabric.tcp_socket()
-            try:
-                sock.settimeout(within * self._log.clock.time_scale)
-                sock.connect(target)
-            except OSError:
-                sock.close()
-                raise
-            return sock
-
-        return connect
 
     def read_back(self, service: str, within: float = 10.0) -> bool:
         """Read the records of ``service`` through each of its addresses, and return whether any read succeeded.

@@ -18,6 +18,7 @@ from typing import cast
 from fenceline.core.clock import paced
 from fenceline.core.errors import HostError, Timeout
 from fenceline.core.wait import Deadline
+from fenceline.machines.network.frame_layout import address_family
 from fenceline.machines.network.protocols import HostNetworks, Sockets
 from fenceline.model.event import Event, is_event
 from fenceline.model.topology import Topology
@@ -58,7 +59,8 @@ _SUDDEN_KINDS = frozenset({"fault.injected", "power.off", "power.paused", "link.
 _SAME_INSTANT_NS = 100_000  # such events share one probe if they are this close together
 _RESET_ON_CLOSE = struct.pack("ii", 1, 0)  # SO_LINGER, 0 s: close sends RST and leaves nothing in TIME_WAIT
 
-SocketFactory = Callable[[], socket.socket]
+#: Creates a socket of an address family.
+SocketFactory = Callable[[int], socket.socket]
 
 
 class _Probe:
@@ -294,7 +296,7 @@ class ClientObserver(TimedObserver):
         if isinstance(dialogue, CommandDialogue):
             self._start_command_probe(target, dialogue)
             return
-        probe = _Probe(target, self._make_socket(), dialogue, self._log.clock.now_ns())
+        probe = _Probe(target, self._make_socket(address_family(target.address)), dialogue, self._log.clock.now_ns())
         self._open_probes[target].append(probe)
         sock = probe.socket
         sock.setblocking(False)

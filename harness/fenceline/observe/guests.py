@@ -32,6 +32,7 @@ _REQUIRED_KEYS = {
     "tick": (),
     "mount": ("source", "mountpoint", "fstype", "mounted"),
     "address": ("ip", "device", "present"),
+    "dad.failed": ("ip", "device"),
     "listen": ("port", "present"),
     "quorum": ("quorate", "members"),
     "log": ("file", "line"),

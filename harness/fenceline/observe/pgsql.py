@@ -21,14 +21,20 @@ _ERROR, _AUTHENTICATION, _DATA_ROW, _READY_FOR_QUERY = b"E", b"R", b"D", b"Z"
 class PgsqlDialogue:
     """Start a session and run ``request``. The first column of the first row may name the node that answered."""
 
-    def __init__(self, service: str, request: str | None = None) -> None:
+    def __init__(self, service: str, request: str | None = None, max_bytes: int = _MAX_BYTES) -> None:
         parameters = b"".join(text.encode() + b"\0" for text in ("user", USER, "database", DATABASE)) + b"\0"
         self.opening = struct.pack("!II", 8 + len(parameters), _PROTOCOL) + parameters
-        self._query = message(b"Q", (request or "select 1").encode() + b"\0")
-        self._raw = b""
-        self._received_bytes = 0
+        self._max_bytes, self._raw = max_bytes, b""
+        self.next_query(request or "select 1")
         self._is_query_sent = False
+
+    def next_query(self, request: str) -> bytes:
+        """Reuse the session after an answer, and return the bytes to send for ``request``."""
+        self._query = message(b"Q", request.encode() + b"\0")
+        self._received_bytes, self._is_query_sent = 0, True
         self._first_column: str | None = None
+        self._error: str | None = None
+        return self._query
 
     def feed(self, chunk: bytes) -> Answer | bytes:
         """See ``Dialogue``."""
@@ -36,12 +42,12 @@ class PgsqlDialogue:
             raise ValueError("the connection was closed before PostgreSQL had answered")
         self._raw += chunk
         self._received_bytes += len(chunk)
-        if self._received_bytes > _MAX_BYTES:
+        if self._received_bytes > self._max_bytes:
             raise ValueError("not an answer of PostgreSQL: too long")
         to_send = b""
         while len(self._raw) >= 5:
             kind, length = self._raw[:1], int.from_bytes(self._raw[1:5], "big")
-            if kind not in _SERVER_MESSAGES or not 4 <= length <= _MAX_BYTES:
+            if kind not in _SERVER_MESSAGES or not 4 <= length <= self._max_bytes:
                 raise ValueError(f"not an answer of PostgreSQL: {self._raw[:40]!r}")
             if len(self._raw) < 1 + length:
                 break
@@ -55,7 +61,9 @@ class PgsqlDialogue:
     def _handle_message(self, kind: bytes, body: bytes) -> Answer | bytes:
         if kind == _ERROR:  # its field C is the SQLSTATE code, M the message
             fields = {field[:1]: field[1:].decode(errors="replace") for field in body.split(b"\0") if field}
-            return Answer(False, error=f"error {fields.get(b'C', '?')}: {fields.get(b'M', '?')}")
+            self._error = f"error {fields.get(b'C', '?')}: {fields.get(b'M', '?')}"
+            # The session survives an error of this severity, and ReadyForQuery follows.
+            return b"" if self._is_query_sent and fields.get(b"V") == "ERROR" else Answer(False, error=self._error)
         if kind == _AUTHENTICATION and body[:4] != b"\0\0\0\0":  # zero means AuthenticationOk
             return Answer(False, error="PostgreSQL wants a password: use trust in its pg_hba.conf")
         if kind == _DATA_ROW and self._first_column is None and len(body) >= 6:
@@ -63,7 +71,7 @@ class PgsqlDialogue:
             self._first_column = body[6 : 6 + length].decode(errors="replace") if length >= 0 else None
         if kind == _READY_FOR_QUERY:
             if self._is_query_sent:
-                return Answer(True, self._first_column)
+                return Answer(False, error=self._error) if self._error else Answer(True, self._first_column)
             self._is_query_sent = True
             return self._query
         return b""

@@ -56,13 +56,14 @@ _REPEATED: dict[str, tuple[Callable[[Event], Hashable], Callable[[Event], Hashab
     "nfs.lock": (lambda event: event.data.get("service"), lambda event: event.data.get("state")),
     "host.waited": (lambda event: None, lambda event: None),  # how long the machines waited for a host CPU
 }
+_INFORMATIONAL_KINDS = ("log", "state", "register.invoke", "register.result")
 _STEADY_KINDS = ("reply", "reply.routed", "tick")  # these never pause in a healthy cluster
 
 
 def _is_informational(event: Event) -> bool:
-    """Return whether ``event`` is always kept but is no change: a log line or a status query."""
+    """Return whether ``event`` is always kept but is no change: a log line, a status query or a register's use."""
     is_status_query = event.kind.startswith("bmc.") and event.data.get("action") == "status"
-    return event.kind in ("log", "state") or event.source == DECISION_SOURCE or is_status_query
+    return event.kind in _INFORMATIONAL_KINDS or event.source == DECISION_SOURCE or is_status_query
 
 
 #: What a repeated event is about: its kind, and an identity whose type depends on the kind.

@@ -6,6 +6,9 @@ An owner is silent unless asked, so the observer sends ARP requests.
 Claims are seen in two places. ``arp`` is what passes the bridge, as other machines hear it. ``arp.sent`` is an
 announcement on the owner's own cable, before any rule of the switch could drop it.
 
+For an IPv6 address, neighbour solicitations and advertisements take the place of ARP, and give the same events. A
+node's duplicate address detection gives ``dad``.
+
 A VirtualDomain resource keeps its MAC address when it moves. The cable that its replies come from identifies its node.
 """
 
@@ -19,10 +22,12 @@ from functools import partial
 from typing import Any
 
 from fenceline.machines.network import frame_layout as layout
+from fenceline.machines.network import neighbour_discovery
+from fenceline.machines.network.frame_layout import address_family
 from fenceline.machines.network.measurement import BROADCAST
 from fenceline.machines.network.protocols import Networks
-from fenceline.machines.network.sockets import ArpFrames
-from fenceline.model.addressing import harness_address, node_of_mac
+from fenceline.machines.network.sockets import ArpFrames, FrameFilter, Icmp6Frames
+from fenceline.model.addressing import harness_address, node_of_mac, with_ipv6
 from fenceline.model.topology import Topology
 from fenceline.model.virtual_machines import is_virtual_machine
 from fenceline.observe.log import EventLog
@@ -47,7 +52,7 @@ class ArpClaim:
 
     ip: str
     mac: str
-    how: str  # gratuitous or reply
+    how: str  # gratuitous, reply, or dad for a node that only asks whether an IPv6 address is free
 
 
 def dissect(frame: bytes) -> ArpClaim | None:
@@ -55,6 +60,11 @@ def dissect(frame: bytes) -> ArpClaim | None:
 
     ARP requests for another address claim nothing, and neither do address probes from 0.0.0.0.
     """
+    if message := neighbour_discovery.parse(frame):
+        if message.kind == neighbour_discovery.ADVERTISEMENT:
+            # An unsolicited advertisement may also be the owner's answer to another node's duplicate address detection.
+            return ArpClaim(message.target, message.mac.hex(":"), "reply" if message.is_solicited else "gratuitous")
+        return ArpClaim(message.target, message.mac.hex(":"), "dad") if message.detects_duplicates else None
     if len(frame) < layout.ARP_FRAME_BYTES or frame[layout.ETHERTYPE] != layout.ARP:
         return None
     hardware, protocol, hlen, plen, operation = struct.unpack("!HHBBH", frame[14:22])
@@ -74,7 +84,9 @@ def dissect(frame: bytes) -> ArpClaim | None:
 
 
 def who_has(ip: str, own_ip: str, own_mac: bytes) -> bytes:
-    """Return the broadcast ARP request for ``ip``."""
+    """Return the broadcast ARP request or the neighbour solicitation for ``ip``."""
+    if address_family(ip) == socket.AF_INET6:
+        return neighbour_discovery.solicitation(own_mac, own_ip, ip)
     header = struct.pack("!HHHBBH", _ETH_P_ARP, 1, 0x0800, 6, 4, _REQUEST)
     return b"".join((BROADCAST, own_mac, header, own_mac, socket.inet_aton(own_ip), bytes(6), socket.inet_aton(ip)))
 
@@ -127,16 +139,18 @@ class WireObserver(TimedObserver):
         if not self._vips:
             return False
         for network in self._topology.networks_with("service"):
-            source = self._fabric.frames(network, ArpFrames())
-            self._bridges.append((source, str(harness_address(self._topology, network))))
-            self._loop.add(source, partial(self._read, source, self._on_bridge_claim))
-            for node in self._topology.service_nodes:
-                if network in self._topology.networks_of(node):
-                    self._watch_cable(node, network)
+            for own_ip in with_ipv6(self._topology, network, harness_address(self._topology, network)):
+                frame_filter = Icmp6Frames() if own_ip.version == 6 else ArpFrames()
+                source = self._fabric.frames(network, frame_filter)
+                self._bridges.append((source, str(own_ip)))
+                self._loop.add(source, partial(self._read, source, self._on_bridge_claim))
+                for node in self._topology.service_nodes:
+                    if network in self._topology.networks_of(node):
+                        self._watch_cable(node, network, frame_filter)
         return True
 
-    def _watch_cable(self, node: str, network: str) -> None:
-        source = self._fabric.frames(network, ArpFrames(), node)
+    def _watch_cable(self, node: str, network: str, frame_filter: FrameFilter) -> None:
+        source = self._fabric.frames(network, frame_filter, node)
         self._cables.append(source)
         self._loop.add(source, lambda: self._read(source, lambda claim, t_ns: self._on_cable_claim(node, claim, t_ns)))
 
@@ -151,7 +165,7 @@ class WireObserver(TimedObserver):
         self._follow_segment()
         for source, own_ip in self._bridges:
             own_mac = source.mac
-            for vip in self._vips:
+            for vip in (vip for vip in self._vips if address_family(vip) == address_family(own_ip)):
                 source.send(who_has(vip, own_ip, own_mac))
 
     def _follow_segment(self) -> None:
@@ -170,7 +184,10 @@ class WireObserver(TimedObserver):
             handle(claim, t_ns)
 
     def _on_bridge_claim(self, claim: ArpClaim, t_ns: int) -> None:
-        if claim.ip not in self._virtual_machine_ips and self._throttle.should_log(claim, t_ns):
+        if claim.how == "dad":
+            node = node_of_mac(self._topology, claim.mac)
+            self._log.record("wire", node, "dad", {"ip": claim.ip, "mac": claim.mac}, t_ns, frame_late_ns(self._log))
+        elif claim.ip not in self._virtual_machine_ips and self._throttle.should_log(claim, t_ns):
             self._log.record(
                 "wire",
                 node_of_mac(self._topology, claim.mac),

@@ -7,6 +7,7 @@ Unlike a mount table, the traffic shows what really happens. Each kind of storag
 from __future__ import annotations
 
 from dataclasses import dataclass
+from functools import partial
 from typing import Any
 
 from fenceline.machines.network.protocols import Networks
@@ -60,7 +61,7 @@ class WriteBatcher:
 
 
 class WriteObserver(TimedObserver):
-    """Watches the storage bridge, and records at most about ten ``write`` events per second for each node and disk.
+    """Watches the storage bridges, and records at most about ten ``write`` events per second for each node and disk.
 
     An event has the timestamp of its last write, and its error bound (``late_ns``) reaches back to its first. Without
     shared storage the observer does nothing.
@@ -74,46 +75,40 @@ class WriteObserver(TimedObserver):
     def __init__(self, fabric: Networks, topology: Topology, log: EventLog, loop: ObserverLoop) -> None:
         super().__init__(log, loop)
         self._fabric = fabric
-        networks = topology.networks_with("storage")
         self._protocols = {
             protocol.port: protocol
             for kind in storage_kinds_in(topology)
             if (protocol := kind.wire_protocol(topology)) is not None
         }
-        self._network = networks[0] if networks and self._protocols else None
-        self._nodes = (
-            {
-                str(address(topology, node, self._network)): node
-                for node in topology.cluster_nodes
-                if self._network in topology.networks_of(node)
-            }
-            if self._network
-            else {}
-        )
+        self._networks = topology.networks_with("storage") if self._protocols else ()
+        self._nodes = {
+            str(address(topology, node, network)): node
+            for network in self._networks
+            for node in topology.cluster_nodes
+            if network in topology.networks_of(node)
+        }
         # by (client address, client port, server port)
         self._streams: dict[tuple[str, int, int], StreamParser] = {}
         # Unrelated to TCP: the event log starts a new segment for each scenario.
         self._batcher, self._log_segment = WriteBatcher(), log.segment
-        self._frames: Any | None = None
+        self._sources: list[Any] = []  # frame sockets
 
     def _open(self) -> bool:
-        if self._network is None:
-            return False
-        self._frames = self._fabric.frames(self._network, TcpTo(tuple(self._protocols)))
-        self._loop.add(self._frames, self._read)
-        return True
+        for network in self._networks:
+            source = self._fabric.frames(network, TcpTo(tuple(self._protocols)))
+            self._sources.append(source)
+            self._loop.add(source, partial(self._read, source))
+        return bool(self._sources)
 
     def _close(self) -> None:
-        if self._frames is not None:
+        while self._sources:
             self._tick()
-            self._loop.remove(self._frames)
-            self._frames.close()
-            self._frames = None
+            self._loop.remove(source := self._sources.pop())
+            source.close()
 
-    def _read(self) -> None:
+    def _read(self, source: Any) -> None:
         for _ in range(200):  # then yield to the other observers
-            assert self._frames is not None
-            if (received := self._frames.read()) is None:
+            if (received := source.read()) is None:
                 return
             frame, t_ns = received
             segment = dissect(frame, *self._protocols)

@@ -65,6 +65,8 @@ _MODULE_TOPICS = {
     "assertions": _CLUSTER,
     "invariants": _INVARIANTS,
     "append_workload": _DATA,
+    "databases": _DATA,
+    "ipv6": _SERVICES,
     "drbd": _DRBD,
     "cluster_fs": _CLUSTER_FS,
     "remote_nodes": _REMOTE,

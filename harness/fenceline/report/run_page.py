@@ -19,10 +19,10 @@ from fenceline.report.explanation.commands import next_commands
 from fenceline.report.merged_log import LogLine, merged_log
 from fenceline.report.pages import render, template_file
 from fenceline.report.run_record import RunRecord, load_run_record
-from fenceline.report.tables import closing_text, headline, lead_text, violations
+from fenceline.report.tables import closing_text, headline, lead_text, recovery_point_texts, violations
 from fenceline.report.timeline import timeline_svg, write_timeline
 from fenceline.report.viewer.trace import TRACE_FILE, trace_of
-from fenceline.report.viewer.tracks import Track, step_bars, tracks_of
+from fenceline.report.viewer.tracks import Track, proofs_of, step_bars, tracks_of
 
 PAGE = "report.html"
 
@@ -51,7 +51,12 @@ def write_run_files(run: RunRecord) -> Path:
         run=run,
         name=str(lanes.scenario_of(history.events).get("name") or run.folder.name),
         lead=lead,
-        summary=[failover if failover != lead else judgement.reason, *closing_text(judgement).splitlines()],
+        summary=[
+            failover if failover != lead else judgement.reason,
+            *recovery_point_texts(judgement),
+            *closing_text(judgement).splitlines(),
+        ],
+        proofs=proofs_of(run),
         account=explain(run),
         is_violated=bool(violations(judgement)),
         commands=next_commands(run),

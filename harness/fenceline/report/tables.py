@@ -74,6 +74,18 @@ def routed_texts(judgement: Judgement) -> list[str]:
     ]
 
 
+def recovery_point_texts(judgement: Judgement) -> list[str]:
+    """Describe the data loss (RPO) of each database that declares guarantees, beside its longest outage (RTO)."""
+    texts = []
+    for service, point in judgement.figures.get("rpo", {}).items():
+        outages = [outage for outage in judgement.failovers if outage.service == service]
+        rto = f"{max((outage.seconds for outage in outages), default=0.0):.2f} s"
+        rto = f"more than {rto}" if any(outage.end_ns is None for outage in outages) else rto
+        scale = time_scale_text(judgement.figures.get("time_scale", 1))
+        texts.append(one_line(f"{service}: RTO {rto}, RPO {point['writes']} writes in {point['seconds']:.2f} s{scale}"))
+    return texts
+
+
 def worst_failover(judgement: Judgement) -> Outage | None:
     """Return the longest outage, or None. One that never ended counts as the longest.
 
@@ -178,7 +190,7 @@ def gap_text(outage: Outage) -> str:
 def outages_text(judgement: Judgement, limit: int = 4) -> str:
     """Return one line for each of the ``limit`` longest outages, with its phases."""
     if not judgement.outages and not judgement.degraded:
-        return "\n".join([headline(judgement), *_longest_routed(judgement, limit)])
+        return "\n".join([headline(judgement), *_longest_routed(judgement, limit), *recovery_point_texts(judgement)])
     outages = [gap for gap in judgement.outages if not any(period.includes(gap) for period in judgement.degraded)]
     longest = sorted(outages, key=lambda outage: -outage.seconds)[:limit]
     lines = [one_line(str(period)) for period in judgement.degraded[:limit]]
@@ -191,7 +203,7 @@ def outages_text(judgement: Judgement, limit: int = 4) -> str:
         lines.append(one_line(outage_text(outage)) + (f": {' + '.join(parts)}" if parts else ""))
     if len(outages) > limit:
         lines.append(f"and {len(outages) - limit} shorter")
-    return "\n".join([*lines, *_longest_routed(judgement, limit)])
+    return "\n".join([*lines, *_longest_routed(judgement, limit), *recovery_point_texts(judgement)])
 
 
 def _longest_routed(judgement: Judgement, limit: int) -> list[str]:

@@ -23,6 +23,8 @@ def assign_roles(topology: Topology, service: str, active: str) -> dict[str, str
         node_by_role = {"the active node": active, "the node that holds the VIP": active}
         others = [node for node in preferred if node != active]
         node_by_role |= zip(("the standby", "the second standby"), others, strict=False)
+        if topology.is_replicated(service):
+            node_by_role |= zip(("the primary", "the replica", "the second replica"), (active, *others), strict=False)
     for number, node in enumerate(topology.nodes_with("storage"), 1):
         node_by_role["the storage host" if number == 1 else f"the storage host {number}"] = node
     for ordinal, node in zip(_ORDINALS[:3], topology.nodes_with("real-server"), strict=False):

@@ -117,6 +117,20 @@ class HasProperties(Protocol):
 
 
 @runtime_checkable
+class RunsCorosync(Protocol):
+    """The ability ``corosync.conf``: return the text of that file, with ``changes`` by path, such as totem.token."""
+
+    def corosync_conf(self, changes: Mapping[str, str]) -> str: ...
+
+
+@runtime_checkable
+class PausesFailover(Protocol):
+    """Switch automatic failover off or on for the whole cluster, as ``patronictl pause`` does."""
+
+    def pause(self, on: bool) -> None: ...
+
+
+@runtime_checkable
 class MaintainsNodes(Protocol):
     """The ability ``node maintenance``: stop managing the resources on one node."""
 

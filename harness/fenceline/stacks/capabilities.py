@@ -18,11 +18,18 @@ starts.
 - ``nfs``, ``iscsi``: the kind of storage.
 - ``client``: a machine acts as the client of a service.
 - ``upgrade``: the topology says what a node is upgraded to.
+- ``IPv6``: the service network has an IPv6 subnet.
+- ``bond NETWORK``: the members connect to the network through a bond.
+- ``corosync.conf``: Fenceline generates that file, and can change it.
 - ``failover SERVICE``: the service runs on one node and has another to go to.
 - ``process SERVICE``: the service has an application process on a node.
 - ``process SERVICE that a signal stops``: that process is not made of kernel threads.
 - ``agent SERVICE``: an agent script starts and stops that process.
 - ``mount SERVICE``: the service has a file system.
+- ``address SERVICE``: the cluster adds the service's VIP to an interface of a node.
+- ``guarantees``: concurrent clients read and write a database.
+- ``replicas``, ``replicas SERVICE``: that database has a copy on every member.
+- ``local disk``: each member has its own disk for a service's data.
 - ``component NAME``: a systemd unit of the stack that can be stopped on its own.
 - ``daemon NAME``: a daemon of the stack that can be killed.
 - ``packets KIND``: a kind of traffic between the machines.
@@ -67,7 +74,9 @@ def components(topology: Topology) -> tuple[str, ...]:
 
 def packet_kinds(topology: Topology) -> frozenset[str]:
     """Return the kinds of packets that the machines of ``topology`` exchange (see the packet faults)."""
-    kinds = {"arp", "http", topology.stack.packets}
+    kinds = {"arp", "http", topology.stack.packets} - {""}
+    if any(network.subnet6 for network in topology.networks.values()):
+        kinds -= {"http", "vrrp"}  # the filters for these match only IPv4
     if IPMI in topology.fencing.devices:
         kinds.add("ipmi")
     kinds |= {kind.packets for kind in storage_kinds_in(topology) if kind.packets}
@@ -98,6 +107,11 @@ def capabilities_of(topology: Topology) -> frozenset[str]:
         names |= set(kind.offers(topology))
     if topology.stack.quorum.policy == "qdevice":
         names.add("quorum device")
+    if any(network.subnet6 for network in topology.networks.values()):
+        names.add("IPv6")
+    names |= {f"bond {name}" for name, network in topology.networks.items() if network.bond}
+    if topology.stack.on_corosync and not topology.stack.runs_own_configuration:
+        names.add("corosync.conf")
     if topology.upgrade is not None:
         names.add("upgrade")
     if any(service.client for service in topology.services.values()):
@@ -124,6 +138,14 @@ def _service_capabilities(topology: Topology, name: str, service: Service) -> se
         names.add(f"agent {name}")
     if service.filesystem is not None:
         names.add(f"mount {name}")
+    if service.local_disk is not None:
+        names.add("local disk")
+    if service.vip is not None and not is_virtual_machine(service):
+        names.add(f"address {name}")
+    if service.guarantees is not None:
+        names.add("guarantees")
+        if topology.is_replicated(name):
+            names |= {"replicas", f"replicas {name}"}
     return names
 
 

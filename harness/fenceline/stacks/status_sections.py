@@ -5,8 +5,8 @@ from __future__ import annotations
 from collections.abc import Iterable
 
 #: Shell commands that each print one section.
-ADDRESSES_COMMAND = "echo -- addresses; ip -4 -o addr show"
-SOCKETS_COMMAND = "echo -- sockets; cat /proc/net/tcp"
+ADDRESSES_COMMAND = "echo -- addresses; ip -o addr show -tentative"
+SOCKETS_COMMAND = "echo -- sockets; cat /proc/net/tcp*"  # tcp6 exists only with IPv6
 _LISTEN = "0A"  # the socket state in /proc/net/tcp
 
 
@@ -18,7 +18,7 @@ def split_sections(text: str) -> tuple[list[list[str]], dict[str, list[str]]]:
 
 
 def parse_addresses(lines: Iterable[str]) -> frozenset[str]:
-    """Return the IPv4 addresses in the output of ``ADDRESSES_COMMAND``."""
+    """Return the usable addresses in the output of ``ADDRESSES_COMMAND``."""
     return frozenset(fields[3].split("/")[0] for line in lines if len(fields := line.split()) > 3)
 
 

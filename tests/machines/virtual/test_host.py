@@ -7,8 +7,8 @@ import struct
 
 import pytest
 
-from fenceline.machines.virtual.network.frames import checksum
-from fenceline.machines.virtual.network.host import RST, SYN, TCP, Host, pseudo_header
+from fenceline.machines.network.frame_layout import checksum, pseudo_header
+from fenceline.machines.virtual.network.host import RST, SYN, TCP, Host
 from fenceline.machines.virtual.network.switch import Rule, Switch
 from fenceline.machines.virtual.network.tcp import Connection
 

@@ -40,6 +40,19 @@ def add_viewing(commands: Commands) -> None:
     add_runs_dir(logs)
 
 
+def add_export(commands: Commands) -> None:
+    export = commands.add(
+        "export",
+        lazy("runs", "export"),
+        "print what a database's concurrent clients saw, as a Jepsen history",
+        "The output is EDN, with one invocation or completion on each line.\n"
+        "example: fenceline export latest > history.edn",
+    )
+    add_run_folder(export, is_optional=True)
+    export.add_argument("--service", metavar="NAME", help="the database (default: the first with guarantees)")
+    add_runs_dir(export)
+
+
 def add_steps(commands: Commands) -> None:
     steps = commands.add("steps", lazy("steps", "steps"), "list the steps that scenarios can use")
     steps.add_argument("words", metavar="WORD", nargs="*", default=[], help="list only the steps that contain this")

@@ -1,4 +1,4 @@
-"""The commands ``judge`` and ``topology``. They need neither a cluster nor root."""
+"""The commands ``judge``, ``export`` and ``topology``. They need neither a cluster nor root."""
 
 from __future__ import annotations
 
@@ -39,6 +39,26 @@ def judge(args: argparse.Namespace) -> int:
         print(text if args.json else printable(judgement_text(json.loads(text))))
     _warn_if_verdict_changed(folder, str(judgement.verdict))
     return EXIT[judgement.verdict]
+
+
+def export(args: argparse.Namespace) -> int:
+    """Print the history of a saved run's concurrent clients in Jepsen's format."""
+    from fenceline.judge.timeline.history import History
+    from fenceline.judge.timeline.registers import databases
+    from fenceline.judge.verdict import load_run
+    from fenceline.report.jepsen_history import jepsen_lines
+
+    folder = run_folder(args.run_folder, runs_dir(args.runs_dir))
+    with reading_run(folder):
+        history = History(*load_run(folder))
+    names = [name for name, _ in databases(history)]
+    if not names:
+        raise NoRunError(f"{folder}: no concurrent clients ran: no service of its topology declares guarantees")
+    if args.service not in (None, *names):
+        raise NoRunError(f"{folder}: {args.service!r} had no concurrent clients; choose one of {', '.join(names)}")
+    for line in jepsen_lines(history, args.service or names[0]):
+        print(line)
+    return 0
 
 
 @contextmanager

@@ -9,7 +9,7 @@ from __future__ import annotations
 
 import base64
 import uuid
-from ipaddress import IPv4Address
+from ipaddress import IPv4Address, IPv6Address
 from pathlib import Path
 
 from fenceline.core.qemu import QEMU_CONF
@@ -99,9 +99,9 @@ _DOMAIN = """\
 """
 
 
-def mac_address(address: IPv4Address) -> str:
+def mac_address(address: IPv4Address | IPv6Address) -> str:
     """Return the MAC address of the machine with ``address``. It is the same on every node, and unique."""
-    return "52:54:01:" + address.packed[1:].hex(":")
+    return "52:54:01:" + address.packed[-3:].hex(":")
 
 
 def domain_xml(name: str, service: Service) -> str:

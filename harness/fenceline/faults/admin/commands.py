@@ -44,7 +44,10 @@ class Move:
     samples: ClassVar[tuple[str, ...]] = ("service={service} node={standby}",)
     on_serving_node: ClassVar[bool | None] = False  # moving a service to the node that runs it has no effect
     needs: ClassVar[tuple[str, ...]] = ("move",)
-    inject_steps: ClassVar[tuple[StepText, ...]] = (StepText("<service> is moved to <node>"),)
+    inject_steps: ClassVar[tuple[StepText, ...]] = (
+        StepText("<service> is moved to <node>"),
+        StepText("a switchover of <service> to <node> is requested"),
+    )
 
     @property
     def targets(self) -> tuple[str, ...]:

@@ -10,11 +10,12 @@ from typing import TYPE_CHECKING, Annotated, Any, ClassVar
 from fenceline.core.errors import FaultError, FencelineError
 from fenceline.faults.base import TimeLimited, fault
 from fenceline.faults.claims import Claim
-from fenceline.faults.node import GuestFault, is_up_after_boot, prepare_for_heal, wait_for_tick
+from fenceline.faults.node import GuestFault, is_up_after_boot, prepare_for_heal, switch_on, wait_for_tick
 from fenceline.faults.parameters import Choice, Count, Percent, Seconds
 from fenceline.faults.step_text import StepText
 from fenceline.model import common_impacts
 from fenceline.model.impact import Impact
+from fenceline.storage.local_disks import local_disks
 
 if TYPE_CHECKING:
     from fenceline.faults.cluster_handle import ClusterHandle
@@ -163,28 +164,45 @@ class IoLoad(TimeLimited, _StressLoad):
 @fault
 @dataclass(frozen=True)
 class DiskFull(GuestFault):
-    """Fills a file system on ``node`` completely: the one with the logs, or those of the services."""
+    """Fills a file system on ``node`` completely: the one with the logs, the shared ones of the services, or its own
+    data disks, which hold its copy of a replicated database.
+    """
 
-    disk: Annotated[str, Choice(("logs", "service")), "which file system is filled"] = "logs"
+    disk: Annotated[str, Choice(("logs", "service", "data")), "which file system is filled"] = "logs"
     name: ClassVar[str] = "disk-full"
     # "?" introduces a requirement on the topology.
-    samples: ClassVar[tuple[str, ...]] = ("node={standby} disk=logs", "node={active} disk=service ?filesystem")
-    inject_steps: ClassVar[tuple[StepText, ...]] = (StepText("the <disk:log=logs|service> disk of <node> is full"),)
+    samples: ClassVar[tuple[str, ...]] = (
+        "node={standby} disk=logs",
+        "node={active} disk=service ?filesystem",
+        "node={active} disk=data",
+    )
+    inject_steps: ClassVar[tuple[StepText, ...]] = (
+        StepText("the <disk:log=logs|service|data> disk of <node> is full"),
+    )
+
+    def incompatibility(self, topology: Topology) -> str | None:
+        has_no_disk = self.disk == "data" and not local_disks(topology, self.node)
+        return f"{self.node} has no data disk of its own (local_disk)" if has_no_disk else None
 
     def impact(self, topology: Topology) -> Impact:
         if self.disk == "logs":
             # no service data is there, but a stop action may fail
             return common_impacts.may_be_fenced(topology, self.node)
+        if self.disk == "data":
+            affected = frozenset((name, self.node) for name, service in topology.services.items() if service.local_disk)
+            return common_impacts.may_be_fenced(topology, self.node) | Impact(ineligible_for=affected)
         return Impact(stopped=frozenset(name for name, service in topology.services.items() if service.filesystem))
 
     def claims(self, topology: Topology) -> frozenset[Claim]:
         # The filler file survives a reboot, and it moves to another node with the service's file system.
-        resource = f"the disk of the logs of {self.node}" if self.disk == "logs" else "the file systems of the services"
-        return frozenset({Claim(resource)})
+        own_disks = {"logs": f"the disk of the logs of {self.node}", "data": f"the data disks of {self.node}"}
+        return frozenset({Claim(own_disks.get(self.disk, "the file systems of the services"))})
 
     def _folders(self, cluster: ClusterHandle) -> list[str]:
         if self.disk == "logs":
             return [_LOG_DIRECTORY]
+        if self.disk == "data":
+            return [disk.mountpoint for disk in local_disks(cluster.topology, self.node).values()]
         mountpoints = [
             service.filesystem.mountpoint for service in cluster.topology.services.values() if service.filesystem
         ]
@@ -216,6 +234,7 @@ class DiskFull(GuestFault):
         return {"write": "no space left on device"}
 
     def heal(self, cluster: ClusterHandle) -> None:
+        switch_on(cluster, self.node)  # the filler is still there after a boot
         super().heal(cluster)
         # The file system may have moved to another node, with the filler file.
         for node in cluster.topology.cluster_nodes:
@@ -224,10 +243,12 @@ class DiskFull(GuestFault):
                     cluster.session(node).run(self._undo_command(cluster), within=20)
 
     def _undo_command(self, cluster: ClusterHandle) -> str:
-        return "rm -f " + " ".join(shlex.quote(f"{folder}/{_FILLER_FILE}") for folder in self._folders(cluster))
+        folders = [shlex.quote(folder) for folder in self._folders(cluster)]
+        # Without the flush, a power cut would bring the filler back.
+        return " && ".join(f"rm -f {folder}/{_FILLER_FILE} && sync -f {folder}" for folder in folders)
 
     def _confirm_undone(self, cluster: ClusterHandle) -> dict[str, Any]:
-        nodes = [self.node] if self.disk == "logs" else cluster.topology.cluster_nodes
+        nodes = cluster.topology.cluster_nodes if self.disk == "service" else [self.node]
         for node in nodes:
             if is_up_after_boot(cluster, node):
                 files = " -o ".join(f"-e {folder}/{_FILLER_FILE}" for folder in self._folders(cluster))

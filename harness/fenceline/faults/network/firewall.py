@@ -44,6 +44,10 @@ class _FirewallFault(GuestFault):
     def claims(self, topology: Topology) -> frozenset[Claim]:
         return frozenset({guest_claim(f"the rules {self._table}", self.node)})
 
+    def incompatibility(self, topology: Topology) -> str | None:
+        ipv6 = [name for name in getattr(self, "networks", topology.networks) if topology.networks[name].subnet6]
+        return f"its rules are for IPv4, and the network {ipv6[0]!r} has IPv6" if ipv6 else None
+
     def _add_rules(self, cluster: ClusterHandle, hook: str, rules: dict[str, str], verdict: str) -> None:
         """Add the table. ``rules`` maps counter names to matches, and ``verdict`` is "drop" or "reject"."""
         lines = [

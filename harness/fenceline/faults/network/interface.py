@@ -12,7 +12,7 @@ from fenceline.faults.network.cables import NetworkCut
 from fenceline.faults.node import prepare_for_heal
 from fenceline.faults.parameters import Choice
 from fenceline.faults.step_text import StepText
-from fenceline.model.addressing import address, device
+from fenceline.model.addressing import address, device, ipv6_commands
 
 if TYPE_CHECKING:
     from fenceline.faults.cluster_handle import ClusterHandle
@@ -74,15 +74,13 @@ class InterfaceDown(NetworkCut):
     def heal(self, cluster: ClusterHandle) -> None:
         if self.node not in cluster.topology.nodes or not prepare_for_heal(cluster, self.node):
             return  # a fenced node boots with its interfaces up
-        connected = cluster.topology.networks_of(self.node)
+        topology, connected = cluster.topology, cluster.topology.networks_of(self.node)
         for network in self.networks:
             if network in connected:
-                interface = device(cluster.topology, self.node, network)
-                cidr = (
-                    f"{address(cluster.topology, self.node, network)}/"
-                    f"{cluster.topology.networks[network].subnet.prefixlen}"
-                )
+                interface, node_address = device(topology, self.node, network), address(topology, self.node, network)
+                cidr = f"{node_address}/{topology.networks[network].subnet.prefixlen}"
+                commands = [f"link set dev {interface} up", f"addr replace {cidr} dev {interface}"]
+                commands += ipv6_commands(topology, network, node_address, interface)
                 cluster.session(self.node).run(
-                    f"ip link set dev {interface} up; ip addr replace {cidr} dev {interface}",
-                    within=cluster.boot_deadline,
+                    "; ".join(f"ip {line}" for line in commands), within=cluster.boot_deadline
                 )

@@ -2,7 +2,7 @@
 
 A node that takes over a VIP announces it with gratuitous ARP, so that clients update their ARP caches. ``VipConflict``
 lets a foreign host, one that is not part of the cluster, claim the same address. ``GratuitousArpDrop`` drops the
-announcements. Both act in the fabric, the virtual network between the machines.
+announcements. Both act in the fabric, the virtual network between the machines. ``VipRemoved`` acts in the guest.
 """
 
 from __future__ import annotations
@@ -12,15 +12,16 @@ from typing import TYPE_CHECKING, Annotated, Any, ClassVar
 
 from fenceline.core.errors import FaultError
 from fenceline.faults.background import start_worker, stop_worker, worker_of
-from fenceline.faults.base import OnCluster, fault, wait_for_event
-from fenceline.faults.claims import Claim
+from fenceline.faults.base import OnCluster, OnNode, fault, wait_for_event
+from fenceline.faults.claims import Claim, OneShot
 from fenceline.faults.network.bridge_rule import BridgeRule
 from fenceline.faults.parameters import Service
-from fenceline.faults.step_text import StepText
+from fenceline.faults.step_text import StepText, serving_node
 from fenceline.machines.network.measurement import Watch
 from fenceline.machines.network.packets import Drop, Packets
-from fenceline.model.addressing import device
+from fenceline.model.addressing import device, vip_with_prefix
 from fenceline.model.common_impacts import services_slowed
+from fenceline.model.event import is_event
 from fenceline.model.impact import Impact
 
 if TYPE_CHECKING:
@@ -28,7 +29,7 @@ if TYPE_CHECKING:
     from fenceline.model.topology import Topology
 
 #: This module's section of the fault reference: title, how the faults are injected, how they are healed.
-FAMILY = ("Network service", "from outside, in the network", "the foreign host is removed, or the rules are deleted")
+FAMILY = ("Network service", "in the network, or with ip addr", "the foreign host is removed, or the rules are deleted")
 
 #: The MAC address of the foreign host. It is locally administered, and the harness never gives it to a machine.
 FOREIGN_MAC = "02:fe:0b:ad:ca:fe"
@@ -45,6 +46,10 @@ class _VipFault(OnCluster):
     """Base class of faults that affect the VIP of ``service``."""
 
     service: Annotated[Service, "must have a VIP"]
+
+    def incompatibility(self, topology: Topology) -> str | None:
+        vip = topology.services[self.service].vip
+        return f"it works with ARP, and {vip.address} is an IPv6 address" if vip and vip.address.version == 6 else None
 
     def _vip_and_network(self, cluster: ClusterHandle) -> tuple[str, str]:
         """Return the VIP and the name of its network."""
@@ -136,6 +141,41 @@ class VipConflict(_VipFault):
         if worker_of(cluster, self) is not None or is_plugged_in:
             raise FaultError("the foreign host is still connected")
         return {"stranger": "gone"}  # the event log calls the foreign host "stranger"
+
+
+@fault
+@dataclass(frozen=True)
+class VipRemoved(OneShot, OnNode):
+    """Removes the VIP of ``service`` from the interface of ``node``, as a network manager may do."""
+
+    service: Annotated[Service, "must have a VIP"]
+    name: ClassVar[str] = "vip-removed"
+    on_serving_node: ClassVar[bool | None] = True
+    needs: ClassVar[tuple[str, ...]] = ("address {service}",)
+    inject_steps: ClassVar[tuple[StepText, ...]] = (
+        StepText("the VIP of <service> is removed from its interface", node=serving_node),
+    )
+
+    def impact(self, topology: Topology) -> Impact:
+        return Impact(disturbed=frozenset({self.service}))
+
+    def inject(self, cluster: ClusterHandle) -> None:
+        topology = cluster.topology
+        vip = vip_with_prefix(topology, topology.services[self.service].required_vip.address)
+        interface = device(topology, self.node, topology.networks_with("service")[0])
+        if not cluster.session(self.node).run(["ip", "addr", "del", vip, "dev", interface], within=20, check=False).ok:
+            raise FaultError(f"{self.node} does not have {vip}")
+
+    def confirm(self, cluster: ClusterHandle, since_ns: int) -> dict[str, Any]:
+        vip = str(cluster.topology.services[self.service].required_vip.address)
+        is_removal = is_event("address", self.node, ip=vip, present=False)
+        return {"after_s": round(wait_for_event(cluster, is_removal, 5, f"{self.node} to lose {vip}", since_ns), 3)}
+
+    def heal(self, cluster: ClusterHandle) -> None:
+        """Do nothing: the cluster must restore the address."""
+
+    def confirm_healed(self, cluster: ClusterHandle) -> dict[str, Any]:
+        return {"healed_by": "the cluster"}
 
 
 def _gratuitous_arp_filter(vip: str) -> Packets:

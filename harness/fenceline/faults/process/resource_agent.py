@@ -28,7 +28,8 @@ FAMILY = (
     "the resource agent is restored, or the process that holds the mount is killed; a reboot does the same",
 )
 
-_ACTIONS = ("start", "stop")
+_ACTIONS, _CHECKS = ("start", "stop"), ("monitor", "probe")
+_COPY_FOLDER = "resource.d/original"  # as deep as in /usr/lib/ocf, because PAF finds its modules in ../../lib
 _WRAPPER_STATUS = 42  # exit status of the wrapper for "fenceline", a made-up action that tests the wrapper
 _TIMEOUT_STATUS = 124  # exit status of timeout(1) when the command takes too long
 _PROBE_TIMEOUT_S = 2  # time that this test waits for a slow agent
@@ -77,19 +78,22 @@ class _AgentFault(GuestFault):
         return f"""#!/bin/sh
 case ${{OCF_RESOURCE_INSTANCE:-{self.service}-daemon}} in
 {resource_pattern})
-    case $1 in
+    action=$1  # a probe is a monitor that does not recur
+    [ "$1-${{OCF_RESKEY_CRM_meta_interval:-0}}" != monitor-0 ] || action=probe
+    case $action in
     {self.action}) r=1; {self._effect()} ;;
     fenceline) r={_WRAPPER_STATUS}; {self._effect()}; exit {_WRAPPER_STATUS} ;;
     esac ;;
 esac
-exec {self._folder}/{file.rpartition("/")[2]} "$@"
+exec {self._folder}/{_COPY_FOLDER}/{file.rpartition("/")[2]} "$@"
 """
 
     def inject(self, cluster: ClusterHandle) -> None:
         file, folder = self._agent_path(cluster), self._folder
         wrapper = shlex.quote(self._wrapper_script(file, cluster.topology))
         result = cluster.session(self.node).run(
-            f"! grep -q ' {file} ' /proc/mounts || exit 3; mkdir -p {folder} && cp -p {file} {folder}/ && "
+            f"! grep -q ' {file} ' /proc/mounts || exit 3; mkdir -p {folder}/{_COPY_FOLDER} && "
+            f"cp -p {file} {folder}/{_COPY_FOLDER}/ && ln -sfn /usr/lib/ocf/lib {folder}/lib && "
             f"printf %s {wrapper} > {folder}/program && chmod 755 {folder}/program && "
             f"mount --bind {folder}/program {file}",
             within=20,
@@ -128,20 +132,31 @@ exec {self._folder}/{file.rpartition("/")[2]} "$@"
 @fault
 @dataclass(frozen=True)
 class AgentFails(_AgentFault):
-    """Makes the resource agent of ``service`` on ``node`` fail the ``action`` (start or stop) without performing it."""
+    """Makes the resource agent of ``service`` on ``node`` fail the ``action`` without performing it. A probe is the
+    single monitor with which Pacemaker looks for the resource on a node that joins.
+    """
 
+    action: Annotated[str, Choice((*_ACTIONS, *_CHECKS)), "the agent's action"] = "stop"
     name: ClassVar[str] = "agent-fails"
     samples: ClassVar[tuple[str, ...]] = (
         "node={active} service={service} action=stop",
         "node={standby} service={service} action=start",
+        "node={active} service={service} action=monitor",
+        "node={standby} service={service} action=probe",
     )
+    # With Pacemaker's defaults, a monitor or probe that keeps failing always interrupts the service again and again.
+    chaos_samples: ClassVar[tuple[str, ...]] = samples[:2]
     inject_steps: ClassVar[tuple[StepText, ...]] = (
         StepText(
-            "the <action:start|stop> of <service> begins to fail on <node>",
-            given="the <action:start|stop> of <service> fails on <node>",
+            "the <action:start|stop|monitor|probe> of <service> begins to fail on <node>",
+            given="the <action:start|stop|monitor|probe> of <service> fails on <node>",
         ),
     )
     needs: ClassVar[tuple[str, ...]] = ("agent {service}",)
+
+    def incompatibility(self, topology: Topology) -> str | None:
+        is_unchecked = self.action in _CHECKS and not topology.stack.manages_resources
+        return f"{topology.stack.kind} runs no {self.action} of a resource" if is_unchecked else None
 
     def _effect(self) -> str:
         return "exit $r"
@@ -156,8 +171,8 @@ class AgentFails(_AgentFault):
         return {"agent": f"fails after {seconds:.2f} s"}
 
     def impact(self, topology: Topology) -> Impact:
-        """Return the impact. A failed stop gets the node fenced; after a failed start it cannot run the service."""
-        if self.action == "start":
+        """Return the impact. A failed stop gets the node fenced; after another failure it cannot run the service."""
+        if self.action != "stop":
             return Impact(ineligible_for=frozenset({(self.service, self.node)}))
         return Impact(victims=frozenset({self.node}), disturbed=frozenset({self.service}))
 

@@ -13,7 +13,7 @@ from fenceline.faults.step_text import StepText
 from fenceline.model import common_impacts
 from fenceline.model.impact import Impact
 from fenceline.model.storage import STORAGE
-from fenceline.storage.iscsi.target import PORT, target_name
+from fenceline.storage.iscsi.target import PORT, link_commands, target_name
 
 if TYPE_CHECKING:
     from fenceline.faults.cluster_handle import ClusterHandle
@@ -171,12 +171,8 @@ class SessionLogout(_SessionFault):
 
     def _undo_command(self, cluster: ClusterHandle) -> str:
         # The disk may come back under another name, so update the link that the cluster mounts.
-        links = " ".join(
-            f"for d in /sys/class/scsi_device/*:{number}/device/block/*; do "
-            f"ln -sfn /dev/${{d##*/}} /dev/fenceline/{lun.name}; done;"
-            for number, lun in enumerate(cluster.topology.storage.iscsi.luns)
-        )
-        return f"[ -e /sys/class/iscsi_session/session* ] || {self._iscsiadm(cluster, '--login')}; sleep 0.5; {links}"
+        login = f"ls /sys/class/iscsi_session/session* || {self._iscsiadm(cluster, '--login')}"
+        return "; ".join([login, *link_commands(cluster.topology)])
 
 
 # iscsid holds a descriptor of the socket that the kernel uses. The script borrows it with pidfd_getfd(2), system call

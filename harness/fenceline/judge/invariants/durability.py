@@ -8,6 +8,7 @@ from typing import Any
 
 from fenceline.core.clock import SECOND
 from fenceline.judge.check_results import Tally
+from fenceline.judge.exemptions.recovery_point import within_rpo
 from fenceline.judge.registry import invariant
 from fenceline.judge.timeline.events import ReadBack, Request, Thinned
 from fenceline.judge.timeline.history import History
@@ -36,7 +37,8 @@ READ_ROUND_NS = 60 * SECOND
     safety=True,
     violated_when=(
         "A write that the database or the ledger service (Fenceline's test application, which appends numbered records "
-        "to a file) had acknowledged was missing, duplicated or out of order when the data was read back."
+        "to a file) had acknowledged was missing, duplicated or out of order when the data was read back. A "
+        "database whose `guarantees` have an `rpo` may lose the writes of that time in a failover."
     ),
 )
 def durability(history: History) -> CheckResult:
@@ -152,11 +154,14 @@ class _Read:
                 self._fail(thinned.t_ns, reason, thinned)
 
     def _allowed_loss(self, lost: list[Request]) -> tuple[list[ExemptionUse], str]:
-        """Return the exemptions that the service's storage gives for the ``lost`` writes, or why there are none."""
-        history, filesystem = self._history, self._history.topology.services[self._service].filesystem
+        """Return the exemptions that the RPO or the storage gives for the ``lost`` writes, or why there are none."""
+        history, settings = self._history, self._history.topology.services[self._service]
+        acknowledged, filesystem = acknowledged_before(history, self._read), settings.filesystem
+        if settings.guarantees and settings.guarantees.rpo:
+            return within_rpo(history, self._service, settings.guarantees.rpo, lost, acknowledged)
         for kind in storage_kinds():
             if filesystem and (disk := filesystem.disks.get(kind.disk_field)):
-                return kind.allowed_loss(history, disk, self._service, lost, acknowledged_before(history, self._read))
+                return kind.allowed_loss(history, disk, self._service, lost, acknowledged)
         return [], ""
 
     def _judge_order(self) -> None:

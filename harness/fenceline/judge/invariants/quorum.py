@@ -13,7 +13,7 @@ from fenceline.judge.timeline.history import History
 from fenceline.judge.timeline.intervals import Interval, IntervalSet, Span, is_after, to_ns
 from fenceline.judge.timeline.quorum import inquorate_intervals
 from fenceline.judge.timeline.resource_actions import action_begun, resource_names
-from fenceline.judge.timeline.resources import all_resource_keys, describe_start, resource_keys
+from fenceline.judge.timeline.resources import all_resource_keys, describe_start, keys_on_every_member, resource_keys
 from fenceline.model.common_impacts import services_on
 from fenceline.model.verdict import CheckResult, ExemptionUse, Verdict
 
@@ -45,7 +45,7 @@ def no_service_without_quorum(history: History) -> CheckResult:
     if history.is_ready and not history.has("quorum"):
         tally.add(Verdict.UNKNOWN, history.ready_ns, "no node reported its quorum")
     # If the application runs on every member, only the address counts.
-    keys = [key for key in all_resource_keys(topology) if key[0] != "listen" or not topology.stack.runs_everywhere]
+    keys = [key for key in all_resource_keys(topology) if key not in keys_on_every_member(topology)]
     intervals = inquorate_intervals(history)
     for inquorate in intervals:
         for held in history.held_any(keys, inquorate.node):

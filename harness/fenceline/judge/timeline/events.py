@@ -334,6 +334,24 @@ class ReadBack(Event):
     error: str = ""
 
 
+@event_type("register.invoke", "register.result")
+class RegisterOperation(Event):
+    """A concurrent client's read or write of ``key``, at the node ``recipient`` or else through the VIP.
+
+    ``result`` is "ok", "failed" (it had no effect) or "indeterminate" (it may take effect at any later time).
+    """
+
+    service: str
+    client: int
+    action: str
+    key: int
+    sent_ns: int
+    value: int | None = None
+    recipient: str | None = None
+    result: str = "indeterminate"
+    error: str = ""
+
+
 @event_type("observer.stall")
 class Stall(Event):
     """The observer did not run during the preceding ``seconds``."""

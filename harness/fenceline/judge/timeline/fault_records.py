@@ -14,7 +14,7 @@ from fenceline.judge.timeline.history import History, once_per_run
 from fenceline.judge.timeline.intervals import FOREVER, Span, to_ns
 from fenceline.judge.timeline.remote_nodes import stayed_connected
 from fenceline.judge.timeline.views import returned_ns, was_loss_detected
-from fenceline.model.common_impacts import sbd_disks_lost, services_slowed
+from fenceline.model.common_impacts import paths_lost, sbd_disks_lost, services_slowed
 from fenceline.model.impact import Impact
 
 #: The cluster may learn of a healing this long before the log records it.
@@ -129,6 +129,10 @@ def _with_other_faults(history: History, record: FaultRecord, records: list[Faul
     if impact.lost_sbd_disks:
         lost_disks = impact.lost_sbd_disks.union(*(other.impact.lost_sbd_disks for other in active))
         impact |= sbd_disks_lost(history.topology, lost_disks)
+    if impact.lost_paths:
+        paths = impact.lost_paths.union(*(other.impact.lost_paths for other in active))
+        for host in history.topology.nodes_with("storage"):
+            impact |= replace(paths_lost(history.topology, host, paths), slower_for=frozenset())
     departed = impact.left.intersection(history.topology.cluster_nodes)
     victims = (node for node in departed for other in active if _leaves_resources(history, node, record, other))
     return impact | Impact(victims=frozenset(victims))

@@ -42,7 +42,17 @@ def ownership_keys(topology: Topology, service: str) -> list[Key]:
     """
     uses = Counter(key for other in topology.services.values() for key in set(resource_keys(other)))
     keys = [key for key in resource_keys(topology.services[service]) if uses[key] == 1]
-    return [key for key in keys if key[0] == "address" or not topology.stack.runs_everywhere]
+    return [key for key in keys if key not in keys_on_every_member(topology)]
+
+
+def keys_on_every_member(topology: Topology) -> set[Key]:
+    """Return the keys of the applications that run on every member, whichever node owns their service."""
+    return {
+        ("listen", daemon.port)
+        for service in topology.services.values()
+        for daemon in service.daemons
+        if daemon.port is not None and (topology.stack.runs_everywhere or daemon is service.promotable)
+    }
 
 
 def resource_groups(topology: Topology) -> dict[str, list[Key]]:
@@ -62,8 +72,8 @@ def exclusive_ports(topology: Topology) -> dict[Key, str]:
     return {
         ("listen", cast(int, daemon.port)): f"{daemon.name} of {name}"
         for name, service in topology.services.items()
-        if service.active == "one" and not topology.stack.runs_everywhere
         for daemon in service.daemons
+        if service.active == "one" and ("listen", daemon.port) not in keys_on_every_member(topology)
     }
 
 

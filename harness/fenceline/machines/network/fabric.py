@@ -22,9 +22,9 @@ from fenceline.journal.journal import Journal
 from fenceline.machines.network.bridge_rules import BridgeRules
 from fenceline.machines.network.devices import HostDevices
 from fenceline.machines.network.sockets import ETH_P_ARP, HostSockets
-from fenceline.machines.network.sticky_router import StickyRouter
+from fenceline.machines.network.sticky_router import StickyRouter, neighbour_folders
 from fenceline.machines.network.tcpdump import Tcpdump
-from fenceline.model.addressing import address, bmc_address, harness_address, mac, pdu_address
+from fenceline.model.addressing import address, bmc_address, harness_address, ipv6_commands, mac, pdu_address
 from fenceline.model.topology import Topology
 
 # A cut cable is a port whose frames the switch drops in both directions. The tap itself stays up, because UML's network
@@ -81,6 +81,7 @@ class Fabric(HostSockets, HostDevices, BridgeRules):
             if settings.role in ("management", "service"):
                 prefix = settings.subnet.prefixlen
                 lines.append(f"addr add {harness_address(topology, network)}/{prefix} dev {bridge}")
+                lines += ipv6_commands(topology, network, harness_address(topology, network), bridge)
                 if settings.role == "management":
                     lines += [
                         f"addr add {bmc_address(topology, node)}/{prefix} dev {bridge}"
@@ -108,13 +109,10 @@ class Fabric(HostSockets, HostDevices, BridgeRules):
         """
         with self.entered():
             for network in (*self.topology.networks_with("service"), *self.topology.networks_with("management")):
-                folder = Path(f"/proc/sys/net/ipv4/neigh/{self.bridge(network)}")
-                for name, value in {
-                    "retrans_time_ms": 100,
-                    "delay_first_probe_time": 1,
-                    "base_reachable_time_ms": 2000,
-                }.items():
-                    (folder / name).write_text(str(round(value * self.clock.time_scale)))
+                settings = {"retrans_time_ms": 100, "delay_first_probe_time": 1, "base_reachable_time_ms": 2000}
+                for folder in neighbour_folders(self.topology.networks[network], self.bridge(network)):
+                    for name, value in settings.items():
+                        (folder / name).write_text(str(round(value * self.clock.time_scale)))
 
     def bridge(self, network: str) -> str:
         """Return the name of the bridge of ``network``."""

@@ -19,7 +19,7 @@ from fenceline.machines.network.sockets import FrameFilter
 class Sockets(Protocol):
     """A source of connections into a cluster: its networks, or a router in front of them."""
 
-    def tcp_socket(self) -> socket.socket:
+    def tcp_socket(self, family: int = socket.AF_INET) -> socket.socket:
         """Return an unconnected TCP socket, or a simulated one that behaves the same."""
 
 

@@ -16,7 +16,7 @@ from fenceline.core.clock import HOST_CLOCK, Clock
 from fenceline.core.errors import HostError
 from fenceline.machines.network import frame_layout as layout
 
-ETH_P_ALL, _ETH_P_IP, ETH_P_ARP = 0x0003, 0x0800, 0x0806  # linux/if_ether.h
+ETH_P_ALL, _ETH_P_IP, ETH_P_ARP, _ETH_P_IPV6 = 0x0003, 0x0800, 0x0806, 0x86DD  # linux/if_ether.h
 _SO_TIMESTAMPNS = 35  # asm-generic/socket.h, the form with 64-bit time on 64-bit machines
 _SO_ATTACH_FILTER, _SO_RCVBUFFORCE = 26, 33
 _PACKET_ADD_MEMBERSHIP, _PACKET_MR_PROMISC = 1, 1  # linux/if_packet.h
@@ -95,7 +95,30 @@ class TcpTo:
         return int.from_bytes(frame[port_offset : port_offset + 2], "big") in self.ports
 
 
-FrameFilter = ArpFrames | TcpTo
+@dataclass(frozen=True, slots=True)
+class Icmp6Frames:
+    """A filter that accepts ICMPv6, which includes neighbour discovery."""
+
+    protocol = _ETH_P_IPV6
+
+    @property
+    def program(self) -> BpfProgram:
+        return (
+            (0x28, 0, 0, 12),  # load the EtherType
+            (0x15, 0, 3, _ETH_P_IPV6),  # reject all but IPv6
+            (0x30, 0, 0, layout.IPV6_NEXT_HEADER),  # load the protocol
+            (0x15, 0, 1, socket.IPPROTO_ICMPV6),  # reject all but ICMPv6
+            (0x06, 0, 0, 0xFFFF),  # accept
+            (0x06, 0, 0, 0),  # reject
+        )
+
+    def matches(self, frame: bytes) -> bool:
+        """Return whether the filter accepts ``frame``."""
+        is_ipv6 = frame[layout.ETHERTYPE] == layout.IPV6 and len(frame) > layout.IPV6_NEXT_HEADER
+        return is_ipv6 and frame[layout.IPV6_NEXT_HEADER] == socket.IPPROTO_ICMPV6
+
+
+FrameFilter = ArpFrames | Icmp6Frames | TcpTo
 
 
 class HostSockets:
@@ -118,10 +141,10 @@ class HostSockets:
         """Return the name of the tap of ``node`` in ``network``."""
         raise NotImplementedError
 
-    def tcp_socket(self) -> socket.socket:
+    def tcp_socket(self, family: int = socket.AF_INET) -> socket.socket:
         """Return an unconnected TCP socket in the cluster's networks."""
         with self.entered():  # entering takes only 16 microseconds
-            return socket.socket(socket.AF_INET, socket.SOCK_STREAM)
+            return socket.socket(family, socket.SOCK_STREAM)
 
     def udp_socket(self, local_address: str, port: int) -> socket.socket:
         """Return a UDP socket bound to ``port`` of the harness's address ``local_address``.

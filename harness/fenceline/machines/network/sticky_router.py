@@ -10,16 +10,25 @@ from __future__ import annotations
 import contextlib
 import os
 from collections.abc import Iterator
+from itertools import chain
 from pathlib import Path
 from typing import Any
 
 from fenceline.host.namespace import create_anonymous_namespace, entered_namespace, run_command
 from fenceline.machines.network.sockets import HostSockets
-from fenceline.model.addressing import router_address
+from fenceline.model.addressing import ipv6_commands, router_address
+from fenceline.model.topology_fields import Network
 
 #: Ten hours, which is longer than any scenario: an entry never becomes stale and is never refreshed.
 _NEVER_EXPIRES_MS, _NEVER_EXPIRES_S = "36000000", "36000"
 _CARD = "uplink"
+
+
+def neighbour_folders(network: Network, interface: str) -> list[Path]:
+    """Return the folders with the settings of the neighbour caches of ``interface``, which is in ``network``."""
+    return [
+        Path(f"/proc/sys/net/{family}/neigh/{interface}") for family in ("ipv4", "ipv6")[: 2 if network.subnet6 else 1]
+    ]
 
 
 class StickyRouter(HostSockets):
@@ -59,12 +68,13 @@ class StickyRouter(HostSockets):
                 f"addr add {router_address(topology, network)}/{topology.networks[network].subnet.prefixlen} "
                 f"dev in-{card}",
                 f"link set in-{card} up",
+                *ipv6_commands(topology, network, router_address(topology, network), f"in-{card}"),
             ]
         fabric.ip_batch(fabric_commands)
         with self.entered():
             run_command(["ip", "-batch", "-"], "\n".join(router_commands) + "\n")
-            for card in cards.values():
-                folder = Path(f"/proc/sys/net/ipv4/neigh/in-{card}")
+            folders = (neighbour_folders(topology.networks[network], f"in-{card}") for network, card in cards.items())
+            for folder in chain.from_iterable(folders):
                 (folder / "base_reachable_time_ms").write_text(_NEVER_EXPIRES_MS)
                 (folder / "delay_first_probe_time").write_text(_NEVER_EXPIRES_S)
                 (folder / "gc_stale_time").write_text(_NEVER_EXPIRES_S)

@@ -7,6 +7,9 @@ from dataclasses import dataclass
 from itertools import groupby
 
 from fenceline.core.clock import SECOND
+from fenceline.judge.timeline.events import RegisterOperation
+from fenceline.judge.timeline.intervals import Span
+from fenceline.judge.timeline.registers import describe
 from fenceline.model.event import Event
 from fenceline.report.drawing import lanes, palette
 from fenceline.report.explanation.links import has_succeeded, timed_decisions
@@ -17,6 +20,7 @@ from fenceline.report.tables import outage_text, violation_text, violations
 #: Colours as (fill, text).
 Colours = tuple[str, str]
 _BAD, _GOOD, _PLAIN = (palette.FLAG, "#ffffff"), (palette.GOOD_REPLY, "#ffffff"), ("#d5dfe9", palette.INK)
+_FREQUENT_KINDS = ("reply", "append", "reply.routed", "tick", "register.invoke", "register.result")
 _FAULT, _GREY = ("#f0cf87", palette.INK), ("#e4e6e9", palette.INK)
 
 
@@ -44,10 +48,11 @@ def tracks_of(run: RunRecord) -> list[Track]:
     """Return the lanes of ``run`` that have something in them."""
     # Most events are requests, and each lane would scan them all.
     requests = [event for event in run.history.events if event.kind in ("reply", "append")]
-    events = [event for event in run.history.events if event.kind not in ("reply", "append", "reply.routed", "tick")]
+    events = [event for event in run.history.events if event.kind not in _FREQUENT_KINDS]
     all_lanes = [
         ("scenario", "steps", step_bars(run)),
         ("scenario", "faults", _fault_bars(run, events)),
+        *(("proof", check, bars) for check, bars in proofs_of(run).items()),
         *_client_lanes(run, requests),
         *_node_lanes(run, events),
     ]
@@ -69,6 +74,27 @@ def step_bars(run: RunRecord) -> list[Bar]:
             detail = f"{text}: {status}" + (f": {error}" if error else "")
             bars.append(Bar(start_ns, event.t_ns, text, _PLAIN if status == "passed" else _BAD, detail))
     return bars
+
+
+def proofs_of(run: RunRecord) -> dict[str, list[Bar]]:
+    """Return, for each violated check of the clients' history, a bar for each operation of its first violation."""
+    proofs = {}
+    for result in violations(run.judgement):
+        shown = [(entry["t_ns"], entry["data"]) for entry in result.evidence if entry["kind"].startswith("register.")]
+        operations = [
+            operation
+            for t_ns, data in shown
+            for operation in run.history.of(RegisterOperation, during=Span(t_ns, t_ns))
+            if operation.data == data
+        ]
+        if operations:
+            proofs[result.check] = [_operation_bar(run, operation) for operation in operations]
+    return proofs
+
+
+def _operation_bar(run: RunRecord, operation: RegisterOperation) -> Bar:
+    label = f"{operation.action} {operation.value}"
+    return Bar(operation.sent_ns, operation.t_ns, label, _BAD, describe(run.history, operation))
 
 
 def _violation_bars(run: RunRecord) -> list[Bar]:

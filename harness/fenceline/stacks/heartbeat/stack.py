@@ -47,9 +47,9 @@ class HeartbeatStack(SessionStack):
         # Debian's default path is one level too deep for Heartbeat's OCF wrapper.
         seed.add("/etc/sysconfig/heartbeat", "OCF_AGENTS=/usr/lib/ocf/resource.d\n")
         for name, service in topology.services.items():
-            seed_daemon(seed, name, service)
+            seed_daemon(seed, self.topology, name)
             if service.daemon and service.daemon.agent.startswith("ocf:"):
-                agent, text = config.ocf_conf(service.daemon, agent_parameters(name, service))
+                agent, text = config.ocf_conf(service.daemon, agent_parameters(self.topology, name))
                 seed.add(config.OCF_CONF.format(agent=agent, instance=config.ocf_instance(name, service.daemon)), text)
             if service.filesystem:
                 seed.setup.append(f"mkdir -p {service.filesystem.mountpoint}")

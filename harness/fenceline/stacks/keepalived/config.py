@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 
-from fenceline.model.addressing import address, device, service_subnet
+from fenceline.model.addressing import address, device, vip_with_prefix
 from fenceline.model.topology import Service, Topology, VirtualServer
 from fenceline.stacks.keepalived.settings import settings_of
 
@@ -132,7 +132,7 @@ def _instance_lines(topology: Topology, node: str, name: str, service: Service, 
         lines.append("    }")
     lines += [
         "    virtual_ipaddress {",
-        f"        {service.required_vip.address}/{service_subnet(topology).prefixlen} dev {interface}",
+        f"        {vip_with_prefix(topology, service.required_vip.address)} dev {interface}",
         "    }",
     ]
     lines += ["    track_interface {", f"        {interface}", "    }"]

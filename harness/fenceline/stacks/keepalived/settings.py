@@ -57,6 +57,7 @@ class KeepalivedSettings(StackModel):
     abilities: ClassVar[frozenset[str]] = frozenset({"move"})
     moves_addresses_only: ClassVar[bool] = True
     runs_everywhere: ClassVar[bool] = True
+    supports_ipv6: ClassVar[bool] = True
     membership: ClassVar[Path] = Path(__file__).with_name("membership.py")
     package_groups: ClassVar[frozenset[str]] = frozenset()
     packets: ClassVar[str] = "vrrp"

@@ -12,7 +12,8 @@ from xml.etree import ElementTree as ET
 
 from fenceline.daemons import declared
 from fenceline.daemons.seeding import EXPORT_AGENT, agent_parameters, export_parameters
-from fenceline.model.addressing import service_subnet
+from fenceline.model.addressing import vip_with_prefix
+from fenceline.model.common_impacts import MONITOR_TIMEOUT_S
 from fenceline.model.declared_daemons import AgentResource
 from fenceline.model.managed_resources import Promotable
 from fenceline.model.pacemaker_options import cib_header
@@ -74,6 +75,9 @@ def cib_xml(topology: Topology, bmc_password: str) -> str:
         if service.active == "all":
             _add_group(add_clone(resources, name), topology, name, service)
         else:
+            if service.promotable is not None:
+                _add_promotable_application(resources, topology, name, service.promotable)
+                _follow_promotion(constraints, topology, name, "primary", promotable_id(topology, name))
             _add_group(resources, topology, name, service)
             _add_domain_constraints(constraints, topology, name, service)
         _add_promotion_constraints(constraints, topology, name)
@@ -132,7 +136,33 @@ def cluster_properties(topology: Topology) -> dict[str, str]:
 
 def _add_promotable(resources: ET.Element, topology: Topology, promotable: Promotable) -> None:
     """Add a promotable clone for a replicated disk."""
-    identity = clone_of(promotable.managed.name)
+    meta = {"promoted-max": str(promotable.promoted_max)}
+    add_managed(_add_promotable_clone(resources, topology, promotable.managed.name, meta), promotable.managed)
+
+
+def promotable_id(topology: Topology, service: str) -> str:
+    """Return the CIB id of the promotable resource of ``service``, which is the first of its group."""
+    return resource_name(service, topology.services[service].group[0])
+
+
+def _add_promotable_application(resources: ET.Element, topology: Topology, name: str, resource: AgentResource) -> None:
+    """Add a promotable clone for an application that replicates its data."""
+    identity, timeout_s = promotable_id(topology, name), StackModel.action_timeout_s
+    clone = _add_promotable_clone(resources, topology, identity, resource.extra.meta)
+    parameters = declared.parameters(topology, name, resource) | resource.extra.parameters
+    operations = _add_primitive(clone, identity, resource.agent, parameters, 0)
+    if resource.monitor:
+        # Pacemaker tells the monitors of the two roles apart by their intervals.
+        add_operation(operations, identity, "monitor", resource.monitor, MONITOR_TIMEOUT_S, role="Promoted")
+        add_operation(operations, identity, "monitor", resource.monitor + 1, MONITOR_TIMEOUT_S, role="Unpromoted")
+    for action in ("promote", "demote", "notify"):
+        add_operation(operations, identity, action, 0, timeout_s)
+    override_operations(operations, identity, resource.extra.operations)
+
+
+def _add_promotable_clone(resources: ET.Element, topology: Topology, name: str, meta: dict[str, str]) -> ET.Element:
+    """Add and return an empty promotable clone for the resource ``name``."""
+    identity = clone_of(name)
     clone = ET.SubElement(resources, "clone", {"id": identity})
     add_attributes(
         clone,
@@ -144,11 +174,12 @@ def _add_promotable(resources: ET.Element, topology: Topology, promotable: Promo
             "interleave": "true",
             "clone-max": str(len(topology.cluster_nodes)),
             "clone-node-max": "1",
-            "promoted-max": str(promotable.promoted_max),
+            "promoted-max": "1",
             "promoted-node-max": "1",
+            **meta,
         },
     )
-    add_managed(clone, promotable.managed)
+    return clone
 
 
 def _disks_of(topology: Topology, service: str) -> list[tuple[StorageKind, str]]:
@@ -164,37 +195,30 @@ def _disks_of(topology: Topology, service: str) -> list[tuple[StorageKind, str]]
 
 def _add_promotion_constraints(constraints: ET.Element, topology: Topology, service: str) -> None:
     """Colocate ``service`` with the promoted instances of its disks, and start it after the promotion."""
-    resource_id = resource_of(topology, service)
     for promotable in (
         promotable
         for kind, disk in _disks_of(topology, service)
         for promotable in kind.promotables(topology)
         if promotable.disk == disk
     ):
-        clone = clone_of(promotable.managed.name)
-        ET.SubElement(
-            constraints,
-            "rsc_colocation",
-            {
-                "id": f"{service}-with-{promotable.disk}",
-                "rsc": resource_id,
-                "with-rsc": clone,
-                "with-rsc-role": "Promoted",
-                "score": "INFINITY",
-            },
-        )
-        ET.SubElement(
-            constraints,
-            "rsc_order",
-            {
-                "id": f"{service}-after-{promotable.disk}",
-                "first": clone,
-                "then": resource_id,
-                "first-action": "promote",
-                "then-action": "start",
-                "kind": "Mandatory",
-            },
-        )
+        _follow_promotion(constraints, topology, service, promotable.disk, promotable.managed.name)
+
+
+def _follow_promotion(constraints: ET.Element, topology: Topology, service: str, label: str, promotable: str) -> None:
+    """Keep ``service`` on a promoted instance of the resource ``promotable``. ``label`` names the constraints."""
+    resource_id, clone = resource_of(topology, service), clone_of(promotable)
+    colocation = {"rsc": resource_id, "with-rsc": clone, "with-rsc-role": "Promoted", "score": "INFINITY"}
+    ET.SubElement(constraints, "rsc_colocation", {"id": f"{service}-with-{label}", **colocation})
+    order = {"first": clone, "then": resource_id, "first-action": "promote", "then-action": "start"}
+    order["kind"] = "Mandatory"
+    application, *followers = topology.services[service].group
+    if application is topology.services[service].promotable and all(member.kind == "vip" for member in followers):
+        # Replicas may connect to the VIP, and a primary cannot shut down until they have all its data. So the VIP stops
+        # after the demotion (PAF, "Quick Start").
+        order["symmetrical"] = "false"
+        stop_order = order | {"first-action": "demote", "then-action": "stop"}
+        ET.SubElement(constraints, "rsc_order", {"id": f"{service}-stops-after-{label}", **stop_order})
+    ET.SubElement(constraints, "rsc_order", {"id": f"{service}-after-{label}", **order})
 
 
 def _add_group(resources: ET.Element, topology: Topology, name: str, service: Service) -> None:
@@ -211,14 +235,15 @@ def _add_group(resources: ET.Element, topology: Topology, name: str, service: Se
             add_managed(group, activation, f"{name}-{activation.name}")
     # The sort is stable, so it only moves the VIP to the front, and only for the seeded defect.
     for resource in sorted(service.group, key=lambda resource: "vip-first" in mistakes and resource.kind != "vip"):
-        if resource.kind != "vip" or not is_virtual_machine(service):  # a virtual machine configures its own address
+        # A virtual machine configures its own address.
+        if resource is not service.promotable and (resource.kind != "vip" or not is_virtual_machine(service)):
             _add_group_member(group, topology, name, service, resource)
 
 
 def _add_group_member(group: ET.Element, topology: Topology, name: str, service: Service, resource: Resource) -> None:
     identity = resource_name(name, resource, service.group)
     if isinstance(resource, AgentResource) and resource.prepare is not None:
-        parameters = declared.prepare_parameters(name, service, resource)
+        parameters = declared.prepare_parameters(topology, name, resource)
         prepare_operations = _add_primitive(group, f"{identity}-prepare", declared.PREPARE_AGENT, parameters, 10)
         override_operations(
             prepare_operations, f"{identity}-prepare", {"start": {"timeout": f"{PREPARE_TIMEOUT_S:g}s"}}
@@ -276,7 +301,9 @@ _AGENT_BY_TYPE = {Vip: "ocf:heartbeat:IPaddr2", Filesystem: "ocf:heartbeat:Files
 def _parameters(topology: Topology, name: str, resource: Resource) -> dict[str, str]:
     if isinstance(resource, Vip):
         # By default IPaddr2 sends five gratuitous ARPs, 200 ms apart, in the background. That is the desired behavior.
-        parameters = {"ip": str(resource.address), "cidr_netmask": str(service_subnet(topology).prefixlen)}
+        parameters = dict(
+            zip(("ip", "cidr_netmask"), vip_with_prefix(topology, resource.address).split("/"), strict=True)
+        )
         # The seeded defect passes -U, an option that send_arp does not know, so no ARP is sent. The agent would reject
         # an arp_count of 0.
         is_unannounced = "not-announced" in topology.services[name].mistakes
@@ -293,8 +320,8 @@ def _parameters(topology: Topology, name: str, resource: Resource) -> dict[str, 
     if isinstance(resource, NfsExport):
         return export_parameters(topology, topology.services[name])
     if isinstance(resource, AgentResource):
-        return declared.parameters(name, topology.services[name], resource)
-    return agent_parameters(name, topology.services[name])
+        return declared.parameters(topology, name, resource)
+    return agent_parameters(topology, name)
 
 
 def _add_domain_constraints(constraints: ET.Element, topology: Topology, name: str, service: Service) -> None:

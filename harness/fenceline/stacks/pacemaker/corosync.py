@@ -2,6 +2,9 @@
 
 from __future__ import annotations
 
+from collections.abc import Mapping
+from types import MappingProxyType
+
 from fenceline.model.addressing import address, management_address
 from fenceline.model.topology import Topology
 from fenceline.stacks.pacemaker.settings import settings_of
@@ -14,8 +17,8 @@ def node_id(topology: Topology, node: str) -> int:
     return topology.cluster_nodes.index(node) + 1
 
 
-def corosync_conf(topology: Topology) -> str:
-    """Return the text of corosync.conf, which is the same on all nodes."""
+def corosync_conf(topology: Topology, changes: Mapping[str, str] = MappingProxyType({})) -> str:
+    """Return the text of corosync.conf, which is the same on all nodes. ``changes`` are further settings by path."""
     stack = settings_of(topology)
     links = topology.networks_with("heartbeat")
     lines = [
@@ -58,7 +61,35 @@ def corosync_conf(topology: Topology) -> str:
         "    timestamp: hires",
         "}",
     ]
+    for path, value in {**stack.corosync, **changes}.items():
+        lines = _with_setting(lines, path.split("."), value)
     return "\n".join(lines) + "\n"
+
+
+def _with_setting(lines: list[str], path: list[str], value: str) -> list[str]:
+    """Return ``lines`` with the setting ``path`` in every section of that name. Missing sections are created.
+
+    An empty ``value`` adds an empty section instead.
+    """
+    *sections, key = path
+    indent = "    " * len(sections)
+    current: list[str] = []  # the path of the section that contains the line
+    result, has_section = [], False
+    for line in lines:
+        if line.strip() == "}":
+            if current == sections:
+                result.append(f"{indent}{key}: {value}" if value else f"{indent}{key} {{\n{indent}}}")
+                has_section = True
+            current.pop()
+        elif line.endswith("{"):
+            current.append(line.split()[0])
+        elif current == sections and line.split(":")[0].strip() == key:
+            continue
+        result.append(line)
+    if has_section:
+        return "\n".join(result).splitlines()
+    with_section = _with_setting(lines, sections, "") if len(sections) > 1 else [*lines, f"{sections[0]} {{", "}"]
+    return _with_setting(with_section, path, value)
 
 
 def _quorum_lines(topology: Topology) -> list[str]:

@@ -6,9 +6,13 @@ crm_mon shows none of these, so a cluster without them looks healthy until its f
 from __future__ import annotations
 
 import re
+from itertools import product
+from xml.etree import ElementTree as ET
 
+from fenceline.core.errors import UnreadableOutput
 from fenceline.model.fencing import SBD
 from fenceline.model.topology import Topology
+from fenceline.stacks.pacemaker.cib import promotable_id
 from fenceline.stacks.pacemaker.corosync import node_id
 from fenceline.stacks.status_sections import split_sections
 
@@ -69,3 +73,27 @@ def _link_problems(topology: Topology, node: str, lines: list[str]) -> list[str]
         if peers:
             messages.append(f"Corosync link {number} ({network}) is down from {node} to {', '.join(peers)}")
     return messages
+
+
+def promotion_problems(topology: Topology, cib: str) -> list[str]:
+    """Return a message for each member that cannot be promoted, because the agent gave it no positive score.
+
+    Raises:
+        UnreadableOutput: If ``cib`` is not XML.
+    """
+    try:
+        root = ET.fromstring(cib)
+    except ET.ParseError as error:
+        raise UnreadableOutput(f"cibadmin gave no XML: {error}", cib[:500]) from error
+    # A transient attribute, in the status section, overrides a permanent one.
+    attributes = {
+        (node.get("uname"), pair.get("name")): pair.get("value", "")
+        for node in (*root.iterfind("configuration/nodes/node"), *root.iterfind("status/node_state"))
+        for pair in node.iter("nvpair")
+    }
+    resources = [promotable_id(topology, name) for name, service in topology.services.items() if service.promotable]
+    return [
+        f"{node} cannot be promoted: its promotion score for {resource} is {score or 'not set'}"
+        for resource, node in product(resources, topology.cluster_nodes)
+        if (score := attributes.get((node, f"master-{resource}"), "")) in ("", "0") or score.startswith("-")
+    ]

@@ -26,8 +26,8 @@ def seed_authkey(topology: Topology, secret: str, seed: SeedDisk) -> None:
 def seed_remote(topology: Topology, secret: str, seed: SeedDisk) -> None:
     """Add to ``seed`` what makes its node a remote node that waits for the cluster at every boot."""
     seed_authkey(topology, secret, seed)
-    for name, service in topology.services.items():
-        seed_daemon(seed, name, service)
+    for name in topology.services:
+        seed_daemon(seed, topology, name)
     seed.setup.append("mkdir -p /var/log/pacemaker /var/lib/nginx /var/log/nginx")
     seed.late.append("systemctl start pacemaker_remote.service")
 

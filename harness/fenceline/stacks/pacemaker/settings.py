@@ -81,6 +81,7 @@ class PacemakerSettings(StackModel):
     manages_resources: ClassVar[bool] = True
     has_leader: ClassVar[bool] = True
     on_corosync: ClassVar[bool] = True
+    supports_ipv6: ClassVar[bool] = True
     heartbeat_kbit: ClassVar[int] = 200
     package_groups: ClassVar[frozenset[str]] = frozenset({"pacemaker"})
     packets: ClassVar[str] = "totem"
@@ -143,6 +144,13 @@ class PacemakerSettings(StackModel):
     migration_threshold: int = Field(0, ge=0, description="0: never")
     start_failure_is_fatal: bool = True
     secauth: bool = Field(True, description="authenticated and encrypted totem (knet aes256/sha256)")
+    corosync: Options = Field(
+        default_factory=dict,
+        description=(
+            "settings of corosync.conf by their path, passed through as they are: totem.config_version, "
+            "totem.interface.knet_ping_interval, ..."
+        ),
+    )
     properties: Options = Field(
         default_factory=dict, description="cluster properties, passed through as they are: node-health-strategy, ..."
     )

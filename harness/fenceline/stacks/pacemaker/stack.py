@@ -84,7 +84,7 @@ class PacemakerStack(SessionStack):
         seed_authkey(self.topology, self._remote_authkey, seed)
         seed.add("/etc/fenceline/cib.xml", self._cib(), 0o600)
         for name, service in self.topology.services.items():
-            seed_daemon(seed, name, service)
+            seed_daemon(seed, self.topology, name)
             seed.setup += [
                 f"mkdir -p {resource.mountpoint}" for resource in service.group if resource.kind == "filesystem"
             ]
@@ -172,8 +172,11 @@ class PacemakerStack(SessionStack):
             return next((state for state in states if state.seen_by in state.online()), states[0])
         raise self._no_answer_error("no member reports the cluster's state", failed)
 
+    def corosync_conf(self, changes: Mapping[str, str]) -> str:
+        return corosync_conf(self.topology, changes)
+
     def redundancy_problems(self) -> list[str]:
-        """Return the votes, Corosync links and SBD daemons that the topology declares but a member lacks.
+        """Return the votes, Corosync links, SBD daemons and promotion scores that a member lacks.
 
         A user's own configuration is not checked: it runs with its mistakes, and need not match the topology.
 
@@ -183,11 +186,14 @@ class PacemakerStack(SessionStack):
         if self.topology.stack.runs_own_configuration:
             return []
         command = ["sh", "-c", redundancy.command(self.topology)]
-        return [
+        problems = [
             problem
             for node in self.topology.cluster_nodes
             for problem in redundancy.problems(self.topology, node, self._run_with_timeout(node, command, 10.0))
         ]
+        if any(service.promotable for service in self.topology.services.values()):
+            problems += redundancy.promotion_problems(self.topology, self.command(["cibadmin", "--query"]))
+        return problems
 
     def move(self, service: str, target: str | None) -> None:
         """Move ``service`` with crm_resource, to ``target`` or away from its current node."""

@@ -6,21 +6,35 @@ own ``mistakes`` are seeded defects (see ``Service``), which are checked here fo
 
 from __future__ import annotations
 
+import re
 from collections.abc import Iterable
 from typing import TYPE_CHECKING
 
 from fenceline.model.addressing import CLIENT_NAME, ping_address
 from fenceline.model.mistakes import Mistake
+from fenceline.model.pacemaker_options import corosync_setting_problem
 from fenceline.stacks.pacemaker.settings import settings_of
 
 if TYPE_CHECKING:
     from fenceline.model.topology import Topology
+
+_FIELD_BY_COROSYNC_KEY = {
+    r"totem\.token(_coefficient)?": "stack.token",
+    r"totem\.consensus": "stack.consensus",
+    r"totem\.join": "stack.join",
+    r"totem\.cluster_name": "name",
+    r"nodelist\.node\.(name|nodeid|quorum_votes|ring\d_addr)": "nodes",
+    r"quorum\.(two_node|wait_for_all|expected_votes|auto_tie_breaker\w*|last_man_standing\w*)": "stack.quorum",
+    r"quorum\.device\.(model|votes|timeout|sync_timeout|net\.(host|algorithm|tie_breaker))": "stack.quorum",
+    r"logging\.(to_logfile|logfile|timestamp)": "Fenceline, which reads that log",
+}
 
 
 def problems(topology: Topology) -> list[str]:
     """Return one message for each setting that Pacemaker cannot implement."""
     quorum = topology.stack.quorum
     messages = [*_custom_config_problems(topology), *_vote_problems(topology), *_ping_problems(topology)]
+    messages += _corosync_problems(topology)
     for name, service in topology.services.items():
         if "vip-first" in service.mistakes and (service.vip is None or service.vip is service.group[0]):
             messages.append(f"services.{name}.mistakes: vip-first needs a vip that is not the first of its group")
@@ -29,8 +43,8 @@ def problems(topology: Topology) -> list[str]:
                 f"services.{name}.mistakes: sticky needs domain.failback: true; without failback the service stays "
                 "anyway"
             )
-        if "not-announced" in service.mistakes and service.vip is None:
-            messages.append(f"services.{name}.mistakes: not-announced needs a vip")
+        if "not-announced" in service.mistakes and (service.vip is None or service.vip.address.version == 6):
+            messages.append(f"services.{name}.mistakes: not-announced needs a vip with an IPv4 address")
     if quorum.policy == "two_node" and len(topology.cluster_nodes) != 2:
         messages.append(
             f"stack.quorum.policy: two_node needs two cluster nodes, there are {len(topology.cluster_nodes)}"
@@ -96,6 +110,19 @@ def _vote_problems(topology: Topology) -> Iterable[str]:
             f"nodes.{heaviest}.votes: {topology.nodes[heaviest].votes} of {votes}: no partition has quorum without "
             f"{heaviest}",
         )
+
+
+def _corosync_problems(topology: Topology) -> Iterable[str]:
+    stack = settings_of(topology)
+    if stack.corosync and stack.config:
+        yield "stack.corosync: has no effect with stack.config; put these settings into its corosync.conf"
+    for key, value in stack.corosync.items():
+        if problem := corosync_setting_problem(key, value):
+            yield f"stack.corosync: {problem}"
+        # The judge derives its expectations from these fields, so a setting must not contradict them.
+        field = next((field for pattern, field in _FIELD_BY_COROSYNC_KEY.items() if re.fullmatch(pattern, key)), None)
+        if field is not None:
+            yield f"stack.corosync.{key}: is already set by {field}"
 
 
 def _ping_problems(topology: Topology) -> Iterable[str]:

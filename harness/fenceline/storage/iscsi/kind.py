@@ -14,7 +14,16 @@ from fenceline.model.fencing import SCSI
 from fenceline.model.filesystems import CLUSTER_FILESYSTEMS, journal_problems
 from fenceline.model.impact import Impact
 from fenceline.model.managed_resources import ManagedResource
-from fenceline.model.storage import STORAGE, Disk, Mount, StorageKind, WireProtocol, duplicate_problems, host_problems
+from fenceline.model.storage import (
+    STORAGE,
+    Disk,
+    Mount,
+    StorageKind,
+    WireProtocol,
+    duplicate_problems,
+    host_problems,
+    storage_kinds_in,
+)
 from fenceline.storage.iscsi.model import Iscsi, Lun
 
 if TYPE_CHECKING:
@@ -57,7 +66,25 @@ class IscsiKind(StorageKind):
                 messages.append(f"{path}.clustered_lvm: is for {' and '.join(sorted(CLUSTER_FILESYSTEMS))}")
             if lun.journals is not None:
                 messages.append(f"{path}.journals: is only for {' and '.join(sorted(CLUSTER_FILESYSTEMS))}")
-        return messages
+        return messages + (self._multipath_problems(topology) if iscsi.multipath else [])
+
+    def _multipath_problems(self, topology: Topology) -> list[str]:
+        reasons = {
+            "needs two or more networks with the role storage, one for each path": len(
+                topology.networks_with("storage")
+            )
+            < 2,
+            "is not supported together with another kind of storage": len(storage_kinds_in(topology)) > 1,
+            "is not supported with SCSI fencing, which would need fence_mpath": SCSI in topology.fencing.devices,
+            "is not supported with clustered_lvm": any(lun.clustered_lvm for lun in self.settings(topology).luns),
+        }
+        return [f"storage.iscsi.multipath: {reason}" for reason, applies in reasons.items() if applies]
+
+    def is_multipath(self, topology: Topology) -> bool:
+        return self.settings(topology).multipath is not None
+
+    def packages(self, topology: Topology) -> frozenset[str]:
+        return frozenset({"multipath-tools"} if self.is_multipath(topology) else ())
 
     def offers(self, topology: Topology) -> Iterable[str]:
         return {"iscsi"}
@@ -133,7 +160,17 @@ class IscsiKind(StorageKind):
         return WireProtocol(target.PORT, wire.Stream, written_disk)
 
     def health_problems(self, cluster: Any) -> list[str]:
-        """Return a problem for each member that was fenced from a LUN and has not been unfenced."""
+        """Return a problem for each member that lacks a path, or was fenced from a LUN and has not been unfenced."""
+        from fenceline.storage.iscsi.multipath import PATHS_COMMAND, path_problems
+
+        topology = cluster.topology
+        if self.is_multipath(topology):
+            paths = len(self.disks(topology)) * len(topology.networks_with("storage"))
+            results = {
+                node: cluster.session(node).run(PATHS_COMMAND, within=20, check=False)
+                for node in topology.cluster_nodes
+            }
+            return [problem for node, result in results.items() for problem in path_problems(node, result.out, paths)]
         if SCSI not in cluster.topology.fencing.devices:
             return []
         host = self.host(cluster.topology)

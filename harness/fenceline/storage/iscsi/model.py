@@ -35,6 +35,15 @@ class Lun(Strict):
     )
 
 
+class Multipath(Strict):
+    """Settings of multipathd, which joins a node's paths to a LUN. See multipath.conf(5)."""
+
+    no_path_retry: Literal["fail", "queue"] = Field(
+        "fail", description="what I/O does without any path; queue is the feature queue_if_no_path, and waits for ever"
+    )
+    polling_interval: Duration = Field(2.0, ge=1, description="time between two checks of a path")
+
+
 class Iscsi(Strict):
     """An LIO target on a storage machine; every cluster node logs in at boot."""
 
@@ -43,3 +52,6 @@ class Iscsi(Strict):
     replacement_timeout: Duration = Field(5.0, description="how long I/O waits for a lost path before it fails")
     noop_interval: Duration = Field(2.0, description="iSCSI ping interval")
     noop_timeout: Duration = Field(2.0, description="iSCSI ping timeout")
+    multipath: Multipath | None = Field(
+        None, description="the nodes log in through every network with the role storage, and multipathd joins the paths"
+    )

@@ -16,7 +16,7 @@ from fenceline.model.storage import reserved_disks
 from fenceline.model.topology import Topology
 from fenceline.storage.device_mapper import device, mapping_lines
 from fenceline.storage.disks import clustered_mkfs, initial_content, make_disk
-from fenceline.storage.iscsi import clustered_lvm
+from fenceline.storage.iscsi import clustered_lvm, multipath
 from fenceline.storage.iscsi.model import Iscsi
 
 PORT = 3260  # RFC 7143, 13.1
@@ -32,9 +32,10 @@ def initiator_name(topology: Topology, node: str) -> str:
     return f"iqn.2026-01.io.fenceline:{topology.name}:{node}"
 
 
-def portal(topology: Topology) -> str:
-    """Return ``address:port`` of the target in the storage network."""
-    return f"{address(topology, topology.storage.iscsi.target, topology.networks_with('storage')[0])}:{PORT}"
+def portals(topology: Topology) -> list[str]:
+    """Return ``address:port`` of the target in each storage network."""
+    target = topology.storage.iscsi.target
+    return [f"{address(topology, target, network)}:{PORT}" for network in topology.networks_with("storage")]
 
 
 def disk_path(lun: str) -> str:
@@ -93,14 +94,15 @@ def seed_target(topology: Topology, seed: SeedDisk) -> None:
             # LIO drops "force unit access" if the backing disk lacks it, as virtio disks do (bdev_fua in
             # target_core_iblock.c). The last ext4 commit would then be lost when the target loses power.
             f"echo 0 > {backstore}/attrib/emulate_fua_write",
-            f"echo fenceline-{lun.name} > {backstore}/wwn/vpd_unit_serial",
+            # LIO takes the hexadecimal digits of the serial number as the identity that multipathd goes by.
+            f"echo {f'{number:04x}-' if iscsi.multipath else ''}fenceline-{lun.name} > {backstore}/wwn/vpd_unit_serial",
             f"mkdir -p $G/lun/lun_{number}",
             f"ln -s {backstore} $G/lun/lun_{number}/{lun.name}",
         ]
     lines += [
         "for a in generate_node_acls=1 cache_dynamic_acls=1 demo_mode_write_protect=0 authentication=0; do "
         "echo ${a#*=} > $G/attrib/${a%=*}; done",
-        f"mkdir -p $G/np/{portal(topology)}",
+        *(f"mkdir -p $G/np/{portal}" for portal in portals(topology)),
         "echo 1 > $G/enable",
     ]
     seed.setup += lines
@@ -123,30 +125,39 @@ def seed_initiator(topology: Topology, node: str, seed: SeedDisk) -> None:
     """Add to ``seed`` the login at boot. Commands added to ``seed.late`` afterwards wait for the LUNs to appear."""
     iscsi = topology.storage.iscsi
     seed.add("/etc/iscsi/initiatorname.iscsi", f"InitiatorName={initiator_name(topology, node)}\n", 0o600)
-    record = f"/etc/iscsi/nodes/{target_name(topology)}/{portal(topology).replace(':', ',')},1"
-    # Install the record that a discovery would write, to save that step at each boot.
-    seed.add(f"{record}/default", _node_record(topology, iscsi), 0o600)
+    for portal in portals(topology):
+        record = f"/etc/iscsi/nodes/{target_name(topology)}/{portal.replace(':', ',')},1"
+        # Install the record that a discovery would write, to save that step at each boot.
+        seed.add(f"{record}/default", _node_record(topology, iscsi, portal), 0o600)
     seed.setup += [
         "modprobe -a sd_mod iscsi_tcp",
         "mkdir -p /dev/fenceline",
         # open-iscsi uses this path since Debian 13.
         "N=/var/lib/iscsi/nodes; [ ! -d ${N%/*} ] || [ -e $N ] || ln -s /etc/iscsi/nodes $N",
     ]
-    seed.late += [
-        "iscsid",
-        f"for try in $(seq 20); do iscsiadm -m node -T {target_name(topology)} --login && break; sleep 0.3; done",
+    login = f"iscsiadm -m node -T {target_name(topology)} --login"
+    if iscsi.multipath:
+        multipath.seed_node(iscsi, seed)
+        # One path is enough to start. iscsid keeps trying the others.
+        login += " --no_wait"
+    seed.late += ["iscsid", f"for try in $(seq 20); do {login} && break; sleep 0.3; done", *link_commands(topology)]
+
+
+def link_commands(topology: Topology) -> list[str]:
+    """Return shell lines that wait for the device of each LUN, and link it to its ``disk_path``."""
+    iscsi = topology.storage.iscsi
+    # Without udev there are no links by serial number, so find the disk through sysfs.
+    holders, tries = ("/holders/*", 1200) if iscsi.multipath else ("", 100)
+    return [
+        f"for try in $(seq {tries}); do for d in /sys/class/scsi_device/*:{number}/device/block/*{holders}; do "
+        f'[ -b "/dev/${{d##*/}}" ] && ln -sfn /dev/${{d##*/}} {disk_path(lun.name)} && break 2; done; '
+        "sleep 0.05; done"
+        for number, lun in enumerate(iscsi.luns)
     ]
-    for number, lun in enumerate(iscsi.luns):
-        # Without udev there are no links by serial number, so find the disk through sysfs.
-        seed.late.append(
-            f"for try in $(seq 100); do for d in /sys/class/scsi_device/*:{number}/device/block/*; do "
-            f'[ -b "/dev/${{d##*/}}" ] && ln -sfn /dev/${{d##*/}} {disk_path(lun.name)} && break 2; done; '
-            "sleep 0.05; done"
-        )
 
 
-def _node_record(topology: Topology, iscsi: Iscsi) -> str:
-    host, port = portal(topology).split(":")
+def _node_record(topology: Topology, iscsi: Iscsi, portal: str) -> str:
+    host, port = portal.split(":")
     settings = {
         "node.name": target_name(topology),
         "node.tpgt": "1",
@@ -157,7 +168,7 @@ def _node_record(topology: Topology, iscsi: Iscsi) -> str:
         "node.discovery_address": host,
         "node.discovery_port": port,
         "node.discovery_type": "send_targets",
-        "node.session.initial_login_retry_max": "30",
+        "node.session.initial_login_retry_max": "100000" if iscsi.multipath else "30",
         "node.session.timeo.replacement_timeout": f"{iscsi.replacement_timeout:.0f}",
         "node.conn[0].address": host,
         "node.conn[0].port": port,

@@ -6,8 +6,9 @@ Each network has a switch and a ``Host``: the simulated IP stack through which t
 from __future__ import annotations
 
 import contextlib
+import socket
 import threading
-from ipaddress import IPv4Address
+from ipaddress import ip_address
 from pathlib import Path
 
 from fenceline.core.clock import SECOND
@@ -22,7 +23,15 @@ from fenceline.machines.virtual.network.nic import NetworkCard
 from fenceline.machines.virtual.network.rules import SwitchRules
 from fenceline.machines.virtual.network.sockets import FrameSocket, TcpSocket, UdpSocket
 from fenceline.machines.virtual.network.switch import Port, Switch
-from fenceline.model.addressing import address, bmc_address, harness_address, mac, pdu_address, router_address
+from fenceline.model.addressing import (
+    address,
+    bmc_address,
+    harness_address,
+    mac,
+    pdu_address,
+    router_address,
+    with_ipv6,
+)
 from fenceline.model.topology import Topology
 from fenceline.model.topology_fields import LinkQuality
 
@@ -55,9 +64,9 @@ class VirtualFabric(SwitchRules):
                 latency=round(quality.latency * SECOND),
                 ns_per_byte=8 * SECOND / quality.bandwidth,
             )
-            addresses = []
+            addresses: list[str] = []
             if settings.role in ("management", "service"):
-                addresses.append(str(harness_address(topology, network)))
+                addresses += map(str, with_ipv6(topology, network, harness_address(topology, network)))
             if settings.role == "management":
                 addresses += [str(bmc_address(topology, node)) for node in topology.service_nodes]
                 addresses += [str(pdu_address(topology, pdu)) for pdu in topology.fencing.pdus]
@@ -67,7 +76,7 @@ class VirtualFabric(SwitchRules):
                     calendar,
                     self.switches[network],
                     f"52:54:00:fe:01:{number:02x}",
-                    [str(router_address(topology, network))],
+                    [*map(str, with_ipv6(topology, network, router_address(topology, network)))],
                     sticky=True,
                 )
 
@@ -99,11 +108,11 @@ class VirtualFabric(SwitchRules):
 
     def _host_of(self, hosts: dict[str, Host], ip: str) -> Host:
         for network, settings in self.topology.networks.items():
-            if network in hosts and hosts[network].addresses and IPv4Address(ip) in settings.subnet:
+            if network in hosts and hosts[network].addresses and settings.has(ip_address(ip)):
                 return hosts[network]
         raise KeyError(ip)
 
-    def tcp_socket(self) -> TcpSocket:
+    def tcp_socket(self, family: int = socket.AF_INET) -> TcpSocket:
         return TcpSocket(self.clock, lambda ip: self._host_of(self.hosts, ip))
 
     def udp_socket(self, local_address: str, port: int) -> UdpSocket:
@@ -172,7 +181,7 @@ class VirtualRouter:
     def create(self) -> None:
         """Do nothing: the fabric has already created the router's hosts."""
 
-    def tcp_socket(self) -> TcpSocket:
+    def tcp_socket(self, family: int = socket.AF_INET) -> TcpSocket:
         fabric = self._fabric
         return TcpSocket(fabric.clock, lambda ip: fabric._host_of(fabric.routers, ip))
 

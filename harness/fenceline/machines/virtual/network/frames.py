@@ -5,21 +5,12 @@ from __future__ import annotations
 import struct
 from dataclasses import dataclass, replace
 
-from fenceline.machines.network.frame_layout import ETHERNET_HEADER_BYTES
+from fenceline.machines.network.frame_layout import ETHERNET_HEADER_BYTES, checksum
 
 #: struct virtio_net_hdr_v1: flags, gso_type, hdr_len, gso_size, csum_start, csum_offset, num_buffers
 HEADER = struct.Struct("<BBHHHHH")
 _NEEDS_CHECKSUM = 1  # VIRTIO_NET_HDR_F_NEEDS_CSUM
 NO_HEADER = bytes(HEADER.size)
-
-
-def checksum(data: bytes) -> int:
-    """Return the Internet checksum of ``data`` (RFC 1071)."""
-    if len(data) % 2:
-        data += b"\0"
-    total = int.from_bytes(data, "big")
-    # The ones' complement sum of the words equals the number modulo 0xFFFF, and is 0 only if all words are.
-    return -total % 0xFFFF if total else 0xFFFF
 
 
 @dataclass(frozen=True, slots=True)

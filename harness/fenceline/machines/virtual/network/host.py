@@ -1,7 +1,8 @@
-"""A minimal IPv4 stack for the harness's end of a simulated network, where clients and BMCs live.
+"""A minimal IP stack for the harness's end of a simulated network, where clients and BMCs live.
 
-It implements ARP, ICMP echo, UDP, and TCP (with tcp.py), without routing or fragments. Its ARP cache behaves like
-the one that ``fenceline.machines.network.fabric`` configures in Linux for the other drivers. An entry that was not
+It implements ARP, ICMP echo, UDP, and TCP (with tcp.py), without routing or fragments. For IPv6 it has only
+neighbour discovery and TCP. Its ARP cache behaves like the one that ``fenceline.machines.network.fabric`` configures in
+Linux for the other drivers. An entry that was not
 confirmed for 2 s is probed every 100 ms, and dropped after three unanswered probes. A gratuitous ARP takes effect at
 once.
 """
@@ -11,12 +12,14 @@ from __future__ import annotations
 import struct
 from collections.abc import Callable
 from dataclasses import dataclass, field
-from socket import inet_aton, inet_ntoa
+from socket import AF_INET6, inet_aton, inet_ntoa, inet_ntop
 
 from fenceline.machines.network import frame_layout as layout
+from fenceline.machines.network import neighbour_discovery
+from fenceline.machines.network.frame_layout import address_family, checksum, pseudo_header
 from fenceline.machines.network.measurement import BROADCAST
 from fenceline.machines.virtual.calendar import Calendar
-from fenceline.machines.virtual.network.frames import Frame, checksum
+from fenceline.machines.virtual.network.frames import Frame
 from fenceline.machines.virtual.network.switch import Port, Switch
 
 ICMP, TCP, UDP = 1, 6, 17
@@ -82,8 +85,11 @@ class Host(Port):
         udp_checksum = checksum(pseudo_header(source, target, UDP, len(body)) + body) or 0xFFFF
         self.send(source, target, UDP, body[:6] + udp_checksum.to_bytes(2, "big") + body[8:])
 
-    def send(self, source: str, target: str, protocol: int, body: bytes) -> None:
-        """Send an IPv4 packet, and resolve the neighbour first if necessary."""
+    def source_for(self, target: str) -> str:
+        """Return the host's first address of the same family as ``target``."""
+        return next(address for address in self.addresses if address_family(address) == address_family(target))
+
+    def _ipv4_packet(self, source: str, target: str, protocol: int, body: bytes) -> bytes:
         self._identification = (self._identification + 1) & 0xFFFF
         header = struct.pack(
             "!BBHHHBBH4s4s",
@@ -98,7 +104,12 @@ class Host(Port):
             inet_aton(source),
             inet_aton(target),
         )
-        packet = header[:10] + checksum(header).to_bytes(2, "big") + header[12:] + body
+        return header[:10] + checksum(header).to_bytes(2, "big") + header[12:] + body
+
+    def send(self, source: str, target: str, protocol: int, body: bytes) -> None:
+        """Send an IP packet, and resolve the neighbour first if necessary."""
+        make_packet = neighbour_discovery.ipv6_packet if address_family(target) == AF_INET6 else self._ipv4_packet
+        packet = make_packet(source, target, protocol, body)
         if target in self.addresses:  # loopback
             self.calendar.after(0, lambda: self._handle_packet(packet, self.mac))
             return
@@ -111,7 +122,7 @@ class Host(Port):
             return
         if not self.sticky and not neighbour.unanswered and self.calendar.now - neighbour.confirmed > REACHABLE_NS:
             self._resolve(target)
-        self._emit(neighbour.mac, layout.IPV4, packet)
+        self._emit_packet(neighbour.mac, packet)
 
     def flush_neighbours(self) -> None:
         """Empty the ARP cache."""
@@ -128,7 +139,10 @@ class Host(Port):
             # Drop the entry and its queued packets. The next packet starts again.
             self.neighbours[target] = Neighbour()
             return
-        self._emit(BROADCAST, layout.ARP, _arp(_ARP_REQUEST, self.mac, self.addresses[0], bytes(6), target))
+        if address_family(target) == AF_INET6:
+            self.switch.send(self, Frame(neighbour_discovery.solicitation(self.mac, self.source_for(target), target)))
+        else:
+            self._emit(BROADCAST, layout.ARP, _arp(_ARP_REQUEST, self.mac, self.addresses[0], bytes(6), target))
         self.calendar.after(
             ARP_RETRY_NS,
             lambda: (
@@ -143,7 +157,10 @@ class Host(Port):
         neighbour.mac, neighbour.confirmed, neighbour.unanswered = mac, self.calendar.now, 0
         waiting, neighbour.waiting = neighbour.waiting, []
         for packet in waiting:
-            self._emit(mac, layout.IPV4, packet)
+            self._emit_packet(mac, packet)
+
+    def _emit_packet(self, mac: bytes, packet: bytes) -> None:
+        self._emit(mac, layout.IPV6 if packet[0] >> 4 == 6 else layout.IPV4, packet)
 
     def _emit(self, target: bytes, ethertype: bytes, packet: bytes) -> None:
         self.switch.send(self, Frame((target + self.mac + ethertype + packet).ljust(layout.MIN_FRAME_BYTES, b"\0")))
@@ -156,6 +173,21 @@ class Host(Port):
             self._handle_arp(frame.data)
         elif ethertype == layout.IPV4 and frame.target == self.mac and packet_length >= layout.IP_HEADER_BYTES:
             self._handle_packet(frame.with_checksum().data[layout.ETHERNET_HEADER_BYTES :], frame.source)
+        elif message := neighbour_discovery.parse(frame.data):
+            self._handle_neighbour_discovery(message)
+        elif ethertype == layout.IPV6 and frame.target == self.mac and packet_length >= layout.IPV6_HEADER_BYTES:
+            packet = frame.with_checksum().data[layout.ETHERNET_HEADER_BYTES :]
+            source, target = inet_ntop(AF_INET6, packet[8:24]), inet_ntop(AF_INET6, packet[24:40])
+            body = packet[layout.IPV6_HEADER_BYTES :][: int.from_bytes(packet[4:6], "big")]
+            self._handle_payload(source, target, packet[6], body, frame.source)
+
+    def _handle_neighbour_discovery(self, message: neighbour_discovery.Message) -> None:
+        if message.kind == neighbour_discovery.ADVERTISEMENT:
+            self._learn(message.target, message.mac)
+        elif message.target in self.addresses and not message.detects_duplicates:
+            self.neighbours.setdefault(message.source, Neighbour())
+            self._learn(message.source, message.mac)
+            self.switch.send(self, Frame(neighbour_discovery.advertisement(self.mac, message)))
 
     def _handle_arp(self, data: bytes) -> None:
         operation, mac, sender, _, target = struct.unpack("!H6s4s6s4s", data[20:42])
@@ -174,12 +206,14 @@ class Host(Port):
         source, target = inet_ntoa(packet[12:16]), inet_ntoa(packet[16:20])
         # A length of 0 marks a packet with segmentation offload.
         body = packet[header_length:total] if total else packet[header_length:]
+        self._handle_payload(source, target, packet[9], body, mac)
+
+    def _handle_payload(self, source: str, target: str, protocol: int, body: bytes, mac: bytes) -> None:
         if target not in self.addresses:
             return
         neighbour = self.neighbours.get(source)
         if neighbour is not None and neighbour.mac == mac:
             neighbour.confirmed = self.calendar.now
-        protocol = packet[9]
         if protocol == UDP and len(body) >= 8:
             self._handle_datagram(source, target, body)
         elif protocol == TCP and len(body) >= 20:
@@ -249,11 +283,6 @@ def segment(
     )
     tcp_checksum = checksum(pseudo_header(source, target, TCP, len(body)) + body)
     return body[:16] + tcp_checksum.to_bytes(2, "big") + body[18:]
-
-
-def pseudo_header(source: str, target: str, protocol: int, length: int) -> bytes:
-    """Return the pseudo header that UDP and TCP checksums cover."""
-    return inet_aton(source) + inet_aton(target) + struct.pack("!BBH", 0, protocol, length)
 
 
 def _arp(operation: int, mac: bytes, ip: str, target_mac: bytes, target: str) -> bytes:

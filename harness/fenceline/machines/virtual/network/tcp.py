@@ -31,7 +31,7 @@ class Connection:
 
     def __init__(self, host: Host, address: str, port: int, changed: Callable[[], None]) -> None:
         self._host, self._changed = host, changed
-        self._key = (host.addresses[0], host.new_port(), address, port)  # local address and port, then the peer's
+        self._key = (host.source_for(address), host.new_port(), address, port)  # the local end, then the peer's
         self.is_open = self.ended = False
         self.error = 0
         self.received = b""

@@ -1,0 +1,71 @@
+# PostgreSQL 15 with streaming replication, under PostgreSQL Automatic Failover (PAF). The replicas connect to the VIP.
+# To change a setting, override the file /etc/fenceline/replication.conf.
+agent: ocf:heartbeat:pgsqlms
+promotable: true
+port: 5432
+process: postgres
+packages: [postgresql-15, resource-agents-paf]
+local_disk: {mountpoint: /srv/pgsql}
+# Clients need the primary, so the query divides by zero on a replica.
+probe: {pgsql: "select current_setting('cluster_name'), 1 / (not pg_is_in_recovery())::int"}
+parameters:
+  bindir: /usr/lib/postgresql/15/bin
+  pgdata: "@mountpoint@/data"
+  pghost: /run/postgresql
+  pgport: "@port@"
+files:
+  /etc/fenceline/replication.conf: |
+    # A commit waits until one of the replicas has it on its disk.
+    synchronous_standby_names = 'ANY 1 (*)'
+  /etc/fenceline/postgresql.conf: |
+    hba_file = '/etc/fenceline/pg_hba.conf'
+    ident_file = '/dev/null'
+    listen_addresses = '*'
+    port = @port@
+    unix_socket_directories = '/run/postgresql'
+    max_connections = 200
+    shared_buffers = 16MB
+    # POSIX shared memory does not exist before systemd has mounted it.
+    dynamic_shared_memory_type = mmap
+    wal_keep_size = 64MB
+    max_wal_size = 128MB
+    wal_retrieve_retry_interval = 1s
+    # Otherwise a replica waits a minute for a primary that has lost its power, and commits wait with it.
+    wal_receiver_timeout = 10s
+    client_connection_check_interval = 1s
+    logging_collector = on
+    log_directory = '/var/log/postgresql'
+    log_filename = 'fenceline.log'
+    log_min_messages = log
+    include '/etc/fenceline/postgresql-node.conf'
+    include '/etc/fenceline/replication.conf'
+  # The networks are isolated, so there is no password. PAF requires that a node cannot replicate from itself.
+  /etc/fenceline/pg_hba.conf: |
+    local all all trust
+    host all all all trust
+    host replication all @address@/32 reject
+    host replication all all trust
+  # PAF leaves it to the administrator to rebuild a failed node, whose data may have diverged. This does it at boot.
+  /etc/fenceline/rejoin: |
+    cd @mountpoint@ || exit 0
+    [ ! -e data/postmaster.pid ] || ! pgrep -x postgres >/dev/null || exit 0
+    [ -e data/postmaster.opts ] || [ -e data/backup_label ] || exit 0  # it has never run
+    ready() { /usr/lib/postgresql/15/bin/pg_isready -q -t 1 -h @address@ -p @port@; }
+    while ! ready; do [ $SECONDS -lt 30 ] || exit 0; sleep 1; done
+    rm -rf new
+    timeout 60 /usr/lib/postgresql/15/bin/pg_basebackup -h @address@ -p @port@ -D new -c fast --no-manifest &&
+        touch new/standby.signal && rm -rf data && mv new data && sync -f .
+  /etc/systemd/system/corosync.service.d/rejoin.conf: |
+    [Service]
+    ExecStartPre=-/usr/sbin/runuser -u postgres -- /bin/bash /etc/fenceline/rejoin
+    TimeoutStartSec=180
+setup:
+  - install -d -o postgres -g postgres /run/postgresql /var/log/postgresql @mountpoint@
+  - >-
+    printf "cluster_name = '%s'\nprimary_conninfo = 'host=@address@ port=@port@ connect_timeout=2 application_name=%s'\n"
+    "$(cat /etc/hostname)" "$(cat /etc/hostname)" > /etc/fenceline/postgresql-node.conf
+  # All nodes start from the empty database that Debian's package has created in the guest image.
+  - >-
+    [ -e @mountpoint@/created ] || { cp -a /var/lib/postgresql/15/main @mountpoint@/data &&
+    echo "include '/etc/fenceline/postgresql.conf'" > @mountpoint@/data/postgresql.conf &&
+    rm -f @mountpoint@/data/postmaster.opts && touch @mountpoint@/created && sync -f @mountpoint@; }

@@ -1,0 +1,16 @@
+# PostgreSQL 15 as Patroni runs it, on every member. Its settings are under `stack` in the topology.
+agent: systemd:patroni
+port: 5432
+process: postgres
+packages: [postgresql-15]
+local_disk: {mountpoint: /srv/pgsql}
+# Clients need the primary, so the query divides by zero on a replica.
+probe: {pgsql: "select current_setting('fenceline.node'), 1 / (not pg_is_in_recovery())::int"}
+setup:
+  - install -d -o postgres -g postgres /run/postgresql @mountpoint@
+  # All nodes start from the empty database that Debian's package has created in the guest image. They start as replicas,
+  # and Patroni promotes one.
+  - >-
+    [ -e @mountpoint@/created ] || { cp -a /var/lib/postgresql/15/main @mountpoint@/data &&
+    runuser -u postgres -- touch @mountpoint@/data/postgresql.conf @mountpoint@/data/standby.signal &&
+    rm -f @mountpoint@/data/postmaster.opts && touch @mountpoint@/created && sync -f @mountpoint@; }

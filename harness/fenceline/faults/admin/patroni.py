@@ -1,0 +1,115 @@
+"""Faults that are specific to Patroni: its maintenance mode, and the loss of etcd."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+from functools import partial
+from typing import TYPE_CHECKING, Any, ClassVar, cast
+
+from fenceline.core.errors import FaultError
+from fenceline.faults.base import OnCluster, fault
+from fenceline.faults.claims import Claim, guest_claim
+from fenceline.faults.node import is_up_after_boot
+from fenceline.faults.step_text import StepText
+from fenceline.model.impact import Impact
+from fenceline.stacks.base import PausesFailover
+
+if TYPE_CHECKING:
+    from fenceline.faults.cluster_handle import ClusterHandle
+    from fenceline.model.topology import Topology
+
+#: This module's section of the fault reference: title, how the faults are injected, how they are healed.
+FAMILY = ("Administration, Patroni", "with Patroni's REST API, or inside the guests", "the opposite command is run")
+
+_QUORUM_TIMEOUT_S = 30.0
+
+
+@fault
+@dataclass(frozen=True)
+class PatroniPaused(OnCluster):
+    """Pauses Patroni (``patronictl pause``). PostgreSQL keeps running, but no replica replaces a lost leader."""
+
+    name: ClassVar[str] = "patroni-paused"
+    needs: ClassVar[tuple[str, ...]] = ("daemon patroni",)
+    samples: ClassVar[tuple[str, ...]] = ("",)
+    inject_steps: ClassVar[tuple[StepText, ...]] = (StepText("Patroni is paused"),)
+    heal_steps: ClassVar[tuple[StepText, ...]] = (StepText("Patroni is resumed"),)
+
+    def claims(self, topology: Topology) -> frozenset[Claim]:
+        return frozenset({Claim("the pause of Patroni")})
+
+    def impact(self, topology: Topology) -> Impact:
+        return Impact(unmanaged=frozenset(topology.services))
+
+    def inject(self, cluster: ClusterHandle) -> None:
+        self._set_paused(cluster, True)
+
+    def _set_paused(self, cluster: ClusterHandle, paused: bool) -> None:
+        cast(PausesFailover, cluster.stack).pause(paused)
+
+    def _await_paused(self, cluster: ClusterHandle, paused: bool) -> dict[str, Any]:
+        waited = cluster.poll(
+            lambda: cluster.stack.state().maintenance is paused,
+            20,
+            f"Patroni to report that it is {'paused' if paused else 'not paused'}",
+            FaultError,
+        )
+        return {"paused": paused, "after_s": round(waited, 3)}
+
+    def confirm(self, cluster: ClusterHandle, since_ns: int) -> dict[str, Any]:
+        return self._await_paused(cluster, True)
+
+    def heal(self, cluster: ClusterHandle) -> None:
+        self._set_paused(cluster, False)
+
+    def confirm_healed(self, cluster: ClusterHandle) -> dict[str, Any]:
+        return self._await_paused(cluster, False)
+
+
+@fault
+@dataclass(frozen=True)
+class EtcdLost(OnCluster):
+    """Stops etcd on all members. Patroni demotes the primary, unless ``failsafe_mode`` is on."""
+
+    name: ClassVar[str] = "etcd-lost"
+    needs: ClassVar[tuple[str, ...]] = ("daemon etcd",)
+    samples: ClassVar[tuple[str, ...]] = ("",)
+    inject_steps: ClassVar[tuple[StepText, ...]] = (StepText("etcd is lost"),)
+    heal_steps: ClassVar[tuple[StepText, ...]] = (StepText("etcd is back"),)
+
+    def claims(self, topology: Topology) -> frozenset[Claim]:
+        return frozenset(guest_claim("the daemon etcd", node) for node in topology.cluster_nodes)
+
+    def impact(self, topology: Topology) -> Impact:
+        """Return the impact. In failsafe mode the primary must go on, but no replica can replace it."""
+        services = frozenset(topology.services)
+        return (
+            Impact(unmanaged=services) if getattr(topology.stack, "failsafe_mode", False) else Impact(stopped=services)
+        )
+
+    def inject(self, cluster: ClusterHandle) -> None:
+        for node in filter(cluster.is_running, cluster.topology.cluster_nodes):
+            cluster.session(node).run("systemctl stop --no-block etcd.service", within=20)
+
+    def confirm(self, cluster: ClusterHandle, since_ns: int) -> dict[str, Any]:
+        def is_lost() -> bool:
+            reports = map(cluster.agents.quorum_of, filter(cluster.is_running, cluster.topology.cluster_nodes))
+            return not any(report and report["quorate"] for report in reports)
+
+        waited = cluster.poll(is_lost, _QUORUM_TIMEOUT_S, "all members to lose etcd", FaultError)
+        return {"etcd": "unreachable", "after_s": round(waited, 3)}
+
+    def heal(self, cluster: ClusterHandle) -> None:
+        for node in cluster.topology.cluster_nodes:
+            if is_up_after_boot(cluster, node):
+                cluster.session(node).run("systemctl start --no-block etcd.service", within=20)
+
+    def confirm_healed(self, cluster: ClusterHandle) -> dict[str, Any]:
+        for node in filter(cluster.is_running, cluster.topology.cluster_nodes):
+            is_running = partial(_runs_etcd, cluster, node)
+            cluster.poll(is_running, _QUORUM_TIMEOUT_S, f"etcd to run on {node}", FaultError)
+        return {"etcd": "runs"}
+
+
+def _runs_etcd(cluster: ClusterHandle, node: str) -> bool:
+    return cluster.session(node).run("pgrep -x etcd", within=20, check=False).ok

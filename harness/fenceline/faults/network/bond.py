@@ -1,0 +1,116 @@
+"""Faults of one leg of a bond. They last across a reboot of the node."""
+
+from __future__ import annotations
+
+import re
+from dataclasses import dataclass
+from typing import TYPE_CHECKING, Annotated, Any, ClassVar
+
+from fenceline.core.errors import FaultError
+from fenceline.faults.base import OnNode, fault
+from fenceline.faults.claims import Claim
+from fenceline.faults.node import switch_on
+from fenceline.faults.parameters import Choice, Network
+from fenceline.faults.step_text import StepText
+from fenceline.guest.bond import FAULTS_FOLDER, LEGS, SWITCH_IP, part_name
+from fenceline.model import common_impacts
+from fenceline.model.addressing import device
+from fenceline.model.impact import Impact
+
+if TYPE_CHECKING:
+    from fenceline.faults.cluster_handle import ClusterHandle
+    from fenceline.model.topology import Topology
+
+#: This module's section of the fault reference: title, how the faults are injected, how they are healed.
+FAMILY = ("Network, bonds", "at the switch port of the leg, which is inside the guest", "the port works again")
+
+_NOTICE_TIMEOUT_S = 40.0  # a bond needs up to three of its intervals
+_ARP_INTERVALS = 4  # the ARP monitor gives a leg up after three intervals, and announces the other in the fourth
+
+
+@fault
+@dataclass(frozen=True)
+class BondLegFails(OnNode):
+    """Breaks the active leg of the bond of ``node`` in ``network``. A leg that is down has no link. A dead leg keeps
+    its link but passes nothing, which only the ARP monitor notices.
+    """
+
+    network: Annotated[Network, "must have a bond"]
+    how: Annotated[str, Choice(("down", "dead")), "how the leg fails"] = "down"
+    name: ClassVar[str] = "bond-leg-fails"
+    samples: ClassVar[tuple[str, ...]] = (
+        "node={active} network={heartbeat-net} how=down",
+        "node={active} network={heartbeat-net} how=dead",
+        "node={active} network={service-net} how=down",
+    )
+    needs: ClassVar[tuple[str, ...]] = ("bond {network}",)
+    inject_steps: ClassVar[tuple[StepText, ...]] = (
+        StepText("one leg of the bond of <node> in the <network> goes down"),
+        StepText("one leg of the bond of <node> in the <network> is dead, but keeps its link", how="dead"),
+    )
+    heal_steps: ClassVar[tuple[StepText, ...]] = (StepText("the bond of <node> in the <network> is repaired"),)
+
+    def incompatibility(self, topology: Topology) -> str | None:
+        return None if self.node in topology.cluster_nodes else f"{self.node} is not a member, so it has no bond"
+
+    def claims(self, topology: Topology) -> frozenset[Claim]:
+        return frozenset({Claim(f"the bond of {self.node} in {self.network}")})
+
+    def _switch_s(self, topology: Topology) -> float | None:
+        """Return the time that the bond takes to switch to its other leg, or None if it does not notice the fault."""
+        bond = topology.networks[self.network].bond if self.network in topology.networks else None
+        if bond is None or (bond.monitor, self.how) == ("mii", "dead"):
+            return None
+        return bond.interval * (_ARP_INTERVALS if bond.monitor == "arp" else 1)
+
+    def impact(self, topology: Topology) -> Impact:
+        """Return the impact: that of a cut cable, unless the bond switches before a member is given up."""
+        switch_s = self._switch_s(topology)
+        if switch_s is None:
+            return common_impacts.cables_cut(topology, self.node, [self.network])
+        is_heartbeat = self.network in common_impacts.heartbeat_networks(topology)
+        impact = common_impacts.node_paused(topology, self.node, switch_s) if is_heartbeat else Impact()
+        return impact | common_impacts.services_slowed(topology.services, switch_s, self.node)
+
+    def _set_port(self, topology: Topology, settings: str) -> str:
+        return f"{SWITCH_IP} link set {part_name(topology, self.network, 'port', LEGS[0])} {settings}"
+
+    def inject(self, cluster: ClusterHandle) -> None:
+        command = self._set_port(cluster.topology, "down" if self.how == "down" else "nomaster")
+        script = f"{FAULTS_FOLDER}/{self.network}"
+        cluster.session(self.node).run(
+            f"mkdir -p {FAULTS_FOLDER} && echo '{command}' > {script} && sync {script} && {command}", within=20
+        )
+
+    def _is_active(self, cluster: ClusterHandle, leg: int) -> bool:
+        """Return whether the bonding driver reports ``leg`` as the active one."""
+        topology = cluster.topology
+        status = cluster.session(self.node).run(
+            f"cat /proc/net/bonding/{device(topology, self.node, self.network)}", within=20
+        )
+        return (
+            re.search(f"Currently Active Slave: {part_name(topology, self.network, 'leg', leg)}$", status.out, re.M)
+            is not None
+        )
+
+    def confirm(self, cluster: ClusterHandle, since_ns: int) -> dict[str, Any]:
+        if self._switch_s(cluster.topology) is None:
+            if cluster.fabric.answers_arp(self.node, self.network, 0.3):
+                raise FaultError(f"not confirmed: {self.node} still answers ARP on {self.network}")
+            return {"arp": "no answer for 300 ms"}
+        what = f"the bond of {self.node} to give up its first leg"
+        waited = cluster.poll(lambda: not self._is_active(cluster, LEGS[0]), _NOTICE_TIMEOUT_S, what, FaultError)
+        return {"given_up_after_s": round(waited, 3)}
+
+    def heal(self, cluster: ClusterHandle) -> None:
+        switch_on(cluster, self.node)
+        cluster.session(self.node).wait(cluster.boot_deadline)
+        command = self._set_port(cluster.topology, f"master {part_name(cluster.topology, self.network, 'bridge')} up")
+        cluster.session(self.node).run(
+            f"rm -f {FAULTS_FOLDER}/{self.network} && sync {FAULTS_FOLDER}; {command}", within=20
+        )
+
+    def confirm_healed(self, cluster: ClusterHandle) -> dict[str, Any]:
+        what = f"the bond of {self.node} to return to its first leg"
+        waited = cluster.poll(lambda: self._is_active(cluster, LEGS[0]), _NOTICE_TIMEOUT_S, what, FaultError)
+        return {"active_after_s": round(waited, 3)}

@@ -1,0 +1,1 @@
+"""Patroni with etcd, which manages PostgreSQL."""

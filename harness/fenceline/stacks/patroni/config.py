@@ -1,0 +1,113 @@
+"""Generation of the configuration of Patroni and etcd. See patroni.readthedocs.io, "YAML Configuration Settings"."""
+
+from __future__ import annotations
+
+import json
+from typing import Any, cast
+
+import yaml
+
+from fenceline.model.topology import Topology
+from fenceline.stacks.patroni.membership import ETCD_CLIENT_PORT, NAMESPACE, SCOPE
+from fenceline.stacks.patroni.settings import PatroniSettings
+from fenceline.stacks.replicating import member_address
+
+API_PORT, ETCD_PEER_PORT = 8008, 2380
+WATCHDOG = "/dev/fenceline/watchdog"
+#: Bash code that asks the local Patroni whether it is the primary, without starting another process.
+IS_PRIMARY = f"""\
+exec 3<>/dev/tcp/127.0.0.1/{API_PORT} || exit 1
+printf 'OPTIONS /primary HTTP/1.0\\r\\n\\r\\n' >&3
+read -r -t 1.5 _ status _ <&3 && [ "$status" = 200 ]
+"""
+
+
+def etcd_environment(topology: Topology, node: str) -> str:
+    """Return the text of /etc/default/etcd for ``node``."""
+    local_address = member_address(topology, node)
+    settings = {
+        "NAME": node,
+        "DATA_DIR": "/var/lib/etcd/fenceline",
+        "INITIAL_CLUSTER_STATE": "new",
+        "INITIAL_CLUSTER_TOKEN": topology.name,
+        "INITIAL_CLUSTER": ",".join(
+            f"{member}=http://{member_address(topology, member)}:{ETCD_PEER_PORT}" for member in topology.cluster_nodes
+        ),
+        "LISTEN_PEER_URLS": f"http://{local_address}:{ETCD_PEER_PORT}",
+        "INITIAL_ADVERTISE_PEER_URLS": f"http://{local_address}:{ETCD_PEER_PORT}",
+        "LISTEN_CLIENT_URLS": f"http://0.0.0.0:{ETCD_CLIENT_PORT}",
+        "ADVERTISE_CLIENT_URLS": f"http://{local_address}:{ETCD_CLIENT_PORT}",
+        # The host may be busy. Long timeouts avoid an election whenever a disk is slow.
+        "HEARTBEAT_INTERVAL": "250",
+        "ELECTION_TIMEOUT": "1250",
+        # Otherwise a member that returns from a partition deposes etcd's leader.
+        "PRE_VOTE": "true",
+    }
+    return "".join(f"ETCD_{name}={value}\n" for name, value in settings.items())
+
+
+def patroni_yml(topology: Topology, node: str) -> str:
+    """Return the text of /etc/patroni/config.yml for ``node``."""
+    stack, local_address = cast(PatroniSettings, topology.stack), member_address(topology, node)
+    (service,) = topology.services.values()
+    assert service.local_disk is not None  # the application declares it
+    document = {
+        "scope": SCOPE,
+        "name": node,
+        "namespace": NAMESPACE,
+        "log": {"level": "INFO", "dir": "/var/log/patroni"},
+        "restapi": {"listen": f"0.0.0.0:{API_PORT}", "connect_address": f"{local_address}:{API_PORT}"},
+        "etcd3": {
+            "hosts": [f"{member_address(topology, member)}:{ETCD_CLIENT_PORT}" for member in topology.cluster_nodes]
+        },
+        "bootstrap": {"dcs": _dynamic_configuration(stack)},
+        "postgresql": {
+            "listen": f"0.0.0.0:{service.port}",
+            "connect_address": f"{local_address}:{service.port}",
+            "data_dir": f"{service.local_disk.mountpoint}/data",
+            "bin_dir": "/usr/lib/postgresql/15/bin",
+            "pgpass": "/var/lib/postgresql/pgpass",
+            # The networks are isolated, so there is no password.
+            "pg_hba": ["local all all trust", "host all all all trust", "host replication all all trust"],
+            "authentication": {"superuser": {"username": "postgres"}, "replication": {"username": "postgres"}},
+            "parameters": {"fenceline.node": node},
+        },
+        "watchdog": {"mode": stack.watchdog, "device": WATCHDOG, "safety_margin": round(stack.safety_margin)},
+    }
+    return yaml.safe_dump(document, sort_keys=False)
+
+
+def _dynamic_configuration(stack: PatroniSettings) -> dict[str, Any]:
+    parameters = {
+        "unix_socket_directories": "/run/postgresql",
+        "dynamic_shared_memory_type": "mmap",  # POSIX shared memory does not exist before systemd has mounted it
+        "max_connections": 200,
+        "shared_buffers": "16MB",
+        "wal_keep_size": "64MB",
+        "max_wal_size": "128MB",
+        "client_connection_check_interval": "1s",
+        "log_min_messages": "log",
+    }
+    return {
+        # Patroni counts in whole seconds.
+        **{key: round(getattr(stack, key)) for key in ("ttl", "loop_wait", "retry_timeout")},
+        "maximum_lag_on_failover": stack.maximum_lag_on_failover,
+        "synchronous_mode": stack.synchronous_mode != "off",
+        "synchronous_mode_strict": stack.synchronous_mode == "strict",
+        "failsafe_mode": stack.failsafe_mode,
+        "postgresql": {
+            "use_pg_rewind": True,
+            # Otherwise an old primary never follows again if pg_rewind is impossible. That happens after a power cut
+            # soon after a start, which empties the unflushed files that switch wal_log_hints on.
+            "remove_data_directory_on_diverged_timelines": True,
+            "remove_data_directory_on_rewind_failure": True,
+            "use_slots": True,
+            "parameters": parameters | stack.parameters,
+        },
+    }
+
+
+def api_command(path: str, body: dict[str, Any], method: str = "POST") -> list[str]:
+    """Return the curl command that sends a request to the local member's REST API."""
+    url = f"http://127.0.0.1:{API_PORT}{path}"
+    return ["curl", "-sS", "-m", "50", "--fail-with-body", "-X", method, "-d", json.dumps(body), url]

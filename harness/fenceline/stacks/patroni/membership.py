@@ -1,0 +1,67 @@
+"""Reports to the guest agent whether the node reaches a majority of etcd, and which members have their key there.
+
+This module runs in the guests next to agent.py, so it may use only the standard library.
+"""
+
+import base64
+import http.client
+import json
+import threading
+import time
+
+ETCD_CLIENT_PORT = 2379
+NAMESPACE, SCOPE = "/service/", "fenceline"
+POLL_INTERVAL_S = 1.0
+#: Failed requests count as a loss of quorum only after this time, which an election in etcd may take.
+GRACE_S = 4.0
+_PREFIX = f"{NAMESPACE}{SCOPE}/members/"
+
+
+def members(text):
+    """Return the names in etcd's reply to a range request for the members' keys."""
+    return sorted(base64.b64decode(entry["key"]).decode()[len(_PREFIX) :] for entry in json.loads(text).get("kvs", []))
+
+
+class EtcdWatch(threading.Thread):
+    """Reads the members' keys from any etcd server, as Patroni does. Such a read needs a majority of the servers."""
+
+    def __init__(self, config, report):
+        super().__init__(daemon=True)
+        self._report, self._nodes = report, config["nodes"]
+        self._servers = sorted(self._nodes, key=lambda node: node != config["self"])
+        self._connection, self._answered_at, self._members = None, None, []
+
+    def run(self):
+        while True:
+            self.look()
+            time.sleep(POLL_INTERVAL_S)
+
+    def look(self):
+        """Query etcd, and report the result."""
+        try:
+            self._members = members(self._read_keys())
+            self._answered_at = time.monotonic()
+        except (OSError, ValueError, http.client.HTTPException):
+            if self._connection is not None:
+                self._connection.close()
+            self._connection, self._servers = None, [*self._servers[1:], self._servers[0]]
+        quorate = self._answered_at is not None and time.monotonic() - self._answered_at < GRACE_S
+        # The quorum is etcd's. If few members run Patroni, they would look like a minority that claims quorum.
+        has_majority = quorate and 2 * len(self._members) > len(self._nodes)
+        self._report({"quorate": quorate, "members": self._members if has_majority else []}, None)
+
+    def _read_keys(self):
+        if self._connection is None:
+            self._connection = http.client.HTTPConnection(self._servers[0], ETCD_CLIENT_PORT, timeout=1)
+        bounds = {"key": _PREFIX, "range_end": _PREFIX[:-1] + "0"}  # "0" follows "/"
+        request = {name: base64.b64encode(key.encode()).decode() for name, key in bounds.items()}
+        self._connection.request("POST", "/v3/kv/range", json.dumps({**request, "keys_only": True}).encode())
+        response = self._connection.getresponse()
+        if response.status != 200:
+            raise ValueError(f"status {response.status}")
+        return response.read()
+
+
+def watch(config, report):
+    """Return the watch thread, which calls ``report(state, problem)``."""
+    return EtcdWatch(config, report)

@@ -1,0 +1,74 @@
+"""The topology settings of the Patroni stack."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from pathlib import Path
+from typing import ClassVar, Literal
+
+from pydantic import Field
+
+from fenceline.model.declared_daemons import Options
+from fenceline.model.log_format import LogFormat
+from fenceline.model.mistakes import Mistake
+from fenceline.model.replicating_stack import ReplicatingStackModel
+from fenceline.model.stack import Quorum
+from fenceline.model.topology_view import TopologyView
+from fenceline.model.units import Duration
+
+LOG = "/var/log/patroni/patroni.log"
+
+
+class PatroniSettings(ReplicatingStackModel):
+    """The keys under ``stack`` for Patroni."""
+
+    application: ClassVar[str] = "postgresql-patroni"
+    abilities: ClassVar[frozenset[str]] = frozenset({"move", "quorum", "restart"})
+    known_daemons: ClassVar[Mapping[str, str]] = {"patroni": "patroni", "etcd": "etcd"}
+    base_units: ClassVar[tuple[str, ...]] = ("etcd", "patroni")
+    first_process: ClassVar[str] = "patroni"
+    log_format: ClassVar[LogFormat] = LogFormat(
+        files=(LOG,), prefixes=(r"[\d-]+ [\d:,]+ (?P<level>[A-Z]+):",), omitted="INFO: no action"
+    )
+    membership: ClassVar[Path] = Path(__file__).with_name("membership.py")
+    packages: ClassVar[frozenset[str]] = frozenset({"patroni", "etcd-server"})
+
+    kind: Literal["patroni"]
+    ttl: Duration = Field(20.0, ge=5, description="lifetime of the leader key")
+    loop_wait: Duration = Field(4.0, ge=1, description="interval of Patroni's main loop")
+    retry_timeout: Duration = Field(5.0, ge=1, description="how long Patroni retries operations on etcd and PostgreSQL")
+    safety_margin: Duration = Field(5.0, ge=0, description="the watchdog fires this long before the leader key expires")
+    watchdog: Literal["required", "automatic", "off"] = Field(
+        "required", description="whether softdog resets a primary whose Patroni hangs"
+    )
+    synchronous_mode: Literal["off", "on", "strict"] = Field(
+        "off", description="on: commits wait for one replica if there is one; strict: they always do"
+    )
+    failsafe_mode: bool = Field(False, description="the primary stays without etcd while it reaches all other members")
+    maximum_lag_on_failover: int = Field(2**20, ge=0, description="bytes by which a replica may lag and be promoted")
+    parameters: Options = Field(default_factory=dict, description="settings of PostgreSQL, passed through unchanged")
+
+    @property
+    def quorum(self) -> Quorum:
+        """etcd's majority. A primary that loses it demotes itself before its key expires, unless in failsafe mode."""
+        return Quorum(without_quorum="freeze" if self.failsafe_mode else "stop", stop_within=self.ttl)
+
+    @property
+    def member_timeout_s(self) -> float:
+        return self.retry_timeout  # a primary that cannot reach etcd for this long demotes itself
+
+    @property
+    def notice_s(self) -> float:
+        return self.ttl + self.loop_wait
+
+    def problems(self, topology: TopologyView) -> list[str]:
+        problems = super().problems(topology)
+        if (minimum_s := self.loop_wait + 2 * self.retry_timeout) > self.ttl:
+            text = f"stack.ttl: is less than loop_wait + 2 x retry_timeout, {minimum_s:g} s: a primary may lose its key"
+            problems.append(Mistake("lease-too-short", text))
+        if self.watchdog == "off":
+            text = "stack.watchdog: off: if Patroni hangs, its PostgreSQL stays a primary beside the new one"
+            problems.append(Mistake("no-watchdog", text))
+        if self.safety_margin >= self.ttl:
+            problems.append(f"stack.safety_margin: {self.safety_margin:g} s leaves nothing of the ttl, {self.ttl:g} s")
+        return problems

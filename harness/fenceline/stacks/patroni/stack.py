@@ -1,0 +1,40 @@
+"""The ``Stack`` implementation for Patroni."""
+
+from __future__ import annotations
+
+from typing import cast
+
+from fenceline.guest.seed import SeedDisk
+from fenceline.stacks.patroni import config, status
+from fenceline.stacks.patroni.settings import LOG, PatroniSettings
+from fenceline.stacks.replicating import MemberStatus, ReplicatingStack
+
+
+class PatroniStack(ReplicatingStack):
+    """Configures, queries and controls a Patroni cluster over SSH."""
+
+    name = "patroni"
+    logs = (LOG,)
+
+    def seed_member(self, node: str, seed: SeedDisk) -> None:
+        """Add to ``seed`` what makes ``node`` a member that starts etcd and Patroni at every boot."""
+        seed.add("/etc/default/etcd", config.etcd_environment(self.topology, node))
+        seed.add("/etc/patroni/config.yml", config.patroni_yml(self.topology, node))
+        seed.setup += [
+            # On UML the first watchdog is UML's own, which resets nothing. Use the last one, which is softdog.
+            "modprobe softdog; mkdir -p /dev/fenceline; "
+            f"for w in /dev/watchdog[0-9]*; do ln -sfn $w {config.WATCHDOG}; chown postgres $w; done",
+            "install -d -o postgres -g postgres /var/log/patroni",
+            "install -d -o etcd -g etcd -m 700 /var/lib/etcd/fenceline",
+        ]
+        self._seed_service(node, seed, config.IS_PRIMARY)
+
+    def pause(self, on: bool) -> None:
+        self.command(config.api_command("/config", {"pause": on or None}, "PATCH"))
+
+    def _status(self, node: str, within: float) -> MemberStatus:
+        is_synchronous = cast(PatroniSettings, self.topology.stack).synchronous_mode != "off"
+        return status.parse(node, self._sessions[node].run(status.COMMAND, within=within).out, is_synchronous)
+
+    def _switch_over(self, primary: str, target: str) -> None:
+        self.command(config.api_command("/switchover", {"leader": primary, "candidate": target}), primary)

@@ -1,0 +1,177 @@
+"""What the stacks that manage one replicated database, such as Patroni and Redis Sentinel, have in common.
+
+They elect a primary but move no address. So keepalived runs beside them, and holds the VIP where a check says that the
+node is the primary.
+"""
+
+from __future__ import annotations
+
+from abc import abstractmethod
+from collections.abc import Mapping
+from dataclasses import dataclass
+
+from fenceline.core.errors import ClusterError
+from fenceline.daemons.seeding import seed_daemon
+from fenceline.guest.seed import SeedDisk
+from fenceline.model.addressing import address, device, vip_with_prefix
+from fenceline.model.replicating_stack import ADVERT_INTERVAL_S
+from fenceline.model.topology import Topology
+from fenceline.stacks.base import SessionStack
+from fenceline.stacks.state import ClusterState, MemberState, ResourceState
+
+_CHECK = "/usr/lib/fenceline/is-primary"
+
+
+@dataclass(frozen=True, slots=True)
+class MemberStatus:
+    """What one member reports.
+
+    Attributes:
+        running: Whether its cluster software answered.
+        quorate: Whether it could take part in an election.
+        primary: The node that it considers the primary.
+        online: The members whose database it considers running.
+        addresses: The addresses that the member has.
+        is_paused: Whether automatic failover is switched off.
+        redundancy_problems: Why a failover could not happen now.
+    """
+
+    running: bool
+    quorate: bool
+    primary: str | None
+    online: frozenset[str]
+    addresses: frozenset[str]
+    is_paused: bool = False
+    redundancy_problems: tuple[str, ...] = ()
+
+
+def member_address(topology: Topology, node: str) -> str:
+    """Return the address at which the other members reach ``node``."""
+    return str(address(topology, node, topology.stack.heartbeat_networks(topology)[0]))
+
+
+class ReplicatingStack(SessionStack):
+    """Base class of these stacks."""
+
+    name: str
+    _moved: str | None = None
+
+    @abstractmethod
+    def _status(self, node: str, within: float) -> MemberStatus:
+        """Query ``node``. Raise FencelineError if it does not answer in time, or its output cannot be parsed."""
+
+    @abstractmethod
+    def _switch_over(self, primary: str, target: str) -> None:
+        """Ask the cluster to make ``target`` the primary."""
+
+    def _seed_service(self, node: str, seed: SeedDisk, check: str) -> None:
+        """Add the database, keepalived and the start of all units. The bash code ``check`` finds a primary."""
+        topology = self.topology
+        seed_daemon(seed, topology, next(iter(topology.services)))
+        seed.add(_CHECK, f"#!/bin/bash\n{check}", 0o755)
+        seed.add("/etc/keepalived/keepalived.conf", _keepalived_conf(topology, node))
+        if topology.stack.start == "boot":
+            seed.late.append(f"systemctl start --no-block keepalived {' '.join(topology.stack.base_units)}")
+
+    def seed_helper(self, node: str, seed: SeedDisk) -> None:
+        """Do nothing: there are no helper machines."""
+
+    def state(self, node: str | None = None, within: float = 10.0) -> ClusterState:
+        """Return the cluster state as seen by ``node``, or by the first member whose cluster software answers.
+
+        Raises:
+            ClusterError: If no member answers.
+        """
+        statuses, seen_by = self._query_members(
+            lambda name: self._status(name, within), node, "no member reports the cluster's state"
+        )
+        return cluster_state(self.topology, statuses, seen_by)
+
+    def redundancy_problems(self) -> list[str]:
+        """Return what would keep a replica from being promoted. Raise FencelineError if a member does not answer."""
+        statuses = (self._status(node, 10.0) for node in self.topology.cluster_nodes)
+        return list(dict.fromkeys(problem for status in statuses for problem in status.redundancy_problems))
+
+    def move(self, service: str, target: str | None) -> None:
+        """Switch over to ``target``, or to the first replica."""
+        primary = self.state().coordinator
+        if primary is None:
+            raise ClusterError("there is no primary to switch over from")
+        target = target or self._first_non_owner(service)
+        self._switch_over(primary, target)
+        self._moved = target
+
+    def clear_moves(self, service: str) -> None:
+        """Forget the switchover. It leaves nothing behind in the cluster."""
+        self._moved = None
+
+    def has_moves(self, service: str) -> bool:
+        """Return whether the target of the last switchover is the primary."""
+        return self._moved is not None and self.state().coordinator == self._moved
+
+    def standby(self, node: str, on: bool) -> None:
+        """Raise ``ClusterError``: there is no standby mode."""
+        raise ClusterError(f"the {self.name} stack offers no standby")
+
+    def start_daemon(self, node: str, daemon: str) -> None:
+        """Start the units of the cluster software that are not running."""
+        self._sessions[node].run(["systemctl", "start", "--no-block", *self.topology.stack.base_units], within=60)
+
+    def cleanup(self) -> None:
+        """Do nothing: there is no record of failures."""
+
+
+def cluster_state(topology: Topology, statuses: Mapping[str, MemberStatus], seen_by: str) -> ClusterState:
+    """Combine the members' ``statuses`` into a cluster state, with the membership as ``seen_by`` sees it."""
+    view = statuses[seen_by]
+    ((name, service),) = topology.services.items()
+
+    def resource(kind: str, agent: str, nodes: tuple[str, ...]) -> ResourceState:
+        role = "Started" if nodes else "Stopped"
+        return ResourceState(f"{name}-{kind}", agent, role, nodes, bool(nodes), False, not view.is_paused, name)
+
+    holders = tuple(node for node, status in statuses.items() if str(service.required_vip.address) in status.addresses)
+    primaries = (view.primary,) if view.primary and view.primary in view.online else ()
+    return ClusterState(
+        seen_by,
+        view.quorate,
+        view.primary,
+        tuple(MemberState(node, node in view.online) for node in topology.cluster_nodes),
+        (resource("primary", topology.stack.kind, primaries), resource("vip", "keepalived", holders)),
+        maintenance=view.is_paused,
+    )
+
+
+def _keepalived_conf(topology: Topology, node: str) -> str:
+    (service,) = topology.services.values()
+    interface = device(topology, node, topology.networks_with("service")[0])
+    return f"""\
+global_defs {{
+    vrrp_version 3
+    script_user root
+    enable_script_security
+    vrrp_garp_master_delay 1
+}}
+vrrp_script is_primary {{
+    script "{_CHECK}"
+    interval 1
+    timeout 2
+    fall 2
+    rise 2
+    init_fail
+}}
+vrrp_instance primary {{
+    state BACKUP
+    nopreempt
+    interface {interface}
+    virtual_router_id 51
+    priority {200 - topology.cluster_nodes.index(node)}
+    advert_int {ADVERT_INTERVAL_S:g}
+    virtual_ipaddress {{
+        {vip_with_prefix(topology, service.required_vip.address)} dev {interface}
+    }}
+    track_script {{
+        is_primary
+    }}
+}}
+"""

@@ -1,0 +1,1 @@
+"""Redis Sentinel, which manages Redis."""

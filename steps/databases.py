@@ -1,0 +1,67 @@
+"""Then steps for replicated databases. A node counts as a primary when it acknowledges a client's write."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+
+from fenceline.core.errors import Undecided
+from fenceline.judge.timeline.history import History
+from fenceline.judge.timeline.records import recovery_point
+from fenceline.model.event import Event, is_event
+from fenceline.scenario.context import ScenarioContext
+from fenceline.scenario.step_requirements import needs
+from fenceline.steps.patterns import phrase, then
+
+
+def _write_after_fault(context: ScenarioContext, is_wanted: Callable[[str | None], bool]) -> Callable[[Event], bool]:
+    """Return a predicate for writes through the VIP that were sent after the fault, and that a wanted node took."""
+    is_write = is_event("register.result", service=context.service, action="write", result="ok", to=None)
+    since_ns = context.moments.fault_injected_ns
+    return lambda event: is_write(event) and event.data["sent_ns"] > since_ns and is_wanted(event.node)
+
+
+@then(phrase("a replica is promoted within <seconds>"))
+@needs("replicas")
+def a_replica_is_promoted(context: ScenarioContext, seconds: str) -> None:
+    """Assert that a node other than the first primary takes writes through the VIP."""
+    old = context.node("the primary")
+    is_write = _write_after_fault(context, lambda node: node not in (None, old))
+    context.since_fault.expect_event(is_write, float(seconds), f"a write to another node than {old}")
+
+
+@then(phrase("<node> is promoted within <seconds>"))
+@needs("replicas")
+def is_promoted(context: ScenarioContext, node: str, seconds: str) -> None:
+    name = context.node(node)
+    context.since_fault.expect_event(
+        _write_after_fault(context, lambda writer: writer == name), float(seconds), f"a write to {name}"
+    )
+
+
+@then(phrase("<node> follows as a replica within <seconds>"))
+@needs("replicas")
+def follows(context: ScenarioContext, node: str, seconds: str) -> None:
+    """Assert that a client of the node reads a value that another node has taken since the fault."""
+    name, values = context.node(node), set()
+    is_write = _write_after_fault(context, lambda writer: writer not in (None, name))
+    is_read = is_event("register.result", name, service=context.service, action="read", result="ok")
+
+    def has_replicated(event: Event) -> bool:
+        if is_write(event):
+            values.add(event.data["value"])
+        return is_read(event) and event.data["value"] in values
+
+    context.since_fault.expect_event(has_replicated, float(seconds), f"{name} to return a new write of another node")
+
+
+@then(phrase("the RPO of <service> was at most <seconds>"))
+@needs("guarantees")
+def rpo_at_most(context: ScenarioContext, service: str, seconds: str) -> None:
+    """Assert for how long a time, at most, the acknowledged writes were lost."""
+    context.wait_for_fault_effects()
+    was_read = service in context.cluster.append_client.services and context.cluster.append_client.read_back(service)
+    point = was_read and recovery_point(History(context.run.log.events(), context.cluster.topology), service)
+    if not point:
+        raise Undecided(f"the records of {service} could not be read back")
+    is_within = point["seconds"] <= float(seconds) and (float(seconds) > 0 or not point["writes"])
+    assert is_within, f"{service} lost {point['writes']} acknowledged writes in {point['seconds']:.2f} s"

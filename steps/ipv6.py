@@ -1,0 +1,23 @@
+"""Then steps about IPv6's duplicate address detection (DAD), with which a node tests an address before it uses it."""
+
+from __future__ import annotations
+
+from fenceline.model.event import is_event
+from fenceline.scenario.context import ScenarioContext
+from fenceline.scenario.step_requirements import needs
+from fenceline.steps.patterns import phrase, then
+
+
+@then(phrase("duplicate address detection fails on <node> within <seconds>"))
+@needs("IPv6")
+def detection_fails(context: ScenarioContext, node: str, seconds: str) -> None:
+    name = context.node(node)
+    context.since_fault.expect_event(is_event("dad.failed", name), float(seconds), f"{name} to find its VIP taken")
+
+
+@then("duplicate address detection never failed")
+@needs("IPv6")
+def detection_never_failed(context: ScenarioContext) -> None:
+    context.wait_for_fault_effects()
+    failure = next(filter(is_event("dad.failed"), context.run.log.events()), None)
+    assert failure is None, f"{failure.node} could not use {failure.data['ip']}, because another host had it"

@@ -1,0 +1,124 @@
+"""Patroni, Redis Sentinel and promotable resources: their validation, their files and their status."""
+
+from __future__ import annotations
+
+import base64
+import json
+
+import pytest
+import yaml
+
+from fenceline.core.errors import UnreadableOutput
+from fenceline.guest.seed import SeedDisk
+from fenceline.model.load import TopologyError, load_topology, load_with_overrides
+from fenceline.stacks.base import make_stack
+from fenceline.stacks.pacemaker.redundancy import promotion_problems
+from fenceline.stacks.patroni import status
+from fenceline.stacks.patroni.membership import members
+from fenceline.stacks.replicating import cluster_state
+from fenceline.stacks.sentinel.stack import parse_status
+
+PATRONI, SENTINEL, PAF = map(load_topology, ("pgsql-patroni", "redis-sentinel", "pgsql-paf"))
+VIP = {"kind": "vip", "address": "192.168.101.150"}
+
+
+def paf_group(**settings) -> dict:
+    return {"services": {"pgsql": {"group": [{"kind": "resource", "daemon": "postgresql-paf", **settings}, VIP]}}}
+
+
+@pytest.mark.parametrize(
+    ("name", "overrides", "message"),
+    [
+        ("pgsql-patroni", {"fencing": {"method": "ipmi"}}, "fencing.method: patroni uses no fence devices"),
+        ("pgsql-patroni", {"services": {"pgsql": {"domain": {"ordered": True}}}}, "has no preferred nodes"),
+        ("pgsql-patroni", {"stack": {"ttl": "10s"}}, "lease-too-short"),
+        ("pgsql-patroni", {"stack": {"watchdog": "off"}}, "no-watchdog"),
+        ("pgsql-patroni", {"stack": {"safety_margin": "20s"}}, "20 s leaves nothing"),
+        ("redis-sentinel", {"stack": {"persistence": "off"}}, "no-persistence"),
+        ("redis-sentinel", {"services": {"redis": {"guarantees": {"vip_reads": {"linearizable": True}}}}}, "rpo: 0s"),
+        ("pgsql-paf", {"services": {"pgsql": {"guarantees": {"write_quorum": 4}}}}, "has only 3 copies"),
+        ("pgsql-paf", paf_group(promotable=False), "the data would not move with the service"),
+        ("pgsql-paf", paf_group(agent="systemd:postgresql"), "needs an OCF agent"),
+        ("web-iscsi", {"services": {"web": {"meta": {"promotable": "true"}}}}, "only a clone has this attribute"),
+        ("web-iscsi", {"services": {"web": {"guarantees": {}}}}, "one of the probes pgsql, mysql, redis"),
+    ],
+)
+def test_unsupported_settings_are_refused(name, overrides, message):
+    with pytest.raises(TopologyError, match=message):
+        load_with_overrides(name, (), overrides, "a test")
+
+
+def files_of(topology, node: str) -> dict[str, str]:
+    seed = SeedDisk()
+    make_stack(topology, {}, "", lambda node: True).seed_member(node, seed)
+    return {path: content for path, (content, *_) in seed.files.items()}
+
+
+def test_the_files_of_a_patroni_member():
+    files = files_of(PATRONI, "db-02")
+    settings = yaml.safe_load(files["/etc/patroni/config.yml"])
+    assert settings["bootstrap"]["dcs"]["ttl"] == 20 and settings["watchdog"]["mode"] == "required"
+    assert settings["bootstrap"]["dcs"]["synchronous_mode_strict"]
+    assert "ETCD_NAME=db-02\n" in files["/etc/default/etcd"]
+    assert "192.168.102.150/24" in files["/etc/keepalived/keepalived.conf"]
+
+
+def test_the_first_redis_server_is_the_master():
+    assert "replicaof" not in files_of(SENTINEL, "redis-01")["/etc/redis/redis-01.conf"]
+    replica = files_of(SENTINEL, "redis-02")["/etc/redis/redis-02.conf"]
+    assert "replicaof 192.168.104.11 6379\n" in replica and "min-replicas-to-write 1\n" in replica
+
+
+def test_the_status_of_patroni():
+    listed = [
+        {"name": "db-01", "role": "leader", "state": "running"},
+        {"name": "db-02", "role": "replica", "state": "streaming"},
+        {"name": "db-03", "role": "replica", "state": "stopped"},
+    ]
+    text = f"\n-- cluster\n{json.dumps({'members': listed})}\n-- addresses\n3: eth1 inet 192.168.102.150/24\n"
+    member = status.parse("db-01", text, is_synchronous=True)
+    state = cluster_state(PATRONI, {"db-01": member}, "db-01")
+    assert (state.owner("pgsql"), state.online(), state.quorate) == ("db-01", ("db-01", "db-02"), True)
+    assert member.redundancy_problems == ("Patroni has no synchronous standby",)
+    dead = status.parse("db-02", "\n-- cluster\n\n-- addresses\n", is_synchronous=False)
+    assert (dead.running, dead.quorate, dead.primary) == (False, False, None)
+    assert members(json.dumps({"kvs": [{"key": base64.b64encode(b"/service/fenceline/members/a").decode()}]})) == ["a"]
+
+
+@pytest.mark.parametrize("text", ["what?", "\n-- cluster\n{,\n-- addresses\n", '\n-- cluster\n{"members": [1]}'])
+def test_a_damaged_status_of_patroni(text):
+    with pytest.raises(UnreadableOutput):
+        status.parse("db-01", text, is_synchronous=False)
+
+
+def sentinel_status(second_flags: str = "slave", ckquorum: str = "OK 3 usable Sentinels", first_ip: int = 11) -> str:
+    def server(number: int, flags: str) -> str:
+        return f"name\nx\nip\n192.168.104.{number}\nflags\n{flags}\nmaster-link-status\nok\n"
+
+    replicas = server(12, second_flags) + server(13, "slave")
+    return f"\n-- master\n{server(first_ip, 'master')}-- replicas\n{replicas}-- ckquorum\n{ckquorum}\n-- addresses\n"
+
+
+def test_the_status_of_sentinel():
+    healthy = parse_status(SENTINEL, "redis-01", sentinel_status())
+    assert (healthy.primary, healthy.quorate, len(healthy.online)) == ("redis-01", True, 3)
+    assert not healthy.redundancy_problems
+    degraded = parse_status(SENTINEL, "redis-01", sentinel_status("s_down,slave", "NOQUORUM 1 usable"))
+    assert not degraded.quorate and degraded.online == {"redis-01", "redis-03"} and degraded.redundancy_problems
+    for text in ("what?", sentinel_status(first_ip=99)):
+        with pytest.raises(UnreadableOutput):
+            parse_status(SENTINEL, "redis-01", text)
+
+
+def test_a_member_without_a_positive_promotion_score_is_a_problem():
+    def node(tag: str, name: str, score: int) -> str:
+        return f'<{tag} uname="{name}"><nvpair name="master-pgsql-resource" value="{score}"/></{tag}>'
+
+    permanent, transient = node("node", "db-01", 1001) + node("node", "db-02", 1000), node("node_state", "db-02", -1)
+    cib = f"<cib><configuration><nodes>{permanent}</nodes></configuration><status>{transient}</status></cib>"
+    assert promotion_problems(PAF, cib) == [
+        "db-02 cannot be promoted: its promotion score for pgsql-resource is -1",
+        "db-03 cannot be promoted: its promotion score for pgsql-resource is not set",
+    ]
+    with pytest.raises(UnreadableOutput):
+        promotion_problems(PAF, "what?")

@@ -1,0 +1,42 @@
+# yaml-language-server: $schema=topology.schema.json
+# MariaDB Galera. Every node accepts writes, and the VIP is on one of them. The application is declared in
+# harness/fenceline/daemons/galera.yaml.
+name: mariadb-galera
+description: Three nodes; MariaDB Galera, VIP on one synced node; Pacemaker with the galera agent, fence_ipmilan
+
+nodes:
+  db-01: {memory: 768M}
+  db-02: {memory: 768M}
+  db-03: {memory: 768M}
+
+networks:
+  heartbeat:  {role: heartbeat,  subnet: 10.103.1.0/24}
+  service:    {role: service,    subnet: 192.168.103.0/24}
+  management: {role: management, subnet: 10.103.4.0/24}
+
+stack:
+  kind: pacemaker
+  token: 1s
+  resource_defaults: {failure-timeout: 30s}
+  # Otherwise no monitor notices that a node has lost the service network.
+  ping: {hosts: [client], rule: relocate, attempts: 1, monitor: 5s, dampen: 8s}
+
+fencing: {method: ipmi, action: reboot}
+
+form_deadline: 240s
+
+services:
+  mysql:
+    group:
+      - kind: resource
+        daemon: galera
+        monitor: 10s
+        # A promotion includes the copy of all data from another node.
+        extra: {meta: {promoted-max: 3, notify: false}, operations: {promote: {timeout: 120s}}}
+      - {kind: vip, address: 192.168.103.150, extra: {parameters: {nic: eth1}}}
+    domain: {ordered: false}
+    failover_budget: 60s
+    guarantees:
+      single_primary: false
+      vip_reads: {max_staleness: 0s, monotonic: true, linearizable: true}
+      node_reads: {max_staleness: 0s, monotonic: true, linearizable: true}

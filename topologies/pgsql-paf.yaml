@@ -1,0 +1,38 @@
+# yaml-language-server: $schema=topology.schema.json
+# PostgreSQL with synchronous streaming replication. The application is declared in
+# harness/fenceline/daemons/postgresql-paf.yaml.
+name: pgsql-paf
+description: Three nodes; PostgreSQL streaming replication, VIP on the primary; Pacemaker with PAF, fence_ipmilan
+
+nodes:
+  db-01: {}
+  db-02: {}
+  db-03: {}
+
+networks:
+  heartbeat:  {role: heartbeat,  subnet: 10.101.1.0/24}
+  service:    {role: service,    subnet: 192.168.101.0/24}
+  management: {role: management, subnet: 10.101.4.0/24}
+
+stack:
+  kind: pacemaker
+  token: 1s
+  # PAF refuses to promote a replica that is behind by failing the promotion. That must not ban the node for good.
+  resource_defaults: {failure-timeout: 30s}
+  # Otherwise no monitor notices that a node has lost the service network.
+  ping: {hosts: [client], rule: relocate, attempts: 1, monitor: 5s, dampen: 8s}
+
+fencing: {method: ipmi, action: reboot}
+
+services:
+  pgsql:
+    group:
+      - {kind: resource, daemon: postgresql-paf}
+      # Without nic, a stop leaves the address on an interface that is down.
+      - {kind: vip, address: 192.168.101.150, extra: {parameters: {nic: eth1}}}
+    # PAF's promotion scores choose the primary.
+    domain: {ordered: false}
+    failover_budget: 60s
+    guarantees:
+      write_quorum: 2
+      vip_reads: {max_staleness: 0s, monotonic: true, linearizable: true}
