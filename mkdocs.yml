@@ -23,6 +23,7 @@ nav:
       - how-to/downtime.md
       - how-to/lint.md
       - how-to/adopt.md
+      - how-to/postgresql-replication.md
       - how-to/postgresql-nfs.md
       - how-to/chaos.md
       - how-to/replay.md
@@ -50,6 +51,7 @@ nav:
       - reference/driver-parity.md
       - reference/benchmarks.md
       - reference/defects.md
+      - reference/field-reports.md
       - reference/seeded-defects.md
       - reference/cts-lab.md
       - reference/glossary.md
