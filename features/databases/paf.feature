@@ -182,3 +182,8 @@ Feature: PostgreSQL streaming replication under Pacemaker
     # The node copies the new primary's data at boot, which needs room.
     When all faults are healed
     And the primary is reset
+
+  Scenario: A slow start does not disturb a primary that is already running
+    Given the topology "pgsql-paf" is up and "pgsql" is answering
+    When the start of "pgsql" begins to take 30 seconds longer on the primary
+    Then "pgsql" stays on the primary for 12 seconds
