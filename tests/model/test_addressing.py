@@ -61,7 +61,7 @@ def test_addresses_are_unique(topology):
         if settings.role == "service":
             used += [service.vip.address for service in topology.services.values() if service.vip]
         assert len(used) == len(set(used)), network
-        assert all(map(settings.has, used))
+        assert all(map(settings.contains, used))
         assert not {settings.subnet.network_address, settings.subnet.broadcast_address} & set(used)
 
 

@@ -25,15 +25,15 @@ def bond_of(topology: Topology, node: str, network: str) -> Bond | None:
     return topology.networks[network].bond if node in topology.cluster_nodes else None
 
 
-def part_name(topology: Topology, network: str, part: str, leg: int | str = "") -> str:
-    """Return the interface name of a ``part`` of the bond in ``network``: its "leg" or "port", "bridge" or "cable"."""
-    return f"{part}{list(topology.networks).index(network)}{leg and f'-{leg}'}"
+def interface_name(topology: Topology, network: str, kind: str, leg: int | str = "") -> str:
+    """Return the name of an interface of the bond in ``network``. ``kind`` is "leg", "port", "bridge" or "cable"."""
+    return f"{kind}{list(topology.networks).index(network)}{leg and f'-{leg}'}"
 
 
 def bond_commands(topology: Topology, node: str, network: str, bond: Bond) -> list[str]:
     """Return the shell lines that replace the interface of ``node`` in ``network`` with a bond of the same name."""
     name, own_mac = device(topology, node, network), mac(topology, node, network)
-    bridge, cable = part_name(topology, network, "bridge"), part_name(topology, network, "cable")
+    bridge, cable = interface_name(topology, network, "bridge"), interface_name(topology, network, "cable")
     monitor = f"miimon {bond.interval * 1000:.0f}"
     if bond.monitor == "arp":
         peers = [peer for peer in topology.nodes_in(network) if peer != node][:_MAX_ARP_TARGETS]
@@ -50,7 +50,7 @@ def bond_commands(topology: Topology, node: str, network: str, bond: Bond) -> li
         f"ip link add {name} address {own_mac} type bond mode active-backup {monitor}",
     ]
     for number in LEGS:
-        leg, port = part_name(topology, network, "leg", number), part_name(topology, network, "port", number)
+        leg, port = interface_name(topology, network, "leg", number), interface_name(topology, network, "port", number)
         lines += [
             f"ip link add {leg} type veth peer name {port} netns switch",
             f"{SWITCH_IP} link set {port} addrgenmode none master {bridge} up",
@@ -58,6 +58,6 @@ def bond_commands(topology: Topology, node: str, network: str, bond: Bond) -> li
         ]
     return [
         *lines,
-        f"ip link set {name} type bond primary {part_name(topology, network, 'leg', LEGS[0])}",
+        f"ip link set {name} type bond primary {interface_name(topology, network, 'leg', LEGS[0])}",
         f"[ ! -e {FAULTS_FOLDER}/{network} ] || sh {FAULTS_FOLDER}/{network}",
     ]

@@ -80,7 +80,7 @@ def _network_problems(topology: TopologyFields) -> list[str]:
             problems.append(f"networks.{name}.subnet: {network.subnet} is not a private range")
         if network.subnet.is_loopback:
             problems.append(f"networks.{name}.subnet: {network.subnet} is the loopback range")
-        problems += _redundancy_problems(topology, name)
+        problems += _subnet6_and_bond_problems(topology, name)
     for (first_name, first), (second_name, second) in combinations(topology.networks.items(), 2):
         if first.subnet.overlaps(second.subnet):
             problems.append(
@@ -90,7 +90,7 @@ def _network_problems(topology: TopologyFields) -> list[str]:
     return problems
 
 
-def _redundancy_problems(topology: TopologyFields, name: str) -> Iterator[str]:
+def _subnet6_and_bond_problems(topology: TopologyFields, name: str) -> Iterator[str]:
     network, path = topology.networks[name], f"networks.{name}"
     if network.subnet6 is not None and network.role != "service":
         yield f"{path}.subnet6: only the service network can have IPv6"

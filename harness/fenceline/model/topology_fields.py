@@ -118,7 +118,7 @@ class Network(Strict):
         None, description="latency, jitter and bandwidth, for example between two sites; virtual time only"
     )
 
-    def has(self, address: IPv4Address | IPv6Address) -> bool:
+    def contains(self, address: IPv4Address | IPv6Address) -> bool:
         """Return whether ``address`` is in one of the network's subnets."""
         return address in self.subnet or (self.subnet6 is not None and address in self.subnet6)
 

@@ -30,7 +30,7 @@ _RELOAD_TIMEOUT_S = 20.0
 _CONSENSUS_FACTOR = 1.2  # Corosync's default consensus is this many tokens
 
 
-def _conf(cluster: ClusterHandle, changes: Mapping[str, str]) -> str:
+def _corosync_conf(cluster: ClusterHandle, changes: Mapping[str, str]) -> str:
     return cast(RunsCorosync, cluster.stack).corosync_conf(changes)
 
 
@@ -96,7 +96,7 @@ class CorosyncReload(OnCluster):
         )
 
     def inject(self, cluster: ClusterHandle) -> None:
-        self._reload(cluster, _conf(cluster, {self.key: self.value}))
+        self._reload(cluster, _corosync_conf(cluster, {self.key: self.value}))
 
     def _is_in_use(self, cluster: ClusterHandle, node: str) -> bool:
         """Return whether Corosync on ``node`` has the value. It numbers repeated sections: totem.interface.0.key."""
@@ -119,11 +119,11 @@ class CorosyncReload(OnCluster):
         for node in self._members(cluster.topology):
             switch_on(cluster, node)
             cluster.session(node).wait(cluster.boot_deadline)
-        self._reload(cluster, _conf(cluster, {}))
+        self._reload(cluster, _corosync_conf(cluster, {}))
         start_software(cluster, [node for node in self.missed_by if cluster.is_running(node)])
 
     def confirm_healed(self, cluster: ClusterHandle) -> dict[str, Any]:
-        original = _conf(cluster, {}).strip()
+        original = _corosync_conf(cluster, {}).strip()
         for node in self._members(cluster.topology):
             if cluster.session(node).run(["cat", _CONF], within=20).out.strip() != original:
                 raise FaultError(f"{node} still has the changed {_CONF}")

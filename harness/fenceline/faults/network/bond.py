@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import re
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Annotated, Any, ClassVar
 
@@ -12,7 +11,7 @@ from fenceline.faults.claims import Claim
 from fenceline.faults.node import switch_on
 from fenceline.faults.parameters import Choice, Network
 from fenceline.faults.step_text import StepText
-from fenceline.guest.bond import FAULTS_FOLDER, LEGS, SWITCH_IP, part_name
+from fenceline.guest.bond import FAULTS_FOLDER, LEGS, SWITCH_IP, interface_name
 from fenceline.model import common_impacts
 from fenceline.model.addressing import device
 from fenceline.model.impact import Impact
@@ -64,7 +63,7 @@ class BondLegFails(OnNode):
         return bond.interval * (_ARP_INTERVALS if bond.monitor == "arp" else 1)
 
     def impact(self, topology: Topology) -> Impact:
-        """Return the impact: that of a cut cable, unless the bond switches before a member is given up."""
+        """Return the impact: that of a cut cable, or a short delay if the bond notices the fault."""
         switch_s = self._switch_s(topology)
         if switch_s is None:
             return common_impacts.cables_cut(topology, self.node, [self.network])
@@ -73,7 +72,7 @@ class BondLegFails(OnNode):
         return impact | common_impacts.services_slowed(topology.services, switch_s, self.node)
 
     def _set_port(self, topology: Topology, settings: str) -> str:
-        return f"{SWITCH_IP} link set {part_name(topology, self.network, 'port', LEGS[0])} {settings}"
+        return f"{SWITCH_IP} link set {interface_name(topology, self.network, 'port', LEGS[0])} {settings}"
 
     def inject(self, cluster: ClusterHandle) -> None:
         command = self._set_port(cluster.topology, "down" if self.how == "down" else "nomaster")
@@ -88,10 +87,8 @@ class BondLegFails(OnNode):
         status = cluster.session(self.node).run(
             f"cat /proc/net/bonding/{device(topology, self.node, self.network)}", within=20
         )
-        return (
-            re.search(f"Currently Active Slave: {part_name(topology, self.network, 'leg', leg)}$", status.out, re.M)
-            is not None
-        )
+        name = interface_name(topology, self.network, "leg", leg)
+        return f"Currently Active Slave: {name}" in status.out.splitlines()
 
     def confirm(self, cluster: ClusterHandle, since_ns: int) -> dict[str, Any]:
         if self._switch_s(cluster.topology) is None:
@@ -105,7 +102,8 @@ class BondLegFails(OnNode):
     def heal(self, cluster: ClusterHandle) -> None:
         switch_on(cluster, self.node)
         cluster.session(self.node).wait(cluster.boot_deadline)
-        command = self._set_port(cluster.topology, f"master {part_name(cluster.topology, self.network, 'bridge')} up")
+        bridge = interface_name(cluster.topology, self.network, "bridge")
+        command = self._set_port(cluster.topology, f"master {bridge} up")
         cluster.session(self.node).run(
             f"rm -f {FAULTS_FOLDER}/{self.network} && sync {FAULTS_FOLDER}; {command}", within=20
         )

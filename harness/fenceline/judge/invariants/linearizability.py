@@ -12,7 +12,7 @@ from fenceline.judge.linearization import Call, is_linearizable
 from fenceline.judge.registry import invariant
 from fenceline.judge.timeline.events import RegisterOperation
 from fenceline.judge.timeline.history import History
-from fenceline.judge.timeline.registers import OK, WRITE, databases, describe, reads_with, registers_of
+from fenceline.judge.timeline.registers import OK, WRITE, databases, describe_operation, reads_with, registers_of
 from fenceline.model.verdict import CheckResult, Verdict
 
 T = TypeVar("T")
@@ -44,7 +44,7 @@ def linearizability(history: History) -> CheckResult:
                 )
             elif not result:
                 proof = _smallest_violation(operations)
-                listed = "; ".join(describe(history, operation) for operation in proof)
+                listed = "; ".join(describe_operation(history, operation) for operation in proof)
                 tally.fail(proof[-1].t_ns, f"no order explains these operations on one key of {name}: {listed}", *proof)
     reason = f"{count} reads and all writes have a valid order" if count else ""
     return tally.result(reason, otherwise="no read that is declared linearizable succeeded")

@@ -11,7 +11,7 @@ from fenceline.judge.registry import invariant
 from fenceline.judge.timeline.events import RegisterOperation
 from fenceline.judge.timeline.history import History
 from fenceline.judge.timeline.intervals import to_ns
-from fenceline.judge.timeline.registers import OK, Register, databases, describe, reads_with, registers_of
+from fenceline.judge.timeline.registers import OK, Register, databases, describe_operation, reads_with, registers_of
 from fenceline.model.verdict import CheckResult
 
 
@@ -35,14 +35,15 @@ def no_stale_reads(history: History) -> CheckResult:
             for read in register.reads:
                 write, allowed_s = register.writes.get(read.value), guarantees.reads_at(read.recipient).max_staleness
                 if read.value is not None and (write is None or write.sent_ns > read.t_ns):
-                    tally.fail(read.t_ns, f"{describe(history, read)}, which nobody had written to {name}", read)
+                    reason = f"{describe_operation(history, read)}, which nobody had written to {name}"
+                    tally.fail(read.t_ns, reason, read)
                 elif allowed_s is not None:
                     count += 1
                     newer = successors.first_after(register.effective_ns[read.value])
                     if newer and (age_ns := read.sent_ns - newer.t_ns) > to_ns(allowed_s):
                         reason = (
                             f"a read of {name} was {age_ns / SECOND:.3f} s stale, and {allowed_s:g} s are allowed: "
-                            f"{describe(history, read)} after {describe(history, newer)}"
+                            f"{describe_operation(history, read)} after {describe_operation(history, newer)}"
                         )
                         tally.fail(read.t_ns, reason, write, newer, read)
     reason = f"{count} reads were recent enough" if count else ""
@@ -88,7 +89,8 @@ def monotonic_reads(history: History) -> CheckResult:
                 write, (newer, earlier_read) = register.writes.get(read.value), newest.get(read.client, (None, None))
                 if newer and earlier_read and register.effective_ns[read.value] < newer.sent_ns:
                     reason = (
-                        f"{name} went back in time: {describe(history, read)} after {describe(history, earlier_read)}"
+                        f"{name} went back in time: {describe_operation(history, read)} "
+                        f"after {describe_operation(history, earlier_read)}"
                     )
                     tally.fail(read.t_ns, reason, write, newer, earlier_read, read)
                 elif write and (newer is None or write.sent_ns > newer.sent_ns):

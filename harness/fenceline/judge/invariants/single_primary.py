@@ -9,7 +9,7 @@ from fenceline.judge.check_results import Tally
 from fenceline.judge.registry import invariant
 from fenceline.judge.timeline.events import RegisterOperation
 from fenceline.judge.timeline.history import History, first
-from fenceline.judge.timeline.registers import OK, WRITE, databases, describe, operations_of
+from fenceline.judge.timeline.registers import OK, WRITE, databases, describe_operation, operations_of
 from fenceline.model.verdict import CheckResult, Verdict
 
 
@@ -45,7 +45,7 @@ def single_primary(history: History) -> CheckResult:
             for before, after in pairwise(own):
                 is_series = _is_acknowledged(before) and _is_acknowledged(after)
                 if is_series and (rival := _rival_between(writes, before, after)):
-                    listed = "; ".join(describe(history, write) for write in (before, rival, after))
+                    listed = "; ".join(describe_operation(history, write) for write in (before, rival, after))
                     reason = f"{before.node} and {rival.node} both acknowledged writes of {name}: {listed}"
                     tally.fail(rival.t_ns, reason, before, rival, after)
         if writes:

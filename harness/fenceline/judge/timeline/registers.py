@@ -69,7 +69,7 @@ def reads_with(
     return [read for read in register.reads if applies(guarantees.reads_at(read.recipient))]
 
 
-def describe(history: History, operation: RegisterOperation) -> str:
+def describe_operation(history: History, operation: RegisterOperation) -> str:
     """Describe ``operation`` for a message, such as "client 0 wrote 17 on db-01 (4.100 s to 4.105 s)"."""
     value = "no value" if operation.value is None else operation.value
     verb = (

@@ -9,7 +9,7 @@ from itertools import groupby
 from fenceline.core.clock import SECOND
 from fenceline.judge.timeline.events import RegisterOperation
 from fenceline.judge.timeline.intervals import Span
-from fenceline.judge.timeline.registers import describe
+from fenceline.judge.timeline.registers import describe_operation
 from fenceline.model.event import Event
 from fenceline.report.drawing import lanes, palette
 from fenceline.report.explanation.links import has_succeeded, timed_decisions
@@ -94,7 +94,7 @@ def proofs_of(run: RunRecord) -> dict[str, list[Bar]]:
 
 def _operation_bar(run: RunRecord, operation: RegisterOperation) -> Bar:
     label = f"{operation.action} {operation.value}"
-    return Bar(operation.sent_ns, operation.t_ns, label, _BAD, describe(run.history, operation))
+    return Bar(operation.sent_ns, operation.t_ns, label, _BAD, describe_operation(run.history, operation))
 
 
 def _violation_bars(run: RunRecord) -> list[Bar]:

@@ -108,7 +108,7 @@ class VirtualFabric(SwitchRules):
 
     def _host_of(self, hosts: dict[str, Host], ip: str) -> Host:
         for network, settings in self.topology.networks.items():
-            if network in hosts and hosts[network].addresses and settings.has(ip_address(ip)):
+            if network in hosts and hosts[network].addresses and settings.contains(ip_address(ip)):
                 return hosts[network]
         raise KeyError(ip)
 
