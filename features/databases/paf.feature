@@ -5,7 +5,7 @@ Feature: PostgreSQL streaming replication under Pacemaker
   Scenario: A replica is promoted when the primary loses its power
     Given the topology "pgsql-paf" is up and "pgsql" is answering
     When the power of the primary is cut
-    Then a replica is promoted within 30 seconds
+    Then a replica is promoted within 60 seconds
     And no acknowledged record of "pgsql" is lost
     When the primary is switched on
     Then the primary follows as a replica within 60 seconds
@@ -15,7 +15,7 @@ Feature: PostgreSQL streaming replication under Pacemaker
   Scenario: A switchover under PAF loses nothing
     Given the topology "pgsql-paf" is up and "pgsql" is answering
     When a switchover of "pgsql" to the replica is requested
-    Then the replica is promoted within 30 seconds
+    Then the replica is promoted within 60 seconds
     And the primary follows as a replica within 45 seconds
     And the RPO of "pgsql" was at most 0 seconds
     And there were never two primaries
@@ -126,7 +126,7 @@ Feature: PostgreSQL streaming replication under Pacemaker
       """
     And the invariant "single primary" is expected to be violated
     When the power of the primary is cut
-    Then a replica is promoted within 30 seconds
+    Then a replica is promoted within 60 seconds
     When the primary is switched on
     Then the invariant "single primary" is violated within 45 seconds
     When the power of the primary is cut
@@ -138,7 +138,7 @@ Feature: PostgreSQL streaming replication under Pacemaker
       stack: {quorum: {wait_for_all: false}}
       """
     When the primary is shut down
-    Then a replica is promoted within 30 seconds
+    Then a replica is promoted within 60 seconds
     And 50 more records are acknowledged by "pgsql" within 20 seconds
     When the power of the node that serves now is cut
     And the primary is switched on

@@ -54,7 +54,18 @@ files:
     # rsync does not flush the copy. After a power cut soon after it, the node would spread empty table definitions.
     wsrep_notify_cmd=/etc/fenceline/galera-notify
     !include /etc/fenceline/galera-node.cnf
+    !include /etc/fenceline/galera-donor.cnf
     !include /etc/fenceline/galera.cnf
+  /etc/fenceline/galera-donor.cnf: ""
+  # A donor blocks its clients while rsync copies its data, so prefer a node without the VIP. The final comma allows
+  # any other node as the last resort.
+  /etc/fenceline/choose-donor: |
+    owner=$(timeout 3 mariadb -h @address@ -P @port@ -u fenceline -Nse 'SELECT @@hostname') || exit 0
+    donors=$(echo @nodes@ | tr , '\n' | grep -vxF -e "$owner" -e "$(cat /etc/hostname)" | tr '\n' ,)
+    printf '[mysqld]\nwsrep_sst_donor=%s\n' "$donors" > /etc/fenceline/galera-donor.cnf
+  /etc/systemd/system/corosync.service.d/choose-donor.conf: |
+    [Service]
+    ExecStartPre=-/bin/sh /etc/fenceline/choose-donor
   /etc/fenceline/galera-notify: |
     #!/bin/sh
     [ "$2" != joined ] || sync -f @mountpoint@

@@ -8,6 +8,8 @@ packages: [postgresql-15, resource-agents-paf]
 local_disk: {mountpoint: /srv/pgsql}
 # Clients need the primary, so the query divides by zero on a replica.
 probe: {pgsql: "select current_setting('cluster_name'), 1 / (not pg_is_in_recovery())::int"}
+# Each probe starts a server process. On uml, more probes overload the primary.
+probe_interval: 500ms
 parameters:
   bindir: /usr/lib/postgresql/15/bin
   pgdata: "@mountpoint@/data"

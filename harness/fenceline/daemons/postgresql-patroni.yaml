@@ -6,6 +6,8 @@ packages: [postgresql-15]
 local_disk: {mountpoint: /srv/pgsql}
 # Clients need the primary, so the query divides by zero on a replica.
 probe: {pgsql: "select current_setting('fenceline.node'), 1 / (not pg_is_in_recovery())::int"}
+# Each probe starts a server process. On uml, more probes overload the primary.
+probe_interval: 500ms
 setup:
   - install -d -o postgres -g postgres /run/postgresql @mountpoint@
   # All nodes start from the empty database that Debian's package has created in the guest image. They start as replicas,
