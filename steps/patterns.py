@@ -180,7 +180,7 @@ def networks(topology: Topology, text: str) -> tuple[str, ...]:
     matching = (
         tuple(network for network in topology.networks if network == named[1])
         if named
-        else (topology.networks_with(cast(NetworkRole, text.removesuffix(" network"))))
+        else topology.networks_used_as(cast(NetworkRole, text.removesuffix(" network")))
     )
     if not matching:
         known = ", ".join(f"{network} ({settings.role})" for network, settings in topology.networks.items())

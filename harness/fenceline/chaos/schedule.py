@@ -147,12 +147,13 @@ def topology_key(topology: Topology) -> str:
     resources = [resource for service in raw["services"].values() for resource in service["group"]]
     newer_fields: list[tuple[Iterable[dict[str, Any]], dict[str, Any]]] = [
         ([raw], {"side_by_side": None}),
-        ([raw["stack"]], {"corosync": {}}),
+        ([raw["stack"]], {"corosync": {}, "promoted_clones": {}, "avoids": {}, "cloned_ports": []}),
         ([raw["storage"].get("iscsi") or {}], {"multipath": None}),
         (raw["networks"].values(), {"subnet6": None, "bond": None}),
         (raw["services"].values(), {"guarantees": None}),
         ((entry for entry in resources if entry["kind"] == "daemon"), {"every": None, "deep_monitor": "0ms"}),
-        (resources, {"promotable": False, "local_disk": None}),
+        (resources, {"promotable": False, "local_disk": None, "probe_port": None}),
+        ((service["client"] or {} for service in raw["services"].values()), {"path": None}),
     ]
     for mappings, unset_values in newer_fields:
         for mapping, (name, unset) in product(mappings, unset_values.items()):

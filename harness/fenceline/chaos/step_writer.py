@@ -176,7 +176,7 @@ class StepWriter:
 
     def _networks(self) -> Iterator[tuple[str, tuple[str, ...]]]:
         for role in ("heartbeat", "service", "storage", "management"):
-            names = self.topology.networks_with(role)
+            names = self.topology.networks_used_as(role)
             if names:
                 yield f"{role} network", names
         yield from ((f'network "{name}"', (name,)) for name in self.topology.networks)

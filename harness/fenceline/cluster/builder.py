@@ -20,6 +20,7 @@ from fenceline.core.clock import Clock
 from fenceline.core.key_derivation import derive_bytes
 from fenceline.core.paths import remove_folder
 from fenceline.daemons import tables
+from fenceline.daemons.address_responder import seed_address_responders
 from fenceline.fencing.bmc import bmc_settings
 from fenceline.guest import fence
 from fenceline.guest.common_setup import add_rc_local, create_seed_disk
@@ -192,6 +193,7 @@ class MachinePlan:
         seed = create_seed_disk(topology, node, self.secrets.key, self.secrets.host_key, agent_settings)
         for daemon in DAEMON_KINDS.values():
             daemon.seed_helper(topology, node, seed)
+        seed_address_responders(topology, node, seed)
         for kind in kinds:
             kind.seed(topology, node, seed, self.secrets.storage)
         seed_local_disks(topology, node, seed, storage_disk_count)

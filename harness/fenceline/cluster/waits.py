@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import contextlib
+from collections import Counter
 from typing import Any
 
 from fenceline.cluster.health import is_quorate_and_complete
@@ -19,6 +20,8 @@ from fenceline.model.event import is_event
 #: Seconds within which an NFS client tests its lock once the server's grace period is over. It retries with a backoff
 #: of up to 15 s (Linux's NFS4_POLL_RETRY_MAX).
 _LOCK_TEST_TIMEOUT_S = 20.0
+#: A resource whose monitor fails this often during the first start is restarted in a loop.
+_MAX_FAILED_MONITORS = 5
 
 
 class Waits:
@@ -126,10 +129,14 @@ class Waits:
         cluster = self._cluster
         deadline = Deadline(cluster.clock, within)
         last_shown_problem, is_cleanup_allowed = "", may_clean_up
+
+        def is_hopeless() -> bool:
+            return deadline.has_passed or self._machine_stays_off() or (may_clean_up and self._never_starts())
+
         # First wait for replies to the client's probes: unlike status queries, that adds no load to a busy guest.
         for service in cluster.client.services:
             while not cluster.services.is_answering(service):
-                if deadline.has_passed or self._machine_stays_off():
+                if is_hopeless():
                     break
             else:
                 addresses = ", ".join(target.address for target in cluster.client.targets_of(service))
@@ -145,7 +152,7 @@ class Waits:
                 is_cleanup_allowed = not try_cleanup(cluster)
                 if not is_cleanup_allowed:
                     cluster.progress("cleaned up actions that failed while the machines booted")
-            if deadline.has_passed or self._machine_stays_off():
+            if is_hopeless():
                 suspect = next(
                     (node for node in cluster.topology.nodes if any(node in text for text in problems)),
                     cluster.topology.cluster_nodes[0],
@@ -156,6 +163,18 @@ class Waits:
                     last_lines(cluster.consoles / f"{suspect}.log", "console"),
                 )
             cluster.clock.sleep(paced(0.2, cluster.clock))
+
+    def _never_starts(self) -> bool:
+        """Return whether a resource of the user's configuration has failed on every member, or again and again."""
+        topology = self._cluster.topology
+        failures = Counter(
+            (event.data["resource"], event.data["action"])
+            for event in (self._cluster.log.events() if topology.stack.runs_own_configuration else ())
+            if event.kind == "operation.end" and event.data["action"] in ("start", "monitor")
+            if event.data["result"] not in ("ok", "promoted")
+        )
+        limits = {"start": len(topology.cluster_nodes), "monitor": _MAX_FAILED_MONITORS}
+        return any(count >= limits[action] for (_, action), count in failures.items())
 
     def _machine_stays_off(self) -> bool:
         """Return whether a machine is off and stays off. A BMC that reboots it would power it on within seconds."""

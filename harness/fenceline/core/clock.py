@@ -160,6 +160,26 @@ class Flag:
             return True
 
 
+class Lock:
+    """A lock that waits on ``clock``. Its holder may sleep, which with ``threading.Lock`` would stop a simulation."""
+
+    def __init__(self, clock: Clock) -> None:
+        self._clock = clock
+        self._changed = threading.Condition()
+        self._is_held = False
+
+    def __enter__(self) -> None:
+        with self._changed:
+            while self._is_held:
+                self._clock.wait(self._changed, None)
+            self._is_held = True
+
+    def __exit__(self, *_: object) -> None:
+        with self._changed:
+            self._is_held = False
+            self._changed.notify_all()
+
+
 class Task:
     """A thread that runs ``work`` at once and can be joined on ``clock``."""
 

@@ -24,6 +24,15 @@ AGENT = "ocf:heartbeat:exportfs"
 STATE_DIRECTORY = "nfsinfo"  # where the server keeps its client records on the group's file system
 _LOCK_HOLDER = "/usr/lib/fenceline/lock_holder.py"
 _VERSION = "4.2"
+#: Boot commands for a node that may run the server.
+NFS_SETUP = (
+    "modprobe nfsd",
+    # The agent prefers the init script to the units, and would then neither wait for the threads nor stop nfsdcld.
+    "rm -f /etc/init.d/nfs-kernel-server",
+    # Mask the NFSv3 units. A unit that is wanted but cannot start costs seconds.
+    "for u in rpcbind.socket rpcbind.service rpc-statd.service rpc-statd-notify.service rpc-gssd.service "
+    "rpc-svcgssd.service auth-rpcgss-module.service; do ln -sfn /dev/null /etc/systemd/system/$u; done",
+)
 
 
 class NfsServer(DaemonKind):
@@ -54,15 +63,7 @@ class NfsServer(DaemonKind):
             f"[nfsd]\nthreads=8\nport={service.builtin_daemon.port}\ngrace-time={grace}\nlease-time={grace}\n"
             "vers3=n\n",
         )
-        seed.setup += [
-            "modprobe nfsd",
-            # The agent prefers the init script to the units, and would then neither wait for the threads nor stop
-            # nfsdcld.
-            "rm -f /etc/init.d/nfs-kernel-server",
-            # Mask the NFSv3 units. A unit that is wanted but cannot start costs seconds.
-            "for u in rpcbind.socket rpcbind.service rpc-statd.service rpc-statd-notify.service rpc-gssd.service "
-            "rpc-svcgssd.service auth-rpcgss-module.service; do ln -sfn /dev/null /etc/systemd/system/$u; done",
-        ]
+        seed.setup += NFS_SETUP
 
     def seed_helper(self, topology: TopologyView, node: str, seed: SeedDisk) -> None:
         seed_client(cast(Topology, topology), node, seed)
@@ -154,7 +155,7 @@ def seed_client(topology: Topology, node: str, seed: SeedDisk) -> None:
             f"vers={_VERSION},{'hard' if client.hard else 'soft'},timeo={round(client.timeo * 10)},"
             f"retrans={client.retrans},noatime"
         )
-        source = f"{service.required_vip.address}:{export_path(service)}"
+        source = f"{service.required_vip.address}:{client.path or export_path(service)}"
         seed.setup += ["modprobe -a nfs nfsv4", f"mkdir -p {client.mountpoint}"]
         seed.late += [
             # The cluster is still forming, so retry.

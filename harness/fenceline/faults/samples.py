@@ -73,9 +73,7 @@ class RoleMap:
         topology, names_by_role = self.topology, dict(self.nodes)
         names_by_role["service"] = self.service
         for role in ("heartbeat", "service", "storage", "management"):
-            names = topology.networks_with(role)
-            if role == "heartbeat" and not names:
-                names = topology.stack.heartbeat_networks(topology)
+            names = topology.networks_with(role) or topology.networks_used_as(role)
             if names:
                 names_by_role[f"{role}-net"] = names[0]
                 names_by_role[f"{role}-nets"] = ",".join(names)

@@ -7,12 +7,11 @@ from __future__ import annotations
 
 import contextlib
 import socket
-import threading
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass
 from typing import Any, ClassVar
 
-from fenceline.core.clock import Flag, Task
+from fenceline.core.clock import Flag, Lock, Task
 from fenceline.core.errors import FencelineError, HostError
 from fenceline.core.key_derivation import derive_bytes
 from fenceline.core.wait import Deadline
@@ -154,7 +153,7 @@ class BmcRack:
         self._off_reasons: dict[str, str] = {}  # by node: the "why" of its last power.off event
         self._machine_of = power.__getitem__ if isinstance(power, Mapping) else power
         self._passwords = {BMC_USER: password}
-        self._power_locks = {node: threading.Lock() for node in topology.service_nodes}
+        self._power_locks = {node: Lock(log.clock) for node in topology.service_nodes}
         self._workers: list[Task] = []
         self._closed = False
         self._loop = ObserverLoop(log, source="bmc")

@@ -110,7 +110,9 @@ def _etc_hosts(topology: Topology) -> str:
 
 def _network_commands(topology: Topology, node: str) -> list[str]:
     lines = ["ip link set lo up"]
-    if any(bond_of(topology, node, network) for network in topology.networks_of(node)):
+    # A kernel with a built-in bonding driver creates bond0, and the topology may give that name to a card.
+    networks = topology.networks_of(node)
+    if any(bond_of(topology, node, network) or device(topology, node, network) == "bond0" for network in networks):
         lines.append(LOAD_DRIVER)
     for network in topology.networks_of(node):
         node_address = address(topology, node, network)

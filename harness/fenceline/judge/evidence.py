@@ -22,6 +22,7 @@ from fenceline.judge.timeline.events import (
     FailedBootCommand,
     HarnessFailure,
     PowerOff,
+    Ready,
     Request,
     Stall,
     Thinned,
@@ -32,8 +33,9 @@ from fenceline.judge.timeline.history import History, first
 from fenceline.judge.timeline.host_load import starvation_remark
 from fenceline.judge.timeline.intervals import FOREVER, Interval, IntervalSet, Span, to_ns
 from fenceline.judge.timeline.requests import DIRECT, SLOW_NS, client_stalls, requests_of
-from fenceline.judge.timeline.resources import serves_clients
+from fenceline.judge.timeline.resources import serves_clients, vip_key
 from fenceline.model.event import is_self_shutdown
+from fenceline.model.topology import Service
 from fenceline.model.verdict import CheckResult, Verdict
 
 #: A pause of the client's probes up to this length is always tolerated.
@@ -52,9 +54,9 @@ SILENCE_NS = 10 * SECOND
 def check_evidence(history: History) -> CheckResult:
     """Check that the log is usable.
 
-    The harness did not fail, and the cluster became ready. Every fault took effect (in a chaos episode, at least one
-    did), and the topology's boot commands (``rc_local``) succeeded. The clients probed without a long pause, and every
-    member's agent reported.
+    The harness did not fail, the cluster became ready, and the scenario is about a service that clients probe. Every
+    fault took effect (in a chaos episode, at least one did), and the topology's boot commands (``rc_local``) succeeded.
+    The clients probed without a long pause, and every member's agent reported.
     """
     tally, is_fencing_loop = Tally("evidence"), _is_in_fencing_loop(history)
     for event, why in history.malformed_events():
@@ -74,7 +76,7 @@ def check_evidence(history: History) -> CheckResult:
         tally.add(Verdict.BROKEN, history.log_end_ns, reason)
     if not history.is_ready and not is_fencing_loop:
         tally.add(Verdict.INVALID, history.start_ns, "the cluster was never ready")
-    for judge in (_judge_faults, _judge_chaos, _judge_expectations, _judge_clients, _judge_guests):
+    for judge in (_judge_subject, _judge_faults, _judge_chaos, _judge_expectations, _judge_clients, _judge_guests):
         judge(history, tally)
     replies = len(history.of(Request, kind=DIRECT))
     return tally.result(f"{len(history.events)} events, including {replies} replies to clients")
@@ -90,6 +92,26 @@ def _is_in_fencing_loop(history: History) -> bool:
         return False
     nodes = [event.node for event in fencing_events(history) if not starvation_remark(history, event.t_ns)]
     return len(set(nodes)) < len(nodes)
+
+
+def _judge_subject(history: History, tally: Tally) -> None:
+    """Require that clients probe the scenario's service, and that the node which steps call active has its VIP."""
+    for ready in history.of(Ready):
+        service = history.topology.services.get(ready.service or "")
+        active = ready.roles.get("the active node")
+        if service is None:
+            continue
+        if not serves_clients(service):
+            lack = "an address" if service.port else "an application that listens, or a probe_port"
+            reason = f"no client can probe {ready.service}, because it lacks {lack}: nothing shows that it works"
+            tally.add(Verdict.INVALID, ready.t_ns, reason, ready)
+        elif active and (owners := _vip_owners(history, service, ready.t_ns)) and active not in owners:
+            reason = f"the steps call {active} the active node, but {owners[0]} had the VIP of {ready.service}"
+            tally.add(Verdict.INVALID, ready.t_ns, reason, ready)
+
+
+def _vip_owners(history: History, service: Service, at_ns: int) -> list[str]:
+    return [held.node for held in history.held(vip_key(service)) if held.possible.holds_at(at_ns)]
 
 
 def _judge_faults(history: History, tally: Tally) -> None:

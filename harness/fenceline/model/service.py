@@ -23,6 +23,15 @@ class Vip(Strict):
 
     kind: Literal["vip"]
     address: IPvAnyAddress
+    probe_port: int | None = Field(
+        None,
+        ge=1,
+        le=65535,
+        description=(
+            "for a group without an application: every node answers on this port, so that clients can probe the "
+            "address itself"
+        ),
+    )
     monitor: Duration = 5.0
     extra: Extra = Extra()
 
@@ -192,6 +201,9 @@ class NfsClient(Strict):
 
     node: Name = Field(description="a machine with the role client")
     mountpoint: Mountpoint = "/mnt/nfs"
+    path: GuestPath | None = Field(
+        None, description="with stack.config: the exported path that it mounts; default: that of the group's export"
+    )
     port: int = Field(80, ge=1, le=65535, description="the port on which its ledger application is probed")
     timeo: Duration = Field(1.0, ge=0.1, description="time until a request is repeated")
     retrans: int = Field(2, ge=0)
@@ -325,7 +337,9 @@ class Service(Strict):
         if self.client is not None:
             return self.client.port
         resource = self.daemon or self.virtual_server
-        return resource.port if resource else None
+        if resource is not None:
+            return resource.port
+        return self.vip.probe_port if self.vip else None
 
     @property
     def is_probed_at_vip(self) -> bool:

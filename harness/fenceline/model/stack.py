@@ -200,6 +200,15 @@ class StackModel(Strict):
         """Whether the cluster runs the user's configuration files unchanged, including their mistakes."""
         return False
 
+    def avoided_by(self, service: str) -> frozenset[str]:
+        """Return the services whose node ``service`` leaves if it can, according to the user's configuration."""
+        return frozenset()
+
+    @property
+    def ports_on_every_member(self) -> frozenset[int]:
+        """The ports of the applications that the user's configuration runs on every member."""
+        return frozenset()
+
     @property
     def kept_stopped(self) -> frozenset[str]:
         """Resources and members that the user's configuration keeps stopped or in standby. They are not awaited."""

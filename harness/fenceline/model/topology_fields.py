@@ -303,6 +303,10 @@ class TopologyFields(Strict):
             if isinstance(resource, Filesystem) and self.filesystem_type(resource) in CLUSTER_FILESYSTEMS
         )
 
+    def networks_used_as(self, role: NetworkRole) -> tuple[str, ...]:
+        """Like ``networks_with``, but "heartbeat" gives the networks on which the stack really sends its heartbeats."""
+        return self.stack.heartbeat_networks(self) if role == "heartbeat" else self.networks_with(role)
+
     def is_replicated(self, service: str) -> bool:
         """Return whether the application of ``service`` runs on every member, and keeps a copy of its data there."""
         return self.stack.replicates or self.services[service].promotable is not None

@@ -1,7 +1,7 @@
 """The acceptance report: one self-contained page for a manager, made from saved runs and adoption.json.
 
-``fenceline adopt`` writes adoption.json when it converts a real cluster's configuration. Its ``findings`` are the
-diagnostics on that configuration: mistakes, or mere notes if ``remark`` is set.
+``fenceline adopt`` writes adoption.json when it converts a real cluster's configuration.
+``fenceline.config.adopt.acceptance.read_adoption`` describes it.
 """
 
 from __future__ import annotations
@@ -57,6 +57,16 @@ class Row:
     expected: bool = False
 
     @property
+    def changes(self) -> list[dict[str, Any]]:
+        """The recommended changes, each with ``pcs``, ``crm`` and ``is_mechanical``."""
+        return list({change["pcs"]: change for cause in self.causes for change in cause["changes"]}.values())
+
+    @property
+    def mechanical_commands(self) -> list[str]:
+        """The pcs commands of those changes that need no decision by the administrator."""
+        return [change["pcs"] for change in self.changes if change["is_mechanical"]]
+
+    @property
     def outage_text(self) -> str:
         """The outage as the table shows it."""
         if self.outage_s is None:
@@ -102,76 +112,108 @@ def read_row(folder: Path, diagnostics: dict[str, list[dict[str, Any]]]) -> Row 
     )
 
 
-def summary_sentence(name: str, rows: Sequence[Row], planned: int, mistakes: int, budget: float) -> str:
-    """Summarise the acceptance result in one sentence.
+def count_errors(adoption: dict[str, Any]) -> int:
+    """Return the number of diagnostics that are errors."""
+    return sum(diagnostic["severity"] == "error" for group in adoption["diagnostics"] for diagnostic in group)
+
+
+def summary(adoption: dict[str, Any], rows: Sequence[Row], planned: int) -> list[str]:
+    """Return the result as sentences: the measured downtime, the verdict, and the limits of what was tested.
 
     Args:
-        name: The cluster's name.
+        adoption: The content of adoption.json.
         rows: The scenarios that were run.
         planned: The number of scenarios that should have been run.
-        mistakes: The number of mistakes in the configuration.
-        budget: The longest outage that is allowed, in seconds.
     """
-    failed = [row for row in rows if row.verdict is Verdict.FAIL]
-    undecided = [row for row in rows if row.verdict not in (Verdict.PASS, Verdict.FAIL)]
-    missing = max(0, planned - len(rows))
-    lint_summary = (
-        f"{mistakes} mistake{'s' * (mistakes != 1)} can be seen in its configuration"
-        if mistakes
-        else ("no mistake can be seen in its configuration")
-    )
+    cluster, errors = f"the cluster {adoption['topology']}", count_errors(adoption)
     if not rows:
-        return f"{name} was not tried: no scenario was run; {lint_summary}."
+        return [f"No scenario was run on {cluster}.", *_configuration_sentences(errors)]
+    return [
+        _downtime_sentence(cluster, rows),
+        _verdict_sentence(adoption, rows, planned),
+        *_configuration_sentences(errors),
+        *_coverage_sentences(adoption),
+    ]
+
+
+def _downtime_sentence(cluster: str, rows: Sequence[Row]) -> str:
+    outages = [row for row in rows if row.outage_s is not None and not row.expected]
+    if not outages:
+        return f"No client of {cluster} saw an outage."
+    worst = max(outages, key=lambda row: (not row.is_over, row.outage_s))
+    if not worst.is_over:
+        return f"In the worst case, {cluster} stayed down."
+    return f"The longest outage of {cluster} was {worst.outage_s:.1f} s."
+
+
+def _verdict_sentence(adoption: dict[str, Any], rows: Sequence[Row], planned: int) -> str:
+    failed = [row for row in rows if row.verdict is Verdict.FAIL]
+    passed = sum(row.verdict is Verdict.PASS for row in rows)
     if failed:
-        first = failed[0].scenario[:1].lower() + failed[0].scenario[1:]
-        return (
-            f"{name} does not survive what it must: {len(failed)} of {len(rows)} scenarios were not survived, "
-            f"first of all: {first}; {lint_summary}."
-        )
-    if undecided or missing:
-        undecided_text = f"{len(undecided)} of {len(rows)} scenarios were not decided" if undecided else ""
-        missing_text = f"{missing} of {planned} were not run" if missing else ""
-        gaps = " and ".join(filter(None, (undecided_text, missing_text)))
-        survived = len(rows) - len(undecided)
-        others = f"the other {survived} were survived; " if survived else ""
-        return f"{name} is not accepted yet: {gaps}; {others}{lint_summary}."
-    times = [row.outage_s for row in rows if row.outage_s is not None and not row.expected]
-    worst = f"the longest outage was {max(times):.1f} s of {budget:g} s" if times else "no client saw an outage"
-    if mistakes:
-        return (
-            f"{name} survived all {len(rows)} scenarios, {worst}; but {lint_summary}, which these scenarios did not "
-            "reveal."
-        )
-    return f"{name} survives what it must: all {len(rows)} scenarios were survived, {worst}, and {lint_summary}."
+        return f'It failed {len(failed)} of {len(rows)} scenarios, first "{failed[0].scenario}".'
+    if passed < max(planned, len(rows)):
+        gaps = {"were not decided": len(rows) - passed, "were not run": planned - len(rows)}
+        listed = " and ".join(f"{count} {text}" for text, count in gaps.items() if count > 0)
+        return f"It is not accepted yet: {passed} of {max(planned, len(rows))} scenarios passed, and {listed}."
+    if adoption["is_budget_explicit"]:
+        return f"It passed all {passed} scenarios within the required {adoption['budget']:g} s."
+    return (
+        f"It passed all {passed} scenarios, which shows only that it works as configured: the limit of "
+        f"{adoption['budget']:g} s comes from its own timeouts, not from a requirement (--budget)."
+    )
 
 
-def acceptance_page(adoption: dict[str, Any], rows: Sequence[Row], planned: int, base: Path) -> str:
-    """Return the page. ``adoption`` is the content of adoption.json, and links are relative to the folder ``base``."""
-    mistakes = [diagnostic for diagnostic in adoption["findings"] if not diagnostic["remark"]]
+def _configuration_sentences(errors: int) -> list[str]:
+    return [f"Its configuration has {errors} error{'s' * (errors != 1)}."] if errors else []
+
+
+def _coverage_sentences(adoption: dict[str, Any]) -> list[str]:
+    sentences = {
+        "stubs": "Stubs replaced {}, so that software was not tested.",
+        "address_only": "Of {}, clients tested only the address.",
+        "unprobed": "No client could reach {}.",
+    }
+    return [text.format(", ".join(adoption[key])) for key, text in sentences.items() if adoption[key]]
+
+
+def acceptance_page(
+    adoption: dict[str, Any], rows: Sequence[Row], retried: Sequence[Row], planned: int, base: Path
+) -> str:
+    """Return the page.
+
+    Args:
+        adoption: The content of adoption.json.
+        rows: The scenarios that were run.
+        retried: The failed scenarios that were run again with the recommended changes.
+        planned: The number of scenarios that should have been run.
+        base: The folder that links are relative to.
+    """
     failed = any(row.verdict is Verdict.FAIL for row in rows)
     accepted = bool(rows) and len(rows) >= planned and all(row.verdict is Verdict.PASS for row in rows)
-    verdict = Verdict.FAIL if failed else Verdict.PASS if accepted and not mistakes else Verdict.UNKNOWN
     versions: dict[str, Any] = {}
     for row in rows:
         versions |= row.versions
     return render(
         "acceptance.html.j2",
         name=adoption["topology"],
-        verdict=verdict,
+        verdict=Verdict.FAIL
+        if failed
+        else Verdict.PASS
+        if accepted and not count_errors(adoption)
+        else Verdict.UNKNOWN,
         adoption=adoption,
-        mistakes=mistakes,
-        sentence=summary_sentence(adoption["topology"], rows, planned, len(mistakes), adoption["budget"]),
-        rows=[(row, VERDICT_MEANINGS[row.verdict], _link(row, base)) for row in rows],
-        not_passed=[
-            (row, VERDICT_MEANINGS[row.verdict], _link(row, base)) for row in rows if row.verdict is not Verdict.PASS
-        ],
-        remarks=[diagnostic for diagnostic in adoption["findings"] if diagnostic["remark"]],
+        sentences=summary(adoption, rows, planned),
+        rows=rows,
+        scenarios=[(row.scenario, row) for row in rows],
+        retried={row.scenario: row for row in retried},
+        meanings=VERDICT_MEANINGS,
+        link=lambda row: _link(row, base),
         versions=[(name, str(version)) for name, version in sorted(versions.items())],
     )
 
 
 def _link(row: Row, base: Path) -> str:
     try:
-        return str(Path(row.folder).relative_to(base)) + "/"
+        return str(Path(row.folder).relative_to(base) / "report.html")
     except ValueError:
         return ""

@@ -296,6 +296,10 @@ class _Recovery:
         self._reboot()
         self.problems = self.cluster.problems()
         failures = [problem for problem in self.problems if problem.startswith(FAILED_ACTION)]
+        if (failures or not self.problems) and self._repair_by_hand():
+            self.problems, self.cleaned = self.problems or ["a member had to be repaired by hand"], []
+            self._clean_up(failures)
+            return False
         needs_cleanup, only_failures_remain = failures and not self.cleaned, len(failures) == len(self.problems)
         if needs_cleanup and (only_failures_remain or self._needs_administrator()):
             self._clean_up(failures)
@@ -306,6 +310,12 @@ class _Recovery:
         if not self.problems:
             self.problems = _configuration_problems(self.cluster)
         return not self.problems
+
+    def _repair_by_hand(self) -> bool:
+        try:
+            return bool(self.cluster.stack.repair_by_hand())
+        except FencelineError:  # the next poll tries again
+            return False
 
     def _needs_administrator(self) -> bool:
         topology = self.cluster.topology

@@ -62,6 +62,13 @@ class Stack(Protocol):
             FencelineError: If a member does not answer.
         """
 
+    def repair_by_hand(self) -> bool:
+        """Take the manual steps without which a failed member cannot rejoin. Return whether any was necessary.
+
+        Raises:
+            FencelineError: If a member does not answer.
+        """
+
     def command(self, arguments: list[str], node: str | None = None, within: float = 60.0) -> str:
         """Run a command of the stack on ``node``, or on the first online member, and return its output.
 
@@ -210,6 +217,10 @@ class SessionStack(ABC):
     def redundancy_problems(self) -> list[str]:
         """Return no problems: most stacks have no such parts."""
         return []
+
+    def repair_by_hand(self) -> bool:
+        """Do nothing: the members of most stacks rejoin by themselves."""
+        return False
 
     def command(self, arguments: list[str], node: str | None = None, within: float = 60.0) -> str:
         """Run ``arguments`` on ``node``, or on an online and reachable member, and return the output.

@@ -80,10 +80,11 @@ def add_accept(commands: Commands) -> None:
         "accept",
         lazy("accept", "accept"),
         "run an adopted cluster's scenarios, and write the acceptance report",
-        "Run this in a project that `fenceline adopt` created. It runs features/acceptance.feature with pytest\n"
-        "(as `pytest features/` does) and writes the report as one HTML file.\n"
-        "exit status: 0 every scenario passed and the configuration has no problems; 1 a scenario failed or the\n"
-        "configuration has problems; 2 undecided, or the scenarios could not be run.",
+        "Run this in a project that `fenceline adopt` created. It starts the cluster once, and stops if that fails.\n"
+        "It then runs features/acceptance.feature with pytest, repeats failed scenarios on a copy that has the\n"
+        "recommended changes, and writes the report as one HTML file.\n"
+        "exit status: 0 every scenario passed and the configuration has no error; 1 a scenario failed or the\n"
+        "configuration has an error; 2 undecided, or the scenarios could not be run.",
         is_check=True,
     )
     accept.set_defaults(makes_network=True)

@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import argparse
 import os
+from dataclasses import replace
 from pathlib import Path
 
 from fenceline.cli.commands.cluster import log_progress
@@ -21,6 +22,7 @@ def adopt(args: argparse.Namespace) -> int:
     """
     from fenceline.config.adopt.project_builder import make_project
     from fenceline.config.formats.limits import resource_limits
+    from fenceline.config.lint.output import format_text
     from fenceline.config.source.input_files import read_input_files, unread_messages
     from fenceline.config.source.tools import find_tools
     from fenceline.core.masking import mask, masked_errors, one_line
@@ -32,16 +34,13 @@ def adopt(args: argparse.Namespace) -> int:
     folder = Path(args.into) if args.into else _default_folder(project.topology.name)
     project.write(folder)
     lines = unread_messages(file.source for file in files)
-    for diagnostic in project.diagnostics:
-        lines += [
-            f"{diagnostic.location}: {'note: ' if diagnostic.is_note else ''}{diagnostic.message}",
-            f"    {diagnostic.rule}; {diagnostic.reference}; shown by: {diagnostic.shown_by}",
-        ]
+    diagnostics = [replace(entry, locations=tuple(map(one_line, entry.locations))) for entry in project.diagnostics]
     lines += [f"{location}: {message}" for location, message in project.tool_messages]
-    problems = sum(not diagnostic.is_note for diagnostic in project.diagnostics)
+    lines += format_text(diagnostics, ()).splitlines()
+    lines += [f"stubs replace {', '.join(project.stubs)}"] if project.stubs else []
     replaced, left_out = (len(project.dispositions.all(kind)) for kind in ("stood in", "left out"))
     lines += [
-        f"{problems or 'no'} problem{'s' * (problems != 1)}; {replaced} replaced, {left_out} left out, "
+        f"{replaced} replaced, {left_out} left out, "
         f"{len(project.questions)} question{'s' * (len(project.questions) != 1)}: {folder / 'adoption.md'}",
         f"failover budget: {project.budget.explanation()}",
     ]
@@ -68,18 +67,21 @@ def accept(args: argparse.Namespace) -> int:
     """Run the scenarios of the adopted project in the current folder, and write the report.
 
     Returns:
-        0 if every scenario passed and the configuration has no problems, 1 if not, 2 if that was not decided.
+        0 if every scenario passed and the configuration has no error, 1 if not, 2 if that was not decided.
 
     Raises:
-        FencelineError: If the current folder is not an adopted project.
+        FencelineError: If the current folder is not an adopted project, or the cluster does not come up.
     """
     from fenceline.config.adopt.acceptance import (
+        bring_up,
         create_report_folder,
         read_adoption,
+        retry_with_changes,
         run_scenarios,
         write_pdf,
         write_report,
     )
+    from fenceline.config.source.tools import find_tools
     from fenceline.machines.drivers import needs_network
 
     project = Path.cwd()
@@ -90,11 +92,17 @@ def accept(args: argparse.Namespace) -> int:
         folder = create_report_folder(project)
         # All scenarios use one topology, so recovering the cluster is faster than rebuilding it, even in virtual time.
         options = ["--fenceline-reuse", *([f"--fenceline-driver={args.driver}"] if args.driver else [])]
+        bring_up(project, folder, options)
         # The simulation, the only driver that needs no host network, gets one job per CPU: each run uses one CPU, and
         # its results do not depend on the host's load.
         jobs = args.jobs or (1 if needs_network(args.driver) else len(os.sched_getaffinity(0)))
         options += ["-n", str(jobs), "--dist=worksteal"] if jobs > 1 else []
         run_scenarios(project, folder, [*options, *(["-k", args.only] if args.only else [])])
+        try:
+            if tools := find_tools():
+                retry_with_changes(project, folder, options, tools)
+        except FencelineError as error:  # The report is still worth having.
+            log_progress(error.message)
     acceptance = write_report(project, folder)
     print(acceptance.summary)
     print(acceptance.page)

@@ -13,6 +13,7 @@ from fenceline.config.formats.ha_cf import runs_pacemaker
 from fenceline.config.formats.limits import resource_limits
 from fenceline.config.lint.diagnostic import RULES, Diagnostic, run_rules
 from fenceline.config.lint.output import FORMATTERS
+from fenceline.config.lint.system.budget import BUDGET_RULE
 from fenceline.config.source.archives import read_sources
 from fenceline.config.source.failover_budget import DEFAULT_BUDGET_S, failover_budget
 from fenceline.config.source.input_files import InputFile, classify_unpacked, unread_messages
@@ -49,7 +50,7 @@ def lint(args: argparse.Namespace) -> int:
     for warning in warnings:
         print(f"fenceline: warning: {warning}", file=sys.stderr)
     print(FORMATTERS[args.format](diagnostics, warnings))
-    return 0 if all(diagnostic.is_note for diagnostic in diagnostics) else 1
+    return int(any(diagnostic.severity == "error" for diagnostic in diagnostics))
 
 
 def _rule_ids(values: Iterable[str]) -> set[str]:
@@ -76,7 +77,9 @@ def _check(files: list[InputFile], ignored: set[str]) -> tuple[list[Diagnostic],
     except IncompleteConfigError as error:
         reason = " ".join(line.strip() for line in error.message.splitlines())
         warnings.append(f"the files are not a complete cluster, so only some rules apply: {reason}")
-        return run_rules(error.config, DEFAULT_BUDGET_S, ignored | _undecidable_rules(error.config)), warnings
+        return run_rules(
+            error.config, DEFAULT_BUDGET_S, ignored | _undecidable_rules(error.config) | {BUDGET_RULE}
+        ), warnings
     warnings += [f"{name}: not read: {reason}" for name, reason in config.skipped_files]
     return run_rules(config, failover_budget(config).total, ignored), list(dict.fromkeys(warnings + config.unread))
 

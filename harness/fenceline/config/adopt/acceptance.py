@@ -12,13 +12,23 @@ from datetime import UTC, datetime
 from pathlib import Path
 from typing import Any
 
+from fenceline.config.source.tool_readers import changed_cib
+from fenceline.config.source.tools import Tools
 from fenceline.core.errors import FencelineError
 from fenceline.core.paths import confined, replace_file
 from fenceline.model.verdict import Verdict
-from fenceline.report.acceptance import Row, acceptance_page, read_row, summary_sentence
+from fenceline.report.acceptance import Row, acceptance_page, count_errors, read_row, summary
+from fenceline.report.start_problems import start_problems
+from fenceline.scenario.names import slug
 
-ADOPTION_JSON, FEATURE, PAGE = "adoption.json", "features/acceptance.feature", "report.html"
-_RUNS = "runs"
+ADOPTION_JSON, PAGE = "adoption.json", "report.html"
+FEATURE, BRING_UP_FEATURE = "features/acceptance.feature", "features/0-bring-up.feature"
+#: The folders in a report: the scenarios' runs, the first start, and the copy with the recommended changes.
+_RUNS, _BRING_UP, _CHANGED = "runs", "bring-up", "changed"
+_ADOPTION_KEYS = frozenset(
+    {"topology", "nodes", "budget", "is_budget_explicit", "budget_rows", "stubs", "address_only", "unprobed"}
+    | {"diagnostics", "shows", "dispositions", "questions"}
+)
 _BROWSERS = ("chromium", "chromium-browser", "google-chrome")
 _PRINT_TIMEOUT_S = 120.0
 
@@ -29,8 +39,8 @@ class Acceptance:
 
     Attributes:
         page: The HTML report.
-        summary: The verdict, as one sentence.
-        accepted: Whether every scenario passed and the lint rules found no problem.
+        summary: The verdict, in a few sentences.
+        accepted: Whether every scenario passed and the lint rules found no error.
         is_decided: Whether a scenario failed, or every scenario passed.
     """
 
@@ -43,8 +53,8 @@ class Acceptance:
 def read_adoption(project: Path) -> dict[str, Any]:
     """Return the contents of the project's adoption.json.
 
-    ``findings`` are the lint diagnostics (``remark`` marks a mere note), ``shows`` those that each scenario
-    demonstrates, ``fates`` what became of the input's lines, and ``budget_shown`` how the budget was calculated.
+    ``diagnostics`` has the lint diagnostics in groups, and ``shows`` those that each scenario demonstrates.
+    ``address_only`` and ``unprobed`` are the services of which clients probe only the address, or nothing.
 
     Raises:
         FencelineError: If ``project`` is not an adopted project.
@@ -59,9 +69,7 @@ def read_adoption(project: Path) -> dict[str, Any]:
         ) from None
     except (OSError, ValueError, RecursionError) as error:
         raise FencelineError(f"{path}: {error}: adopt the cluster again") from error
-    missing = {"topology", "findings", "shows", "fates", "budget", "budget_shown", "questions"} - (
-        adoption.keys() if isinstance(adoption, dict) else set()
-    )
+    missing = _ADOPTION_KEYS - (adoption.keys() if isinstance(adoption, dict) else set())
     if missing:
         raise FencelineError(f"{path} lacks the keys {', '.join(sorted(missing))}: adopt the cluster again")
     return adoption
@@ -74,6 +82,24 @@ def create_report_folder(project: Path) -> Path:
     return folder
 
 
+def bring_up(project: Path, folder: Path, options: Sequence[str]) -> None:
+    """Start the cluster once, and save the run in ``folder``. ``options`` are for pytest.
+
+    Raises:
+        FencelineError: If the cluster does not come up. The message names the resources and their log lines.
+    """
+    if _run_pytest(project, [BRING_UP_FEATURE], folder / _BRING_UP, options) == 0:
+        return
+    runs = sorted(path.parent for path in (folder / _BRING_UP).glob("*/events.jsonl") if not path.parent.is_symlink())
+    if not runs:
+        raise FencelineError("the cluster was not started, so no scenario was run: see the messages above")
+    if problems := start_problems(runs[-1]):
+        raise FencelineError(
+            "\n  ".join(("the cluster does not come up, so no scenario was run:", *problems))
+            + f"\nCorrect the configuration, or adopt it with --stub RESOURCE. The logs are in {runs[-1] / PAGE}"
+        )
+
+
 def run_scenarios(project: Path, folder: Path, options: Sequence[str]) -> int:
     """Run the project's scenarios with pytest and its extra ``options``, and save the runs in ``folder``.
 
@@ -83,8 +109,32 @@ def run_scenarios(project: Path, folder: Path, options: Sequence[str]) -> int:
     Raises:
         FencelineError: If the project has no feature file.
     """
-    if not confined(project, FEATURE).is_file():
-        raise FencelineError(f"there is no {FEATURE} in {project}")
+    return _run_pytest(project, [FEATURE], folder / _RUNS, options)
+
+
+def retry_with_changes(project: Path, folder: Path, options: Sequence[str], tools: Tools) -> None:
+    """Apply the mechanical changes for the failed scenarios to a copy of the project, and run those scenarios there.
+
+    Raises:
+        FencelineError: If pcs refuses a change.
+    """
+    rows = _read_rows(folder, read_adoption(project))
+    failed = {row.scenario: commands for row in rows if (commands := row.mechanical_commands)}
+    if not failed:
+        return
+    all_commands = dict.fromkeys(command for commands in failed.values() for command in commands)
+    cib = confined(project, "adopted/cib.xml").read_text(encoding="utf-8")
+    copy = folder / _CHANGED
+    for name in ("adopted", "features", "topologies"):
+        shutil.copytree(confined(project, name), copy / name, symlinks=True)
+    shutil.copy(confined(project, "pytest.ini"), copy)
+    replace_file(confined(copy, "adopted/cib.xml"), changed_cib(tools, cib, all_commands))
+    _run_pytest(copy, [f"{FEATURE}::test_{slug(title)}" for title in failed], copy / _RUNS, options)
+
+
+def _run_pytest(project: Path, tests: Sequence[str], runs: Path, options: Sequence[str]) -> int:
+    if not confined(project, feature := tests[0].partition("::")[0]).is_file():
+        raise FencelineError(f"there is no {feature} in {project}: adopt the cluster again")
     # If this process is killed, pytest and its clusters must stop too.
     command = [
         "setpriv",
@@ -93,9 +143,9 @@ def run_scenarios(project: Path, folder: Path, options: Sequence[str]) -> int:
         sys.executable,
         "-m",
         "pytest",
-        FEATURE,
+        *tests,
         "--fenceline-runs-dir",
-        str((folder / _RUNS).absolute()),
+        str(runs.absolute()),
         *options,
     ]
     return subprocess.run(command, cwd=project, check=False).returncode
@@ -121,13 +171,13 @@ def write_report(project: Path, folder: Path, expected: int | None = None) -> Ac
     rows = _read_rows(folder, adoption)
     count = count_scenarios(project) if expected is None else expected
     folder.mkdir(parents=True, exist_ok=True)
-    page = replace_file(folder / PAGE, acceptance_page(adoption, rows, count, folder))
-    problems = sum(not diagnostic["remark"] for diagnostic in adoption["findings"])
+    retried = _read_rows(folder / _CHANGED, adoption)
+    page = replace_file(folder / PAGE, acceptance_page(adoption, rows, retried, count, folder))
     decided = bool(rows) and len(rows) >= count and all(row.verdict in (Verdict.PASS, Verdict.FAIL) for row in rows)
     return Acceptance(
         page,
-        summary_sentence(adoption["topology"], rows, count, problems, adoption["budget"]),
-        decided and not problems and all(row.verdict is Verdict.PASS for row in rows),
+        " ".join(summary(adoption, rows, count)),
+        decided and not count_errors(adoption) and all(row.verdict is Verdict.PASS for row in rows),
         decided or any(row.verdict is Verdict.FAIL for row in rows),
     )
 

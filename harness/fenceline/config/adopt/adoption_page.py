@@ -4,12 +4,15 @@ from __future__ import annotations
 
 from fenceline.config.adopt.adopted_project import Project
 from fenceline.config.adopt.dispositions import DispositionKind
+from fenceline.config.lint.diagnostic import ranked_groups
+from fenceline.config.lint.output import totals_text
 from fenceline.model.topology import Service
 
-_HEADINGS: dict[DispositionKind, str] = {
+HEADINGS: dict[DispositionKind, str] = {
     "kept": "Kept",
     "translated": "Translated",
     "stood in": "Replaced",
+    "ignored": "Ignored",
     "left out": "Left out",
 }
 
@@ -42,20 +45,15 @@ def _introduction(project: Project) -> list[str]:
 
 def _diagnostics(project: Project) -> list[str]:
     config = project.config
-    problems = [diagnostic for diagnostic in project.diagnostics if not diagnostic.is_note]
-    notes = [diagnostic for diagnostic in project.diagnostics if diagnostic.is_note]
-    lines = [f"## Problems: {len(problems)}", ""]
-    if not problems:
-        lines += ["The lint rules found no problem in the configuration.", ""]
-    # "Shown by" names the scenario that demonstrates the problem on a running cluster.
-    for number, problem in enumerate(problems, 1):
-        lines += [
-            f"{number}. {', '.join(f'`{location}`' for location in problem.locations)}: {problem.message}.",
-            f"   ({problem.rule}; {problem.reference}.) Shown by: {problem.shown_by}.",
-            "",
-        ]
-    if notes:
-        lines += ["Notes:", "", *(f"- `{note.location}`: {note.message}." for note in notes), ""]
+    lines = [f"## Diagnostics: {totals_text(project.diagnostics)}", ""]
+    for group in ranked_groups(project.diagnostics):
+        first = group[0]
+        lines += [f"**{first.severity.capitalize()}: {first.rule}**", ""]
+        for diagnostic in group:
+            lines.append(f"- {', '.join(f'`{location}`' for location in diagnostic.locations)}: {diagnostic.message}.")
+            lines += [f"  Change: `{change.pcs}` or `{change.crm}`" for change in diagnostic.changes]
+        # "Shown by" names the scenario that demonstrates the problem on a running cluster.
+        lines += ["", f"Shown by: {first.shown_by}. Reference: {first.reference}.", ""]
     if config.read_by:
         lines += [f"`{config.require_cib.source.name}` was read by {config.read_by}.", ""]
     if project.tool_messages:
@@ -72,14 +70,12 @@ def _budget(project: Project) -> list[str]:
     return [
         "## Failover budget",
         "",
-        f"{project.budget.explanation()}.",
+        "| | Seconds | From |",
+        "|---|--:|---|",
+        *(f"| {' | '.join(row)} |" for row in project.budget.rows()),
         "",
-        *(
-            f"- {term.label}: {term.seconds:g} s{f' (`{term.location}`)' if term.location else ''}"
-            for term in project.budget.terms
-        ),
-        "",
-        "To change it, edit `failover_budget` in the topology, or use `fenceline adopt --budget`.",
+        "A budget that is derived from the configuration shows only that the cluster works as configured. To test your "
+        "own requirement, use `fenceline adopt --budget`.",
         "",
     ]
 
@@ -127,7 +123,7 @@ def _describe_service(service: Service) -> str:
 
 def _dispositions(project: Project) -> list[str]:
     lines = []
-    for kind, heading in _HEADINGS.items():
+    for kind, heading in HEADINGS.items():
         if entries := project.dispositions.all(kind):
             lines += [f"## {heading}", "", *(f"- `{location}`: {text}" for location, text in entries), ""]
     return [*lines, "The test cluster uses its own passwords and keys. Those of the input are only in `config/`.", ""]
@@ -139,7 +135,7 @@ def _questions(project: Project) -> list[str]:
 
 
 def _annotated_input(project: Project) -> list[str]:
-    headings: dict[str, str] = dict(_HEADINGS.items())  # a line may also have the kind "comment"
+    headings: dict[str, str] = dict(HEADINGS.items())  # a line may also have the kind "comment"
     lines = ["## Line by line", ""]
     for file in project.config.files:
         lines += [f"### {file.name}", "", "```text"]

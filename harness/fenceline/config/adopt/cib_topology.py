@@ -8,16 +8,18 @@ replaces software that the guests lack. A group entry, or part, is an item of a 
 from __future__ import annotations
 
 import re
-from collections.abc import Iterable, Iterator
+from collections.abc import Collection, Iterable, Iterator
 from itertools import product
 from typing import Any
 
-from fenceline.config.adopt.applications import assign_ports, real_applications, runs_unchanged
 from fenceline.config.adopt.dispositions import Dispositions
 from fenceline.config.adopt.fencing import Fencing, uses_sbd
 from fenceline.config.adopt.network_layout import Layout
 from fenceline.config.adopt.project_paths import is_guest_path
-from fenceline.config.adopt.stubs import Stub
+from fenceline.config.adopt.software import lvm, nfs
+from fenceline.config.adopt.software.recipe import Recipe, Site
+from fenceline.config.adopt.software.selection import assign_ports, real_software, runs_unchanged
+from fenceline.config.adopt.stubs import ADDRESS_PROBE_PORT, Stub, modelled_behaviour
 from fenceline.config.adopt.volumes import NFS_DEVICE, NFS_HOST, STORAGE_HOST, Volumes, monitor_setting
 from fenceline.config.convert.draft import Draft
 from fenceline.config.convert.pacemaker.constraints import Constraints, Units
@@ -25,16 +27,33 @@ from fenceline.config.convert.pacemaker.converter import CibConverter
 from fenceline.config.convert.pacemaker.fence_levels import FenceLevels
 from fenceline.config.convert.pacemaker.votequorum import QUORUM_HOST
 from fenceline.config.formats.cib.tags import expand_tags
-from fenceline.config.formats.cib.values import is_true, score_or_zero
+from fenceline.config.formats.cib.values import INFINITY, score_or_zero
 from fenceline.config.formats.cib.view import Cib, Primitive, deep_copy
 from fenceline.config.formats.names import identifier
 from fenceline.config.formats.xml_tree import Element
-from fenceline.config.source.agent_catalog import BOOT_TIME_S, CLUSTER_FILESYSTEMS, GUEST_AGENTS, STUB_START_TIMES_S
-from fenceline.config.source.failover_budget import Budget
+from fenceline.config.lint import changes
+from fenceline.config.lint.diagnostic import SHOWN_BY_REJOIN, Diagnostic
+from fenceline.config.source.agent_catalog import (
+    BOOT_TIME_S,
+    CLUSTER_FILESYSTEMS,
+    GUEST_AGENTS,
+    NFS_SERVERS,
+    STUB_START_TIMES_S,
+    WEB_SERVER,
+)
+from fenceline.config.source.failover_budget import Durations, failover_budget, nfs_grace_s
 from fenceline.config.source.placement import allowed_nodes, is_leftover
 from fenceline.config.source.source_config import SourceConfig
 from fenceline.core.errors import FencelineError
 from fenceline.model.units import format_duration
+
+NFS_CLIENT, _NFS_PORT = "nfs-client", 2049
+PING_AGENTS = ("ping", "pingd")
+#: How long the test cluster takes to start a resource that has neither a recipe nor a stub, and to cycle the power of a
+#: machine. benchmarks/budget_formula.py compares the resulting budgets with measurements.
+_START_TIMES_S, _DEFAULT_START_S, _POWER_CYCLE_S = {"Filesystem": 2.0, "drbd": 2.0}, 0.5, 2.0
+#: The time that Pacemaker needs for an action besides the agent's own, and in addition for that of a systemd unit.
+_ACTION_S, _UNIT_S = 0.25, 2.0
 
 
 class CibTopology(CibConverter):
@@ -43,7 +62,7 @@ class CibTopology(CibConverter):
     Args:
         config: The source configuration.
         name: The topology's name.
-        budget: The failover budget of every service.
+        explicit_budget: The failover budget that the user has set, such as "45s".
         dispositions: Receives what happened to each line of the input.
         forced_stubs: Ids of resources that get a stub even though their software could run.
         suspects: Ids of resources whose failure would go unhandled, according to lint. Their services are listed
@@ -51,7 +70,10 @@ class CibTopology(CibConverter):
 
     Attributes:
         raw: The topology, as YAML will have it.
+        budget: The failover budget of every service.
+        real: The recipes of the resources that run for real, by resource id.
         stubs: The stubs, by resource id.
+        limitations: Behaviours by design that make a scenario fail.
         questions: (location, question, assumed answer) for everything that the input does not say.
         ids: The resource id of each service whose name differs from it.
     """
@@ -60,28 +82,30 @@ class CibTopology(CibConverter):
         self,
         config: SourceConfig,
         name: str,
-        budget: Budget,
+        explicit_budget: str | None,
         dispositions: Dispositions,
         forced_stubs: frozenset[str],
         suspects: frozenset[str] = frozenset(),
     ) -> None:
         super().__init__(Draft(name, config.require_cib.source.name), config.require_cib)
         self.config, self.dispositions = config, dispositions
-        self._budget = format_duration(budget.total)
         self._suspects = suspects
         #: The group entry of each stub that clients can probe, by resource id.
         self._probed_stubs: dict[str, dict[str, Any]] = {}
         self.stubs: dict[str, Stub] = {}
         self.questions: list[tuple[str, str, str]] = []
         self.ids: dict[str, str] = {}
+        self.limitations: list[Diagnostic] = []
+        self._promoted_clones: dict[str, str] = {}
+        self._avoids: dict[str, list[str]] = {}
+        self._cloned_ports: set[int] = set()
         self.layout = Layout(config, dispositions)
         for member, machine in self.layout.names.items():
             self.draft.add_node(member, machine)
         self.levels = FenceLevels(self.draft, self.cib, keeps_sbd=True)
-        self._real = real_applications(config, forced_stubs)
-        self._ports = assign_ports(config, self._real)
-        #: Promotable clones that clients already probe at a service's address.
-        self._served: set[str] = set()
+        self.volumes = Volumes(config, self.draft, dispositions, forced_stubs)
+        self.real = self._real_software(forced_stubs)
+        self._ports = assign_ports(config, self.real)
         self.raw: dict[str, Any] = {
             "name": identifier(name, "adopted"),
             "description": "adopted from " + ", ".join(file.name for file in config.files)[:200],
@@ -92,13 +116,19 @@ class CibTopology(CibConverter):
             "How long does a server take from power-on until its kernel runs?",
             f"{BOOT_TIME_S:g} s (boot_time)",
         )
-        self.volumes = Volumes(config, self.draft, dispositions)
         services = self._services()
         if not services:
             raise FencelineError(
-                f"{self.cib.source.name} has no service that can be observed: it needs a group, a resource that runs "
-                "on one node at a time, or a clone with an address"
+                f"{self.cib.source.name} has nothing that a client could reach: none of its resources is an address, "
+                "a file system or an application"
             )
+        self._has_nfs_client = any("client" in service for service in services.values())
+        durations = Durations(self._start_s, self._stop_s, _POWER_CYCLE_S, self._has_nfs_client)
+        self.budget = failover_budget(config, explicit_budget, durations)
+        for service in services.values():
+            service["failover_budget"] = format_duration(self.budget.total)
+        # A first start may also wait for each timeout of a failover.
+        self.raw["form_deadline"] = format_duration(120 + 2 * self.budget.total)
         self.fencing = Fencing(config, self.convert_fencing(self.levels), dispositions, self.volumes.disks())
         self.volumes.links |= self.fencing.links
         if self.fencing.luns:
@@ -124,6 +154,55 @@ class CibTopology(CibConverter):
     def _add_question(self, location: str, question: str, assumed: str) -> None:
         self.questions.append((location, question, assumed))
 
+    # Software
+
+    def _real_software(self, forced_stubs: frozenset[str]) -> dict[str, Recipe]:
+        members = tuple(self.layout.names.values())
+        sites = [
+            Site(resource, self.config, members, self.layout.new_addresses, self._primary_address(resource))
+            for resource in self.cib.resources
+        ]
+        groups = self.volumes.groups.values()
+        # The recipes of the volume groups are completed when their file systems are known.
+        real = real_software(sites, forced_stubs) | {
+            resource.id: Recipe() for group in groups for resource in group.resources
+        }
+        for resource, recipe in (
+            (resource, real[resource.id]) for resource in self.cib.resources if resource.id in real
+        ):
+            self.limitations += filter(None, [recipe.limitation])
+            if recipe.assumption:
+                self._add_question(resource.location, f"{resource.id}: {recipe.assumption[0]}", recipe.assumption[1])
+        return real
+
+    def _primary_address(self, resource: Primitive) -> str:
+        follower = self._address_following(resource.top_level_id)
+        return str(self.layout.vips[follower.id]) if follower else ""
+
+    def _address_following(self, clone: str) -> Primitive | None:
+        """Return the address that is most strongly colocated with ``clone``, or with its promoted instance."""
+        candidates = [
+            (score_or_zero(constraint.get("score", "INFINITY")), resource)
+            for constraint in self.cib.constraints("rsc_colocation")
+            if constraint.get("with-rsc-role").lower() not in ("slave", "unpromoted")
+            for dependent, target in self.cib.dependencies(constraint)
+            if target == clone and clone in self.cib.clones
+            for resource in self.cib.primitives_in.get(dependent, ())
+            if resource.id in self.layout.vips
+        ]
+        score, resource = max(candidates, key=lambda candidate: candidate[0], default=(0, None))
+        return resource if score > 0 else None
+
+    def _start_s(self, resource: Primitive) -> float:
+        known = self.real.get(resource.id) or self.stubs.get(resource.id)
+        if known is None:
+            return _START_TIMES_S.get(resource.type, _DEFAULT_START_S)
+        return known.start_s + _ACTION_S + (_UNIT_S if resource.kind != "ocf" and isinstance(known, Stub) else 0.0)
+
+    def _stop_s(self, resource: Primitive) -> float:
+        known = self.real.get(resource.id) or self.stubs.get(resource.id)
+        return (known.stop_s if known else 0.0) + (_ACTION_S if resource.kind == "ocf" else _UNIT_S)
+
     # Machines
 
     def _nodes(self) -> dict[str, Any]:
@@ -133,11 +212,14 @@ class CibTopology(CibConverter):
             STORAGE_HOST: ("storage", "iscsi" in self.volumes.raw or uses_sbd(self.cib)),
             NFS_HOST: ("storage", "nfs" in self.volumes.raw),
             QUORUM_HOST: ("quorum-device", self.config.has_quorum_device),
+            NFS_CLIENT: ("client", self._has_nfs_client),
         }
         nodes |= {name: {"role": role, "memory": "256M"} for name, (role, is_needed) in helpers.items() if is_needed}
         member_addresses = {self.layout.names[name]: self.layout.addresses(name) for name in self.config.members}
         for index, (name, node) in enumerate(nodes.items()):
-            if addresses := member_addresses.get(name, {}) | self.layout.management(index):
+            has_clients = name in member_addresses or name == NFS_CLIENT
+            addresses = member_addresses.get(name, {}) | (self.layout.service_address(index) if has_clients else {})
+            if addresses := addresses | self.layout.management(index):
                 node["addresses"] = addresses
         return nodes
 
@@ -167,11 +249,18 @@ class CibTopology(CibConverter):
         placement = self.config.option("placement-strategy")
         if placement and placement.value != "default":
             stack["properties"] = {"placement-strategy": placement.value}
-        if self.ids:
-            stack["resource_ids"] = self.ids
-        if down := _configured_down(self.config, self.layout):
-            stack["expected_down"] = down
-        return stack
+        described = {
+            "resource_ids": self.ids,
+            "promoted_clones": self._promoted_clones,
+            "avoids": self._avoids,
+            "cloned_ports": sorted(self._cloned_ports),
+            "expected_down": [resource.id for resource in self.cib.primitives if not self.allowed_members(resource)],
+        }
+        return stack | {key: value for key, value in described.items() if value}
+
+    def allowed_members(self, resource: Primitive) -> Collection[str]:
+        """Return the members on which the location constraints allow ``resource``."""
+        return allowed_nodes(self.config, {resource.id, *(parent.get("id") for parent in resource.parents)})
 
     # Services
 
@@ -187,7 +276,15 @@ class CibTopology(CibConverter):
         for clone, followers in constraints.with_promoted.items():
             for unit, (node, score) in product(dict.fromkeys(followers), constraints.promotion_scores.get(clone, ())):
                 constraints.add_score(unit, node, score)
-        self.convert_services(units, constraints)
+        names = self.convert_services(units, constraints)
+        for constraint in cib.constraints("rsc_colocation"):
+            # The constraints that are mandatory have become ``apart_from``.
+            is_preference = -INFINITY < score_or_zero(constraint.get("score")) < 0
+            for pair in cib.dependencies(constraint) if is_preference else ():
+                if (dependent := names.get(pair[0])) and (other := names.get(pair[1])):
+                    self._avoids.setdefault(dependent, []).append(other)
+        groups = self.volumes.groups.values()
+        self.real |= {resource.id: lvm.recipe(group, groups) for group in groups for resource in group.resources}
         return self.draft.raw["services"]
 
     def _resources_in(self, units: Iterable[str]) -> list[Primitive]:
@@ -205,71 +302,113 @@ class CibTopology(CibConverter):
         needed = {target for dependent, target in constraints.together if dependent in members and dependent != target}
         in_file_order = [unit for unit in self.cib.top_level if unit in members]
         leader = next((unit for unit in in_file_order if unit not in needed), in_file_order[0])
-        # Leave a stopped service out, unless all are stopped: there would be nothing left to observe.
-        if _are_stopped(resources) and not _are_stopped(
-            self._resources_in(self.cib.top_level.keys() - self.cib.clones)
-        ):
-            self.dispositions.record(
-                resources[0].location, "kept", f"{leader} has target-role=Stopped: clients do not probe it"
-            )
-            return None
-        # "of" is the id of the entry's resource. ``_choose_probe`` uses and removes it.
+        # "of" is the id of the entry's resource. It is removed again below.
         group = [entry | {"of": resource.id} for resource in resources for entry in self._group_entries(resource)]
-        promoted = list(self._promoted_parts(set(members), group))
+        client = self._add_nfs_server(resources, group)
+        clone, cloned = self._cloned_application(resources, group)
         waits_for_promotion = any(
             order.get("first-action") == "promote" and leader in dict(self.cib.dependencies(order))
             for order in self.cib.constraints("rsc_order")
         )
-        group = [*promoted, *group] if waits_for_promotion else [*group, *promoted]
+        is_real = any(entry["of"] in self.real for entry in cloned)
+        group = [*cloned, *group] if waits_for_promotion or is_real else [*group, *cloned]
         if not group:
             return None
-        self._choose_probe(group)
+        probed = self._choose_probe(group, has_client=bool(client))
         name = identifier(leader, "service")
         while name in services:
             name = f"{name[:27]}-{len(services)}"
         if name != leader:
             self.ids[name] = leader
-        service = {
+        service: dict[str, Any] = {
             "group": group,
             # A service that no node may run is still expected to run, so that the scenarios show the mistake.
             "domain": domain or {"nodes": self.draft.cluster_nodes, "ordered": False, "failback": False},
-            "failover_budget": self._budget,
         }
-        # Scenarios target the first service.
+        service |= {"client": client} if client else {}
+        if probed in self.real and (guarantees := self.real[probed].guarantees) is not None:
+            service["guarantees"] = dict(guarantees)
+            for entry in group:
+                self.volumes.enlarge(entry)
+        if cloned:
+            self._describe_clone(name, service, clone, cloned)
+        for entry in group:
+            del entry["of"]
+        # The first service gets all scenarios.
         is_suspect = self._suspects & {resource.id for resource in resources}
         self.draft.raw["services"] = {name: service} | services if is_suspect else services | {name: service}
         return name
 
-    def _promoted_parts(self, units: set[str], group: list[dict[str, Any]]) -> Iterator[dict[str, Any]]:
-        """Yield the group entries of a promoted clone that clients reach at an address in ``group``.
+    def _cloned_application(
+        self, resources: list[Primitive], group: list[dict[str, Any]]
+    ) -> tuple[str, list[dict[str, Any]]]:
+        """Return (id, group entries) of the clone that clients reach at an address among ``resources``.
 
-        ``units`` are the top-level ids of the service. The clone is not part of it, but is colocated with its address.
+        That is a clone which the address follows, or else a web server that runs everywhere. There is none if ``group``
+        has an application of its own, unless the address follows a promoted instance.
         """
-        if not any(part["kind"] == "vip" for part in group) or any(part.get("port") for part in group):
-            return
-        colocations = [
-            (score_or_zero(constraint.get("score", "INFINITY")), dependent, target)
-            for constraint in self.cib.constraints("rsc_colocation")
-            if constraint.get("with-rsc-role").lower() not in ("slave", "unpromoted")
-            for dependent, target in self.cib.dependencies(constraint)
-            if any(part.type.startswith("IPaddr") for part in self.cib.primitives_in.get(dependent, ()))
-        ]
-        for score, dependent, clone in colocations:
-            # If several addresses are colocated with the clone, the one with the highest score is used.
-            if (
-                dependent in units
-                and self.cib.is_promotable(clone)
-                and clone not in self._served
-                and 0 < score >= max(best for best, _, target in colocations if target == clone)
-            ):
-                self._served.add(clone)  # One address is enough to probe it.
-                yield from (
-                    part | {"of": resource.id}
-                    for resource in self.cib.primitives_in.get(clone, ())
-                    for part in self._group_entries(resource)
-                    if part["kind"] == "resource" and part.get("port")
-                )
-                return
+        followed = [clone for clone in self.cib.clones if self._address_following(clone) in resources]
+        candidates = [clone for clone in followed if self.cib.is_promotable(clone)]
+        has_vip, has_port = (any(key in entry for entry in group) for key in ("address", "port"))
+        if has_vip and not has_port:
+            candidates += followed + [
+                resource.top_level_id
+                for resource in self.cib.resources
+                if resource.clone and WEB_SERVER.search(resource.type)
+            ]
+        for clone in candidates:
+            entries = [
+                entry | {"of": resource.id}
+                for resource in self.cib.primitives_in[clone]
+                if self._ports.get(resource.id)
+                for entry in self._group_entries(resource)
+            ]
+            if entries:
+                return clone, entries
+        return "", []
+
+    def _describe_clone(self, name: str, service: dict[str, Any], clone: str, entries: list[dict[str, Any]]) -> None:
+        """Tell the judge where the ``entries`` of ``clone`` run, which the service ``name`` follows."""
+        is_promotable, application = self.cib.is_promotable(clone), self.cib.primitives_in[entries[0]["of"]][0]
+        if is_promotable:
+            self._promoted_clones[name] = clone
+        runs_everywhere = len(self.allowed_members(application)) == len(self.config.members)
+        if (
+            is_promotable
+            and application.id in self.real
+            and runs_everywhere
+            and not service["domain"].get("restricted")
+        ):
+            entries[0]["promotable"] = True
+        elif not is_promotable or application.id in self.real:  # a promotable stub listens only on the primary
+            self._cloned_ports |= {entry["port"] for entry in entries if "port" in entry}
+
+    def _add_nfs_server(self, resources: list[Primitive], group: list[dict[str, Any]]) -> dict[str, Any] | None:
+        """If the service exports a file system, add the server to ``group``. Return the ``client`` that mounts it."""
+        real = [resource for resource in self.cib.resources if resource.id in self.real]
+        exports = [resource for resource in real if resource.type == "exportfs"]
+        server = next((resource for resource in real if resource.type in NFS_SERVERS), None)
+        path = nfs.mounted_path([resource for resource in exports if resource in resources], exports)
+        disks = [entry for entry in group if entry["kind"] == "filesystem" and "export" not in entry]
+        if path is None or not disks or not any(entry["kind"] == "vip" for entry in group):
+            return None
+        daemon = {
+            "kind": "daemon",
+            "name": "nfs-server",
+            "agent": self.agent_of(server) if server else "systemd:nfs-server",
+            "port": _NFS_PORT,
+            "grace": format_duration(max(10.0, nfs_grace_s(self.config))),
+            **(monitor_setting(server) if server else {}),
+        }
+        if server in resources:
+            earlier = {resource.id for resource in resources[: resources.index(server)]}
+            position = sum(entry["of"] in earlier for entry in group)
+        else:
+            position = 0
+            self._cloned_ports.add(_NFS_PORT)
+        group[position:position] = [daemon | {"of": ""}, {"kind": "export", "of": ""}]
+        number = sum("client" in service for service in self.draft.raw["services"].values())
+        return {"node": NFS_CLIENT, "path": path, "mountpoint": f"/mnt/nfs{number or ''}", "port": 80 + number}
 
     def add_clone_service(self, clone: str, constraints: Constraints) -> str | None:
         """Add a clone that has a cluster file system or a listening application. Others run, but are not observed."""
@@ -281,41 +420,42 @@ class CibTopology(CibConverter):
                     list(self.volumes.mount(resource))  # only to create the export
                 continue
             group += [
-                part for part in self._group_entries(resource) if part["kind"] == "filesystem" or part.get("port")
+                dict(part) for part in self._group_entries(resource) if part["kind"] == "filesystem" or "port" in part
             ]
         inner_id = next((parent.get("id") for parent in resources[0].parents if parent.tag == "group"), resources[0].id)
         name = identifier(inner_id, "service")
-        if not group or self.cib.is_promotable(clone):
-            self.dispositions.record(
-                resources[0].location, "kept", f"{clone} runs on every node; clients do not probe it"
-            )
+        meta = self.cib.meta_of(self.cib.clones[clone])
+        promoted_max = score_or_zero((meta.get("promoted-max") or meta.get("master-max") or ("1", ""))[0])
+        is_uniform = not self.cib.is_promotable(clone) or (
+            promoted_max >= len(self.config.members) and self._address_following(clone) is None
+        )
+        if not group or not is_uniform:
+            self.dispositions.record(resources[0].location, "kept", f"{clone} runs on every node")
             return None
+        for entry in [entry for entry in group if "probe" in entry][:-1]:
+            del entry["probe"]
         if name != inner_id:
             self.ids[name] = inner_id
-        self.draft.raw["services"][name] = {"group": group, "active": "all", "failover_budget": self._budget}
+        self.draft.raw["services"][name] = {"group": group, "active": "all"}
         return name
 
     def _group_entries(self, resource: Primitive) -> Iterator[dict[str, Any]]:
         if resource.id in self._probed_stubs:
             yield self._probed_stubs[resource.id]
-        elif resource.type in ("IPaddr2", "IPaddr") and resource.provider == "heartbeat":
-            address = self.layout.vip(resource)
-            if address is not None:
-                yield {"kind": "vip", "address": str(address), **monitor_setting(resource)}
-        elif resource.type == "Filesystem" and resource.provider == "heartbeat":
+        elif resource.id in self.layout.vips:
+            yield {"kind": "vip", "address": str(self.layout.vips[resource.id]), **monitor_setting(resource)}
+        elif resource.agent == "ocf:heartbeat:Filesystem":
             yield from self.volumes.mount(resource)
         elif self._runs_unchanged(resource):
             return
-        elif (software := self._real.get(resource.id)) is not None:
-            yield {
-                "kind": "resource",
-                "agent": resource.agent,
-                "port": software.port,
-                "process": software.process,
-                "packages": list(software.packages),
-                "probe": dict(software.ask),
-                **monitor_setting(resource),
-            }
+        elif (recipe := self.real.get(resource.id)) is not None:
+            if recipe.entry:
+                yield {
+                    "kind": "resource",
+                    "agent": self.agent_of(resource),
+                    **recipe.entry,
+                    **monitor_setting(resource),
+                }
         else:
             yield from self._stub_entries(resource, self.cib.primitives_in[resource.top_level_id])
 
@@ -328,7 +468,16 @@ class CibTopology(CibConverter):
             or (resource.type == "LVM-activate" and resource.value("vg_access_mode") == "lvmlockd")
         ):
             return True
-        return runs_unchanged(resource)
+        return runs_unchanged(resource) or resource.id in self.layout.unconnected or resource.type in PING_AGENTS
+
+    def agent_of(self, resource: Primitive) -> str:
+        """Return the agent that runs ``resource`` in the test cluster. An init script becomes a systemd unit."""
+        recipe = self.real.get(resource.id)
+        if recipe is not None and recipe.agent:
+            return recipe.agent
+        name = re.sub(r"[^A-Za-z0-9_.@-]", "-", resource.type) or "unknown"
+        provider = re.sub(r"[^A-Za-z0-9_.-]", "-", resource.provider) or "heartbeat"
+        return f"ocf:{provider}:{name.replace('@', '-')}" if resource.kind == "ocf" else f"systemd:{name}"
 
     def _stub_entries(self, resource: Primitive, siblings: list[Primitive]) -> Iterator[dict[str, Any]]:
         if resource.kind != "ocf" and (
@@ -346,7 +495,7 @@ class CibTopology(CibConverter):
                 "stood in",
                 f"{resource.id}: uses the same systemd unit as {same_unit.id}, and so the same stub",
             )
-            yield {"kind": "resource", "agent": _topology_agent(resource), **monitor_setting(resource)}
+            yield {"kind": "resource", "agent": self.agent_of(resource), **monitor_setting(resource)}
             return
         mounts = [
             other.value("directory")
@@ -363,6 +512,7 @@ class CibTopology(CibConverter):
             if resource.type in GUEST_AGENTS and port and resource.clone is None
             else None
         )
+        behaviour, used_parameters = modelled_behaviour(resource)
         stub = self.stubs[resource.id] = Stub(
             resource.id,
             port,
@@ -370,7 +520,10 @@ class CibTopology(CibConverter):
             stop_s,
             mounts[-1] if mounts and port else "-",
             f"{address}/24" if address else "-",
+            **behaviour,
         )
+        if not stub.registers:
+            self.limitations.append(_manual_registration(resource))
         listens = f"listens on port {port}, " if port else ""
         listens += f"has the address {address}, " if address else ""
         writes = f"writes to {stub.folder}, " if stub.folder != "-" else ""
@@ -380,6 +533,7 @@ class CibTopology(CibConverter):
             f"{resource.id} ({resource.agent}): replaced by a stub with the same id, operations and meta attributes; "
             f"{listens}{writes}starts in {stub.start_s:g} s, stops in {stub.stop_s:g} s",
         )
+        self.dispositions.record_ignored(resource, used_parameters)
         if port:
             self._add_question(
                 resource.location,
@@ -393,7 +547,7 @@ class CibTopology(CibConverter):
                 f"{address}, port {port}",
             )
             yield {"kind": "vip", "address": str(address), **monitor_setting(resource)}
-        part: dict[str, Any] = {"kind": "resource", "agent": _topology_agent(resource), **monitor_setting(resource)}
+        part: dict[str, Any] = {"kind": "resource", "agent": self.agent_of(resource), **monitor_setting(resource)}
         if port:
             part |= {"port": port, "process": stub.process, "probe": {"http": "/"}}
             self._probed_stubs[resource.id] = part
@@ -408,23 +562,36 @@ class CibTopology(CibConverter):
                 return 30.0
         return 0.0
 
-    def _choose_probe(self, group: list[dict[str, Any]]) -> None:
-        """Leave one probe in ``group``: on a suspect resource, or else on the last that listens.
+    def _choose_probe(self, group: list[dict[str, Any]], has_client: bool) -> str:
+        """Leave one probe in ``group``, and return the id of its resource, or "" if there is none.
 
-        If the group has no VIP, remove all probes.
+        A suspect resource is preferred, then real software, then the last that listens. A group without a VIP has no
+        probe. If nothing listens, clients probe the VIP itself.
         """
-        probed = sorted((part for part in group if part.get("probe")), key=lambda part: part["of"] in self._suspects)
-        for part in probed[:-1]:
-            del part["probe"]
-        for part in group:
-            del part["of"]
-        if not any(part["kind"] == "vip" for part in group):
-            for part in probed:
-                part.pop("probe", None)
+        vips = [entry for entry in group if entry["kind"] == "vip"]
+        probed = sorted(
+            (entry for entry in group if "probe" in entry),
+            key=lambda entry: (entry["of"] in self._suspects, entry["of"] in self.real),
+        )
+        chosen = probed.pop()["of"] if probed and vips and not has_client else ""
+        for entry in probed:
+            del entry["probe"]
+        if vips and not chosen and not has_client:
+            vips[0]["probe_port"] = ADDRESS_PROBE_PORT
+        return chosen
 
 
-def _are_stopped(resources: list[Primitive]) -> bool:
-    return all(resource.meta.get("target-role", ("", ""))[0].lower() == "stopped" for resource in resources)
+def _manual_registration(resource: Primitive) -> Diagnostic:
+    return Diagnostic(
+        (resource.location_of("AUTOMATED_REGISTER"),),
+        f"{resource.id}: AUTOMATED_REGISTER is false: after a takeover the former primary stays stopped until an "
+        "administrator registers it. Until then there is no secondary",
+        rule="manual-rejoin",
+        reference="ocf_suse_SAPHana(7), AUTOMATED_REGISTER",
+        shown_by=SHOWN_BY_REJOIN,
+        severity="note",
+        changes=(changes.set_parameter(resource.id, "AUTOMATED_REGISTER", "true"),),
+    )
 
 
 def _intended_constraints(cib: Cib) -> Element:
@@ -449,34 +616,6 @@ def _intended_constraints(cib: Cib) -> Element:
             if element.get("score"):  # Pacemaker reads an invalid score as 0
                 element.attributes["score"] = str(score_or_zero(element.get("score")))
     return configuration
-
-
-def _configured_down(config: SourceConfig, layout: Layout) -> list[str]:
-    """Return the members and resources that the configuration itself keeps down.
-
-    These are members in standby or maintenance; resources that are stopped, unmanaged or banned from every node; and,
-    if a member is down, all cloned resources.
-    """
-    cib, down = config.require_cib, []
-    for name, node in cib.nodes.items():
-        attributes = cib.settings(node, "instance_attributes")
-        if any(is_true(attributes, state, False) for state in ("standby", "maintenance")):
-            down.append(layout.names[name])
-    has_down_member = bool(down)
-    for resource in cib.primitives:
-        is_banned = not allowed_nodes(config, {resource.id, *(parent.get("id") for parent in resource.parents)})
-        is_off = _are_stopped([resource]) or not is_true(resource.meta, "is-managed", True)
-        if is_banned or is_off or (has_down_member and resource.clone):
-            down.append(resource.id)
-    return down
-
-
-def _topology_agent(resource: Primitive) -> str:
-    """Return the agent's name in a form that a topology accepts."""
-    kind = resource.kind if resource.kind in ("ocf", "systemd", "lsb") else "ocf"
-    name = re.sub(r"[^A-Za-z0-9_.@-]", "-", resource.type) or "unknown"
-    provider = re.sub(r"[^A-Za-z0-9_.-]", "-", resource.provider) or "heartbeat"
-    return f"ocf:{provider}:{name.replace('@', '-')}" if kind == "ocf" else f"{kind}:{name}"
 
 
 def check_unique_ids(cib: Cib) -> None:

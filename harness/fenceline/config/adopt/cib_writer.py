@@ -6,15 +6,18 @@ a full cluster node. Each change is recorded for the user in ``Dispositions``, w
 
 from __future__ import annotations
 
+import functools
 import re
 import shlex
+from collections.abc import Mapping
 from typing import Any
 
 from fenceline.config.adopt.bmc_login import USER_PARAMETERS, use_virtual_bmc_login
 from fenceline.config.adopt.cib_serializer import serialize_cib
-from fenceline.config.adopt.cib_topology import CibTopology
+from fenceline.config.adopt.cib_topology import PING_AGENTS, CibTopology
 from fenceline.config.adopt.dispositions import Dispositions
 from fenceline.config.adopt.project_paths import is_executed_on_host, is_guest_path
+from fenceline.config.adopt.software.recipe import Recipe, before_start_path, unit_name
 from fenceline.config.adopt.stubs import AGENT as STUB_AGENT
 from fenceline.config.adopt.stubs import (
     SERVER_PATH,
@@ -25,11 +28,14 @@ from fenceline.config.adopt.stubs import (
     fence_plugin,
     systemd_unit,
 )
+from fenceline.config.convert.mount_options import is_bind
 from fenceline.config.convert.pacemaker.fence_levels import PDU_AGENT
-from fenceline.config.formats.cib.builder import add_pairs
+from fenceline.config.formats.cib.builder import add_pairs, remove_pairs
 from fenceline.config.formats.cib.fencing import TEST_ONLY_AGENTS, fence_targets, is_sbd
+from fenceline.config.formats.cib.values import score_or_zero
 from fenceline.config.formats.cib.view import Primitive, deep_copy
 from fenceline.config.formats.xml_tree import Element
+from fenceline.config.source.agent_catalog import NFS_SERVERS
 from fenceline.config.source.fence_devices import (
     ADDRESS_PARAMETERS,
     IPMI_AGENTS,
@@ -39,6 +45,8 @@ from fenceline.config.source.fence_devices import (
 )
 from fenceline.core.errors import FencelineError
 from fenceline.core.masking import is_secret
+from fenceline.daemons.nfs_server import NFS_SETUP
+from fenceline.model.addressing import CLIENT_NAME, ping_address
 from fenceline.model.load import parse_topology
 from fenceline.model.topology import Filesystem, Topology
 from fenceline.storage.mounting import mount_of
@@ -46,6 +54,11 @@ from fenceline.storage.mounting import mount_of
 #: Elements that may contain a rule.
 _MAY_HAVE_RULES = ("rsc_location", "instance_attributes", "meta_attributes", "utilization")
 _NODE_NAME_ATTRIBUTES = {"uname", "node", "target", "value"}
+_IPADDR2 = "ocf:heartbeat:IPaddr2"
+#: A sed command that inserts a line into a shell agent. See ``before_start_path``.
+_HOOK = (
+    '1a H=/etc/fenceline/before-start/${OCF_RESOURCE_INSTANCE%%:*}.sh; [ "$1" != start ] || [ ! -e $H ] || sh $H >&2'
+)
 
 
 class CibWriter:
@@ -55,19 +68,25 @@ class CibWriter:
         text: The XML document.
         files: (text, mode) of the files that the members need, by path.
         setup: Shell commands that each member runs at boot.
+        repair: Shell commands with an administrator's manual steps after a failover.
     """
 
     def __init__(self, cib_topology: CibTopology, dispositions: Dispositions) -> None:
         self._cib_topology, self._cib, self._dispositions = cib_topology, cib_topology.cib, dispositions
         self.files: dict[str, tuple[str, int]] = {}
         self.setup: list[str] = []
+        self.repair: list[str] = []
         self._fence_stubs: dict[str, dict[str, str]] = {}
         self._fence_waits: dict[str, float] = {}
         root = deep_copy(self._cib.as_written)
         self._add_intervals(root)
         self._adapt_devices(root)
         self._adapt_addresses(root)
+        self._adapt_pings(root)
         self._adapt_filesystems(root)
+        self._adapt_software(root)
+        self._limit_clones(root)
+        self._hasten_first_election(root)
         self._set_node_ids(root)
         self._rename_nodes(root)
         self._set_device_passwords(root)
@@ -77,7 +96,7 @@ class CibWriter:
         self._stub_unsupported_drbd(root)
         for pair, kind, explanation in self._cib.obsolete_properties:
             self._dispositions.record(self._cib.at(pair), kind, explanation)
-        self._add_stubs()
+        self._add_stubs(root)
         self.text = serialize_cib(root, self._cib, dispositions)
 
     def _remove_remote_nodes(self, root: Element) -> None:
@@ -303,48 +322,113 @@ class CibWriter:
             f"list, delays, levels and operations are unchanged, and a reboot takes {2 * (wait + 1.0):g} s longer "
             "than the power cycle",
         )
+        used = {name for name in device.parameters if name.startswith("pcmk_")}
+        self._dispositions.record_ignored(device, used | {"port", "plug", "delay", "power_wait", "hostlist"})
+
+    @functools.cached_property
+    def _topology(self) -> Topology:
+        return parse_topology(self._cib_topology.raw, "adopted")
+
+    def _set_parameters(self, root: Element, resource: Primitive, values: Mapping[str, str], why: str = "") -> None:
+        """Set parameters of ``resource``; an empty value removes one. With ``why``, record those that were changed."""
+        element = _find_primitive(root, resource.id)
+        changed = {name: value for name, value in values.items() if value != resource.value(name)}
+        remove_pairs(element, "instance_attributes", changed)
+        add_pairs(element, "instance_attributes", [item for item in changed.items() if item[1]], element.line)
+        for name in sorted(changed.keys() & resource.parameters.keys()) if why else ():
+            self._dispositions.record(
+                resource.location_of(name),
+                "stood in" if changed[name] else "ignored",
+                f"{resource.id}: {name} is {'replaced' if changed[name] else 'ignored'}, {why}",
+            )
 
     def _adapt_addresses(self, root: Element) -> None:
         layout = self._cib_topology.layout
         for resource in self._cib.resources:
-            element = _find_primitive(root, resource.id)
-            for pair in (pair for block in element.all("instance_attributes") for pair in block.all("nvpair")):
-                if pair.get("name") == "ip" and resource.id in layout.moved:
-                    pair.attributes["value"] = str(layout.moved[resource.id])
-            if resource.id in layout.interfaces:
-                interface = layout.interfaces[resource.id]
-                if interface:
-                    if "nic" not in resource.parameters or resource.value("nic") != interface:
-                        self._remove_parameter(element, "nic")
-                        for block in list(element.all("instance_attributes"))[:1]:
-                            block.children.append(Element("nvpair", {"name": "nic", "value": interface}, element.line))
-                    self.setup.append(f"ip link add {interface} type dummy 2>/dev/null; ip link set {interface} up")
-                else:
-                    self._remove_parameter(element, "nic")
-                    if "nic" in resource.parameters:
-                        self._dispositions.record(
-                            resource.parameters["nic"][1],
-                            "stood in",
-                            f"{resource.id}: the interface {resource.value('nic')} does not exist here: the agent "
-                            "finds the interface by the address's network",
-                        )
+            if (interface := layout.unconnected.get(resource.id)) is not None:
+                self._set_parameters(root, resource, {"nic": interface})
+                self.setup.append(f"ip link add {interface} type dummy 2>/dev/null; ip link set {interface} up")
+            if resource.id not in layout.vips:
+                continue
+            values = {"ip": str(layout.vips[resource.id]), "cidr_netmask": "24", "broadcast": ""}
+            if resource.agent != _IPADDR2:
+                _set_agent(_find_primitive(root, resource.id), _IPADDR2)
+                self._dispositions.record(
+                    resource.location,
+                    "stood in",
+                    f"{resource.id}: IPaddr2 replaces {resource.type}, and adds the address to the node's interface",
+                )
+                values = dict.fromkeys(resource.parameters, "") | values
+            elif resource.value("nic") != layout.device:
+                values["nic"] = ""  # The agent finds the interface by the address's network.
+            self._set_parameters(root, resource, values, f"because the test cluster's clients are in {layout.service}")
+
+    def _adapt_pings(self, root: Element) -> None:
+        """Ping the client in place of each host."""
+        for resource in (resource for resource in self._cib.resources if resource.type in PING_AGENTS):
+            hosts = [str(ping_address(self._topology, CLIENT_NAME))] * len(resource.value("host_list").split())
+            _set_agent(_find_primitive(root, resource.id), "ocf:pacemaker:ping")
+            self._set_parameters(root, resource, {"host_list": " ".join(hosts)}, "because the nodes ping the client")
+
+    def _adapt_software(self, root: Element) -> None:
+        for resource in self._cib.resources:
+            if (recipe := self._cib_topology.real.get(resource.id)) is not None:
+                self._apply_recipe(root, resource, recipe)
+        real_types = {resource.type for resource in self._cib.resources if resource.id in self._cib_topology.real}
+        if real_types & {"exportfs", *NFS_SERVERS}:
+            self.setup += NFS_SETUP
+            if real_types.isdisjoint(NFS_SERVERS):  # The real nodes must start the server at boot.
+                self.setup.append("systemctl --no-block start nfs-server.service")
+
+    def _apply_recipe(self, root: Element, resource: Primitive, recipe: Recipe) -> None:
+        agent = self._cib_topology.agent_of(resource)
+        _set_agent(_find_primitive(root, resource.id), agent)
+        self._dispositions.record(resource.location, "kept", f"{resource.id}: {agent} runs Debian's real software")
+        self._set_parameters(root, resource, recipe.parameters, "because it describes the real site's installation")
+        self.files |= {path: (text, 0o755 if text.startswith("#!") else 0o644) for path, text in recipe.files.items()}
+        self.setup += recipe.setup
+        self.repair += filter(None, [recipe.repair])
+        if recipe.before_start:
+            self._run_before_start(resource, recipe.before_start)
+
+    def _run_before_start(self, resource: Primitive, script: str) -> None:
+        """Make the agent run ``script`` first. A further resource in the CIB would change the configuration."""
+        self.files[before_start_path(resource)] = (f"{script}\n", 0o644)
+        if resource.kind == "ocf":
+            agent = f"/usr/lib/ocf/resource.d/heartbeat/{resource.type}"
+            self.setup.append(f"grep -q before-start {agent} || {{ sed -i {shlex.quote(_HOOK)} {agent} && sync; }}")
+
+    def _hasten_first_election(self, root: Element) -> None:
+        """Shorten dc-deadtime for diskless SBD. In the guests, sbd feeds no watchdog until the first DC is elected."""
+        sbd = self._topology.fencing.sbd
+        if sbd is not None and not sbd.luns:
+            section = next(root.all("crm_config"))  # it has have-watchdog or stonith-watchdog-timeout
+            add_pairs(section, "cluster_property_set", [("dc-deadtime", "1s")], section.line)
+            self._dispositions.record(
+                self._cib.at(section),
+                "stood in",
+                "dc-deadtime is 1 s, so that nodes which start together elect a DC in time",
+            )
+
+    def _limit_clones(self, root: Element) -> None:
+        """Give a clone one instance for each node that may run it. The others would be reported as stopped."""
+        for name, clone in self._cib.clones.items():
+            primitives = self._cib.primitives_in.get(name)
+            count = len(self._cib_topology.allowed_members(primitives[0])) if primitives else 0
+            configured = self._cib.meta_of(clone).get("clone-max", (str(len(self._cib.nodes)), ""))[0]
+            if 0 < count < score_or_zero(configured):
+                element = next(other for other in root.walk() if (other.tag, other.get("id")) == (clone.tag, name))
+                add_pairs(element, "meta_attributes", [("clone-max", str(count))], element.line)
 
     def _adapt_filesystems(self, root: Element) -> None:
         cib_topology = self._cib_topology
-        topology = None
-        for name, overrides in cib_topology.volumes.parameters.items():
-            element = _find_primitive(root, name)
-            for pair in (pair for block in element.all("instance_attributes") for pair in block.all("nvpair")):
-                value = overrides.get(pair.get("name"))
-                if value is not None and value.startswith("@"):
-                    # "@device PATH@", "@group PATH@" or "@volume PATH@": the device that the test cluster mounts at
-                    # PATH, or its LVM volume group or logical volume.
-                    field, path = value.strip("@").split(" ")
-                    topology = topology or parse_topology(cib_topology.raw, "adopted")
-                    device = _mounted_device(topology, cib_topology.volumes.mounts[path])
-                    value = {"device": device, "group": device.split("/")[-2], "volume": device.split("/")[-1]}[field]
-                if value is not None:
-                    pair.attributes["value"] = value
+        for resource in self._cib.resources:
+            overrides = cib_topology.volumes.parameters.get(resource.id, {})
+            self._set_parameters(root, resource, {name: self._disk_value(text) for name, text in overrides.items()})
+            source = resource.value("device")
+            is_bound = resource.type == "Filesystem" and is_bind(resource.value("fstype"), resource.value("options"))
+            if is_bound and is_guest_path(source):
+                self._run_before_start(resource, f"mkdir -p {source}")
         for path, target in cib_topology.volumes.links.items():
             if path != target and path.startswith("/"):
                 self.setup.append(
@@ -353,6 +437,16 @@ class CibWriter:
         for resource in cib_topology.cib.resources:
             if resource.type == "Filesystem" and is_guest_path(resource.value("directory")):
                 self.setup.append(f"mkdir -p {resource.value('directory')}")
+
+    def _disk_value(self, text: str) -> str:
+        """Fill in ``@device PATH@``, ``@group PATH@`` or ``@volume PATH@``.
+
+        They stand for the device that the test cluster mounts at PATH, and for its volume group and logical volume.
+        """
+        if not (match := re.fullmatch(r"@(device|group|volume) (\S+)@", text)):
+            return text
+        device = _mounted_device(self._topology, self._cib_topology.volumes.mounts[match[2]])
+        return device if match[1] == "device" else device.split("/")[-2 if match[1] == "group" else -1]
 
     def _set_node_ids(self, root: Element) -> None:
         """Give the members the node ids that Corosync uses."""
@@ -384,12 +478,7 @@ class CibWriter:
             if pair.tag == "nvpair" and is_secret(pair.get("name")) and pair.get("value"):
                 pair.attributes["value"] = "@bmc-password@"
 
-    @staticmethod
-    def _remove_parameter(element: Element, name: str) -> None:
-        for block in element.all("instance_attributes"):
-            block.children = [pair for pair in block.children if pair.get("name") != name]
-
-    def _add_stubs(self) -> None:
+    def _add_stubs(self, root: Element) -> None:
         stubs = self._cib_topology.stubs
         for resource in self._cib.primitives:
             if is_executed_on_host(resource.type) or is_executed_on_host(resource.provider):
@@ -403,6 +492,8 @@ class CibWriter:
         for resource in self._cib.resources:
             if resource.id in stubs:
                 self._add_resource_stub(resource, stubs[resource.id])
+            if resource.kind != "ocf":
+                _set_agent(_find_primitive(root, resource.id), self._cib_topology.agent_of(resource))
         for name, plugs in self._fence_stubs.items():
             if name.startswith("external/"):
                 self.files[f"/usr/lib/stonith/plugins/{name}"] = (
@@ -421,15 +512,21 @@ class CibWriter:
             self.files["/usr/lib/ocf/resource.d/fenceline/standin"] = (STUB_AGENT, 0o755)
 
     def _add_resource_stub(self, resource: Primitive, stub: Stub) -> None:
-        if resource.kind in ("systemd", "lsb", "service"):
-            self.files[f"/etc/systemd/system/{resource.type}.service"] = (systemd_unit(stub), 0o644)
-            if resource.kind != "systemd":
-                self._dispositions.record(resource.location, "stood in", f"{resource.id}: runs as a systemd unit")
+        self.repair += filter(None, [stub.repair])
+        if resource.kind != "ocf":
+            self.files[f"/etc/systemd/system/{unit_name(resource)}"] = (systemd_unit(stub), 0o644)
         else:
             self.files[f"/usr/lib/ocf/resource.d/{resource.provider or 'heartbeat'}/{resource.type}"] = (
                 STUB_AGENT,
                 0o755,
             )
+
+
+def _set_agent(primitive: Element, agent: str) -> None:
+    kind, *provider, name = agent.split(":")
+    primitive.attributes.pop("provider", None)
+    if "template" not in primitive.attributes:  # a template keeps its agent
+        primitive.attributes |= {"class": kind, **({"provider": provider[0]} if provider else {}), "type": name}
 
 
 def _find_primitive(root: Element, name: str) -> Element:

@@ -8,10 +8,14 @@ from __future__ import annotations
 from typing import Any
 
 from fenceline.config.adopt.dispositions import Dispositions
+from fenceline.config.adopt.stubs import ADDRESS_PROBE_PORT, SERVER_PATH, SERVER_SCRIPT, Stub, init_script
 from fenceline.config.convert.combine import import_sources
+from fenceline.config.convert.draft import Draft
+from fenceline.config.convert.keepalived.track_scripts import BACKENDS
 from fenceline.config.formats.keepalived.vrrp import OWNER_PRIORITY, priority_of
 from fenceline.config.formats.names import identifier
 from fenceline.config.formats.source import Source
+from fenceline.config.lint.keepalived.scripts import untracked_proxy_binds
 from fenceline.config.lint.keepalived.vrrp_instances import proxy_weight
 from fenceline.config.source.agent_catalog import BOOT_TIME_S
 from fenceline.config.source.failover_budget import Budget
@@ -20,8 +24,10 @@ from fenceline.config.source.source_config import SourceConfig
 from fenceline.model.units import format_duration
 
 
-def converted_topology(config: SourceConfig, name: str, budget: Budget, dispositions: Dispositions) -> dict[str, Any]:
-    """Return the topology, and record in ``dispositions`` what the conversion changed or left out.
+def converted_topology(
+    config: SourceConfig, name: str, budget: Budget, dispositions: Dispositions
+) -> tuple[dict[str, Any], list[str]]:
+    """Return the topology and the applications that stubs replace. Record in ``dispositions`` what was changed.
 
     Raises:
         FencelineError: If none of the services can be converted.
@@ -32,16 +38,52 @@ def converted_topology(config: SourceConfig, name: str, budget: Budget, disposit
         dispositions.record(
             file.name, "translated", "converted to the topology, from which the running configuration is generated"
         )
+    stubs = _add_script_stubs(draft)
     for note in draft.notes:
         location, _, text = note.partition(": ")
+        if (script := text.partition(":")[0]) in stubs:
+            text = f"{script}: replaced by a stub that starts at once and listens"
         is_left_out = any(phrase in text for phrase in ("not expressed", "left out", "not read"))
         dispositions.record(location, "left out" if is_left_out else "stood in", text)
+    if config.keepalived:
+        _add_untracked_proxy(config, draft)
+        _copy_vrrp_settings(config, draft.raw)
     for service in draft.raw["services"].values():
         service["failover_budget"] = format_duration(budget.total)
+        if all(entry["kind"] in ("vip", "filesystem") for entry in service["group"]):
+            for entry in [entry for entry in service["group"] if entry["kind"] == "vip"][:1]:
+                entry["probe_port"] = ADDRESS_PROBE_PORT
     draft.raw["boot_time"] = format_duration(BOOT_TIME_S)
-    if config.keepalived:
-        _copy_vrrp_settings(config, draft.raw)
-    return draft.raw
+    return draft.raw, stubs
+
+
+def _add_script_stubs(draft: Draft) -> list[str]:
+    """Give each Heartbeat service that has only an unknown application a stub for it. Return the scripts' names."""
+    scripts: list[str] = []
+    for script, resources, position in reversed(draft.unknown_applications):  # the last script serves the clients
+        groups = (service["group"] for service in draft.raw["services"].values())
+        group = next((group for group in groups if any(entry is other for entry in group for other in resources)), None)
+        if group is None or any(entry["kind"] not in ("vip", "filesystem") for entry in group):
+            continue
+        mounts = [entry["mountpoint"] for entry in group[:position] if entry["kind"] == "filesystem"]
+        stub = Stub(identifier(script, "script"), ADDRESS_PROBE_PORT + 1 + len(scripts), folder=(mounts or ["-"])[-1])
+        name = f"stub-{len(scripts) + 1}"
+        files = {SERVER_PATH: SERVER_SCRIPT, f"/etc/init.d/{name}": init_script(stub)}
+        entry = {"kind": "resource", "agent": f"lsb:{name}", "port": stub.port, "process": stub.process}
+        group.insert(
+            position, entry | {"probe": {"http": "/"}, "files": files, "setup": [f"chmod 755 /etc/init.d/{name}"]}
+        )
+        scripts.append(script)
+    return scripts
+
+
+def _add_untracked_proxy(config: SourceConfig, draft: Draft) -> None:
+    """Run HAProxy behind the first address if the input has it there without a check, so that a scenario kills it."""
+    group = next(iter(draft.raw["services"].values()))["group"]
+    if untracked_proxy_binds(config) and len(group) == 1:
+        servers = [draft.helper_node(name, "real-server") for name in BACKENDS]
+        group.append({"kind": "daemon", "name": "haproxy", "real_servers": servers})
+        draft.raw["stack"]["check"] = "none"
 
 
 def _copy_vrrp_settings(config: SourceConfig, raw: dict[str, Any]) -> None:

@@ -16,6 +16,8 @@ from fenceline.config.source.source_config import BlockFile
 from fenceline.model.addressing import address
 from fenceline.model.topology import Topology
 
+#: The settings that are added to a section that lacks them.
+_REQUIRED = {"totem": {"version": "2"}, "net": {"tls": "off"}}
 _LOGGING = (
     "logging {",
     "    to_logfile: yes",
@@ -122,8 +124,10 @@ def _block_lines(
             dispositions.record(corosync.at(directive), "left out", "bindnetaddr: the nodelist has the addresses")
             continue
         yield f"{indent}    {key}: {value}"
-    if block.name == "net" and not any(directive.name.rstrip(":") == "tls" for directive in block.body or ()):
-        yield f"{indent}    tls: off"
+    keys = {directive.name.rstrip(":") for directive in block.body or ()}
+    yield from (
+        f"{indent}    {key}: {value}" for key, value in _REQUIRED.get(block.name, {}).items() if key not in keys
+    )
     yield f"{indent}}}"
 
 

@@ -1,14 +1,16 @@
-"""The disposition of each input line: kept, translated, replaced by a substitute ("stood in"), or left out."""
+"""The disposition of each input line: kept, translated, replaced by a substitute ("stood in"), ignored, or left out."""
 
 from __future__ import annotations
 
+from collections.abc import Collection
 from dataclasses import dataclass, field
 from typing import Literal
 
+from fenceline.config.formats.cib.view import Primitive
 from fenceline.config.source.input_files import SERVICE_FILE, InputFile
 from fenceline.core.masking import one_line
 
-DispositionKind = Literal["kept", "stood in", "translated", "left out"]
+DispositionKind = Literal["kept", "stood in", "translated", "ignored", "left out"]
 
 
 @dataclass(slots=True)
@@ -33,6 +35,15 @@ class Dispositions:
                 entries.append((kind, text))
         else:
             self.by_file.setdefault(location, (kind, text))
+
+    def record_ignored(self, resource: Primitive, used: Collection[str]) -> None:
+        """Record that the stub of ``resource`` ignores all parameters except those that are ``used``."""
+        names_by_location: dict[str, list[str]] = {}
+        for name, (_, location) in resource.parameters.items():
+            if name not in used:
+                names_by_location.setdefault(location, []).append(name)
+        for location, names in names_by_location.items():
+            self.record(location, "ignored", f"{resource.id}: the stub ignores {', '.join(names)}")
 
     def all(self, kind: DispositionKind) -> list[tuple[str, str]]:
         """Return (location, explanation) for every disposition of one ``kind``."""

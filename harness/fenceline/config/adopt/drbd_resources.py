@@ -80,21 +80,21 @@ class DrbdResources:
         device = filesystem.value("device")
         named = re.match(r"/dev/drbd/by-res/([^/]+)", device)
         name = self._draft.drbd_devices.get(device) or (identifier(named[1], "r") if named else None)
-        if name is None:
-            cib = self._config.require_cib
-            others = [
-                other
-                for constraint in cib.constraints("rsc_colocation")
-                for dependent, other in cib.dependencies(constraint)
-                if dependent == filesystem.top_level_id
-            ]
-            colocated = {
-                self.names[primitive.id]
-                for other in others
-                for primitive in cib.primitives_in.get(other, ())
-                if primitive.id in self.names
-            }
-            name = colocated.pop() if len(colocated) == 1 else None
-        return next(
-            (mirror for mirror in self.raw if mirror["name"] == name), self.raw[0] if len(self.raw) == 1 else None
-        )
+        mirror = self._named(name) if name else self.colocated_with(filesystem)
+        return mirror or (self.raw[0] if len(self.raw) == 1 else None)
+
+    def colocated_with(self, resource: Primitive) -> dict[str, Any] | None:
+        """Return the only DRBD resource that ``resource`` is colocated with or starts after, or None."""
+        cib = self._config.require_cib
+        names = {
+            self.names[primitive.id]
+            for constraint in cib.constraints("rsc_colocation", "rsc_order")
+            for dependent, other in cib.dependencies(constraint)
+            if dependent == resource.top_level_id
+            for primitive in cib.primitives_in.get(other, ())
+            if primitive.id in self.names
+        }
+        return self._named(names.pop()) if len(names) == 1 else None
+
+    def _named(self, name: str) -> dict[str, Any] | None:
+        return next((mirror for mirror in self.raw if mirror["name"] == name), None)

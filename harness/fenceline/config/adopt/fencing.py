@@ -7,10 +7,18 @@ from typing import Any
 
 from fenceline.config.adopt.dispositions import Dispositions
 from fenceline.config.formats.cib.fencing import is_sbd
-from fenceline.config.formats.cib.values import parse_seconds
 from fenceline.config.formats.cib.view import Cib
 from fenceline.config.source.agent_catalog import POWER_OFF_DELAY_S
-from fenceline.config.source.fence_devices import NON_ISOLATING_AGENTS, RESERVATION_AGENTS, msgwait_s
+from fenceline.config.source.fence_devices import (
+    NON_ISOLATING_AGENTS,
+    RESERVATION_AGENTS,
+    member_delays_s,
+    msgwait_s,
+    priority_delay_s,
+    random_delay_s,
+    sbd_watchdog_timeout_s,
+    watchdog_fencing_s,
+)
 from fenceline.config.source.source_config import SourceConfig
 from fenceline.core.errors import FencelineError
 from fenceline.model.units import format_duration
@@ -55,7 +63,16 @@ class Fencing:
             fencing |= {"method": "sbd", "sbd": self._sbd(), "action": "reboot"}
         else:
             fencing["cut_time"] = format_duration(POWER_OFF_DELAY_S)
+        if delay_s := self._other_delays_s(has_node_delays="delay" in fencing):
+            fencing["delay_max"] = format_duration(delay_s)
+        if _is_diskless(self._cib):  # Pacemaker raises a shorter stonith-timeout in the same way.
+            fencing["timeout"] = format_duration(max(60.0, 1.2 * watchdog_fencing_s(self._config) + 1))
         return fencing
+
+    def _other_delays_s(self, has_node_delays: bool) -> float:
+        """Return the longest wait before a fencing that does not depend on the node, so that the judge allows it."""
+        common_s = 0.0 if has_node_delays else max(member_delays_s(self._config).values(), default=0.0)
+        return common_s + max(map(random_delay_s, self._cib.devices), default=0.0) + priority_delay_s(self._config)
 
     def _sbd(self) -> dict[str, Any]:
         dump = self._config.sbd_dump
@@ -66,12 +83,7 @@ class Fencing:
             or [disk for disk, _ in dump]
             or ["/dev/fenceline/sbd"]
         )
-        timeout_lines = settings.all("sbd_watchdog_timeout") if settings else []
-        configured_timeout = parse_seconds(timeout_lines[-1][1][0]) if timeout_lines and timeout_lines[-1][1] else None
-        watchdog = max(
-            (float(values["watchdog"].value) for _, values in dump if "watchdog" in values),
-            default=configured_timeout or 5.0,
-        )
+        watchdog = sbd_watchdog_timeout_s(self._config)
         if _is_diskless(self._cib):
             if self._config.is_two_node:
                 setting = self._cib.properties.get("have-watchdog") or self._cib.properties["stonith-watchdog-timeout"]
@@ -80,7 +92,10 @@ class Fencing:
                     "because neither node knows that it must reset after a split: add an SBD disk, a quorum device, "
                     "or another fence device"
                 )
-            return {"watchdog_timeout": format_duration(min(60.0, watchdog))}
+            # The survivors wait for stonith-watchdog-timeout, as they would for a poison pill.
+            wait_s = watchdog_fencing_s(self._config)
+            wait = {"msgwait": format_duration(round(wait_s))} if wait_s > watchdog else {}
+            return {"watchdog_timeout": format_duration(min(60.0, watchdog)), **wait}
         if len(disks) == 2:  # A topology takes one or three SBD disks.
             self._dispositions.record(
                 self._cib.source.name, "stood in", f"the SBD disks {' and '.join(disks)} become one disk"

@@ -15,10 +15,12 @@ from fenceline.config.convert.draft_resources import FALLBACK_NETWORK
 from fenceline.config.convert.pacemaker.votequorum import QUORUM_HOST
 from fenceline.config.formats.blocks import Directive
 from fenceline.config.formats.cib.fencing import fence_targets
-from fenceline.config.formats.cib.view import Primitive
+from fenceline.config.formats.cib.view import Cib, Primitive
 from fenceline.config.formats.names import identifier
+from fenceline.config.source.agent_catalog import ADDRESS_AGENTS, CLOUD_ADDRESS_AGENTS
 from fenceline.config.source.fence_devices import ADDRESS_PARAMETERS, IPMI_AGENTS
 from fenceline.config.source.source_config import SourceConfig, interfaces_of, nodes_of
+from fenceline.core.errors import FencelineError
 from fenceline.model.units import format_duration
 
 #: The dummy interface for IPv6 addresses. The test cluster's networks are IPv4 only.
@@ -26,6 +28,22 @@ _IPV6_INTERFACE = "six0"
 #: The first host number for machines whose usual address is taken by an address from the input.
 _FIRST_SPARE_HOST = 200
 _MACHINE_HOSTS = range(11, 61)  # The usual host numbers of machines; see model/addressing.py.
+_SERVICE_HOSTS = (*range(11, 27), 71)  # Those of the members and of a client machine.
+_FREE_HOSTS = range(10, 254)  # The others belong to the harness's clients and their router.
+
+
+def floating_addresses(cib: Cib) -> list[tuple[Primitive, str]]:
+    """Return (resource, its address as written) for the resources that move an address between the members.
+
+    Those that add it to an interface come first, because a cloud's agent may only route the same address there.
+    """
+    addresses = []
+    for resource in cib.resources:
+        parameters = CLOUD_ADDRESS_AGENTS.get(resource.type, ("ip",) if "ip" in resource.type.lower() else ())
+        text = next(filter(None, map(resource.value, parameters)), "").split("/")[0]
+        if text and resource.kind == "ocf" and resource.clone is None:
+            addresses.append((resource, text))
+    return sorted(addresses, key=lambda item: item[0].type not in ADDRESS_AGENTS)
 
 
 class Layout:
@@ -33,9 +51,11 @@ class Layout:
 
     Attributes:
         names: The machine name of each member.
-        service: The clients' network, once a floating address has chosen it.
+        service: The clients' network.
         device: The name of the members' interface in the clients' network, if the input sets one.
-        moved: The new address of each IPaddr2 resource whose address had to change, by resource id.
+        vips: The address of each resource that clients reach, by resource id.
+        new_addresses: The same addresses as text, by the address that the input has.
+        unconnected: The dummy interface of each IPv6 address, by resource id.
         rings: (network, address by member) for each Corosync link. The network is None if the test cluster cannot
             reproduce it.
     """
@@ -44,13 +64,19 @@ class Layout:
         self._config, self._dispositions = config, dispositions
         self.names = self._machine_names()
         self._nodes = {self._name_of(node): node for node in (nodes_of(config.corosync) if config.corosync else ())}
-        self.service: ipaddress.IPv4Network | None = None
         self.device: str | None = None
-        self._vips: dict[str, ipaddress.IPv4Address] = {}
-        self.moved: dict[str, ipaddress.IPv4Address] = {}
-        #: The dummy interface for an IPaddr2, by resource id; "" if its ``nic`` parameter must be removed.
-        self.interfaces: dict[str, str] = {}
+        self.vips: dict[str, ipaddress.IPv4Address] = {}
+        self.new_addresses: dict[str, str] = {}
+        self.unconnected: dict[str, str] = {}
         self.rings = self._rings()
+        addresses = floating_addresses(config.require_cib)
+        given = [address for _, text in addresses if (address := _ipv4(text))]
+        networks = (network for network in map(_network, given) if network.is_private and not network.is_loopback)
+        self.service = next(networks, FALLBACK_NETWORK)
+        #: Moved and allocated addresses avoid those that stay.
+        self._taken = {address for address in given if address in self.service}
+        for resource, text in addresses:
+            self._place(resource, text)
 
     def _machine_names(self) -> dict[str, str]:
         names: dict[str, str] = {}
@@ -152,109 +178,57 @@ class Layout:
                 )
         return rings[:8]
 
-    def vip(self, resource: Primitive) -> ipaddress.IPv4Address | None:
-        """Return the floating address of ``resource``. If clients cannot reach it, record why and return None."""
-        text = resource.value("ip").split("/")[0]
-        location = resource.parameters.get("ip", ("", resource.location))[1]
-        address = _ipv4(text)
-        if address is None:
-            nic = resource.value("nic")
-            is_unusable = re.fullmatch(r"eth\d+|lo", nic) or not re.fullmatch(r"[A-Za-z][A-Za-z0-9_.-]{0,14}", nic)
-            self.interfaces[resource.id] = _IPV6_INTERFACE if is_unusable or nic == self.device else nic
+    def _place(self, resource: Primitive, text: str) -> None:
+        """Give ``resource`` an address in the clients' network. An IPv6 address gets an unconnected interface."""
+        nic, location = resource.value("nic"), resource.location_of("ip")
+        is_usable_nic = re.fullmatch(r"(?!(eth\d+|lo)$)[A-Za-z][A-Za-z0-9_.-]{0,14}", nic)
+        if ":" in text:
+            self.unconnected[resource.id] = nic if is_usable_nic and nic != self.device else _IPV6_INTERFACE
             self._dispositions.record(
                 location,
                 "left out",
-                f"{resource.id}: {text or 'no address'}: not observed, because clients use only IPv4; it runs on the "
-                f"unconnected interface {self.interfaces[resource.id]}",
+                f"{resource.id}: {text}: not observed, because clients use only IPv4; it runs on the unconnected "
+                f"interface {self.unconnected[resource.id]}",
             )
-            return None
-        network = _network(address)
-        if self.service is None:
-            self.service = network if network.is_private and not network.is_loopback else FALLBACK_NETWORK
-        if network != self.service and not network.is_private:
-            moved = self.service.network_address + (int(address) % 256 or 254)
-            self.moved[resource.id] = moved
+            return
+        if text in self.new_addresses:
+            self._dispositions.record(location, "left out", f"{resource.id}: another resource already adds {text}")
+            return
+        address = _ipv4(text)
+        number = int(address) % 256 if address else 0
+        if address is None or address not in self.service or number not in _FREE_HOSTS:
+            address = self.allocate_address(number)
             self._dispositions.record(
-                location,
-                "stood in",
-                f"{address} becomes {moved}, because the test cluster's clients have no public network",
+                location, "stood in", f"{text} becomes {address}, a free address in the only network that has clients"
             )
-            address = moved
-        elif network != self.service:
-            self._use_second_interface(resource, location)
-            return None
-        if address in self._vips.values() or int(address) % 256 in (0, 255):
-            self._dispositions.record(
-                location, "left out", f"{resource.id}: {address} occurs twice, or is not a host address"
-            )
-            return None
-        self._vips[resource.id] = address
-        self._name_interface(resource)
+        self.vips[resource.id], self.new_addresses[text] = address, str(address)
+        if is_usable_nic and not self.device and nic not in self.unconnected.values():
+            self.device = nic
+
+    def allocate_address(self, preferred_number: int = 0) -> ipaddress.IPv4Address:
+        """Allocate an address in the clients' network that the configuration does not use.
+
+        Raises:
+            FencelineError: If there is none.
+        """
+        numbers = (number for number in (preferred_number, *range(101, _FIRST_SPARE_HOST)) if number in _FREE_HOSTS)
+        address = next((self.service[number] for number in numbers if self.service[number] not in self._taken), None)
+        if address is None:
+            raise FencelineError(f"{self._config.require_cib.source.name} has more addresses than {self.service} holds")
+        self._taken.add(address)
         return address
 
-    def allocate_address(self) -> ipaddress.IPv4Address:
-        """Allocate an address that the configuration does not use, for the stub that replaces a VirtualDomain."""
-        if self.service is None:
-            networks = [
-                network
-                for resource in self._config.require_cib.resources
-                if resource.type == "IPaddr2"
-                and (address := _ipv4(resource.value("ip").split("/")[0])) is not None
-                and (network := _network(address)).is_private
-            ]
-            self.service = networks[0] if networks else FALLBACK_NETWORK
-        taken = {int(address) % 256 for address in self._vips.values()} | {
-            int(address) % 256
-            for resource in self._config.require_cib.resources
-            if (address := _ipv4(resource.value("ip").split("/")[0])) is not None
-        }
-        number = next(number for number in range(101, _FIRST_SPARE_HOST) if number not in taken)
-        allocated = self.service.network_address + number
-        self._vips[f"own {number}"] = allocated  # reserve it, under a key that no resource id can equal
-        return allocated
-
-    def _name_interface(self, resource: Primitive) -> None:
-        """Name the clients' interface after the first ``nic`` parameter. Later addresses find it by their network."""
-        nic = resource.value("nic")
-        if not self.device and re.fullmatch(r"(?!(eth\d+|lo)$)[A-Za-z][A-Za-z0-9_.-]{0,14}", nic):
-            self.device = nic
-        elif nic and nic != self.device:
-            self.interfaces[resource.id] = ""
-
-    def _use_second_interface(self, resource: Primitive, location: str) -> None:
-        """Give an address outside the clients' network a dummy interface named after its ``nic``, or drop ``nic``."""
-        nic = resource.value("nic")
-        if (
-            re.fullmatch(r"[A-Za-z][A-Za-z0-9_.-]{0,14}", nic)
-            and not re.fullmatch(r"eth\d+|lo", nic)
-            and nic != self.device
-        ):
-            self.interfaces[resource.id] = nic
-            self._dispositions.record(
-                location,
-                "stood in",
-                f"{resource.id}: runs on the unconnected interface {nic}; clients are only in {self.service}",
-            )
-        else:
-            self.interfaces[resource.id] = ""
-            self._dispositions.record(
-                location,
-                "stood in",
-                f"{resource.id}: it fails over with its service but is not probed; clients are only in {self.service}",
-            )
+    def service_address(self, index: int) -> dict[str, str]:
+        """Return {"service": a spare address} for machine number ``index``, or {} if its default address will do."""
+        return {"service": address} if (address := _spare_address(self._taken, _SERVICE_HOSTS, index)) else {}
 
     def addresses(self, member: str) -> dict[str, str]:
-        """Return the member's addresses that differ from the test cluster's defaults, by network. See also
-        ``management``."""
-        addresses = {
+        """Return the member's addresses on its Corosync links, where they differ from the test cluster's defaults."""
+        return {
             self._link_name(index): str(by_member[member])
             for index, (network, by_member) in enumerate(self._effective_rings())
             if network is not None
         }
-        members = range(11, 11 + len(self.names))
-        if service_address := _spare_address(self._vips.values(), members, list(self.names).index(member)):
-            addresses["service"] = service_address
-        return addresses
 
     def management(self, index: int) -> dict[str, str]:
         """Return {"management": a spare address} for machine number ``index``, or {} if its default address will do.
@@ -277,7 +251,7 @@ class Layout:
         }
         networks = {_network(address) for address in addresses.values()}
         others = [
-            self.service or FALLBACK_NETWORK,
+            self.service,
             *(network for network, _ in self._effective_rings() if network is not None),
         ]
         is_usable = (
@@ -291,7 +265,7 @@ class Layout:
 
     def _effective_rings(self) -> list[tuple[ipaddress.IPv4Network | None, dict[str, ipaddress.IPv4Address]]]:
         """Return the rings as they will run. A ring in the clients' network gets a network of its own."""
-        service = self.service or FALLBACK_NETWORK
+        service = self.service
         return [
             (None, {}) if network is not None and network.overlaps(service) else (network, addresses)
             for network, addresses in self.rings
@@ -302,7 +276,7 @@ class Layout:
 
     def networks(self, has_storage: bool) -> dict[str, Any]:
         """Return the topology's ``networks``."""
-        service = self.service or FALLBACK_NETWORK
+        service = self.service
         rings = self._effective_rings()
         configured = [
             service,
@@ -367,7 +341,7 @@ def _value(node: Directive, key: str) -> str:
     return matches[-1].value if matches else ""
 
 
-def _spare_address(occupied: Collection[ipaddress.IPv4Address], usual: range, index: int) -> str | None:
+def _spare_address(occupied: Collection[ipaddress.IPv4Address], usual: Collection[int], index: int) -> str | None:
     """Return free address number ``index`` in the network of ``occupied``, or None if the ``usual`` host numbers are
     free.
     """

@@ -6,29 +6,36 @@ import json
 import re
 import shlex
 from dataclasses import replace
+from itertools import product
 from pathlib import PurePosixPath
 from typing import Any
 
 import yaml
 
-from fenceline.config.adopt.acceptance_feature import diagnostics_by_scenario, feature_text
+from fenceline.config.adopt.acceptance import ADOPTION_JSON, BRING_UP_FEATURE, FEATURE
+from fenceline.config.adopt.acceptance_feature import bring_up_text, diagnostics_by_scenario, feature_text
 from fenceline.config.adopt.adopted_project import CONFIG_FOLDER, Project
-from fenceline.config.adopt.adoption_page import adoption_page
+from fenceline.config.adopt.adoption_page import HEADINGS, adoption_page
 from fenceline.config.adopt.cib_topology import CibTopology, check_unique_ids
 from fenceline.config.adopt.cib_writer import CibWriter
 from fenceline.config.adopt.conversion import converted_topology
 from fenceline.config.adopt.corosync_writer import corosync_text
 from fenceline.config.adopt.dispositions import Dispositions
 from fenceline.config.adopt.project_paths import harmless_name, is_executed_on_host, is_guest_path
+from fenceline.config.adopt.saved_state import without_saved_state
+from fenceline.config.adopt.volumes import file_commands
 from fenceline.config.convert.cluster_conf_cib import untranslated_attributes
 from fenceline.config.convert.file_kinds import tool_that_printed
 from fenceline.config.convert.inputs.secret_search import without_secrets
 from fenceline.config.convert.validation import validate_topology
+from fenceline.config.formats.cib.view import short_name
+from fenceline.config.formats.names import identifier
 from fenceline.config.lint.booth.tickets import booth_files
-from fenceline.config.lint.diagnostic import Diagnostic, run_rules
+from fenceline.config.lint.diagnostic import Diagnostic, ranked_groups, run_rules
+from fenceline.config.lint.system.budget import BUDGET_RULE
 from fenceline.config.source.allow_lists import check_names
 from fenceline.config.source.equivalent_cib import with_cluster_conf_cib
-from fenceline.config.source.failover_budget import DEFAULT_BUDGET_S, Budget, failover_budget
+from fenceline.config.source.failover_budget import DEFAULT_BUDGET_S, Budget, Durations, failover_budget
 from fenceline.config.source.input_files import (
     NO_TEXT,
     SBD_DUMP,
@@ -38,14 +45,19 @@ from fenceline.config.source.input_files import (
     unread_messages,
 )
 from fenceline.config.source.source_config import MembershipOnlyError, SourceConfig, read_source_config
-from fenceline.config.source.tool_readers import verification_errors
+from fenceline.config.source.tool_readers import refusals, verification_errors
 from fenceline.config.source.tools import Tools, ToolsError
 from fenceline.core.errors import FencelineError
 from fenceline.core.masking import mask, one_line, with_throwaway_keys
+from fenceline.judge.timeline.resources import serves_clients
 from fenceline.model.topology import Topology
+from fenceline.stacks.keepalived.config import keepalived_conf
+from fenceline.storage.drbd.resources import resource_file
 
 #: The folders on a member in which an input file may be installed.
 _ALLOWED_FOLDERS = ("/etc/", "/usr/local/", "/usr/lib/ocf/", "/opt/", "/srv/", "/var/lib/")
+#: How long the test cluster's Heartbeat takes to cycle the power of a machine, and to start a resource.
+_HEARTBEAT_DURATIONS = Durations(power_cycle_s=0.5, script_start_s=0.75)
 _PYTEST_INI = """\
 [pytest]
 testpaths = features
@@ -112,13 +124,11 @@ def _adopt(
     try:
         config = read_source_config(files, tools)
     except MembershipOnlyError as error:
-        raise _with_diagnostics(error, run_rules(error.config, DEFAULT_BUDGET_S)) from error
-    budget = failover_budget(config, explicit_budget)
-    diagnostics = [
-        replace(diagnostic, message=one_line(diagnostic.message)) for diagnostic in run_rules(config, budget.total)
-    ]
+        raise _with_diagnostics(error, run_rules(error.config, DEFAULT_BUDGET_S, {BUDGET_RULE})) from error
+    # The rules judge the real cluster, whose applications may be slower than those of the test cluster.
+    diagnostics = run_rules(config, failover_budget(config, explicit_budget).total)
     try:
-        return _build_project(config, name, budget, diagnostics, forced_stubs, tools)
+        return _build_project(config, name, explicit_budget, diagnostics, forced_stubs, tools)
     except FencelineError as error:
         raise _with_diagnostics(error, diagnostics) from error
 
@@ -126,7 +136,9 @@ def _adopt(
 def _with_diagnostics(error: FencelineError, diagnostics: list[Diagnostic]) -> FencelineError:
     """Return ``error`` with the diagnostics appended to its message."""
     listed = "".join(
-        f"\n  {diagnostic.location}: {diagnostic.message}" for diagnostic in diagnostics if not diagnostic.is_note
+        f"\n  {diagnostic.location}: {one_line(diagnostic.message)}"
+        for diagnostic in diagnostics
+        if not diagnostic.is_note
     )
     return (
         FencelineError(f"{error.message}\nDiagnostics for the part that could be read:{listed}", error.detail)
@@ -138,7 +150,7 @@ def _with_diagnostics(error: FencelineError, diagnostics: list[Diagnostic]) -> F
 def _build_project(
     config: SourceConfig,
     name: str | None,
-    budget: Budget,
+    explicit_budget: str | None,
     diagnostics: list[Diagnostic],
     forced_stubs: frozenset[str],
     tools: Tools | None,
@@ -153,38 +165,64 @@ def _build_project(
         dispositions.record(location, "kept", f"{message}: read as an older release read it")
     topology_name = name or _cluster_name(config)
     runnable = _translate_cluster_conf(config, dispositions) if config.cluster_conf is not None else config
-    generated: dict[str, tuple[str, int]]
-    questions: list[tuple[str, str, str]]
     if runnable.cib is None:
-        raw, generated, questions = converted_topology(config, topology_name, budget, dispositions), {}, []
-        topology = validate_topology(raw, config.files[0].name)
-    else:
-        raw, generated, questions, topology = _adopt_cib(
-            runnable, topology_name, budget, dispositions, forced_stubs, _suspect_resources(runnable, diagnostics)
+        budget = failover_budget(config, explicit_budget, _HEARTBEAT_DURATIONS)
+        raw, stubs = converted_topology(config, topology_name, budget, dispositions)
+        project = Project(
+            config, validate_topology(raw, config.files[0].name), budget, diagnostics, dispositions, [], stubs
         )
-    _add_service_files(runnable, dispositions, generated)
-    project = Project(config, topology, budget, diagnostics, dispositions, questions)
+    else:
+        raw, project = _adopt_cib(runnable, topology_name, explicit_budget, dispositions, forced_stubs, diagnostics)
+        project.config = config
+    project.diagnostics = [replace(entry, message=one_line(entry.message)) for entry in project.diagnostics]
+    _add_service_files(runnable, dispositions, project.files)
     project.tool_messages = list(config.tool_warnings)
-    if tools is not None and config.cib is not None:
-        try:
-            project.tool_messages += verification_errors(
-                tools,
-                config.cib.source,
-                config.cib.as_written,
-                generated["adopted/cib.xml"][0],
-                generated.get("adopted/corosync.conf", ("", 0))[0],
-            )
-        except ToolsError as error:
-            project.tool_messages += [(config.cib.source.name, f"crm_verify could not be run: {error}")]
-    project.files = generated | {
+    if tools is not None:
+        _check_generated_files(project, tools)
+    topology, budget = project.topology, project.budget
+    project.files |= {
         f"topologies/{topology.name}.yaml": (_topology_header(budget) + yaml.safe_dump(raw, sort_keys=False), 0o644),
-        "features/acceptance.feature": (feature_text(topology, budget, diagnostics), 0o644),
+        BRING_UP_FEATURE: (bring_up_text(topology), 0o644),
+        FEATURE: (feature_text(topology, budget, project.diagnostics), 0o644),
         "adoption.md": (mask(adoption_page(project)), 0o644),
-        "adoption.json": (_adoption_json(project), 0o644),
+        ADOPTION_JSON: (_adoption_json(project), 0o644),
         "pytest.ini": (_PYTEST_INI, 0o644),
         ".gitignore": (_GITIGNORE, 0o644),
     }
     return project
+
+
+def _check_generated_files(project: Project, tools: Tools) -> None:
+    """Check the files that will run with the products' own checkers, and add their complaints to the project.
+
+    Raises:
+        FencelineError: If a checker refuses a file. The cluster would never come up.
+    """
+    topology, cib = project.topology, project.config.cib
+    files = {
+        name: project.files[path][0]
+        for name in ("cib.xml", "corosync.conf")
+        if (path := f"adopted/{name}") in project.files
+    }
+    if project.config.keepalived:
+        files["keepalived.conf"] = keepalived_conf(topology, topology.cluster_nodes[0])
+    if topology.storage.drbd:
+        files["drbd.conf"] = "".join(resource_file(topology, mirror.name, "secret") for mirror in topology.storage.drbd)
+    try:
+        refused = refusals(tools, files)
+        if cib is not None:
+            project.tool_messages += verification_errors(tools, cib.source, cib.as_written, files["cib.xml"])
+    except ToolsError as error:
+        project.tool_messages += [(project.config.files[0].name, f"the generated files could not be checked: {error}")]
+        return
+    if complaint := refused.pop("keepalived.conf", ""):  # keepalived ignores such a setting, and runs
+        project.tool_messages.append((project.config.keepalived[0].source.name, f"keepalived -t: {complaint}"))
+    if refused:
+        lines = (f"{name}: {output}" for name, output in refused.items())
+        raise FencelineError(
+            "\n  ".join(("the cluster would not come up, because its software refuses these files:", *lines))
+            + "\nCorrect the setting in the input, and adopt it again"
+        )
 
 
 def _translate_cluster_conf(config: SourceConfig, dispositions: Dispositions) -> SourceConfig:
@@ -215,44 +253,30 @@ def _suspect_resources(config: SourceConfig, diagnostics: list[Diagnostic]) -> f
 
 
 def _adoption_json(project: Project) -> str:
-    """Return the text of adoption.json, from which the acceptance report is built.
-
-    "findings" has all diagnostics, "shows" those that each scenario demonstrates, and "fates" what became of the input
-    lines. "stood in" means replaced by a substitute. "budget_shown" explains how the budget was calculated.
-    """
+    """Return the text of adoption.json, from which the acceptance report is built. See ``read_adoption``."""
 
     def as_json(diagnostic: Diagnostic) -> dict[str, Any]:
         return diagnostic.to_json() | {
             "lines": [_line_text(project.config, location) for location in diagnostic.locations]
         }
 
-    dispositions = {
-        kind: [[location, text] for location, text in project.dispositions.all(kind)]
-        for kind in ("kept", "translated", "stood in", "left out")
+    topology, budget = project.topology, project.budget
+    shown = diagnostics_by_scenario(topology, budget, project.diagnostics)
+    content = {
+        "topology": topology.name,
+        "nodes": topology.cluster_nodes,
+        "budget": budget.total,
+        "is_budget_explicit": budget.is_explicit,
+        "budget_rows": budget.rows(),
+        "stubs": project.stubs,
+        "address_only": [name for name, service in topology.services.items() if service.vip and service.vip.probe_port],
+        "unprobed": [name for name, service in topology.services.items() if not serves_clients(service)],
+        "diagnostics": [list(map(as_json, group)) for group in ranked_groups(project.diagnostics)],
+        "shows": {title: list(map(as_json, diagnostics)) for title, diagnostics in shown.items()},
+        "dispositions": {heading: project.dispositions.all(kind) for kind, heading in HEADINGS.items()},
+        "questions": project.questions,
     }
-    return (
-        json.dumps(
-            _masked(
-                {
-                    "topology": project.topology.name,
-                    "files": [file.name for file in project.config.files],
-                    "budget": project.budget.total,
-                    "budget_shown": project.budget.explanation(),
-                    "findings": [as_json(diagnostic) for diagnostic in project.diagnostics],
-                    "shows": {
-                        title: [as_json(diagnostic) for diagnostic in demonstrated]
-                        for title, demonstrated in diagnostics_by_scenario(
-                            project.topology, project.budget, project.diagnostics
-                        ).items()
-                    },
-                    "fates": dispositions,
-                    "questions": [list(question) for question in project.questions],
-                }
-            ),
-            indent=1,
-        )
-        + "\n"
-    )
+    return json.dumps(_masked(content), indent=1) + "\n"
 
 
 def _masked(data: Any) -> Any:
@@ -282,7 +306,7 @@ def _topology_header(budget: Budget) -> str:
 
 
 def _cluster_name(config: SourceConfig) -> str:
-    """Return the cluster's own name, or "adopted" if it has none."""
+    """Return the cluster's own name. Without one, it is named after its members or its first VRRP instance."""
     if config.corosync is not None and (setting := config.corosync.last("totem", "cluster_name")):
         return setting.value
     setting = config.option("cluster-name")
@@ -290,18 +314,21 @@ def _cluster_name(config: SourceConfig) -> str:
         return setting.value
     if config.cluster_conf is not None and config.cluster_conf[1].get("name"):
         return config.cluster_conf[1].get("name")
-    return "adopted"
+    instances = (block.value for file in config.keepalived for block in file.root.all("vrrp_instance"))
+    if instance := next(instances, None):
+        return identifier(f"vrrp-{instance}", "vrrp")
+    return identifier("-".join(map(short_name, config.members)), "cluster")
 
 
 def _adopt_cib(
     config: SourceConfig,
     name: str,
-    budget: Budget,
+    explicit_budget: str | None,
     dispositions: Dispositions,
     forced_stubs: frozenset[str],
-    suspects: frozenset[str],
-) -> tuple[dict[str, Any], dict[str, tuple[str, int]], list[tuple[str, str, str]], Topology]:
-    """Return the topology as a dict, the ``files`` and ``questions`` of a ``Project``, and the validated topology."""
+    diagnostics: list[Diagnostic],
+) -> tuple[dict[str, Any], Project]:
+    """Return the topology as a dict, and the project with the files in ``adopted/``."""
     cib = config.require_cib
     check_names(cib.source, cib.as_written)
     check_unique_ids(cib)
@@ -310,7 +337,9 @@ def _adopt_cib(
         raise FencelineError(
             f"--stub {', '.join(sorted(forced_stubs - known))}: no such resource; there are {', '.join(sorted(known))}"
         )
-    cib_topology = CibTopology(config, name, budget, dispositions, forced_stubs, suspects)
+    config = without_saved_state(config, dispositions)
+    suspects = _suspect_resources(config, diagnostics)
+    cib_topology = CibTopology(config, name, explicit_budget, dispositions, forced_stubs, suspects)
     topology = validate_topology(cib_topology.raw, cib.source.name)
     writer = CibWriter(cib_topology, dispositions)
     generated = {"adopted/cib.xml": (writer.text, 0o600)}
@@ -344,40 +373,25 @@ def _adopt_cib(
     setup = [
         *writer.setup,
         *_pages_setup(cib_topology.volumes.pages),
-        *_web_server_setup(config),
         *_locks_setup(config, topology),
         *_tickets_setup(config, dispositions),
     ]
     if setup:
         generated["adopted/setup.sh"] = ("#!/bin/sh\n" + "\n".join(setup) + "\n", 0o755)
-    return cib_topology.raw, generated, cib_topology.questions, topology
-
-
-def _web_server_setup(config: SourceConfig) -> list[str]:
-    """Return shell commands that enable the web servers' own configuration.
-
-    They also add the response header X-Node, which tells the probing client which node answered.
-    """
-    types = {resource.type for resource in config.require_cib.resources}
-    lines = []
-    if types & {"apache", "apache2"}:
-        lines += [
-            "mkdir -p /var/log/apache2 /run/apache2 /etc/apache2/conf-enabled /etc/apache2/mods-enabled",
-            "ln -sf ../mods-available/headers.load /etc/apache2/mods-enabled/headers.load",
-            'printf \'Header always set X-Node "%s"\\n\' "$(cat /etc/hostname)" '
-            "> /etc/apache2/conf-enabled/fenceline.conf",
-            "cd /etc/apache2/sites-available && for s in *.conf; do case $s in 000-default.conf|"
-            "default-ssl.conf) ;; *) ln -sf ../sites-available/$s ../sites-enabled/$s; "
-            "rm -f ../sites-enabled/000-default.conf;; esac; done; cd /",
-        ]
-    if "nginx" in types:
-        lines += [
-            "mkdir -p /var/lib/nginx /var/log/nginx /etc/nginx/conf.d",
-            "printf 'add_header X-Node $hostname always;\\n' > /etc/nginx/conf.d/fenceline.conf",
-        ]
-        if any("nginx" in (file.path_on_node or "") for file in config.service_files):
-            lines.append("rm -f /etc/nginx/sites-enabled/default")
-    return lines
+    if writer.repair:
+        generated["adopted/repair.sh"] = ("#!/bin/sh\n" + "\n".join(writer.repair) + "\ntrue\n", 0o755)
+    for file, recipe in product(config.service_files, cib_topology.real.values()):
+        if recipe.ignored_files and re.search(recipe.ignored_files, file.path_on_node or file.name):
+            dispositions.record(file.name, "ignored", "the application runs with a generated configuration")
+    stubs = [
+        f"{resource.id} ({resource.type})"
+        for resource in cib.resources
+        if resource.id in cib_topology.stubs and cib_topology.stubs[resource.id].port
+    ]
+    diagnostics = [*diagnostics, *cib_topology.limitations]
+    return cib_topology.raw, Project(
+        config, topology, cib_topology.budget, diagnostics, dispositions, cib_topology.questions, stubs, files=generated
+    )
 
 
 def _locks_setup(config: SourceConfig, topology: Topology) -> list[str]:
@@ -391,21 +405,12 @@ def _locks_setup(config: SourceConfig, topology: Topology) -> list[str]:
 
 def _pages_setup(pages: dict[str, dict[str, str]]) -> list[str]:
     """Return shell commands that create ``pages``, {mount point: {file: text}}, once the file system is mounted."""
-    lines = []
-    for mountpoint, files in pages.items():
-        commands = []
-        for name, text in files.items():
-            folder, path = (
-                shlex.quote(str(target))
-                for target in ((PurePosixPath(mountpoint) / name).parent, PurePosixPath(mountpoint) / name)
-            )
-            commands.append(f"mkdir -p {folder}; printf %s {shlex.quote(text)} >{path}")
-        if commands:
-            lines.append(
-                f"(until grep -q ' {mountpoint} ' /proc/mounts; do sleep 1; done; {'; '.join(commands)}) </dev/null "
-                ">/dev/null 2>&1 &"
-            )
-    return lines
+    return [
+        f"(until grep -q ' {mountpoint} ' /proc/mounts; do sleep 1; done; "
+        f"{'; '.join(file_commands(mountpoint, files))}) </dev/null >/dev/null 2>&1 &"
+        for mountpoint, files in pages.items()
+        if files
+    ]
 
 
 def _tickets_setup(config: SourceConfig, dispositions: Dispositions) -> list[str]:
@@ -435,7 +440,7 @@ def _add_service_files(config: SourceConfig, dispositions: Dispositions, generat
             dispositions.record(
                 file.name, "translated", "converted to fencing.sbd in the topology, which sets the disk headers"
             )
-        if file.kind != SERVICE_FILE:
+        if file.kind != SERVICE_FILE or file.name in dispositions.by_file:
             continue
         path = file.path_on_node or _referenced_path(config, file)
         if any(file.name == booth.name for booth, _, _ in booth_files(config)):

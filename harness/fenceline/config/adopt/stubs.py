@@ -8,17 +8,30 @@ switch the virtual BMCs under the name of the real agent. Inside the guests a st
 
 from __future__ import annotations
 
+import re
 import shlex
 import zlib
 from dataclasses import dataclass
+from typing import Any
+
+from fenceline.config.formats.cib.values import is_true
+from fenceline.config.formats.cib.view import Primitive
 
 SERVER_PATH = "/usr/lib/fenceline/standin.py"
 TABLE_PATH = "/etc/fenceline/standins"
+#: The port at which clients probe an address that has no application.
+ADDRESS_PROBE_PORT = 7000
+#: With the resource's id appended: a file that exists while a node's copy is that of a primary, and a command that
+#: prints the node that was promoted last.
+_PRIMARY_MARKER = "/var/lib/fenceline/was-primary-"
+_LAST_PRIMARY = "crm_attribute --type crm_config --query --quiet 2>/dev/null --name stub-primary-"
 
 
 @dataclass(frozen=True, slots=True)
 class Stub:
     """The stub for one resource. A promotable stub listens only while it is promoted.
+
+    It also models replication: an instance may be promoted only if it was the last primary, or has run beside it.
 
     Attributes:
         id: The resource's id.
@@ -27,6 +40,9 @@ class Stub:
         stop_s: How long it takes to stop.
         folder: The folder that it writes to, or "-".
         address: An address with prefix length that it adds to the node, or "-".
+        attribute: A node attribute that is 1 while it runs, or "-".
+        registers: Whether a former primary becomes a replica by itself.
+        prefers_takeover: Whether a replica takes over from a failed primary. Otherwise that is restarted in place.
     """
 
     id: str
@@ -35,6 +51,9 @@ class Stub:
     stop_s: float = 0.0
     folder: str = "-"
     address: str = "-"
+    attribute: str = "-"
+    registers: bool = True
+    prefers_takeover: bool = False
 
     @property
     def process(self) -> str:
@@ -45,7 +64,39 @@ class Stub:
     @property
     def line(self) -> str:
         """Its line in the stub table."""
-        return f"{self.id} {self.port} {self.start_s:g} {self.stop_s:g} {self.folder} {self.process} {self.address}"
+        return (
+            f"{self.id} {self.port} {self.start_s:g} {self.stop_s:g} {self.folder} {self.process} {self.address} "
+            f"{self.attribute} {self.registers:d} {self.prefers_takeover:d}"
+        )
+
+    @property
+    def repair(self) -> str:
+        """A shell script that registers a former primary as a replica, as an administrator would."""
+        marker, state = f"{_PRIMARY_MARKER}{self.id}", f"/run/fenceline-standin-{self.id}"
+        is_former_primary = (
+            f'[ -e {marker} ] && [ ! -e {state}.promoted ] && [ "$({_LAST_PRIMARY}{self.id})" != "$(uname -n)" ]'
+        )
+        return "" if self.registers else f"if {is_former_primary}; then rm {marker}; echo registered {self.id}; fi"
+
+
+def modelled_behaviour(resource: Primitive) -> tuple[dict[str, Any], set[str]]:
+    """Return (the fields of ``Stub`` that the parameters of ``resource`` decide, the names of those parameters).
+
+    The defaults are those of ocf_suse_SAPHana(7), ocf_heartbeat_SAPInstance(7) and ocf_heartbeat_ethmonitor(7).
+    """
+    if resource.type in ("SAPHana", "SAPHanaController"):
+        fields = {
+            "registers": is_true(resource.parameters, "AUTOMATED_REGISTER", False),
+            "prefers_takeover": is_true(resource.parameters, "PREFER_SITE_TAKEOVER", False),
+        }
+        return fields, {"AUTOMATED_REGISTER", "PREFER_SITE_TAKEOVER", "InstanceNumber"}
+    attribute, used = "", set()
+    if resource.type == "SAPInstance":
+        is_ers = is_true(resource.parameters, "IS_ERS", False)
+        attribute, used = f"runs_ers_{resource.value('InstanceName').partition('_')[0]}" * is_ers, {"IS_ERS"}
+    elif resource.type == "ethmonitor":
+        attribute, used = resource.value("name") or f"ethmonitor-{resource.value('interface')}", {"name"}
+    return ({"attribute": attribute} if re.fullmatch(r"[\w.-]+", attribute) else {}), used
 
 
 SERVER_SCRIPT = '''\
@@ -90,9 +141,11 @@ AGENT = f"""\
 # Fenceline's stand-in: see {TABLE_PATH}
 I=${{OCF_RESOURCE_INSTANCE%%:*}}
 S=/run/fenceline-standin-$I
-while read -r id port starts stops folder process address; do [ "$id" = "$I" ] && break; done <{TABLE_PATH}
-[ "$id" = "$I" ] || port=0 starts=0 stops=0 folder=- process=none address=-
-promotable=$OCF_RESKEY_CRM_meta_promoted_max$OCF_RESKEY_CRM_meta_master_max
+while read -r id port starts stops folder process address attribute registers takeover; do
+    [ "$id" = "$I" ] && break
+done <{TABLE_PATH}
+[ "$id" = "$I" ] || port=0 starts=0 stops=0 folder=- process=none address=- attribute=- registers=1 takeover=0
+promotable=${{OCF_RESKEY_CRM_meta_promoted_max:-$OCF_RESKEY_CRM_meta_master_max}}
 alive() {{
     [ -e "$S" ] || return 1
     [ "$port" = 0 ] && return 0
@@ -100,6 +153,23 @@ alive() {{
     read -r pid 2>/dev/null <"$S" && [ -d "/proc/$pid" ]
 }}
 score() {{ crm_master -Q -l reboot -v "$1" 2>/dev/null; }}
+flag() {{ [ "$attribute" = - ] || crm_attribute -l reboot -n "$attribute" -v "$1"; }}
+may_replicate() {{
+    last=$({_LAST_PRIMARY}"$I")
+    [ "$registers" = 0 ] && [ -e "{_PRIMARY_MARKER}$I" ] && [ "$last" != "$(uname -n)" ] || return 0
+    echo "ocf-exit-reason:the former primary must be registered as a replica by hand" >&2
+    score -9000
+    return 1
+}}
+rank() {{
+    may_replicate || return 1
+    if [ -z "$last" ] || [ "$promotable" != 1 ]; then score 100
+    elif [ "$last" != "$(uname -n)" ]; then
+        if crm_node -p | grep -qwF "$last"; then rm -f "{_PRIMARY_MARKER}$I"; score 100; fi
+    elif [ "$1" = start ] && [ ! -e "$S.failed" ]; then score 150
+    fi
+    return 0
+}}
 begin() {{
     alive && return 0
     if [ "$port" = 0 ] || [ -n "$promotable" ]; then sleep "$starts"; : >"$S"; else serve; fi
@@ -134,16 +204,27 @@ end() {{
 }}
 case $1 in
 start)
+    [ -z "$promotable" ] || rank start || exit 1
     begin || exit 1
-    [ -n "$promotable" ] && score 100
-    exit 0 ;;
-stop) end; exit 0 ;;
+    flag 1; exit 0 ;;
+stop) end; flag 0; exit 0 ;;
 promote) alive || exit 7
     [ -e "$S.promoted" ] && exit 0
+    may_replicate || exit 1
+    : >"{_PRIMARY_MARKER}$I"; sync -f /var/lib/fenceline
+    crm_attribute --type crm_config --name "stub-primary-$I" --update "$(uname -n)"
     if [ "$port" = 0 ]; then sleep "$starts"; else serve || exit 1; fi
-    : >"$S.promoted"; score 150; exit 0 ;;
+    rm -f "$S.failed"; : >"$S.promoted"; score 150; exit 0 ;;
 demote) alive || exit 7; end; : >"$S"; score 100; exit 0 ;;
-monitor|status) alive || exit 7; [ -e "$S.promoted" ] && exit 8; exit 0 ;;
+monitor|status)
+    if [ -e "$S.promoted" ]; then
+        alive && exit 8
+        [ "$takeover" = 0 ] || {{ : >"$S.failed"; score 5; }}
+        exit 7
+    fi
+    alive || exit 7
+    [ -z "$promotable" ] || rank monitor || exit 1
+    exit 0 ;;
 migrate_to) end; exit 0 ;;
 migrate_from) begin || exit 1; exit 0 ;;
 notify|reload|reload-agent|validate-all) exit 0 ;;
@@ -186,6 +267,22 @@ ExecStart={command}
 """
 
 
+def init_script(stub: Stub) -> str:
+    """Return the script that replaces one of Heartbeat's resource scripts."""
+    return f"""\
+#!/bin/sh
+listens() {{ grep -qi ":{stub.port:04X} 00000000:0000 0A" /proc/net/tcp; }}
+case $1 in
+start)
+    listens && exit 0
+    setsid python3 -S {SERVER_PATH} {stub.process} {stub.port} 0 {stub.folder} </dev/null >/dev/null 2>&1 &
+    until listens; do [ -d /proc/$! ] || exit 1; sleep 0.1; done ;;
+stop) while pkill -9 -x {stub.process}; do sleep 0.1; done ;;
+status) listens && echo running || {{ echo stopped; exit 3; }} ;;
+esac
+"""
+
+
 #: Shell functions for both kinds of fence stub. A BMC acknowledges a command before the power is off.
 _SWITCH = """\
 ipmi() { ipmitool -I lanplus -H "$1" -U '@bmc-user@' -P '@bmc-password@' -N 2 -R 2 chassis power "$2"; }
@@ -208,7 +305,7 @@ def fence_agent(name: str, plugs: dict[str, str], wait: float) -> str:
     return f"""\
 #!/bin/sh
 # Fenceline's stand-in for {name}: the same device, with the virtual BMCs behind it
-action=reboot plug=
+action=reboot plug= target= delay=0
 if [ $# -gt 0 ]; then
     while [ $# -gt 1 ]; do
         case $1 in -o|--action) action=$2 ;; -n|--plug) plug=$2 ;; esac
@@ -219,14 +316,18 @@ else
         case $key in
         action|option) action=$value ;;
         port|plug) plug=$value ;;
-        nodename) [ -n "$plug" ] || plug=$value ;;
+        delay) delay=$value ;;
+        nodename) target=$value ;;
         esac
     done
 fi
+# A plug that is no node's name is the machine's name on the real device.
 H=
-case $plug in
+for name in "$plug" "$target"; do
+    [ -n "$H" ] || case $name in
 {cases}
-esac
+    esac
+done
 {_SWITCH}case $action in
 metadata|meta-data)
     cat <<X
@@ -251,8 +352,8 @@ esac
 case $action in
 status) case $(ipmi "$H" status) in *on) exit 0 ;; *off) exit 2 ;; *) exit 1 ;; esac ;;
 on) ipmi "$H" on || exit 1; sleep {wait:g}; exit 0 ;;
-off) cut; sleep {wait:g}; exit 0 ;;
-reboot) cut; sleep {wait:g}; ipmi "$H" on || exit 1; sleep {wait:g}; exit 0 ;;
+off) sleep "$delay"; cut; sleep {wait:g}; exit 0 ;;
+reboot) sleep "$delay"; cut; sleep {wait:g}; ipmi "$H" on || exit 1; sleep {wait:g}; exit 0 ;;
 *) exit 1 ;;
 esac
 """

@@ -6,6 +6,7 @@ A "group entry" is one item of a service's ``group`` (its list of resources) in 
 from __future__ import annotations
 
 import re
+import shlex
 from collections.abc import Iterator
 from pathlib import PurePosixPath
 from typing import Any
@@ -13,15 +14,19 @@ from typing import Any
 from fenceline.config.adopt.dispositions import Dispositions
 from fenceline.config.adopt.drbd_resources import DrbdResources
 from fenceline.config.adopt.project_paths import is_guest_path
+from fenceline.config.adopt.software.lvm import VolumeGroup, volume_groups
 from fenceline.config.convert.draft import Draft
-from fenceline.config.convert.mount_options import nfs_options
+from fenceline.config.convert.mount_options import ext4_options, is_bind, nfs_options
 from fenceline.config.formats.cib.view import Primitive
+from fenceline.config.formats.lvm_paths import parse_lvm_path
 from fenceline.config.formats.names import identifier
 from fenceline.config.source.agent_catalog import CLUSTER_FILESYSTEMS
 from fenceline.config.source.source_config import SourceConfig
 from fenceline.model.units import format_duration
 
 STORAGE_HOST, NFS_HOST = "storage-host", "nfs-server"
+#: The size of a file system that may hold a database.
+_VOLUME_MIB = 256
 #: Matches the device of an NFS mount.
 NFS_DEVICE = re.compile(r"^[\w.-]+:/|^\[?[0-9a-f:]+\]?:/")
 
@@ -32,10 +37,13 @@ class Volumes:
     Attributes:
         raw: The section, as YAML will have it.
         links: The symbolic links to create in each guest: {path: target}.
+        groups: The volume groups that run for real, by name.
         has_locks: Whether the cluster has a lock manager, or a file system that needs one.
     """
 
-    def __init__(self, config: SourceConfig, draft: Draft, dispositions: Dispositions) -> None:
+    def __init__(
+        self, config: SourceConfig, draft: Draft, dispositions: Dispositions, forced_stubs: frozenset[str]
+    ) -> None:
         self._config, self._cib, self.dispositions = config, config.require_cib, dispositions
         self.has_locks = any(
             resource.type == "controld" or resource.value("fstype").lower() in CLUSTER_FILESYSTEMS
@@ -56,6 +64,37 @@ class Volumes:
         self.mounts: dict[str, dict[str, Any]] = {}
         #: The name of the LUN or export that replaces each device.
         self._names: dict[str, str] = {}
+        self.groups = volume_groups(self._cib, forced_stubs)
+        for group in self.groups.values():
+            self._add_physical_volume(group)
+
+    def _add_physical_volume(self, group: VolumeGroup) -> None:
+        """Put ``group`` on the DRBD resource that it is colocated with, or else on a new LUN."""
+        size = f"{_VOLUME_MIB * len(group.volumes)}M"
+        mounted = [self.drbd.resource_under(other) for other in self._cib.resources if _is_on_drbd(other)]
+        if (mirror := self.drbd.colocated_with(group.resources[0])) is not None and mirror not in mounted:
+            mirror["size"] = size
+            group.disk, group.device = {"drbd": mirror["name"]}, f"/dev/drbd{self.drbd.raw.index(mirror)}"
+        else:
+            name = self._volume_name(group.name, group.name)
+            self.luns().append({"name": name, "size": size})
+            group.disk, group.device = {"lun": name}, f"/dev/fenceline/{name}"
+        self.dispositions.record(
+            group.resources[0].location,
+            "kept",
+            f"the volume group {group.name} is created on {group.device}, with {' and '.join(group.volumes)}",
+        )
+
+    def enlarge(self, entry: dict[str, Any]) -> None:
+        """Make the disk of the file system ``entry`` large enough for a database."""
+        disks = (
+            *self.raw.get("iscsi", {}).get("luns", ()),
+            *self.drbd.raw,
+            *self.raw.get("nfs", {}).get("exports", ()),
+        )
+        for disk in disks:
+            if disk["name"] in (entry.get("lun"), entry.get("drbd"), entry.get("export")):
+                disk.setdefault("size", f"{_VOLUME_MIB}M")
 
     def disks(self) -> list[str]:
         """Return the device paths, on a member, of the LUNs that have a file system."""
@@ -81,8 +120,14 @@ class Volumes:
             resource.value("fstype").lower(),
         )
         is_mounted_twice = device in self._names and fstype not in CLUSTER_FILESYSTEMS
+        mountpoint = mountpoint.rstrip("/")
         is_valid_path = is_guest_path(mountpoint) and re.fullmatch(r"[A-Za-z0-9/_.-]+", mountpoint)
-        if not is_valid_path or mountpoint in self.mounts or is_mounted_twice:
+        if (
+            not is_valid_path
+            or mountpoint in self.mounts
+            or is_mounted_twice
+            or is_bind(fstype, resource.value("options"))
+        ):
             self.dispositions.record(
                 resource.location,
                 "left out",
@@ -97,21 +142,17 @@ class Volumes:
             **monitor_setting(resource),
         }
         if NFS_DEVICE.match(device) or fstype.startswith("nfs"):
-            name = self._volume_name(device, PurePosixPath(device.rpartition(":")[2] or mountpoint).name)
-            nfs = self.raw.setdefault("nfs", {"server": NFS_HOST, "exports": []})
-            nfs["exports"].append({"name": name})
-            self.parameters[resource.id] = {"device": f"@device {mountpoint}@"}
-            if (version := nfs_options(resource.value("options"))[1].get("version")) is not None:
-                # The version that the server offers. The client's options are in the CIB.
-                nfs.setdefault("version", version)
-                if version == "3" and "nolock" not in resource.value("options"):
-                    self.parameters[resource.id]["options"] = f"{resource.value('options')},nolock"
-            self.dispositions.record(
-                resource.parameters.get("device", ("", resource.location))[1],
-                "stood in",
-                f"{device}: replaced by the export {name} on the machine {NFS_HOST}",
+            self.mounts[mountpoint] = {**entry, "export": self._export(resource, device, mountpoint)}
+            yield self.mounts[mountpoint]
+            return
+        group_name, volume = parse_lvm_path(device)
+        if (group := self.groups.get(group_name)) is not None:
+            group.volumes[volume] = file_commands(
+                "$ROOT", dict(_expected_files(self._config, mountpoint, self.dispositions))
             )
-            self.mounts[mountpoint] = {**entry, "export": name}
+            if fstype != "ext4":
+                self._use_ext4(resource, device, fstype)
+            self.mounts[mountpoint] = entry | group.disk
             yield self.mounts[mountpoint]
             return
         if device.startswith("/dev/drbd"):
@@ -138,9 +179,12 @@ class Volumes:
         if files:
             lun["files"] = files
         self.luns().append(lun)
-        self.links[device] = f"/dev/fenceline/{name}"
         if fstype not in ("ext3", "ext4"):
             self._use_ext4(resource, device, fstype)
+        if device.startswith("/dev/"):
+            self.links[device] = f"/dev/fenceline/{name}"
+        else:  # a label, a UUID, or the share of a file server
+            self.parameters.setdefault(resource.id, {})["device"] = f"/dev/fenceline/{name}"
         self.mounts[mountpoint] = {**entry, "lun": name}
         self.dispositions.record(
             resource.parameters.get("device", ("", resource.location))[1],
@@ -149,9 +193,27 @@ class Volumes:
         )
         yield self.mounts[mountpoint]
 
+    def _export(self, resource: Primitive, device: str, mountpoint: str) -> str:
+        """Add an export in place of the NFS share ``device``, and return its name."""
+        name = self._volume_name(device, PurePosixPath(device.rpartition(":")[2] or mountpoint).name)
+        nfs = self.raw.setdefault("nfs", {"server": NFS_HOST, "exports": []})
+        nfs["exports"].append({"name": name})
+        self.parameters[resource.id] = {"device": f"@device {mountpoint}@"}
+        if (version := nfs_options(resource.value("options"))[1].get("version")) is not None:
+            # The version that the server offers. The client's options are in the CIB.
+            nfs.setdefault("version", version)
+            if version == "3" and "nolock" not in resource.value("options"):
+                self.parameters[resource.id]["options"] = f"{resource.value('options')},nolock"
+        self.dispositions.record(
+            resource.parameters.get("device", ("", resource.location))[1],
+            "stood in",
+            f"{device}: replaced by the export {name} on the machine {NFS_HOST}",
+        )
+        return name
+
     def _use_ext4(self, resource: Primitive, device: str, fstype: str) -> None:
         """Replace an unsupported file system type with ext4, in the CIB too."""
-        self.parameters[resource.id] = {"fstype": "ext4"}
+        self.parameters[resource.id] = {"fstype": "ext4", "options": ext4_options(fstype, resource.value("options"))[0]}
         self.dispositions.record(
             resource.parameters.get("fstype", ("", resource.location))[1],
             "stood in",
@@ -195,6 +257,19 @@ class Volumes:
                 name = f"{name[:27]}-{len(self._names)}"
             self._names[device] = name
         return self._names[device]
+
+
+def _is_on_drbd(resource: Primitive) -> bool:
+    return resource.type == "Filesystem" and resource.value("device").startswith("/dev/drbd")
+
+
+def file_commands(folder: str, files: dict[str, str]) -> list[str]:
+    """Return shell commands that create ``files``, {relative path: text}. The shell expands ``folder``."""
+    return [
+        f"mkdir -p {folder}/{shlex.quote(str(PurePosixPath(name).parent))}; "
+        f"printf %s {shlex.quote(text)} >{folder}/{shlex.quote(name)}"
+        for name, text in files.items()
+    ]
 
 
 def monitor_setting(resource: Primitive) -> dict[str, str]:

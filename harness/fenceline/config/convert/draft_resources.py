@@ -72,6 +72,8 @@ class DraftResources(NoteCollector):
         self._vips: set[ipaddress.IPv4Address] = set()
         self._mountpoints: set[str] = set()
         self._volumes: dict[str, str] = {}
+        #: (script or agent, the resources of its service, its position among them) for each unknown application.
+        self.unknown_applications: list[tuple[str, list[dict[str, Any]], int]] = []
 
     def vip(self, text: str, location: str, group: list[dict[str, Any]]) -> dict[str, Any] | None:
         """Return a floating address for ``text`` (``address[/prefix or netmask][/...]``), or None with a note."""
@@ -244,12 +246,14 @@ class DraftResources(NoteCollector):
         """Return the application for the script or agent ``source_name``, or None (with a note) if there is none."""
         name = DAEMONS.get(source_name.lower())
         if source_name.lower() == "haproxy":
+            self.unknown_applications.append((source_name, group, len(group)))
             self.note(location, f"{source_name}: not expressed: a topology supports it only with keepalived")
             return None
         if source_name.lower() in _NON_APPLICATION_AGENTS:
             self.note(location, f"{source_name}: not expressed: {_NON_APPLICATION_AGENTS[source_name.lower()]}")
             return None
         if name is None:
+            self.unknown_applications.append((source_name, group, len(group)))
             self.note(
                 location,
                 f"{source_name}: not expressed: a topology has no such daemon (there are "

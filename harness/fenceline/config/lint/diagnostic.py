@@ -16,9 +16,10 @@ from __future__ import annotations
 
 import inspect
 from collections.abc import Callable, Collection, Iterable, Iterator
-from dataclasses import dataclass, replace
+from dataclasses import asdict, dataclass, replace
 from typing import Literal, cast
 
+from fenceline.config.lint.changes import Change
 from fenceline.config.source.source_config import CibConfig, SourceConfig
 from fenceline.core.aliases import LINT_RULES
 from fenceline.core.registry import Registry
@@ -44,7 +45,9 @@ SHOWN_BY_NOTHING = "no scenario: the test cluster does not reproduce it"
 _DIFFERENCE_RULES = ("file-copies-differ", "corosync-differs", "haresources-differ")
 _RULE_SEPARATOR = ", "
 
-Severity = Literal["error", "note"]
+Severity = Literal["error", "warning", "note"]
+#: From the most severe. A warning is a setting that deviates from the usual advice, but does no harm on its own.
+SEVERITIES: tuple[Severity, ...] = ("error", "warning", "note")
 
 
 @dataclass(frozen=True, slots=True)
@@ -57,8 +60,9 @@ class Diagnostic:
         rule: The rule's id. A merged diagnostic has several ids, separated by commas.
         reference: The manual or source code on which the rule is based.
         shown_by: The scenario that demonstrates the problem on a running cluster.
-        is_note: Whether the diagnostic is only advice, and not an error.
+        severity: Only an error affects a command's exit status.
         node: The node whose loss demonstrates the problem. Empty if the node does not matter.
+        changes: The changes that remove the problem, if the rule knows them.
     """
 
     locations: tuple[str, ...]
@@ -66,8 +70,9 @@ class Diagnostic:
     rule: str = ""
     reference: str = ""
     shown_by: str = ""
-    is_note: bool = False
+    severity: Severity = "error"
     node: str = ""
+    changes: tuple[Change, ...] = ()
 
     @property
     def location(self) -> str:
@@ -79,10 +84,14 @@ class Diagnostic:
         """The ids of all rules that contributed to the diagnostic."""
         return self.rule.split(_RULE_SEPARATOR)
 
+    def as_warning_if(self, is_harmless_alone: bool) -> Diagnostic:
+        """Return the diagnostic, as a warning if only a further mistake or failure would make it harmful."""
+        return replace(self, severity="warning") if is_harmless_alone else self
+
     @property
-    def severity(self) -> Severity:
-        """``error`` or ``note``."""
-        return "note" if self.is_note else "error"
+    def is_note(self) -> bool:
+        """Whether the diagnostic is only advice."""
+        return self.severity == "note"
 
     def to_json(self) -> dict[str, object]:
         """Return the diagnostic with the keys that ``fenceline adopt`` saves."""
@@ -92,8 +101,9 @@ class Diagnostic:
             "rule": self.rule,
             "reference": self.reference,
             "shown_by": self.shown_by,
-            "remark": self.is_note,
+            "severity": self.severity,
             "node": self.node,
+            "changes": [asdict(change) for change in self.changes],
         }
 
 
@@ -133,7 +143,7 @@ class Rule:
                 rule=self.id,
                 reference=self.reference,
                 shown_by=shown_by,
-                is_note=diagnostic.is_note or self.severity == "note",
+                severity=max(diagnostic.severity, self.severity, key=SEVERITIES.index),
             )
 
 
@@ -141,9 +151,25 @@ class Rule:
 RULES: Registry[Rule] = Registry("lint rule")
 
 
-def diagnostic_at(*locations: str, message: str, is_note: bool = False, node: str = "") -> Diagnostic:
+def diagnostic_at(
+    *locations: str, message: str, is_note: bool = False, node: str = "", change: Change | None = None
+) -> Diagnostic:
     """Return a diagnostic at ``locations``, without duplicates. The rule fills in the remaining fields."""
-    return Diagnostic(tuple(dict.fromkeys(locations)), message, is_note=is_note, node=node)
+    return Diagnostic(
+        tuple(dict.fromkeys(locations)),
+        message,
+        severity="note" if is_note else "error",
+        node=node,
+        changes=(change,) if change else (),
+    )
+
+
+def ranked_groups(diagnostics: Iterable[Diagnostic]) -> list[list[Diagnostic]]:
+    """Group ``diagnostics`` by severity and rule. The most severe come first, and otherwise the order is kept."""
+    groups: dict[tuple[str, str], list[Diagnostic]] = {}
+    for diagnostic in sorted(diagnostics, key=lambda diagnostic: SEVERITIES.index(diagnostic.severity)):
+        groups.setdefault((diagnostic.severity, diagnostic.rule), []).append(diagnostic)
+    return list(groups.values())
 
 
 def rule(
@@ -156,7 +182,7 @@ def rule(
         reference: The manual or source code on which the rule is based.
         shown_by: The scenario that demonstrates the problem, usually a ``SHOWN_BY_`` constant.
         needs_cib: Run the rule only if the configuration has a CIB.
-        severity: ``note`` makes all of the rule's diagnostics notes. An ``error`` rule may still yield single notes.
+        severity: The highest severity of the rule's diagnostics. Any rule may yield single notes.
     """
 
     def register(function: RuleFunction) -> Rule:
@@ -251,8 +277,9 @@ def _merge_by_locations(diagnostics: Iterable[Diagnostic]) -> list[Diagnostic]:
                 rule=_join_unique(_RULE_SEPARATOR, earlier.rule, diagnostic.rule),
                 reference=_join_unique("; ", earlier.reference, diagnostic.reference),
                 shown_by=_join_unique("; ", earlier.shown_by, diagnostic.shown_by),
-                is_note=earlier.is_note and diagnostic.is_note,
+                severity=min(earlier.severity, diagnostic.severity, key=SEVERITIES.index),
                 node=earlier.node or diagnostic.node,
+                changes=earlier.changes + diagnostic.changes,
             )
         )
     return list(merged.values())

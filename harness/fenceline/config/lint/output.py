@@ -7,28 +7,36 @@ because masking the finished text could break its syntax.
 from __future__ import annotations
 
 import json
+from collections import Counter
 from collections.abc import Callable, Sequence
 from importlib.metadata import version
 from urllib.parse import quote
 
-from fenceline.config.lint.diagnostic import RULES, Diagnostic, Rule, split_location
+from fenceline.config.lint.diagnostic import RULES, SEVERITIES, Diagnostic, Rule, ranked_groups, split_location
 from fenceline.core.distribution import DISTRIBUTION
 
 _SARIF_SCHEMA = "https://docs.oasis-open.org/sarif/sarif/v2.1.0/errata01/os/schemas/sarif-schema-2.1.0.json"
 
 
 def format_text(diagnostics: Sequence[Diagnostic], _warnings: Sequence[str]) -> str:
-    """Return the diagnostics in the usual ``file:line: severity: message`` form, followed by their totals."""
+    """Return the diagnostics in the usual ``file:line: severity: message`` form, followed by their totals.
+
+    The most severe come first. Those of one rule form one entry, with a short line for each further occurrence.
+    """
     lines = []
-    for diagnostic in diagnostics:
-        lines.append(f"{diagnostic.location}: {diagnostic.severity}: {diagnostic.message} [{diagnostic.rule}]")
-        if related := diagnostic.locations[1:]:
+    for first, *others in ranked_groups(diagnostics):
+        lines.append(f"{first.location}: {first.severity}: {first.message} [{first.rule}]")
+        if related := first.locations[1:]:
             lines.append(f"    see also: {', '.join(related)}")
-        lines.append(f"    reference: {diagnostic.reference}")
-    notes = sum(diagnostic.is_note for diagnostic in diagnostics)
-    errors = len(diagnostics) - notes
-    lines.append(f"{errors} error{'s' * (errors != 1)}, {notes} note{'s' * (notes != 1)}")
-    return "\n".join(lines)
+        lines += [f"    also {', '.join(other.locations)}: {other.message}" for other in others]
+        lines.append(f"    reference: {first.reference}")
+    return "\n".join([*lines, totals_text(diagnostics)])
+
+
+def totals_text(diagnostics: Sequence[Diagnostic]) -> str:
+    """Return the number of diagnostics of each severity, such as "1 error, 2 warnings, 0 notes"."""
+    counts = Counter(diagnostic.severity for diagnostic in diagnostics)
+    return ", ".join(f"{counts[severity]} {severity}{'s' * (counts[severity] != 1)}" for severity in SEVERITIES)
 
 
 def format_json(diagnostics: Sequence[Diagnostic], warnings: Sequence[str]) -> str:
@@ -57,7 +65,7 @@ def format_sarif(diagnostics: Sequence[Diagnostic], warnings: Sequence[str]) -> 
         {
             "ruleId": rule_id,
             "ruleIndex": indexes[rule_id],
-            "level": "note" if RULES[rule_id].severity == "note" else diagnostic.severity,
+            "level": max(RULES[rule_id].severity, diagnostic.severity, key=SEVERITIES.index),
             "message": _sarif_message(diagnostic.message),
             "locations": [_sarif_location(diagnostic.location)],
             "relatedLocations": [

@@ -31,7 +31,8 @@ _INTRODUCTION = """\
 `fenceline lint FILE...` and `fenceline adopt` check a cluster's configuration with the rules on this page. To skip a
 rule, pass its id to `fenceline lint --ignore`.
 
-An **error** makes `fenceline lint` exit with status 1. A **note** is advice and does not affect the exit status. A rule
+An **error** makes `fenceline lint` exit with status 1. A **warning** is a setting that deviates from the usual advice,
+but does no harm on its own. A **note** is advice. Neither affects the exit status. A rule
 with the severity "error" reports a note if the files do not prove that the setting is a mistake. "Shown by" names the
 scenario that demonstrates the problem on a running cluster. In a "clean move", an administrator moves the service to
 another node while nothing has failed.

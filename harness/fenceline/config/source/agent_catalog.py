@@ -16,6 +16,7 @@ LONG_MONITOR_INTERVALS_S: dict[str, float] = {
     # From the examples in these agents' guides. The resources that depend on them are monitored more often.
     "ocf:pacemaker:controld": 60,
     "ocf:heartbeat:clvm": 60,
+    "ocf:lvm2:clvmd": 60,
     "ocf:linbit:drbd": 60,
     "ocf:heartbeat:Filesystem": 200,
     "ocf:suse:SAPHanaFilesystem": 120,
@@ -81,6 +82,8 @@ STORAGE_AGENTS = (
     "controld",
     "lvmlockd",
     "clvm",
+    "clvmd",
+    "cmirrord",
     "o2cb",
     "dlm",
 )
@@ -88,7 +91,23 @@ STORAGE_AGENTS = (
 WEB_SERVER = re.compile(r"nginx|apache2?$|httpd|haproxy|lighttpd")
 #: Agents of floating IP addresses.
 ADDRESS_AGENTS = ("IPaddr2", "IPaddr")
-LOCK_MANAGER_AGENTS = ("controld", "o2cb", "lvmlockd", "clvm")
+#: Agents that route an address to a node in a cloud, each with the parameters that may hold the address.
+CLOUD_ADDRESS_AGENTS = {
+    "aws-vpc-move-ip": ("ip", "address"),
+    "awsvip": ("secondary_private_ip",),
+    "awseip": ("elastic_ip",),
+    "aliyun-vpc-move-ip": ("ip", "address"),
+    "vpc-move-ip": ("ip", "address"),
+    "gcp-vpc-move-ip": ("ip", "address"),
+    "gcp-vpc-move-route": ("ip",),
+    "gcp-vpc-move-vip": ("alias_ip",),
+    "ocivip": ("secondary_private_ip",),
+    "openstack-virtual-ip": ("ip",),
+    "powervs-move-ip": ("ip",),
+}
+#: The agent, units and init scripts of the kernel's NFS server.
+NFS_SERVERS = ("nfsserver", "nfs-server", "nfs-kernel-server", "nfs")
+LOCK_MANAGER_AGENTS = ("controld", "o2cb", "lvmlockd", "clvm", "clvmd")
 CLUSTER_FILESYSTEMS = ("gfs2", "ocfs2")
 #: The well-known port of each application.
 KNOWN_PORTS = {

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from fenceline.config.formats.cib.fencing import IPMI_AGENTS as IPMI
 from fenceline.config.formats.cib.fencing import fencing_delays_s, is_sbd
-from fenceline.config.formats.cib.values import parse_seconds
+from fenceline.config.formats.cib.values import parse_seconds, score_or_zero
 from fenceline.config.formats.cib.view import Primitive, short_name
 from fenceline.config.formats.names import identifier
 from fenceline.config.source.source_config import SourceConfig
@@ -33,8 +33,6 @@ _POWER_TIMEOUTS_S = {
     "fence_ibm_vpc": 30.0,
     "fence_ibm_powervs": 30.0,
 }
-#: How long a server board takes to power off and on after the command.
-_POWER_CYCLE_TIME_S = 8.0
 #: Agents that work with the test cluster's virtual BMCs, and the names of their parameter for the BMC's address.
 IPMI_AGENTS = (*IPMI, "fence_ilo_ssh")
 ADDRESS_PARAMETERS = ("ip", "ipaddr", "hostname")
@@ -86,20 +84,35 @@ def minimum_fencing_s(config: SourceConfig, device: Primitive) -> tuple[float, s
     return 2 * wait + 2 * login, explanation
 
 
-def typical_fencing_s(config: SourceConfig) -> tuple[float, str]:
-    """Return the typical time to fence a node, and an explanation of that figure, for the failover budget."""
-    devices = config.cib.devices if config.cib else []
-    if any(is_sbd(device) for device in devices):
-        wait = msgwait_s(config)
-        return (wait, "msgwait") if wait else (10.0, "msgwait, not in the input: 10 s assumed")
-    if not devices:
-        return 0.0, "no fencing"
-    slowest = max(minimum_fencing_s(config, device)[0] for device in devices)
-    kdump_timeout = max(
-        (parse_seconds(device.value("timeout", "60")) or 60.0 for device in devices if device.type == "fence_kdump"),
-        default=0.0,
+def random_delay_s(device: Primitive) -> float:
+    """Return the longest random delay that the device adds to its fixed one."""
+    base_s = parse_seconds(device.value("pcmk_delay_base")) or 0.0
+    return max(0.0, (parse_seconds(device.value("pcmk_delay_max")) or 0.0) - base_s)
+
+
+def priority_delay_s(config: SourceConfig) -> float:
+    """Return priority-fencing-delay, or 0 if no resource has a priority."""
+    setting = config.option("priority-fencing-delay")
+    priorities = (
+        score_or_zero(resource.meta.get("priority", ("", ""))[0]) for resource in config.require_cib.resources
     )
-    explanation = (
-        "the kdump timeout, then the slowest device" if kdump_timeout else "the slowest device, and a power cycle"
-    )
-    return kdump_timeout + slowest + _POWER_CYCLE_TIME_S, explanation
+    return (parse_seconds(setting.value) or 0.0) if setting and any(priorities) else 0.0
+
+
+def sbd_watchdog_timeout_s(config: SourceConfig) -> float:
+    """Return SBD's watchdog timeout: from the disk headers, from its sysconfig file, or the default of sbd(8)."""
+    lines = config.sbd_settings.all("sbd_watchdog_timeout") if config.sbd_settings else []
+    configured_s = parse_seconds(lines[-1][1][0]) if lines and lines[-1][1] else None
+    in_headers = (float(values["watchdog"].value) for _, values in config.sbd_dump if "watchdog" in values)
+    return max(in_headers, default=configured_s or 5.0)
+
+
+def watchdog_fencing_s(config: SourceConfig) -> float:
+    """Return how long the survivors wait for a lost node to reset itself, or 0 if they do not.
+
+    A negative stonith-watchdog-timeout means twice SBD's timeout (Pacemaker Explained, "Cluster Options").
+    """
+    setting = config.option("stonith-watchdog-timeout")
+    if setting is None:
+        return 0.0
+    return 2 * sbd_watchdog_timeout_s(config) if setting.value.startswith("-") else parse_seconds(setting.value) or 0.0

@@ -1,4 +1,4 @@
-"""Offline reading of crm text by crmsh and of pcs commands by pcs, and validation by crm_verify and Corosync.
+"""Offline reading of crm text by crmsh and of pcs commands by pcs, and validation by the products' checkers.
 
 Each element of the resulting CIB gets the number of the input line that it came from.
 """
@@ -7,7 +7,8 @@ from __future__ import annotations
 
 import json
 import re
-from collections.abc import Collection, Sequence
+import shlex
+from collections.abc import Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 
 from fenceline.config.formats.crm.statements import add_node_statements, extract_statements, merge_statements
@@ -319,32 +320,43 @@ def _copy_line_numbers(root: Element, builtin_root: Element, known_by_id: Collec
             set_lines(child, section.line, known)
 
 
-#: handed.xml is the CIB from the input, and made.xml the generated one. corosync.said is Corosync's output.
+#: The command that checks each generated file. Corosync and DRBD must find this host among the nodes, and keepalived
+#: must not look for its interfaces and its notify script.
+_CHECKERS = {
+    "cib.xml": 'xmllint --noout --relaxng "/usr/share/pacemaker/$(cat schema).rng" cib.xml',
+    "corosync.conf": (
+        'sed -i "0,/^\\( *name: \\).*/s//\\1$(uname -n)/" corosync.conf; '
+        "COROSYNC_MAIN_CONFIG_FILE=/mnt/corosync.conf corosync -t"
+    ),
+    "keepalived.conf": (
+        "sed -i '/notify_fifo/d; /track_interface/,+2d; s/enable_script_security/dynamic_interfaces/' keepalived.conf; "
+        "keepalived -t -f /mnt/keepalived.conf"
+    ),
+    "drbd.conf": (
+        "first=$(sed -nE 's/^\\s*on (\\S+).*/\\1/p' drbd.conf | head -1); "
+        'sed -i "s/on $first /on $(uname -n) /" drbd.conf; '
+        "sed -i '1i global { disable-ip-verification; }' drbd.conf; "
+        "/usr/lib/drbd/drbdadm-84 -c /mnt/drbd.conf dump"  # drbdadm would ask the host's kernel for the version
+    ),
+}
+#: handed.xml is the CIB from the input, and made.xml the generated one.
 _VERIFY_SCRIPT = """\
 for name in handed made; do
     [ -e $name.xml ] || continue
     xmllint --noout --relaxng "/usr/share/pacemaker/$(cat $name.schema).rng" $name.xml >$name.valid 2>&1
     crm_verify -V -x $name.xml >$name.verified 2>&1
 done
-if [ -e corosync.conf ]; then
-    # Corosync must find this host among its nodes: the first one gets its name
-    sed -i "0,/^\\( *name: \\).*/s//\\1$(uname -n)/" corosync.conf
-    COROSYNC_MAIN_CONFIG_FILE=/mnt/corosync.conf corosync -t >corosync.said 2>&1 || echo refused >>corosync.said
-fi
 """
 
 
-def verification_errors(
-    tools: Tools, source: Source, root: Element, generated_cib: str, corosync: str = ""
-) -> list[tuple[str, str]]:
-    """Validate the source CIB and the generated files with Pacemaker's schema, crm_verify and Corosync.
+def verification_errors(tools: Tools, source: Source, root: Element, generated_cib: str) -> list[tuple[str, str]]:
+    """Validate the source CIB and the generated one with Pacemaker's schema and crm_verify.
 
     Args:
         tools: The tools of the guest image.
         source: The Pacemaker configuration in the input.
         root: The ``configuration`` element that was read from ``source``.
         generated_cib: The text of the CIB that will run.
-        corosync: The text of the corosync.conf that will run, if any.
 
     Returns:
         (location, message) pairs.
@@ -358,8 +370,6 @@ def verification_errors(
     }
     if "<cib" in source.text and (source_schema := _schema(source.text)) <= _schema(generated_cib):
         files |= {"handed.xml": source.text.strip(), "handed.schema": source_schema}
-    if corosync:
-        files["corosync.conf"] = re.sub(r"@[^@\n]+@", "10.0.0.1", corosync)  # Fill in the address placeholders.
     outputs = tools.run(_VERIFY_SCRIPT, files)
     lines = {element.get("id"): element.line for element in root.walk() if element.get("id")}
     errors: dict[str, str] = {}
@@ -379,10 +389,44 @@ def verification_errors(
                 source.name if number is None else source.at(number),
                 "crm_verify: " + re.sub(r"^(error|warning):\s*", "", message),
             )
-    corosync_output = outputs.get("corosync.said", "").splitlines()
-    if corosync_output[-1:] == ["refused"]:
-        errors["corosync.conf"] = "corosync refuses the generated file: " + " ".join(corosync_output[:-1])[:300]
     return list(errors.items())
+
+
+def changed_cib(tools: Tools, cib: str, commands: Iterable[str]) -> str:
+    """Return the XML text ``cib`` after the pcs ``commands``.
+
+    Raises:
+        FencelineError: If a command is not an allowed pcs command, or pcs refuses it.
+    """
+    try:
+        calls = [shlex.split(command)[1:] for command in commands]
+        if reason := next(filter(None, map(pcs_rejection_reason, calls)), ""):
+            raise ToolsError(reason)
+        script = "cp before.xml /tmp/cib.xml; python3 calls.py; cp /tmp/cib.xml cib.xml"
+        outputs = tools.run(script, {"before.xml": cib, "calls.py": _PCS_DRIVER, "calls.json": json.dumps(calls)})
+        for status, output, _ in json.loads(outputs["call_results.json"]):
+            if status:
+                raise ToolsError(" ".join(output.split())[:300])
+        return outputs["cib.xml"]
+    except (ToolsError, KeyError, ValueError) as error:
+        raise FencelineError(f"the recommended changes could not be applied to the copy: {error}") from error
+
+
+def refusals(tools: Tools, files: Mapping[str, str]) -> dict[str, str]:
+    """Return {name: the checker's output} for those of the generated ``files`` that their product's checker refuses.
+
+    Args:
+        tools: The tools of the guest image.
+        files: The text of any of cib.xml, corosync.conf, keepalived.conf and drbd.conf, by that name.
+
+    Raises:
+        ToolsError: If the tools could not be run.
+    """
+    # The placeholders stand for addresses.
+    texts = {name: re.sub(r"@(bmc|management|pdu) [^@\n]+@", "10.0.0.1", text) for name, text in files.items()}
+    script = "".join(f"{{ {_CHECKERS[name]}; }} >{name}.out 2>&1 || mv {name}.out {name}.refused\n" for name in files)
+    outputs = tools.run(script, texts | {"schema": _schema(files.get("cib.xml", ""))})
+    return {name: " ".join(outputs[key].split())[:300] for name in files if (key := f"{name}.refused") in outputs}
 
 
 def _schema(text: str) -> str:

@@ -36,8 +36,9 @@ DEPENDENCY = Exemption(
 )
 MADE_ROOM = Exemption(
     "made room",
-    "A service gives way to one that it must be apart from.",
-    "The other service came to its node, because an administrator moved it there or it had no other node left.",
+    "A service gives way to one that it must be apart from, or that the user's configuration makes it avoid.",
+    "The other service came to its node, because an administrator moved it there or it had no other node left. A "
+    "service that it only avoids was on its node, or arrived there within the action timeout.",
 )
 FAILBACK = Exemption(
     "failback",
@@ -128,6 +129,10 @@ def _stopped_dependencies(history: History, interruption: Interruption) -> Itera
 
 def _displacing_services(history: History, interruption: Interruption) -> Iterator[str]:
     topology, node = history.topology, interruption.old_owner
+    soon = Span(interruption.start_ns, interruption.start_ns + to_ns(topology.stack.action_timeout_s))
+    for name in sorted(topology.stack.avoided_by(interruption.service) & topology.services.keys()):
+        if any(held.possible.touches(soon) for held in resource_intervals(history, name, node)):
+            yield name
     for name in apart_services(topology, interruption.service):
         for move in (move for move in interruptions_during(history, name, interruption.span) if move.new_owner == node):
             faults = list(faults_behind(history, move))

@@ -430,9 +430,14 @@ class FaultBegin(Event):
 
 @event_type("ready")
 class Ready(Event):
-    """The cluster is healthy and answers. Each second of the log lasted ``time_scale`` seconds."""
+    """The cluster is healthy and answers. Each second of the log lasted ``time_scale`` seconds.
+
+    The scenario is about ``service``, and its steps refer to nodes by their ``roles``.
+    """
 
     time_scale: float = 1.0
+    service: str | None = None
+    roles: dict[str, Any] = field(default_factory=dict)
 
 
 @event_type("step")

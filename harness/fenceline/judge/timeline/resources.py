@@ -47,7 +47,7 @@ def ownership_keys(topology: Topology, service: str) -> list[Key]:
 
 def keys_on_every_member(topology: Topology) -> set[Key]:
     """Return the keys of the applications that run on every member, whichever node owns their service."""
-    return {
+    return {("listen", port) for port in topology.stack.ports_on_every_member} | {
         ("listen", daemon.port)
         for service in topology.services.values()
         for daemon in service.daemons

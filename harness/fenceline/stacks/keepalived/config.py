@@ -97,7 +97,7 @@ def _check_lines(topology: Topology, name: str, service: Service) -> list[str]:
     weight = [f"    weight {settings_of(topology).check_weight}"] if settings_of(topology).check_weight else []
     if service.daemon and settings_of(topology).check == "process":
         lines += [f"vrrp_track_process check-{name} {{", f"    process {service.daemon.name}", *weight, "}"]
-    elif service.daemon:
+    elif service.daemon and settings_of(topology).check == "script":
         lines += [
             f"vrrp_script check-{name} {{",
             f'    script "/usr/bin/pgrep -x {service.daemon.name}"',
@@ -142,7 +142,7 @@ def _instance_lines(topology: Topology, node: str, name: str, service: Service, 
     ]
     if service.daemon and stack.check == "process":
         lines += ["    track_process {", f"        check-{name}", "    }"]
-    elif service.daemon:
+    elif service.daemon and stack.check == "script":
         scripts.append(f"check-{name}")
     if scripts:
         lines += ["    track_script {", *(f"        {script}" for script in scripts), "    }"]

@@ -76,9 +76,12 @@ class KeepalivedSettings(StackModel):
     check_interval: Duration = Field(
         1.0, ge=1.0, description="interval of the check of a proxy that runs on the directors themselves"
     )
-    check: Literal["script", "process"] = Field(
+    check: Literal["script", "process", "none"] = Field(
         "script",
-        description="how such a proxy is checked: by a script every check_interval, or by the kernel's process events",
+        description=(
+            "how such a proxy is checked: by a script every check_interval, by the kernel's process events, or not "
+            "at all, which is a defect"
+        ),
     )
     check_weight: int = Field(
         0,

@@ -1,7 +1,8 @@
 """Support for running a cluster's own configuration unchanged.
 
-The folder ``stack.config`` holds ``cib.xml``, ``corosync.conf``, ``files/`` (copied onto every member) and ``setup.sh``
-(run on every member at boot, before any service).
+The folder ``stack.config`` holds ``cib.xml``, ``corosync.conf``, ``files/`` (copied onto every member), ``setup.sh``
+(run on every member at boot, before any service) and ``repair.sh`` (an administrator's manual steps, run on every
+member when a scenario has ended).
 
 Placeholders stand for values that are known only at run time: ``@bmc-user@``, ``@bmc-password@``, ``@bmc NODE@`` (the
 address of that node's BMC), ``@pdu UNIT@`` and ``@management NODE@``.
@@ -23,7 +24,7 @@ from fenceline.model.topology import Topology
 from fenceline.stacks.pacemaker.settings import settings_of
 from fenceline.stacks.state import ClusterState
 
-CIB, COROSYNC, FILES, SETUP = "cib.xml", "corosync.conf", "files", "setup.sh"
+CIB, COROSYNC, FILES, SETUP, REPAIR = "cib.xml", "corosync.conf", "files", "setup.sh", "repair.sh"
 _PLACEHOLDER = re.compile(r"@(bmc-user|bmc-password|(?:bmc|management|pdu) [A-Za-z0-9-]+)@")
 
 

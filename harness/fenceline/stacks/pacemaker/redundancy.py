@@ -6,6 +6,7 @@ crm_mon shows none of these, so a cluster without them looks healthy until its f
 from __future__ import annotations
 
 import re
+from collections.abc import Collection
 from itertools import product
 from xml.etree import ElementTree as ET
 
@@ -76,24 +77,51 @@ def _link_problems(topology: Topology, node: str, lines: list[str]) -> list[str]
 
 
 def promotion_problems(topology: Topology, cib: str) -> list[str]:
-    """Return a message for each member that cannot be promoted, because the agent gave it no positive score.
+    """Return the members that the ``cib`` does not allow to be promoted, such as a replica that does not replicate.
 
     Raises:
         UnreadableOutput: If ``cib`` is not XML.
     """
-    try:
-        root = ET.fromstring(cib)
-    except ET.ParseError as error:
-        raise UnreadableOutput(f"cibadmin gave no XML: {error}", cib[:500]) from error
-    # A transient attribute, in the status section, overrides a permanent one.
-    attributes = {
-        (node.get("uname"), pair.get("name")): pair.get("value", "")
-        for node in (*root.iterfind("configuration/nodes/node"), *root.iterfind("status/node_state"))
-        for pair in node.iter("nvpair")
-    }
+    attributes = _node_attributes(_parsed(cib))
     resources = [promotable_id(topology, name) for name, service in topology.services.items() if service.promotable]
     return [
         f"{node} cannot be promoted: its promotion score for {resource} is {score or 'not set'}"
         for resource, node in product(resources, topology.cluster_nodes)
-        if (score := attributes.get((node, f"master-{resource}"), "")) in ("", "0") or score.startswith("-")
+        if not _is_positive(score := attributes.get((node, f"master-{resource}"), ""))
     ]
+
+
+def candidate_problems(clones: Collection[str], cib: str) -> list[str]:
+    """Return those of the promotable ``clones`` in which no second member could be promoted.
+
+    Raises:
+        UnreadableOutput: If ``cib`` is not XML.
+    """
+    root = _parsed(cib)
+    names = [name for (_, name), score in _node_attributes(root).items() if _is_positive(score)]
+    return [
+        f"no replica of {clone.get('id')} has a promotion score"
+        for clone in root.iterfind("configuration/resources/*")
+        if clone.get("id") in clones
+        and not any(names.count(f"master-{primitive.get('id')}") > 1 for primitive in clone.iter("primitive"))
+    ]
+
+
+def _parsed(cib: str) -> ET.Element:
+    try:
+        return ET.fromstring(cib)
+    except ET.ParseError as error:
+        raise UnreadableOutput(f"cibadmin gave no XML: {error}", cib[:500]) from error
+
+
+def _node_attributes(cib: ET.Element) -> dict[tuple[str | None, str | None], str]:
+    """Return {(node, name): value}. A transient attribute, in the status section, overrides a permanent one."""
+    return {
+        (node.get("uname"), pair.get("name")): pair.get("value", "")
+        for node in (*cib.iterfind("configuration/nodes/node"), *cib.iterfind("status/node_state"))
+        for pair in node.iter("nvpair")
+    }
+
+
+def _is_positive(score: str) -> bool:
+    return score not in ("", "0") and not score.startswith("-")

@@ -165,13 +165,26 @@ class PacemakerSettings(StackModel):
         None,
         description=(
             "a folder, relative to this file, with the cluster's own configuration, which runs unchanged: cib.xml, "
-            "corosync.conf, files/ (copied onto every member) and setup.sh (run on every member at boot); the "
+            "corosync.conf, files/ (copied onto every member), setup.sh (run on every member at boot) and repair.sh "
+            "(run on every member after a scenario; it prints what it repaired); the "
             "timing, quorum and fencing settings here then describe that configuration and must match it"
         ),
     )
     resource_ids: dict[Name, str] = Field(
         default_factory=dict,
         description="with config: {service: the id of its group or resource in the CIB}, where the two differ",
+    )
+    promoted_clones: dict[Name, str] = Field(
+        default_factory=dict,
+        description="with config: {service: the id of the clone whose promoted instance it follows}",
+    )
+    avoids: dict[Name, list[Name]] = Field(
+        default_factory=dict,
+        description="with config: {service: the services whose node it leaves, if it has another}",
+    )
+    cloned_ports: list[int] = Field(
+        default_factory=list,
+        description="with config: the ports of applications that a clone runs on every member",
     )
     expected_down: list[str] = Field(
         default_factory=list,
@@ -231,6 +244,13 @@ class PacemakerSettings(StackModel):
     @property
     def displaces_services(self) -> bool:
         return self.properties.get("placement-strategy", "default") != "default"
+
+    def avoided_by(self, service: str) -> frozenset[str]:
+        return frozenset(self.avoids.get(service, ()))
+
+    @property
+    def ports_on_every_member(self) -> frozenset[int]:
+        return frozenset(self.cloned_ports)
 
     @property
     def kept_stopped(self) -> frozenset[str]:

@@ -178,13 +178,15 @@ class PacemakerStack(SessionStack):
     def redundancy_problems(self) -> list[str]:
         """Return the votes, Corosync links, SBD daemons and promotion scores that a member lacks.
 
-        A user's own configuration is not checked: it runs with its mistakes, and need not match the topology.
+        Of a user's own configuration, only the promotion scores are checked: it runs with its mistakes, and need not
+        match the topology.
 
         Raises:
             FencelineError: If a member does not answer.
         """
         if self.topology.stack.runs_own_configuration:
-            return []
+            clones = settings_of(self.topology).promoted_clones.values()
+            return redundancy.candidate_problems(clones, self.command(["cibadmin", "--query"])) if clones else []
         command = ["sh", "-c", redundancy.command(self.topology)]
         problems = [
             problem
@@ -195,10 +197,17 @@ class PacemakerStack(SessionStack):
             problems += redundancy.promotion_problems(self.topology, self.command(["cibadmin", "--query"]))
         return problems
 
+    def repair_by_hand(self) -> bool:
+        """Run ``repair.sh`` from ``stack.config`` on every member. It prints something if it repaired anything."""
+        has_folder = self.topology.stack.runs_own_configuration
+        script = has_folder and custom_config.read_file(self.topology, custom_config.REPAIR, self._bmc_password)
+        members = self.topology.cluster_nodes if script else ()
+        return any([self._run_with_timeout(node, ["sh", "-c", str(script)], 90.0).strip() for node in members])
+
     def move(self, service: str, target: str | None) -> None:
         """Move ``service`` with crm_resource, to ``target`` or away from its current node."""
         node_option = ["--node", target] if target else []
-        move = ["crm_resource", "--move", "--resource", self._id(service), *node_option]
+        move = ["crm_resource", "--move", *self._move_options(service), *node_option]
         try:
             self.command(move)
         except CommandFailed as error:
@@ -210,7 +219,7 @@ class PacemakerStack(SessionStack):
 
     def ban(self, service: str, node: str) -> None:
         """Ban ``service`` from ``node``. ``clear_moves`` lifts the ban."""
-        self.command(["crm_resource", "--ban", "--resource", self._id(service), "--node", node])
+        self.command(["crm_resource", "--ban", *self._move_options(service), "--node", node])
 
     def clear_moves(self, service: str) -> None:
         """Remove the constraints that ``move`` created.
@@ -218,13 +227,13 @@ class PacemakerStack(SessionStack):
         crm_resource also removes such constraints if they are part of the cluster's own configuration. Those are
         restored.
         """
-        self.command(["crm_resource", "--clear", "--resource", self._id(service)])
-        for constraint in sorted(_move_constraints(self._cib(), self._id(service))):
+        self.command(["crm_resource", "--clear", "--resource", self._moved_id(service)])
+        for constraint in sorted(_move_constraints(self._cib(), self._moved_id(service))):
             self.command(["cibadmin", "--modify", "--allow-create", "--scope", "constraints", "--xml-text", constraint])
 
     def has_moves(self, service: str) -> bool:
         """Return whether the move constraints of ``service`` differ from those in the initial configuration."""
-        name = self._id(service)
+        name = self._moved_id(service)
         out = self.command(["cibadmin", "--query", "--scope", "constraints"])
         return _move_constraints(out, name) != _move_constraints(self._cib(), name)
 
@@ -257,6 +266,14 @@ class PacemakerStack(SessionStack):
 
     def _id(self, service: str) -> str:
         return custom_config.resource_id(self.topology, service)
+
+    def _moved_id(self, service: str) -> str:
+        """Return the resource that an administrator moves: the promotable clone, if the service follows one."""
+        return settings_of(self.topology).promoted_clones.get(service) or self._id(service)
+
+    def _move_options(self, service: str) -> list[str]:
+        role = ["--promoted"] if service in settings_of(self.topology).promoted_clones else []
+        return ["--resource", self._moved_id(service), *role]
 
     def standby(self, node: str, on: bool) -> None:
         """Put ``node`` into standby, or take it out."""

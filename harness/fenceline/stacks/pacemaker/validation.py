@@ -148,15 +148,18 @@ def _ping_problems(topology: Topology) -> Iterable[str]:
 
 
 def _custom_config_problems(topology: Topology) -> list[str]:
-    """Return the problems of ``stack.resource_ids``.
+    """Return the problems of the fields that describe the configuration in ``stack.config``.
 
-    The existence of the ``stack.config`` folder is not checked, because a saved run is judged without it.
+    The existence of that folder is not checked, because a saved run is judged without it.
     """
     stack = settings_of(topology)
+    by_service = ("resource_ids", "promoted_clones", "avoids")
     if stack.config is None:
-        return ["stack.resource_ids: have no meaning without stack.config"] if stack.resource_ids else []
+        used = (field for field in (*by_service, "cloned_ports") if getattr(stack, field))
+        return [f"stack.{field}: have no meaning without stack.config" for field in used]
     return [
-        f"stack.resource_ids.{name}: there is no service {name!r}"
-        for name in stack.resource_ids
+        f"stack.{field}.{name}: there is no service {name!r}"
+        for field in by_service
+        for name in getattr(stack, field)
         if name not in topology.services
     ]

@@ -17,7 +17,7 @@ from fenceline.model.units import format_duration
 
 #: Blocks that track a process without a script.
 PROCESS_TRACKERS = ("vrrp_track_process", "vrrp_process")
-_BACKENDS = ("www1", "www2")
+BACKENDS = ("www1", "www2")
 _WEB_SERVER_NAME = re.compile(
     r"haproxy|nginx|tengine|openresty|apache|httpd?\b|http_|caddy|traefik|envoy|varnish|squid"
 )
@@ -129,7 +129,7 @@ def _checked_proxy(
     draft.note_unknown(
         source, script, frozenset({"script", "process", "interval", "weight", "fall", "rise", "user", "timeout"})
     )
-    servers = [draft.helper_node(name, "real-server") for name in _BACKENDS]
+    servers = [draft.helper_node(name, "real-server") for name in BACKENDS]
     command = script.last("script", "process")
     assert command is not None  # import_proxy checked it
     is_haproxy = "haproxy" in f"{script.value} {command.value}"

@@ -32,8 +32,8 @@ register_file_kind(
         pattern=re.compile(
             rf"^\s*({HISTORY_PREFIX}(?=(sudo\s+)?crm\s)|"
             r"[^\n#]*?(\b(do|then|else)\s|[;{(&|])\s*(?=(sudo\s+)?(/\S*/)?crm\s))?"
-            r"(crm\([^)\n]*\)\w*#\s*)?(sudo\s+)?((/\S*/)?crm\s+(-F\s+)?configure\s+)?"
-            r"((?<=configure )[\"']?\$[@*{]|(primitive|rsc_template)\s+\S+\s+\S+|"
+            r"(crm\([^)\n]*\)\w*#\s*)?(sudo\s+)?((/\S*/)?crm\s+(-F\s+)?conf?\w*\s+)?"
+            r"((?<=configure )[\"']?\$[@*{]|(prim(itive)?|rsc_template)\s+\S+\s+\S+|"
             r"property\s+(\$id=\S+\s+)?(cib-bootstrap-options:|\w+-[\w-]+=))",
             re.MULTILINE,
         ),

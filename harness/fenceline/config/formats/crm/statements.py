@@ -51,12 +51,15 @@ _CRM_CALL = re.compile(rf"^\s*{HISTORY_PREFIX}?(?:sudo\s+(?:-\w+\s+)*)?(?:/\S*/)
 _PROMPT = re.compile(r"crm\([^)]*\)\w*#\s*")
 #: That prompt, or everything before ``configure`` in ``root@a# sudo crm configure ...``.
 _STATEMENT_PREFIX = re.compile(
-    r"crm\([^)]*\)\w*#\s*|(?:\S*[\w~\]:/ ]*[#$]\s+)?(?:sudo\s+)?(?:/\S*/)?crm\s+(?=configure\b)"
+    r"crm\([^)]*\)\w*#\s*|(?:\S*[\w~\]:/ ]*[#$]\s+)?(?:sudo\s+)?(?:/\S*/)?crm\s+(?=conf?\w*\s)"
 )
-_STATEMENT = re.compile(
-    r"(?:node|primitive|rsc_template|group|modgroup|clone|ms|master|bundle|location|colocation|"
-    r"order|property|rsc_defaults|op_defaults|monitor|alert|fencing_topology|rsc_ticket|tag|set)\s"
+_STATEMENT_NAMES = (
+    *("node", "primitive", "rsc_template", "group", "modgroup", "clone", "ms", "master", "bundle", "location"),
+    *("colocation", "order", "property", "rsc_defaults", "op_defaults", "monitor", "alert", "fencing_topology"),
+    *("rsc_ticket", "tag", "set"),
 )
+_STATEMENT = re.compile(rf"(?:{'|'.join(_STATEMENT_NAMES)})\s")
+_LEVELS = ("cib", "cibstatus", "cluster", "configure", "corosync", "node", "ra", "report", "resource", "status")
 #: crm commands that only query, or that start and stop things.
 _QUERY = re.compile(
     r"(?:status|ra|cluster|history|report|help|options|site|corosync|script|"
@@ -189,6 +192,7 @@ class _StatementCollector:
     def command(self, line: int, words: list[str], text: Sequence[tuple[int, str]]) -> Status:
         """Handle one call of crm, including the commands on its standard input."""
         words = _without_options(words[1:])
+        words[:1] = map(_full_level, words[:1])
         if (
             words[:1] == ["?"]  # the interpreter's form of `crm ... | grep NAME`
             or words[:2] == ["configure", "show"]
@@ -237,13 +241,15 @@ class _StatementCollector:
                 number,
                 f"{show_unknown(' '.join(words[:2]))}: the variable {UNKNOWN.findall(text)[0]} is not known: not read",
             )
-        elif words[:1] == ["configure"] and len(words) > 1:
-            self.add_statement(number, text.partition("configure")[2].strip())
+        elif _full_level(words[0]) == "configure" and len(words) > 1:
+            self.add_statement(number, text.partition(words[0])[2].strip())
+        elif (statement := _completed(words[0], _STATEMENT_NAMES)) != words[0]:
+            self.add_statement(number, text.replace(words[0], statement, 1))
         elif words[:1] == ["set"] and len(words) == 3 and "." in words[1]:
             self.statements.append((number, text))
         elif words[0] == "load":
             self._note(number, f"{shlex.quote(text)}: give that file as well")
-        elif words[0] not in _SESSION_COMMANDS:
+        elif _full_level(words[0]) not in _SESSION_COMMANDS:
             self.statements.append((number, text))
 
     def skipped(self, line: int, text: str, reason: str) -> None:
@@ -259,6 +265,16 @@ class _StatementCollector:
     def _note(self, number: int, text: str) -> None:
         if self._notes is not None:
             self._notes.note(self._source.at(number), text)
+
+
+def _completed(word: str, names: Sequence[str]) -> str:
+    """Return the only one of ``names`` that starts with ``word``, or else ``word``. crmsh accepts such a prefix."""
+    matches = [name for name in names if name.startswith(word)]
+    return matches[0] if len(matches) == 1 and len(word) > 1 else word
+
+
+def _full_level(word: str) -> str:
+    return _completed(word, _LEVELS)
 
 
 def _without_options(words: list[str]) -> list[str]:

@@ -112,7 +112,7 @@ def _add_defaults(state: PcsState, is_old_syntax: bool) -> None:
         defaults = {"transport": "knet", "crypto_cipher": "aes256", "crypto_hash": "sha256"}
     else:
         defaults = {}
-    for name, value in defaults.items():
+    for name, value in {"version": "2", **defaults}.items():
         if name not in settings:
             state.set_option(totem, name, value)
 
@@ -230,6 +230,8 @@ def add_quorum_device(state: PcsState, words: list[str]) -> None:
     model = words[model_index + 1]
     body = [Directive(("model", model), state.line)]
     body += [Directive(pair, state.line) for pair in split_pairs(words[1:model_index])]
+    if "algorithm=ffsplit" in words:  # as pcs does, because corosync-qdevice requires it
+        body = [*(directive for directive in body if directive.name != "votes"), Directive(("votes", "1"), state.line)]
     body.append(
         Directive(
             (model,),

@@ -7,10 +7,10 @@ from collections.abc import Iterator, Mapping
 
 from fenceline.config.formats.cib.values import parse_seconds
 from fenceline.config.lint.diagnostic import SHOWN_BY_NOTHING, Diagnostic, cib_rule, diagnostic_at, rule
-from fenceline.config.source.fence_devices import typical_fencing_s
+from fenceline.config.source.failover_budget import fencing_terms
 from fenceline.config.source.input_files import InputFile
 from fenceline.config.source.line_files import LocatedValue
-from fenceline.config.source.source_config import CibConfig, SourceConfig
+from fenceline.config.source.source_config import CibConfig, SourceConfig, has_cib
 
 #: The scenario that would demonstrate these problems. It cannot be run, because a test cluster has only one site.
 _SHOWN_BY_TICKET_MOVE = "no scenario: the test cluster has no second site"
@@ -277,7 +277,8 @@ def check_booth_resource(config: CibConfig, _budget: float) -> Iterator[Diagnost
 @rule("booth-acquire-after", "boothd(8): acquire-after", _SHOWN_BY_TICKET_MOVE)
 def check_acquire_after(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """acquire-after is missing or shorter than fencing, so the other site may start the service too early."""
-    fencing_s, explanation = typical_fencing_s(config)
+    terms = fencing_terms(config) if has_cib(config) else []
+    fencing_s, explanation = sum(term.seconds for term in terms), ", ".join(term.label for term in terms)
     for _, _, tickets in booth_files(config):
         for name, settings in tickets.items():
             wait_s = parse_seconds(settings["acquire-after"].value if "acquire-after" in settings else "0") or 0.0

@@ -10,6 +10,7 @@ from fenceline.config.formats.corosync import network_of, ring_addresses, shared
 from fenceline.config.lint.addresses import floating_addresses
 from fenceline.config.lint.corosync.quorum import total_votes
 from fenceline.config.lint.diagnostic import SHOWN_BY_LINK_LOSS, SHOWN_BY_POWER_LOSS, Diagnostic, diagnostic_at, rule
+from fenceline.config.source.failover_budget import detection_time_s
 from fenceline.config.source.line_files import LocatedValue
 from fenceline.config.source.source_config import BlockFile, SourceConfig, nodes_of
 
@@ -38,6 +39,7 @@ _INTEGER_KEYS = frozenset(
     }
 )
 _MIN_TOKEN_MS = 1000  # The default token timeout before Corosync 3.1.
+_USUAL_MAX_TOKEN_S = 30  # The guides of Azure and AWS use this.
 _MAX_TOKEN_S = 120  # No cloud or database vendor recommends this much.
 
 
@@ -302,11 +304,19 @@ def check_quorum_device_host(config: SourceConfig, _budget: float) -> Iterator[D
 def check_token_too_long(config: SourceConfig, budget: float) -> Iterator[Diagnostic]:
     """The token timeout is so long that a failover cannot meet the budget."""
     timeout = config.corosync.last("totem", "token") if config.corosync else None
-    if (
-        timeout is not None
-        and re.fullmatch(r"\d{1,10}", timeout.value)
-        and int(timeout.value) / 1000 > min(_MAX_TOKEN_S, budget)
-    ):
+    if timeout is None or not re.fullmatch(r"\d{1,10}", timeout.value):
+        return
+    token_s = int(timeout.value) / 1000
+    if _USUAL_MAX_TOKEN_S < token_s <= min(_MAX_TOKEN_S, budget):
+        yield diagnostic_at(
+            timeout.location,
+            is_note=True,
+            message=(
+                f"token {timeout.value} ms: a failover starts only {detection_time_s(config):g} s after a node is "
+                f"lost. No vendor advises more than {_USUAL_MAX_TOKEN_S} s"
+            ),
+        )
+    elif token_s > min(_MAX_TOKEN_S, budget):
         yield diagnostic_at(
             timeout.location,
             message=(

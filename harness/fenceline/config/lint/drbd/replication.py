@@ -7,7 +7,7 @@ from collections.abc import Iterator
 
 from fenceline.config.formats import booleans
 from fenceline.config.formats.blocks import Directive
-from fenceline.config.formats.cib.view import short_name
+from fenceline.config.formats.cib.view import Primitive, short_name
 from fenceline.config.formats.drbd import device_paths
 from fenceline.config.lint.diagnostic import (
     SHOWN_BY_POWER_LOSS,
@@ -20,6 +20,7 @@ from fenceline.config.lint.diagnostic import (
 from fenceline.config.lint.drbd.resource_view import drbd_resources
 from fenceline.config.lint.heartbeat.haresources import misspelled_nodes
 from fenceline.config.lint.mounts import haresources_tokens, mounted_devices
+from fenceline.config.lint.pacemaker.fencing.devices import has_fencing
 from fenceline.config.source.agent_catalog import CLUSTER_FILESYSTEMS
 from fenceline.config.source.source_config import SourceConfig
 
@@ -75,7 +76,8 @@ def check_resource_fencing(config: SourceConfig, _budget: float) -> Iterator[Dia
                 "replication is interrupted, the peer is not marked as outdated and may be promoted. Acknowledged "
                 "writes are then lost, and the replicas diverge"
             ),
-        )
+            # With node fencing, the replication link and then the primary must fail.
+        ).as_warning_if(config.cib is not None and has_fencing(config.cib))
 
 
 @rule("dopd-missing", "DRBD user's guide 8.3, Using dopd: respawn and apiauth in ha.cf", SHOWN_BY_REPLICATION_LOSS)
@@ -243,6 +245,11 @@ def check_protocol(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]
         )
 
 
+def _promotes_two(primitive: Primitive) -> bool:
+    limits = (primitive.meta.get(name, ("1", ""))[0] for name in ("promoted-max", "master-max"))
+    return primitive.agent == "ocf:linbit:drbd" and any(limit != "1" for limit in limits)
+
+
 @rule("drbd-two-primaries", "drbd.conf(5), allow-two-primaries", SHOWN_BY_REPLICATION_LOSS)
 def check_two_primaries(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """allow-two-primaries is on without a cluster file system or live migration that needs it."""
@@ -276,4 +283,4 @@ def check_two_primaries(config: SourceConfig, _budget: float) -> Iterator[Diagno
                     f"{', '.join(sorted(fstypes)) or 'a file system'}, which is not a cluster file system: two nodes "
                     "may mount it"
                 ),
-            )
+            ).as_warning_if(config.cib is not None and not any(map(_promotes_two, primitives)))

@@ -333,6 +333,26 @@ def check_heartbeat_links(config: SourceConfig, _budget: float) -> Iterator[Diag
             )
 
 
+@rule("heartbeat-single-link", "ha.cf(5): several communication paths", SHOWN_BY_LINK_LOSS, severity="note")
+def check_single_heartbeat_link(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
+    """Heartbeat has only one link, so a single cable or switch failure partitions the cluster."""
+    for file in config.ha_cf[:1]:
+        lines_by_device = {
+            device: line
+            for medium in ("ucast", "bcast", "mcast", "serial")
+            for line, arguments in file.all(medium)
+            for device in (arguments if medium == "bcast" else arguments[:1])
+        }
+        if len(lines_by_device) == 1:
+            yield diagnostic_at(
+                *map(file.at, lines_by_device.values()),
+                message=(
+                    "Heartbeat has only one link: unless it is a bond, the failure of one cable or switch partitions "
+                    "the cluster"
+                ),
+            )
+
+
 @rule("heartbeat-multicast-differs", "ha.cf(5), mcast: group and port are the same on all nodes", SHOWN_BY_LINK_LOSS)
 def check_multicast_groups(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """The nodes use different multicast groups or ports."""

@@ -10,6 +10,7 @@ from fenceline.config.formats.blocks import Directive
 from fenceline.config.formats.cib.values import parse_seconds
 from fenceline.config.lint.diagnostic import SHOWN_BY_KILL, SHOWN_BY_POWER_LOSS, Diagnostic, diagnostic_at, rule
 from fenceline.config.lint.keepalived.vrrp_instances import find_script, instances
+from fenceline.config.source.input_files import numbered_lines
 from fenceline.config.source.source_config import SourceConfig
 
 _ACTIVE = re.compile(r"(?<![a-z])(?:master|primary|active)(?![a-z])", re.IGNORECASE)
@@ -109,6 +110,37 @@ def check_script_timeout(config: SourceConfig, _budget: float) -> Iterator[Diagn
 def _tracked(block: Directive, *keywords: str) -> set[str]:
     """Return the names that an instance or sync group tracks with any of ``keywords``."""
     return {entry.name for entry in block.inside(*keywords)}
+
+
+def untracked_proxy_binds(config: SourceConfig) -> dict[str, str]:
+    """Return {floating address: the location at which HAProxy binds it}, for the instances that track nothing."""
+    binds = {
+        match[1].strip("*") or "0.0.0.0": source.at(number)
+        for source, number, line in numbered_lines(config.service_files)
+        if "haproxy" in source.name and (match := re.match(r"\s*bind\s+([\d.*]*):\d", line))
+    }
+    has_checks = any(True for file in config.keepalived for _ in file.root.all("vrrp_script", "vrrp_track_process"))
+    return {
+        address: location
+        for peers in ({} if has_checks else instances(config)).values()
+        for instance in peers
+        if not _tracked(instance.block, *_TRACK_KEYWORDS)
+        for address in (entry.name.partition("/")[0] for entry in instance.block.inside("virtual_ipaddress"))
+        if (location := binds.get(address) or binds.get("0.0.0.0"))
+    }
+
+
+@rule("keepalived-proxy-not-tracked", "keepalived.conf(5): track_script, track_process", SHOWN_BY_KILL)
+def check_untracked_proxy(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
+    """HAProxy serves a floating address, but keepalived has no check of it."""
+    if binds := untracked_proxy_binds(config):
+        yield diagnostic_at(
+            *binds.values(),
+            message=(
+                f"HAProxy serves {' and '.join(binds)}, but no instance tracks it: when it dies, the address stays "
+                "where nothing answers. Add a vrrp_track_process or a vrrp_script"
+            ),
+        )
 
 
 @rule("keepalived-check-not-tracked", "keepalived.conf(5): track_script, track_process", SHOWN_BY_KILL)

@@ -9,7 +9,9 @@ from datetime import datetime
 from fenceline.config.convert.pacemaker.cib import transient_node_states
 from fenceline.config.formats.cib.values import INFINITY, is_true, score_or_zero
 from fenceline.config.formats.xml_tree import Element, parse_xml
+from fenceline.config.lint import changes
 from fenceline.config.lint.diagnostic import (
+    SHOWN_BY_NOTHING,
     SHOWN_BY_POWER_LOSS,
     SHOWN_BY_REJOIN,
     Diagnostic,
@@ -47,6 +49,7 @@ def check_leftover_constraints(config: CibConfig, _budget: float) -> Iterator[Di
                     f"{name} was left by DRBD's fence-peer handler: the other replica was outdated, and cannot be "
                     "promoted until it is up to date again"
                 ),
+                change=changes.remove_constraint(name),
             )
         if not name.startswith(("cli-ban-", "cli-prefer-", "cli-standby-")):
             continue
@@ -71,10 +74,11 @@ def check_leftover_constraints(config: CibConfig, _budget: float) -> Iterator[Di
             yield diagnostic_at(
                 config.cib.at(constraint),
                 message=f"{name} was left by a move or a ban that was never cleared: {effect}",
+                change=changes.remove_constraint(name),
             )
 
 
-@cib_rule("node-in-standby", "Pacemaker Explained, node attributes: standby, maintenance", SHOWN_BY_POWER_LOSS)
+@cib_rule("node-in-standby", "Pacemaker Explained, node attributes: standby, maintenance", SHOWN_BY_NOTHING)
 def check_standby_nodes(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     """A node is in standby or in maintenance."""
     for name, node in config.cib.nodes.items():
@@ -102,6 +106,7 @@ def check_negative_stickiness(config: SourceConfig, _budget: float) -> Iterator[
                 f"resource-stickiness is less than 0 ({', '.join(names)}): the resource leaves its node whenever "
                 "another node can run it"
             ),
+            change=changes.set_meta_attribute(names[0], "resource-stickiness", "100"),
         )
 
 
@@ -176,18 +181,22 @@ def check_missing_stickiness(config: CibConfig, _budget: float) -> Iterator[Diag
         )
 
 
-@rule("cluster-in-maintenance", "Pacemaker Explained, cluster options: maintenance-mode", SHOWN_BY_POWER_LOSS)
+@rule("cluster-in-maintenance", "Pacemaker Explained, cluster options: maintenance-mode", SHOWN_BY_NOTHING)
 def check_maintenance_mode(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """maintenance-mode or stop-all-resources is on."""
     for option, effect in (("maintenance-mode", "does nothing"), ("stop-all-resources", "runs nothing")):
         if config.cib is not None and config.cib.is_on(option, False):
-            yield diagnostic_at(config.option_location(option), message=f"{option} is on: the cluster {effect}")
+            yield diagnostic_at(
+                config.option_location(option),
+                message=f"{option} is on: the cluster {effect}",
+                change=changes.set_property(option, "false"),
+            )
 
 
 @rule(
     "resource-stopped-or-unmanaged",
     "Pacemaker Explained, meta attributes: target-role, is-managed",
-    SHOWN_BY_POWER_LOSS,
+    SHOWN_BY_NOTHING,
 )
 def check_stopped_resources(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A resource was manually stopped, demoted, unmanaged or put in maintenance."""

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
+from fenceline.config.lint import changes
 from fenceline.config.lint.diagnostic import SHOWN_BY_PARTITION, Diagnostic, cib_rule, diagnostic_at
 from fenceline.config.lint.pacemaker.misspelled_options import VALID_VALUES, misspelled_options
 from fenceline.config.source.source_config import CibConfig
@@ -25,6 +26,7 @@ def check_no_quorum_policy(config: CibConfig, _budget: float) -> Iterator[Diagno
                 f"no-quorum-policy=ignore with {len(config.members)} nodes: an isolated node acts as if it had "
                 "quorum, fences the others and starts their services"
             ),
+            change=changes.set_property("no-quorum-policy", "stop"),
         )
     lock_managers = [resource for resource in config.cib.resources if resource.type in ("controld", "o2cb")]
     is_name_misspelled = setting is None and "no-quorum-policy" in misspelled_options(config)
@@ -38,4 +40,5 @@ def check_no_quorum_policy(config: CibConfig, _budget: float) -> Iterator[Diagno
                 f"no-quorum-policy={value} with a cluster file system: a node without quorum cannot unmount while "
                 "DLM is blocked, so its stops time out and it is fenced when quorum returns. DLM needs freeze"
             ),
+            change=changes.set_property("no-quorum-policy", "freeze"),
         )

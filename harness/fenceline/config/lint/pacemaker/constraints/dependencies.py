@@ -10,6 +10,7 @@ from collections.abc import Iterable, Iterator
 from fenceline.config.formats.cib.values import score_or_zero
 from fenceline.config.formats.cib.view import Cib
 from fenceline.config.formats.xml_tree import Element
+from fenceline.config.lint import changes
 from fenceline.config.lint.diagnostic import SHOWN_BY_KILL, SHOWN_BY_TAKEOVER, Diagnostic, cib_rule, diagnostic_at, rule
 from fenceline.config.lint.pacemaker.constraints.prerequisites import HELPER_AGENTS, is_mandatory_order
 from fenceline.config.source.agent_catalog import ADDRESS_AGENTS, STORAGE_AGENTS, WEB_SERVER
@@ -121,6 +122,7 @@ def check_order_without_colocation(config: CibConfig, _budget: float) -> Iterato
                         f"{constraint.get('then') or then} starts after {constraint.get('first') or first}, but no "
                         "colocation keeps it on the same node"
                     ),
+                    change=changes.add_colocation(then, first, cib.is_promotable(first)),
                 )
                 break
 
@@ -162,6 +164,7 @@ def check_address_without_colocation(config: CibConfig, _budget: float) -> Itera
                         f"{then} starts after {first}, but no colocation binds it to {instance}: if the local "
                         "instance fails, the address stays and nothing answers"
                     ),
+                    change=changes.add_colocation(then, first, cib.is_promotable(first)),
                 )
                 continue
             colocated_types = [
@@ -182,6 +185,7 @@ def check_address_without_colocation(config: CibConfig, _budget: float) -> Itera
                         f"{then} starts after {first}, which has no other address, but no colocation keeps the two "
                         "on one node: the address may be on a node where nothing answers"
                     ),
+                    change=changes.add_colocation(then, first),
                 )
 
 
@@ -288,6 +292,11 @@ def check_colocation_without_order(config: CibConfig, _budget: float) -> Iterato
                         f"{constraint.get('rsc') or dependent} is colocated with "
                         f"{constraint.get('with-rsc') or primary}, but no mandatory order says which starts first"
                     ),
+                    change=(
+                        changes.add_order(primary, dependent, cib.is_promotable(primary))
+                        if is_storage(cib, primary)
+                        else changes.add_order(dependent, primary, cib.is_promotable(dependent))
+                    ),
                 )
                 break
 
@@ -323,6 +332,7 @@ def check_colocation_role(config: CibConfig, _budget: float) -> Iterator[Diagnos
                         f"{constraint.get('with-rsc') or clone}, not with the promoted one: it may be placed on an "
                         "unpromoted node; an order does not prevent that"
                     ),
+                    change=changes.add_colocation(unit, clone, is_promoted=True),
                 )
                 break
 

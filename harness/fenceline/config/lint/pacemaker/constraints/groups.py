@@ -6,7 +6,7 @@ from collections.abc import Iterator
 
 from fenceline.config.formats.cib.values import INFINITY, is_true, score_or_zero
 from fenceline.config.lint.diagnostic import SHOWN_BY_TAKEOVER, Diagnostic, cib_rule, diagnostic_at
-from fenceline.config.source.agent_catalog import ADDRESS_AGENTS
+from fenceline.config.source.agent_catalog import STORAGE_AGENTS
 from fenceline.config.source.source_config import CibConfig
 
 _CONSEQUENCES = {
@@ -23,10 +23,9 @@ def check_group_options(config: CibConfig, _budget: float) -> Iterator[Diagnosti
         members = cib.primitives_in.get(group.get("id"), ()) if group.tag == "group" else ()
         meta = cib.meta_of(group) if len(members) > 1 else {}
         for option, consequence in _CONSEQUENCES.items():
-            # Addresses do not depend on each other.
-            if not is_true(meta, option, True) and not (
-                option == "ordered" and all(member.type in (*ADDRESS_AGENTS, "IPv6addr") for member in members)
-            ):
+            # The order is known to matter only if a member provides storage for the others.
+            matters = option != "ordered" or any(member.type in STORAGE_AGENTS for member in members)
+            if matters and not is_true(meta, option, True):
                 yield diagnostic_at(meta[option][1], message=f"{group.get('id')}: {option} is off: {consequence}")
 
 

@@ -8,6 +8,7 @@ from collections.abc import Iterator
 from fenceline.config.formats.cib.fencing import TEST_ONLY_AGENTS, fence_targets, is_sbd
 from fenceline.config.formats.cib.values import parse_seconds, score_or_zero
 from fenceline.config.formats.cib.view import short_name
+from fenceline.config.lint import changes
 from fenceline.config.lint.diagnostic import (
     RULES,
     SHOWN_BY_HANG,
@@ -55,6 +56,8 @@ def check_fencing_enabled(config: CibConfig, _budget: float) -> Iterator[Diagnos
                 "stonith-enabled is false: a lost node is assumed to be down without being fenced, so both sides of "
                 "a partition run the services"
             ),
+            # The administrator must first create and test the fence devices.
+            change=changes.set_property("stonith-enabled", "true", is_mechanical=False),
         )
     elif (
         not config.cib.devices
@@ -83,6 +86,7 @@ def check_requires_fencing(config: CibConfig, _budget: float) -> Iterator[Diagno
                 f"requires={value} ({', '.join(names)}): the resource is started before the lost node is fenced, "
                 "although that node may still run it"
             ),
+            change=changes.set_meta_attribute(names[0], "requires", "fencing"),
         )
 
 
@@ -98,7 +102,10 @@ def check_test_agent(config: SourceConfig, _budget: float) -> Iterator[Diagnosti
 
 
 @cib_rule(
-    "no-fencing-delay", "Pacemaker Explained, Fencing: pcmk_delay_base, priority-fencing-delay", SHOWN_BY_PARTITION
+    "no-fencing-delay",
+    "Pacemaker Explained, Fencing: pcmk_delay_base, priority-fencing-delay",
+    SHOWN_BY_PARTITION,
+    severity="warning",
 )
 def check_fence_race(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     """A two-node cluster has no effective fencing delay, so both nodes fence each other in a partition."""
@@ -136,6 +143,7 @@ def check_fence_race(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
                 f"{'neither' if len(cib.devices) == 2 else 'no'} device has a delay, and there is no "
                 "priority-fencing-delay: when the two nodes lose contact, both are fenced"
             ),
+            change=_random_delay(config),
         )
     elif (
         len(delay_by_node) == 2
@@ -148,7 +156,13 @@ def check_fence_race(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
                 f"both nodes have the same delay of {next(iter(delay_by_node.values())):g} s: they still fence each "
                 "other, only later"
             ),
+            change=_random_delay(config),
         )
+
+
+def _random_delay(config: CibConfig) -> changes.Change | None:
+    devices = config.cib.devices
+    return changes.set_parameter(devices[0].id, "pcmk_delay_max", "10s", is_fence_device=True) if devices else None
 
 
 def _swapped_device_locations(config: SourceConfig, budget: float) -> set[str]:

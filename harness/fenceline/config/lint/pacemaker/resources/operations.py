@@ -3,12 +3,14 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
+from itertools import count
 
 from fenceline.config.formats.cib.agent_defaults import advised_monitor_intervals, advised_timeout_s
 from fenceline.config.formats.cib.values import is_true, parse_seconds, score_or_zero
 from fenceline.config.formats.cib.view import Primitive
 from fenceline.config.formats.typos import intended_name
 from fenceline.config.formats.xml_tree import Element
+from fenceline.config.lint import changes
 from fenceline.config.lint.diagnostic import (
     SHOWN_BY_KILL,
     SHOWN_BY_REJOIN,
@@ -28,6 +30,8 @@ from fenceline.config.source.source_config import CibConfig, SourceConfig
 _UNREACHABLE_THRESHOLD = 1000
 #: A start-delay up to this long is accepted, even if it exceeds the failover budget.
 _ACCEPTED_START_DELAY_S = 120.0
+#: The interval of a recommended monitor. It is the one that most agents advise.
+_ADVISED_INTERVAL_S = 10
 #: Agents that need no recurring monitor.
 _AGENTS_WITHOUT_MONITOR = (
     "MailTo",
@@ -85,6 +89,7 @@ def check_missing_monitor(config: CibConfig, _budget: float) -> Iterator[Diagnos
             yield diagnostic_at(
                 location,
                 message=f"{resource.id}: {problem}: a failure goes unnoticed",
+                change=changes.add_monitor(resource.id, _ADVISED_INTERVAL_S),
             )
 
 
@@ -114,7 +119,8 @@ def check_promoted_monitor(config: CibConfig, _budget: float) -> Iterator[Diagno
                     f"{resource.id}: the promoted role has no monitor: a failure of the promoted instance goes "
                     "unnoticed"
                 ),
-            )
+                change=_promoted_monitor(resource),
+            ).as_warning_if(resource.type == "drbd")  # the file system on it has a monitor of its own
         elif promoted_monitors and all(op.interval in other_intervals for op in promoted_monitors):
             yield diagnostic_at(
                 promoted_monitors[0].location,
@@ -127,7 +133,15 @@ def check_promoted_monitor(config: CibConfig, _budget: float) -> Iterator[Diagno
                     f"{resource.id}: both roles are monitored every {promoted_monitors[0].interval:g} s: Pacemaker "
                     "runs only one of two monitors with the same interval. Use different intervals"
                 ),
+                change=_promoted_monitor(resource),
             )
+
+
+def _promoted_monitor(resource: Primitive) -> changes.Change:
+    """Return the change that adds a monitor for the promoted role, with an interval that no other monitor has."""
+    taken = {op.interval for op in resource.ops("monitor")}
+    interval_s = next(seconds for seconds in count(_ADVISED_INTERVAL_S) if seconds not in taken)
+    return changes.add_monitor(resource.id, interval_s, "Promoted")
 
 
 @rule("slow-monitor", "Pacemaker Explained, resource operations: interval", SHOWN_BY_KILL)
@@ -149,6 +163,7 @@ def check_monitor_interval(config: SourceConfig, budget: float) -> Iterator[Diag
                     f"{resource.id}: the monitor runs every {op.interval:g} s, but the budget is {budget:g} s: a "
                     f"failure can go unnoticed for {op.interval:g} s"
                 ),
+                change=changes.add_monitor(resource.id, _ADVISED_INTERVAL_S),
             )
 
 
@@ -199,7 +214,9 @@ def check_stop_on_fail(config: CibConfig, _budget: float) -> Iterator[Diagnostic
                 )
 
 
-@cib_rule("short-timeout", "the agent's own metadata; systemd's DefaultTimeoutStopSec", SHOWN_BY_STANDBY)
+@cib_rule(
+    "short-timeout", "the agent's own metadata; systemd's DefaultTimeoutStopSec", SHOWN_BY_STANDBY, severity="warning"
+)
 def check_short_timeout(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     """An operation's timeout is shorter than its agent advises.
 
@@ -226,7 +243,12 @@ def check_short_timeout(config: CibConfig, _budget: float) -> Iterator[Diagnosti
             )
 
 
-@cib_rule("missing-timeout", "Pacemaker Explained, resource operations: timeout is 20 s by default", SHOWN_BY_STANDBY)
+@cib_rule(
+    "missing-timeout",
+    "Pacemaker Explained, resource operations: timeout is 20 s by default",
+    SHOWN_BY_STANDBY,
+    severity="warning",
+)
 def check_missing_timeout(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     """A resource has no start or stop operation, and the default timeout is shorter than its agent advises."""
     default_text, default_location = config.cib.op_defaults.get("timeout", ("20", ""))
@@ -261,6 +283,7 @@ def check_missing_timeout(config: CibConfig, _budget: float) -> Iterator[Diagnos
     "threshold-without-expiry",
     "Pacemaker Explained, meta attributes: migration-threshold, failure-timeout",
     SHOWN_BY_KILL,
+    severity="warning",
 )
 def check_missing_failure_timeout(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     """migration-threshold is set without failure-timeout, so failures add up until no node is left."""
@@ -285,7 +308,12 @@ def check_missing_failure_timeout(config: CibConfig, _budget: float) -> Iterator
         )
 
 
-@rule("threshold-never-reached", "Pacemaker Explained, meta attributes: failure-timeout", SHOWN_BY_KILL)
+@rule(
+    "threshold-never-reached",
+    "Pacemaker Explained, meta attributes: failure-timeout",
+    SHOWN_BY_KILL,
+    severity="warning",
+)
 def check_short_failure_timeout(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """failure-timeout is not longer than the monitor interval, so migration-threshold is never reached."""
     ids_by_location: dict[str, list[str]] = {}
@@ -308,7 +336,12 @@ def check_short_failure_timeout(config: SourceConfig, _budget: float) -> Iterato
         )
 
 
-@cib_rule("monitor-start-delay-too-long", "Pacemaker Explained, resource operations: start-delay", SHOWN_BY_KILL)
+@cib_rule(
+    "monitor-start-delay-too-long",
+    "Pacemaker Explained, resource operations: start-delay",
+    SHOWN_BY_KILL,
+    severity="warning",
+)
 def check_start_delay(config: CibConfig, budget: float) -> Iterator[Diagnostic]:
     """A long start-delay leaves a resource unmonitored after each start."""
     for resource in _resources(config):
@@ -366,7 +399,7 @@ def check_endless_start_retries(config: CibConfig, _budget: float) -> Iterator[D
         )
 
 
-@cib_rule("clone-not-interleaved", "Pacemaker Explained, clones: interleave", SHOWN_BY_REJOIN)
+@cib_rule("clone-not-interleaved", "Pacemaker Explained, clones: interleave", SHOWN_BY_REJOIN, severity="warning")
 def check_interleave(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     """A clone that starts after another clone lacks interleave=true, so a returning node restarts it everywhere."""
     cib = config.cib

@@ -1,0 +1,93 @@
+"""Recipes for MariaDB: under the agent mysql with or without replication, under galera, and as a systemd unit."""
+
+from __future__ import annotations
+
+import re
+
+from fenceline.config.adopt.software.recipe import ASYNCHRONOUS_RPO, LOCAL_DATA, Recipe, Site, removed, set_aside
+from fenceline.model.declared_daemons import DAEMONS, fill_markers
+
+_CONFIG, _SOCKET = "/etc/mysql/my.cnf", "/run/mysqld/mysqld.sock"
+_IGNORED_FILES = r"\.cnf$"
+#: Parameters that describe the installation, or name the real site's accounts and certificates.
+_SITE_PARAMETERS = (
+    *("user", "group", "additional_parameters", "enable_creation", "test_user", "test_passwd", "test_table"),
+    *("replication_require_ssl", "replication_master_ssl_ca", "replication_master_ssl_cert"),
+    *("replication_master_ssl_key", "replication_port", "check_passwd", "cluster_host_map"),
+)
+#: The networks are isolated, so this account protects nothing.
+_REPLICATION_USER = "replication"
+
+
+def galera(site: Site) -> Recipe:
+    """Return the recipe for Galera, with the settings of the shipped topology."""
+    declared = DAEMONS.find("galera")
+    values = {
+        "mountpoint": f"{LOCAL_DATA}/mysql",
+        "address": site.primary_address or "127.0.0.1",
+        "port": "3306",
+        "nodes": ",".join(site.members),
+        "service": "adopted",
+    }
+    parameters = {name: fill_markers(text, values) for name, text in declared["parameters"].items()}
+    if "wsrep_cluster_address" in site.resource.parameters and "cluster_host_map" not in site.resource.parameters:
+        del parameters["wsrep_cluster_address"]  # a member that it lacks is a mistake that the scenarios must show
+    return Recipe(
+        {key: declared[key] for key in ("port", "process", "probe", "probe_interval")},
+        start_s=20.0,
+        parameters=removed(*_SITE_PARAMETERS) | parameters,
+        files={path: fill_markers(text, values) for path, text in declared["files"].items()},
+        setup=(f"mkdir -p {values['mountpoint']}", *(fill_markers(line, values) for line in declared["setup"])),
+        guarantees={"single_primary": False},
+        ignored_files=_IGNORED_FILES,
+    )
+
+
+def mysql(site: Site) -> Recipe:
+    """Return the recipe for the agent mysql or for a unit."""
+    declared, is_ocf = DAEMONS.find("galera"), site.resource.kind == "ocf"
+    data = site.path("datadir", "/var/lib/mysql") if is_ocf else site.data_folder("mysql")
+    template, move_template = set_aside("/var/lib/mysql", "mysql")
+    # mysqld_safe, the default, restarts a server that has crashed.
+    is_supervised = "safe" in site.resource.value("binary", "mysqld_safe")
+    parameters = removed(*_SITE_PARAMETERS) | {
+        **{name: declared["parameters"][name] for name in ("client_binary", "config", "pid", "socket", "log")},
+        "binary": "/usr/bin/mysqld_safe" if is_supervised else "/usr/sbin/mariadbd",
+        "datadir": data,
+    }
+    if site.is_promotable:
+        parameters |= dict.fromkeys(("replication_user", "replication_passwd"), _REPLICATION_USER)
+    generate = site.generated_data(template, data, "mysql")
+    guarantees = {"rpo": ASYNCHRONOUS_RPO if site.is_promotable else "0s"}
+    return Recipe(
+        {key: declared[key] for key in ("port", "process", "probe", "probe_interval")},
+        start_s=8.0,
+        parameters=parameters if is_ocf else {},
+        files=_settings(site, data) | ({} if is_ocf else site.unit("/usr/sbin/mariadbd", "mysql")),
+        setup=(
+            "install -d -o mysql -g mysql /run/mysqld /var/log/mysql",
+            "printf '[mysqld]\\nserver_id=%s\\n' $(cksum </etc/hostname | cut -c1-9) >/etc/mysql/node.cnf",
+            move_template,
+            # The agent looks for a local database when it probes.
+            *([] if site.mountpoint_of(data) else [generate]),
+        ),
+        before_start=generate,
+        guarantees=guarantees if site.is_promotable or site.mountpoint_of(data) else None,
+        ignored_files=_IGNORED_FILES,
+        assumption=("How much may a failover lose?", f"an RPO of {ASYNCHRONOUS_RPO}") if site.is_promotable else None,
+    )
+
+
+def _settings(site: Site, data: str) -> dict[str, str]:
+    """Return the configuration files: those of the shipped Galera topology, without Galera."""
+    files = DAEMONS.find("galera")["files"]
+    config = re.sub(r"(?m)^(wsrep|#|!include).*\n", "", fill_markers(files[_CONFIG], {"port": "3306"}))
+    config += f"datadir={data}\nsocket={_SOCKET}\nignore_db_dirs=lost+found\n"
+    statements = files["/etc/mysql/fenceline.sql"].replace("wsrep_on=OFF", "sql_log_bin=0")
+    if site.is_promotable:
+        config += "log_bin=binlog\nsync_binlog=1\nrelay_log=relay\nread_only=1\n"
+        statements += "".join(
+            f"GRANT ALL ON *.* TO {_REPLICATION_USER}@'{host}' IDENTIFIED BY '{_REPLICATION_USER}';\n"
+            for host in ("%", "localhost")
+        )
+    return {_CONFIG: f"{config}!include /etc/mysql/node.cnf\n", "/etc/mysql/fenceline.sql": statements}

@@ -1,0 +1,93 @@
+"""Recipes for the kernel's NFS server and its exports, and the client that mounts one of them."""
+
+from __future__ import annotations
+
+import ipaddress
+from collections.abc import Sequence
+from pathlib import PurePosixPath
+
+from fenceline.config.adopt.software.recipe import Recipe, Site, removed
+from fenceline.config.formats.cib.values import is_true
+from fenceline.config.formats.cib.view import Primitive
+from fenceline.config.lint import changes
+from fenceline.config.lint.diagnostic import SHOWN_BY_HANG, SHOWN_BY_MOVE, SHOWN_BY_REJOIN, Diagnostic
+from fenceline.config.source.failover_budget import nfs_grace_s
+
+_UNIT = "systemd:nfs-server"
+
+
+def server(site: Site) -> Recipe:
+    """Return the recipe for the NFS server. It offers only NFSv4, like the shipped topology."""
+    if site.resource.kind != "ocf":
+        return Recipe(start_s=3.0, agent=_UNIT, ignored_files=r"nfs\.conf")
+    state = site.path("nfs_shared_infodir", "")
+    return Recipe(
+        start_s=5.0,
+        parameters=removed("nfs_init_script", "nfs_ip", "rpcpipefs_dir") | {"nfsv4_only": "1", "nfs_no_notify": "1"},
+        before_start=site.if_mounted(state, f"mkdir -p {state}") if state else "",
+        ignored_files=r"nfs\.conf",
+        limitation=None if "nfs_server_scope" in site.resource.parameters else _scope_limitation(site.resource),
+    )
+
+
+def export(site: Site) -> Recipe | None:
+    """Return the recipe for an export, or None if its directories are not plain paths."""
+    directory = site.path("directory", "")
+    if not directory:
+        return None
+    waits = is_true(site.resource.parameters, "wait_for_leasetime_on_stop", False)
+    return Recipe(
+        stop_s=nfs_grace_s(site.config) + 2 if waits else 0.0,
+        parameters={"clientspec": _test_clients(site)},
+        # Clients write as nobody unless the export has no_root_squash.
+        before_start=site.if_mounted(directory, f"mkdir -p {directory} && chmod a+rwx {directory}"),
+    )
+
+
+def mounted_path(exports: Sequence[Primitive], all_exports: Sequence[Primitive]) -> str | None:
+    """Return the NFSv4 path of one of ``exports`` that clients may write to, or None if there is none.
+
+    An export with fsid=0 is the root of all paths (exports(5)).
+    """
+    root = next((other.value("directory") for other in all_exports if _is_root(other)), "/")
+    directories = [
+        PurePosixPath(resource.value("directory"))
+        for resource in sorted(exports, key=_is_root)
+        if "rw" in resource.value("options").split(",")
+    ]
+    paths = (f"/{directory.relative_to(root)}" for directory in directories if directory.is_relative_to(root))
+    return next((path.removesuffix(".") for path in paths), None)
+
+
+def _is_root(resource: Primitive) -> bool:
+    options = set(resource.value("options").split(","))
+    return resource.value("fsid") in ("0", "root") or not options.isdisjoint({"fsid=0", "fsid=root"})
+
+
+def _test_clients(site: Site) -> str:
+    """Return a clientspec for the test cluster. Of several exports of one directory, only the first admits its client.
+
+    The real clients' names cannot be resolved, and their networks do not exist.
+    """
+    resource = site.resource
+    same_directory = [
+        other.id
+        for other in site.config.require_cib.resources
+        if other.type == "exportfs" and other.value("directory") == resource.value("directory")
+    ]
+    if index := same_directory.index(resource.id):
+        return str(ipaddress.IPv4Address("192.0.2.0") + index)  # RFC 5737
+    return "*"
+
+
+def _scope_limitation(resource: Primitive) -> Diagnostic:
+    return Diagnostic(
+        (resource.location,),
+        f"{resource.id}: without nfs_server_scope each node is another server to an NFSv4.1 client, which then does "
+        "not reclaim its locks after a failover",
+        rule="nfs-server-scope",
+        reference="ocf:heartbeat:nfsserver, nfs_server_scope; RFC 8881, 2.10.4",
+        shown_by=f"{SHOWN_BY_HANG}; {SHOWN_BY_MOVE}; {SHOWN_BY_REJOIN}",
+        severity="note",
+        changes=(changes.set_parameter(resource.id, "nfs_server_scope", resource.top_level_id),),
+    )

@@ -1,0 +1,138 @@
+"""Recipes for PostgreSQL: under the agent pgsql with or without replication, under PAF, and as a systemd unit."""
+
+from __future__ import annotations
+
+import re
+from typing import Any
+
+from fenceline.config.adopt.software.recipe import ASYNCHRONOUS_RPO, LOCAL_DATA, Recipe, Site, removed, set_aside
+from fenceline.config.lint.diagnostic import SHOWN_BY_REJOIN, Diagnostic
+from fenceline.model.declared_daemons import DAEMONS, fill_markers
+
+_BIN = "/usr/lib/postgresql/15/bin"
+_IGNORED_FILES = r"postgresql.*\.conf|pg_hba\.conf|recovery\.conf"
+_SETTINGS = "/etc/fenceline/postgresql.conf"
+#: Parameters of the agent pgsql that describe the installation, or need the real site's archive and accounts.
+_SITE_PARAMETERS = (
+    *("config", "pgdba", "pghost", "pglibs", "pgdb", "start_opt", "monitor_user", "monitor_password", "monitor_sql"),
+    *("repuser", "restore_command", "archive_cleanup_command", "recovery_end_command", "tmpdir"),
+)
+#: In Pacemaker 2.1.5, crm_attribute reads "-p -v -INFINITY" as the options -I and -N, so the agent would never start.
+_PROMOTION_SCORE_FIX = (
+    "F=/usr/lib/ocf/lib/heartbeat/ocf-shellfuncs; ! grep -q 'crm_attribute -p ' $F || "
+    "{ sed -i 's/crm_attribute -p /crm_attribute --promotion=$OCF_RESOURCE_INSTANCE /' $F && sync; }"
+)
+_LOCK = "/var/lib/pgsql/tmp/PGSQL.lock"
+
+
+def paf(site: Site) -> Recipe | None:
+    """Return the recipe for PAF, or None without an address on the primary, from which the replicas could stream."""
+    if not site.primary_address:
+        return None
+    declared, port = DAEMONS.find("postgresql-paf"), site.port("pgport", 5432)
+    values = {"mountpoint": f"{LOCAL_DATA}/pgsql", "address": site.primary_address, "port": str(port)}
+    files = {path: fill_markers(text, values) for path, text in declared["files"].items()}
+    is_synchronous = any(
+        re.search(r"^\s*synchronous_standby_names\s*=\s*'[^']", file.source.text, re.MULTILINE)
+        for file in site.config.service_files
+    )
+    replication = "synchronous" if is_synchronous else f"asynchronous, with an RPO of {ASYNCHRONOUS_RPO}"
+    return Recipe(
+        _entry(port),
+        start_s=14.0,
+        parameters=removed("datadir", "start_opts", "recovery_template", "system_user")
+        | {name: fill_markers(text, values) for name, text in declared["parameters"].items()},
+        files=files if is_synchronous else files | {"/etc/fenceline/replication.conf": ""},
+        setup=tuple(fill_markers(line, values) for line in declared["setup"]),
+        guarantees={"write_quorum": 2} if is_synchronous else {"rpo": ASYNCHRONOUS_RPO},
+        ignored_files=_IGNORED_FILES,
+        assumption=(
+            "Is the replication synchronous, and how does a failed node rejoin?",
+            f"{replication}; the node copies the primary's data before its cluster software starts, which PAF leaves "
+            "to the administrator",
+        ),
+    )
+
+
+def pgsql(site: Site) -> Recipe | None:
+    """Return the recipe for the agent pgsql or for a unit, or None for a replica that has no primary to stream from."""
+    resource, port = site.resource, site.port("pgport", 5432)
+    mode = resource.value("rep_mode", "none")
+    primary = site.addresses.get(resource.value("master_ip"), site.primary_address)
+    if mode != "none" and not (primary and site.is_promotable):
+        return None
+    is_ocf = resource.kind == "ocf"
+    data = site.path("pgdata", "/var/lib/pgsql/data") if is_ocf else site.data_folder("postgresql")
+    template, move_template = set_aside("/var/lib/postgresql/15/main", "postgresql")
+    files = _settings(port) | ({} if is_ocf else site.unit(f"{_BIN}/postgres -D {data}", "postgres"))
+    parameters = removed(*_SITE_PARAMETERS) | {
+        "pgctl": f"{_BIN}/pg_ctl",
+        "psql": f"{_BIN}/psql",
+        "pgdata": data,
+        "socketdir": "/run/postgresql",
+        "logfile": "/var/log/postgresql/start.log",
+    }
+    # The other options need the real site's certificates and passwords.
+    options = re.findall(r"\b(?:keepalives\w*|connect_timeout)=\d+", resource.value("primary_conninfo_opt"))
+    replication = {} if mode == "none" else {"master_ip": primary, "primary_conninfo_opt": " ".join(options)}
+    guarantees = {"rpo": ASYNCHRONOUS_RPO if mode == "async" else "0s"}
+    generate = site.generated_data(template, data, "postgres")
+    return Recipe(
+        _entry(port),
+        start_s=5.0 if mode == "none" else 10.0,
+        parameters=parameters | replication if is_ocf else {},
+        files=files,
+        setup=(
+            "install -d -o postgres -g postgres /run/postgresql /var/log/postgresql",
+            """printf "cluster_name = '%s'\\n" "$(cat /etc/hostname)" >/etc/fenceline/postgresql-node.conf""",
+            move_template,
+            _PROMOTION_SCORE_FIX,
+            f"""echo "include '{_SETTINGS}'" >{template}/postgresql.conf""",
+            # The agent reads the version of a local database when it probes.
+            *([] if site.mountpoint_of(data) else [generate]),
+        ),
+        before_start=generate,
+        repair="" if mode == "none" else _rebuild_script(data, primary, port),
+        guarantees=guarantees if mode != "none" or site.mountpoint_of(data) else None,
+        ignored_files=_IGNORED_FILES,
+        assumption=("How much may a failover lose?", f"an RPO of {ASYNCHRONOUS_RPO}") if mode == "async" else None,
+        limitation=None if mode == "none" else _lock_file_limitation(site),
+    )
+
+
+def _entry(port: int) -> dict[str, Any]:
+    # The same packages as the shipped topology has, so that both use one guest image.
+    declared = DAEMONS.find("postgresql-paf")
+    return {"port": port} | {key: declared[key] for key in ("process", "packages", "probe", "probe_interval")}
+
+
+def _settings(port: int) -> dict[str, str]:
+    """Return the configuration files. The agent manages synchronous_standby_names itself."""
+    settings = fill_markers(DAEMONS.find("postgresql-paf")["files"][_SETTINGS], {"port": str(port)})
+    return {
+        _SETTINGS: settings,
+        "/etc/fenceline/replication.conf": "",
+        "/etc/fenceline/pg_hba.conf": "local all all trust\nhost all all all trust\nhost replication all all trust\n",
+    }
+
+
+def _rebuild_script(data: str, primary: str, port: int) -> str:
+    """Return the manual steps from the agent's documentation: copy the new primary's data, and remove the lock."""
+    return (
+        f"if [ -e {_LOCK} ] && ! pgrep -x postgres >/dev/null && "
+        f"{_BIN}/pg_isready -q -t 1 -h {primary} -p {port}; then find {data} -mindepth 1 -delete; "
+        f"runuser -u postgres -- {_BIN}/pg_basebackup -h {primary} -p {port} "
+        f"-D {data} -c fast --no-manifest && rm {_LOCK} && sync && echo rebuilt PostgreSQL; fi"
+    )
+
+
+def _lock_file_limitation(site: Site) -> Diagnostic:
+    return Diagnostic(
+        (site.resource.location_of("rep_mode"),),
+        f"{site.resource.id}: after a failover the agent keeps the former primary stopped, until an administrator "
+        "copies the new primary's data and removes PGSQL.lock. Until then it is no replica",
+        rule="manual-rejoin",
+        reference="ocf:heartbeat:pgsql, pgsql_replication_start",
+        shown_by=SHOWN_BY_REJOIN,
+        severity="note",
+    )

@@ -1,0 +1,161 @@
+"""The description of how one resource runs with Debian's software, and helpers that all such recipes share."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from dataclasses import dataclass, field
+from pathlib import PurePosixPath
+from typing import Any
+
+from fenceline.config.adopt.project_paths import is_guest_path
+from fenceline.config.formats.cib.view import Primitive
+from fenceline.config.lint.diagnostic import Diagnostic
+from fenceline.config.source.source_config import SourceConfig
+
+#: Each member's own disk has the data that is on no shared disk, and the empty databases that others are copied from.
+LOCAL_DATA = "/var/lib/fenceline"
+#: The input does not say how much an asynchronous replica may lag.
+ASYNCHRONOUS_RPO = "5s"
+
+
+@dataclass(frozen=True, slots=True)
+class Recipe:
+    """How a resource runs for real.
+
+    Attributes:
+        entry: The keys of its entry in a service's ``group``, such as port, process, probe and packages. Empty if
+            nothing observes it.
+        start_s: How long it takes to start or be promoted in the test cluster.
+        stop_s: How long it takes to stop, if that is long.
+        agent: The agent that replaces the configured one, if any.
+        parameters: New values of the agent's parameters. An empty value removes the parameter.
+        files: The text of the files that each member needs, by path. Those that start with ``#!`` are executable.
+        setup: Shell commands that each member runs at boot.
+        before_start: A shell script that runs before each start, and generates the data if there is none.
+        repair: A shell script with an administrator's manual steps after a failover. It prints what it did.
+        guarantees: The service's ``guarantees``, if clients read and write it.
+        ignored_files: A pattern for the names of the input files that its generated configuration replaces.
+        assumption: (question, assumed answer) about something that the input does not say.
+        limitation: A behaviour by design that makes a scenario fail.
+    """
+
+    entry: Mapping[str, Any] = field(default_factory=dict)
+    start_s: float = 1.0
+    stop_s: float = 0.0
+    agent: str = ""
+    parameters: Mapping[str, str] = field(default_factory=dict)
+    files: Mapping[str, str] = field(default_factory=dict)
+    setup: tuple[str, ...] = ()
+    before_start: str = ""
+    repair: str = ""
+    guarantees: Mapping[str, Any] | None = None
+    ignored_files: str = ""
+    assumption: tuple[str, str] | None = None
+    limitation: Diagnostic | None = None
+
+
+@dataclass(frozen=True, slots=True)
+class Site:
+    """A resource in its cluster.
+
+    Attributes:
+        members: The names of the members' machines.
+        addresses: The test cluster's address for each floating address of the input.
+        primary_address: The address that follows the promoted instance of the resource, or "".
+    """
+
+    resource: Primitive
+    config: SourceConfig
+    members: tuple[str, ...]
+    addresses: Mapping[str, str]
+    primary_address: str
+
+    @property
+    def is_promotable(self) -> bool:
+        """Whether the resource is in a promotable clone."""
+        return self.config.require_cib.is_promotable(self.resource.top_level_id)
+
+    def path(self, parameter: str, default: str) -> str:
+        """Return a parameter that is a path, or ``default`` if it is not set or is not safe in a shell."""
+        value = self.resource.value(parameter).rstrip("/")
+        return value if is_guest_path(value) else default
+
+    def port(self, parameter: str, default: int) -> int:
+        """Return a parameter that is a port, or ``default``."""
+        value = self.resource.value(parameter)
+        return int(value) if value.isdecimal() and len(value) < 6 and 0 < int(value) < 2**16 else default
+
+    def mountpoint_of(self, path: str) -> str:
+        """Return the directory of the Filesystem resource that holds ``path``, or "" if it is on a member's disk."""
+        directories = (
+            resource.value("directory").rstrip("/")
+            for resource in self.config.require_cib.resources
+            if resource.type == "Filesystem" and is_guest_path(resource.value("directory"))
+        )
+        return max(filter(PurePosixPath(path).is_relative_to, directories), key=len, default="")
+
+    def data_folder(self, name: str) -> str:
+        """Return a data folder for a unit, whose own is unknown: on the file system that it starts after, if any."""
+        cib, unit = self.config.require_cib, self.resource.top_level_id
+        needed = [
+            first
+            for constraint in cib.constraints("rsc_order", "rsc_colocation")
+            for then, first in cib.dependencies(constraint)
+            if then == unit
+        ]
+        directories = (
+            resource.value("directory").rstrip("/")
+            for other in (unit, *needed)
+            for resource in cib.primitives_in.get(other, ())
+            if resource.type == "Filesystem" and is_guest_path(resource.value("directory"))
+        )
+        return f"{next(directories, LOCAL_DATA)}/{name}-data"
+
+    def if_mounted(self, path: str, script: str) -> str:
+        """Return ``script``, skipped unless the disk that holds ``path`` is mounted.
+
+        Data that was generated in the empty mount point would hide a missing constraint.
+        """
+        mountpoint = self.mountpoint_of(path)
+        return f"grep -qF ' {mountpoint} ' /proc/mounts || exit 0\n{script}" if mountpoint else script
+
+    def generated_data(self, template: str, folder: str, owner: str) -> str:
+        """Return a script that copies the empty database ``template`` to ``folder``, unless that was done before."""
+        return self.if_mounted(
+            folder,
+            f"[ -e {folder}/.generated ] || {{ mkdir -p {folder} && cp -a --sparse=always {template}/. {folder} && "
+            f"chown -R {owner}: {folder} && chmod 700 {folder} && : >{folder}/.generated && sync -f {folder}; }}",
+        )
+
+    def unit(self, command: str, user: str) -> dict[str, str]:
+        """Return {path: text} of a systemd unit with the resource's name. ``command`` reports when it is ready."""
+        return {
+            f"/etc/systemd/system/{unit_name(self.resource)}": (
+                f"[Unit]\nDefaultDependencies=no\n\n[Service]\nType=notify\nUser={user}\n"
+                f"ExecStartPre=+/bin/sh {before_start_path(self.resource)}\nExecStart={command}\nKillMode=mixed\n"
+            )
+        }
+
+
+def unit_name(resource: Primitive) -> str:
+    """Return the name of the systemd unit for a resource that is a unit or an init script."""
+    return resource.type if resource.type.endswith((".service", ".socket", ".timer")) else f"{resource.type}.service"
+
+
+def before_start_path(resource: Primitive) -> str:
+    """Return the path of the script that runs before each start of ``resource``."""
+    return f"/etc/fenceline/before-start/{resource.id}.sh"
+
+
+def set_aside(folder: str, name: str) -> tuple[str, str]:
+    """Return (a new path for a package's empty database, the command that moves it there).
+
+    The cluster may mount a disk on top of ``folder``.
+    """
+    template = f"{LOCAL_DATA}/{name}-template"
+    return template, f"[ -e {template} ] || {{ mv {folder} {template} && mkdir {folder} && sync; }}"
+
+
+def removed(*parameters: str) -> dict[str, str]:
+    """Return ``Recipe.parameters`` that remove ``parameters``."""
+    return dict.fromkeys(parameters, "")

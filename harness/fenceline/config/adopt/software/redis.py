@@ -1,0 +1,37 @@
+"""The recipe for Redis: under the agent redis, or as a systemd unit."""
+
+from __future__ import annotations
+
+from fenceline.config.adopt.software.recipe import ASYNCHRONOUS_RPO, Recipe, Site, removed
+from fenceline.model.declared_daemons import DAEMONS
+
+_CONFIG, _SERVER = "/etc/redis/redis.conf", "/usr/local/bin/redis-server"
+#: Clients learn the node's name from the name of the configuration file. The agent's first argument is the common one.
+_SERVER_SCRIPT = '#!/bin/sh\nshift\nexec /usr/bin/redis-server "/etc/redis/$(cat /etc/hostname).conf" "$@"\n'
+
+
+def redis(site: Site) -> Recipe:
+    """Return the recipe for Redis, which writes each change to its disk."""
+    declared, port, is_ocf = DAEMONS.find("redis-sentinel"), site.port("port", 6379), site.resource.kind == "ocf"
+    data = site.data_folder("redis")
+    parameters = removed("client_bin", "user", "rundir", "tunnel_host", "tunnel_port_map")
+    config = f"port {port}\nprotected-mode no\ndir {data}\nappendonly yes\nappendfsync always\n"
+    config += "repl-diskless-sync-delay 0\nlogfile /var/log/redis/redis.log\n"
+    # Otherwise an instance accepts writes between its start and the agent's first command.
+    config += f"replicaof no-such-master {port}\n" if site.is_promotable else ""
+    guarantees = {"rpo": ASYNCHRONOUS_RPO if site.is_promotable else "0s"}
+    return Recipe(
+        {"port": port} | {key: declared[key] for key in ("process", "packages", "probe", "probe_interval")},
+        start_s=5.0,
+        parameters=parameters | {"bin": _SERVER, "config": _CONFIG} if is_ocf else {},
+        files={_SERVER: _SERVER_SCRIPT, _CONFIG: config}
+        | ({} if is_ocf else site.unit(f"{_SERVER} {_CONFIG} --supervised systemd", "redis")),
+        setup=(
+            "install -d -o redis -g redis /var/log/redis",
+            f'echo include {_CONFIG} >"/etc/redis/$(cat /etc/hostname).conf"',
+        ),
+        before_start=site.if_mounted(data, f"install -d -o redis -g redis {data}"),
+        guarantees=guarantees if site.is_promotable or site.mountpoint_of(data) else None,
+        ignored_files=r"redis.*\.conf",
+        assumption=("Does Redis keep its data on disk?", "yes, with appendfsync always"),
+    )

@@ -1,0 +1,44 @@
+"""Why a cluster did not come up: the resources that did not start, each with a line from the nodes' logs."""
+
+from __future__ import annotations
+
+import re
+from pathlib import Path
+
+from fenceline.core.masking import one_line
+from fenceline.judge import judge, load_run
+from fenceline.model.event import Event
+from fenceline.model.node_logs import load_node_logs
+from fenceline.model.verdict import Verdict
+
+_MAX_RESOURCES, _MAX_LINE_LENGTH = 3, 300
+_ERROR_LEVELS = ("error", "crit")
+
+
+def start_problems(folder: Path) -> list[str]:
+    """Return lines that explain the run in ``folder``, or nothing if its cluster became ready and stayed correct.
+
+    Raises:
+        OSError, ValueError, TopologyError: As ``load_run`` does.
+    """
+    events, topology = load_run(folder)
+    judgement = judge(events, topology)
+    if judgement.verdict is not Verdict.FAIL and any(event.kind == "ready" for event in events):
+        return []
+    status = next((event.data for event in reversed(events) if event.kind == "state"), {})
+    # A resource with a failed action comes first, because the others may only wait for it.
+    failures = " ".join(status.get("failures", ()))
+    stopped = [entry["name"] for entry in status.get("resources", ()) if entry["failed"] or not entry["active"]]
+    names = sorted(dict.fromkeys(stopped), key=lambda name: f"{name}_" not in failures)
+    errors = [line for line in load_node_logs(folder, events) if line.data.get("level") in _ERROR_LEVELS]
+    lines = [judgement.reason]
+    for name in names[:_MAX_RESOURCES]:
+        mention = next((line for line in errors if re.search(rf"\b{re.escape(name)}(\b|_)", _text(line))), None)
+        lines += [f"{name} does not start: {_text(mention)}"] if mention else []
+    if len(lines) == 1 and errors:
+        lines.append(f"the last error in the logs: {_text(errors[-1])}")
+    return [one_line(line)[:_MAX_LINE_LENGTH] for line in lines]
+
+
+def _text(line: Event) -> str:
+    return f"{line.node} {line.source}: {line.data.get('line', '')}"
