@@ -204,6 +204,7 @@ warntime 4
 deadtime 10
 ucast eth0 10.1.1.1
 ucast eth0 10.1.1.2
+serial /dev/ttyS0
 node one two
 stonith_host one external/ipmi two 10.1.9.2 u p lanplus
 stonith_host two external/ipmi one 10.1.9.1 u p lanplus

@@ -1,9 +1,11 @@
 """The acceptance report and the commands ``adopt`` and ``accept``."""
 
+import html
 import json
 import re
 import subprocess
 import sys
+from dataclasses import replace
 from pathlib import Path
 
 import pytest
@@ -18,8 +20,9 @@ from fenceline.judge.verdict import judgement_to_json
 from fenceline.model.event import Event
 from fenceline.model.load import dump_topology
 from fenceline.model.verdict import Verdict
-from fenceline.report.acceptance import Row, summary_sentence
+from fenceline.report.acceptance import Row, summary
 from tests.accept.clusters import CLEAN
+from tests.accept.test_tools import TOOLS, in_image
 from tests.clocks import eventually
 from tests.reports import sample
 
@@ -50,10 +53,10 @@ def test_report_has_summary_scenarios_and_diagnostics(project):
     run_folder(base, "The active node loses power")
     report = acceptance.write_report(project, base, expected=1)
     page = report.page.read_text()
-    assert report.summary in page.replace("&#39;", "'")
+    assert report.summary in re.sub("</?b>", "", html.unescape(page))
     assert "pacemaker" in page and "2.1.5" in page
     assert "crm.txt:19" in page and "cli-ban-g-on-two" in page
-    assert "Replaced by stubs" in page and "The active node loses power" in page
+    assert "<h3>Kept</h3>" in page and "The active node loses power" in page
     assert "<script" not in page and "http://" not in page.replace("http://www.w3.org", "")
     assert not report.accepted  # The configuration has a problem.
 
@@ -93,44 +96,99 @@ def test_killing_accept_stops_the_scenarios(project, tmp_path):
 def test_a_project_without_runs_is_not_accepted(project):
     report = acceptance.write_report(project, project / "reports" / "none")
     assert not report.accepted and not report.is_decided
-    assert report.summary == "pair was not tried: no scenario was run; 1 mistake can be seen in its configuration."
+    assert report.summary == "No scenario was run on the cluster pair. Its configuration has 1 error."
 
 
 def row(verdict, outage=None, name="The node hangs", expected=False):
     return Row(name, verdict, "because", outage, expected=expected)
 
 
+def adoption(errors=0, **changes):
+    diagnostics = [[{"severity": "error"}] * errors, [{"severity": "warning"}]]
+    defaults = {"topology": "pair", "budget": 45.0, "is_budget_explicit": False, "diagnostics": diagnostics}
+    return defaults | {"stubs": [], "address_only": [], "unprobed": []} | changes
+
+
 @pytest.mark.parametrize(
-    ("rows", "planned", "problems", "expected"),
+    ("rows", "planned", "facts", "expected"),
     [
         (
             [row(Verdict.PASS, 12.3)],
             1,
-            0,
-            "pair survives what it must: all 1 scenarios were survived, the longest outage "
-            "was 12.3 s of 45 s, and no mistake can be seen in its configuration.",
+            adoption(),
+            "The longest outage of the cluster pair was 12.3 s. It passed all 1 scenarios, which shows only that it "
+            "works as configured: the limit of 45 s comes from its own timeouts",
         ),
-        ([row(Verdict.PASS)], 1, 0, "no client saw an outage"),
-        (
-            [row(Verdict.PASS, 12.3), row(Verdict.PASS, 207.5, expected=True)],
-            2,
-            0,
-            "the longest outage was 12.3 s of 45 s",
-        ),
+        ([row(Verdict.PASS, 12.3)], 1, adoption(is_budget_explicit=True), "scenarios within the required 45 s."),
+        ([row(Verdict.PASS)], 1, adoption(), "No client of the cluster pair saw an outage."),
+        ([row(Verdict.PASS, 12.3), row(Verdict.PASS, 207.5, expected=True)], 2, adoption(), "was 12.3 s."),
         (
             [row(Verdict.PASS), row(Verdict.FAIL)],
             2,
-            1,
-            "pair does not survive what it must: 1 of 2 scenarios were not "
-            "survived, first of all: the node hangs; 1 mistake can be seen",
+            adoption(1),
+            'It failed 1 of 2 scenarios, first "The node hangs". Its configuration has 1 error.',
         ),
-        ([row(Verdict.PASS), row(Verdict.UNKNOWN)], 2, 0, "is not accepted yet: 1 of 2 scenarios were not decided"),
-        ([row(Verdict.PASS)], 3, 0, "is not accepted yet: 2 of 3 were not run"),
-        ([row(Verdict.PASS)], 1, 2, "survived all 1 scenarios, no client saw an outage; but 2 mistakes"),
+        ([row(Verdict.PASS, 50), replace(row(Verdict.FAIL, 9), is_over=False)], 2, adoption(), "pair stayed down."),
+        ([row(Verdict.PASS), row(Verdict.INVALID)], 2, adoption(), "1 of 2 scenarios passed, and 1 were not decided"),
+        ([row(Verdict.PASS)], 3, adoption(), "not accepted yet: 1 of 3 scenarios passed, and 2 were not run"),
+        ([row(Verdict.PASS)], 1, adoption(stubs=["db (SAPHana)"]), "Stubs replaced db (SAPHana)"),
+        ([row(Verdict.PASS)], 1, adoption(address_only=["vip"]), "Of vip, clients tested only the address."),
+        ([row(Verdict.PASS)], 1, adoption(unprobed=["spool"]), "No client could reach spool."),
     ],
 )
-def test_the_verdict_is_one_sentence(rows, planned, problems, expected):
-    assert expected in summary_sentence("pair", rows, planned, problems, 45.0)
+def test_the_summary_has_the_downtime_the_verdict_and_what_was_not_tested(rows, planned, facts, expected):
+    assert expected in " ".join(summary(facts, rows, planned))
+
+
+@pytest.fixture
+def failed_run(monkeypatch):
+    """Return a function like ``run_folder``, whose runs fail. All other runs pass."""
+    length = len(sample.heartbeat_cut())
+    monkeypatch.setattr(
+        "fenceline.report.acceptance.judge",
+        lambda events, _: sample.passed() if len(events) == length else sample.failed(),
+    )
+    return lambda base, scenario: run_folder(base, scenario, sample.heartbeat_cut()[:-1])
+
+
+def test_a_failure_has_its_recommended_change_and_the_result_with_it(project, failed_run):
+    base = project / "reports" / "a"
+    failed_run(base, "The active node loses power")
+    run_folder(base / "changed", "The active node loses power")
+    page = acceptance.write_report(project, base, expected=1).page.read_text()
+    assert "pcs constraint remove cli-ban-g-on-two\n# or\ncrm configure delete cli-ban-g-on-two" in page
+    assert re.search(r"before the change</a></td><td>not survived.*\n.*after the change</a></td><td>survived", page)
+
+
+@in_image
+def test_only_failed_scenarios_are_repeated_and_only_the_copy_is_changed(project, monkeypatch, failed_run):
+    base, calls = project / "reports" / "a", []
+    failed_run(base, "The active node loses power")
+    run_folder(base, "The active node hangs")
+    monkeypatch.setattr(acceptance, "_run_pytest", lambda folder, tests, *_: calls.append((folder, tests)))
+    acceptance.retry_with_changes(project, base, [], TOOLS)
+    assert calls == [(base / "changed", ["features/acceptance.feature::test_the_active_node_loses_power"])]
+    assert "cli-ban" not in (base / "changed/adopted/cib.xml").read_text()
+    assert "cli-ban" in (project / "adopted/cib.xml").read_text()
+
+
+def test_accept_stops_if_the_cluster_does_not_come_up(project, monkeypatch, capsys):
+    def failed_start(_project, tests, runs, _options):
+        assert tests == [acceptance.BRING_UP_FEATURE], "no scenario may run"
+        resources = [{"name": name, "active": False, "failed": False} for name in ("ip", "web")]
+        lines = [("info", "web is configured"), ("error", "web: no such file: /etc/web.conf"), ("error", "other")]
+        log = [
+            Event(1, "cluster", None, "state", {"resources": resources, "failures": ["web_start_0 on one: error"]}),
+            *(Event(2, "apache", "one", "log", {"level": level, "line": line}) for level, line in lines),
+            Event(3, "scenario", None, "broken", {"reason": "pair was not healthy"}),
+        ]
+        run_folder(runs, "start", log).rename(runs / "start")
+        return 1
+
+    monkeypatch.chdir(project)
+    monkeypatch.setattr(acceptance, "_run_pytest", failed_start)
+    assert main(["accept", "--driver=virtual"]) == 2
+    assert "web does not start: one apache: web: no such file: /etc/web.conf" in capsys.readouterr().err
 
 
 def test_accept_needs_an_adopted_project(tmp_path, monkeypatch, capsys):
@@ -141,7 +199,7 @@ def test_accept_needs_an_adopted_project(tmp_path, monkeypatch, capsys):
     with pytest.raises(FencelineError, match="adopt the cluster again"):
         acceptance.read_adoption(tmp_path)
     (tmp_path / "adoption.json").write_text("{}")
-    with pytest.raises(FencelineError, match="lacks the keys budget"):
+    with pytest.raises(FencelineError, match="lacks the keys address_only, budget"):
         acceptance.read_adoption(tmp_path)
 
 
@@ -159,6 +217,7 @@ def test_simulations_run_in_parallel_one_per_cpu(project, monkeypatch, arguments
     monkeypatch.chdir(project)
     monkeypatch.setattr("os.sched_getaffinity", lambda pid: {0, 1, 5})
     monkeypatch.setattr(acceptance, "run_scenarios", lambda project, folder, options: passed.extend(options))
+    monkeypatch.setattr(acceptance, "bring_up", lambda project, folder, options: None)
     assert main(["accept", *arguments]) == 2
     assert passed[2:] == xdist_options
 
@@ -169,7 +228,7 @@ def test_adopt_prints_diagnostics_and_the_path_of_adoption_md(tmp_path, monkeypa
         (tmp_path / name).write_text(text)
     assert main(["adopt", "crm.txt", "corosync.conf"]) == 0
     out = capsys.readouterr().out
-    assert "crm.txt:19: cli-ban-g-on-two was left" in out and "1 problem;" in out and "pair/adoption.md" in out
+    assert "crm.txt:19: error: cli-ban-g-on-two was left" in out and "1 error," in out and "pair/adoption.md" in out
     assert "failover budget: token 3 s + consensus 3.6 s" in out
     assert main(["adopt", "crm.txt", "corosync.conf"]) == 1
     assert "pair already exists" in capsys.readouterr().err
@@ -179,7 +238,7 @@ def test_incomplete_run_is_ignored(project):
     base = project / "reports" / "a"
     (base / "runs" / "half").mkdir(parents=True)
     (base / "runs" / "half" / "events.jsonl").write_text("{")
-    assert acceptance.write_report(project, base).summary.startswith("pair was not tried")
+    assert acceptance.write_report(project, base).summary.startswith("No scenario was run")
 
 
 def test_report_shows_the_verdict_of_the_judge(project):

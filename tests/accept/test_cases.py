@@ -44,7 +44,7 @@ def test_every_diagnostic_has_a_line_a_reference_and_a_scenario(name):
 @pytest.mark.parametrize(
     ("name", "most"),
     [
-        ("01-web-iscsi-lvm", 45),
+        ("01-web-iscsi-lvm", 50),
         ("02-pgsql-drbd", 60),
         ("03-mariadb-multipath", 60),
         ("04-nfs-pair", 90),

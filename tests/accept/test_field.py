@@ -15,7 +15,7 @@ import yaml
 from fenceline.config.adopt.project_builder import make_project
 from fenceline.config.formats.source import Source, read_source
 from fenceline.config.source.input_files import classify_sources
-from fenceline.config.source.tool_readers import verification_errors
+from fenceline.config.source.tool_readers import refusals, verification_errors
 from fenceline.core.errors import FencelineError
 from fenceline.core.masking import Secrets
 from tests.accept.clusters import CASES
@@ -111,12 +111,12 @@ OLD_STACKS = ("heartbeat", "keepalived", "rhcs", "hb-", "ka-", "cman-")
 )
 def test_crm_verify_accepts_the_generated_cib(folder):
     adopted = project(folder)
-    errors = verification_errors(
-        TOOLS,
-        Source("x", ""),
-        adopted.config.cib.as_written,
-        adopted.files["adopted/cib.xml"][0],
-        adopted.files.get("adopted/corosync.conf", ("", 0))[0],
-    )
+    files = {
+        name: adopted.files[path][0]
+        for name in ("cib.xml", "corosync.conf")
+        if (path := f"adopted/{name}") in adopted.files
+    }
+    assert refusals(TOOLS, files) == {}
+    errors = verification_errors(TOOLS, Source("x", ""), adopted.config.cib.as_written, files["cib.xml"])
     allowed = ("STONITH", "stonith", "fencing", "CLOUD")
     assert [message for _, message in errors if not any(phrase in message for phrase in allowed)] == []

@@ -211,7 +211,7 @@ def test_refusal_includes_the_diagnostics():
         "node 1: one\nnode 2: two\nprimitive d ocf:linbit:drbd params drbd_resource=r0\nms m d meta notify=true\n"
         "property stonith-enabled=false\n"
     )
-    with pytest.raises(FencelineError, match=r"has no service that can be observed(.|\n)*crm.txt:5: stonith-enabled"):
+    with pytest.raises(FencelineError, match=r"has nothing that a client could reach(.|\n)*crm.txt:5: stonith-enabled"):
         make_project(classify_sources([Source("crm.txt", text)]))
 
 

@@ -43,7 +43,7 @@ def reported_rules(output):
 
 
 def test_a_correct_cluster_passes_and_nothing_is_written(lint, tmp_path):
-    assert lint(cluster()) == (0, "0 errors, 0 notes\n", "")
+    assert lint(cluster()) == (0, "0 errors, 0 warnings, 0 notes\n", "")
     assert [path.name for path in tmp_path.iterdir()] == ["etc"]
 
 
@@ -51,13 +51,13 @@ def test_an_error_has_its_path_line_and_rule(lint):
     status, output, _ = lint(cluster(NO_FENCING))
     assert status == 1
     assert re.match(rf"etc/crm.txt:{NO_FENCING_LINE}: error: stonith-enabled is false.* \[fencing-off\]\n", output)
-    assert output.endswith("1 error, 0 notes\n")
+    assert output.endswith("1 error, 0 warnings, 0 notes\n")
 
 
 def test_notes_do_not_fail(lint):
     status, output, _ = lint(cluster(CRM.replace("location home g 50:", "location home g inf:")))
     assert status == 0
-    assert ": note: " in output and output.endswith("0 errors, 1 note\n")
+    assert ": note: " in output and output.endswith("0 errors, 0 warnings, 1 note\n")
 
 
 def test_json_output(lint):
@@ -92,7 +92,7 @@ def test_sarif_output_has_rule_metadata_and_all_locations(lint):
 def test_rules_can_be_ignored(lint, options):
     files = cluster(NO_FENCING, COROSYNC.replace("token: 3000", "token: 500"))
     assert sorted(reported_rules(lint(files, "--format", "json")[1])) == [["fencing-off"], ["token-short"]]
-    assert lint(files, *options)[:2] == (0, "0 errors, 0 notes\n")
+    assert lint(files, *options)[:2] == (0, "0 errors, 0 warnings, 0 notes\n")
 
 
 def test_ignoring_a_rule_keeps_other_rules_at_the_same_line(lint):
@@ -107,7 +107,7 @@ def test_ignoring_a_rule_keeps_other_rules_at_the_same_line(lint):
 def test_a_rule_can_be_ignored_by_its_former_id(lint):
     files = cluster(CRM.replace("pcmk_host_list=two", "pcmk_host_list=two method=cycle"))
     assert reported_rules(lint(files, "--format", "json")[1]) == [["fence-method-cycle"]]
-    assert lint(files, "--ignore", "off-is-not-sure")[:2] == (0, "0 errors, 0 notes\n")
+    assert lint(files, "--ignore", "off-is-not-sure")[:2] == (0, "0 errors, 0 warnings, 0 notes\n")
 
 
 def test_each_former_id_maps_to_its_own_rule_and_is_not_reused():

@@ -826,6 +826,12 @@ DEFECTS = [
         {name: [("ucast eth0 10.1.1.2\n", "")] for name in ("one/ha.cf", "two/ha.cf")},
         "ucast",
     ),
+    (
+        "heartbeat-single-link",
+        "heartbeat",
+        {name: [("serial /dev/ttyS0\n", "")] for name in ("one/ha.cf", "two/ha.cf")},
+        "ucast",
+    ),
     ("drbd-undefined-resource", "drbd", {"crm.txt": [("drbd_resource=r0", "drbd_resource=r1")]}, "r1"),
     ("drbd-undefined-resource", "drbd", {"r0.res": [("device /dev/drbd0", "device /dev/drbd7")]}, "/dev/drbd0"),
     ("heartbeat-not-fenced", "heartbeat", {"one/ha.cf": [("external/ipmi two", "external/ipmi one")]}, "stonith_host"),

@@ -948,7 +948,7 @@ colocation must inf: writer all-db:Promoted
         classify_sources([Source("crm.txt", crm), Source("corosync.conf", COROSYNC)])
     ).topology.services
     assert [part.kind for part in services["pool"].group] == ["vip"]
-    assert [part.kind for part in services["writer"].group] == ["vip", "resource"]
+    assert [part.kind for part in services["writer"].group] == ["resource", "vip"]
 
 
 def test_an_address_is_bound_to_a_cloned_application():

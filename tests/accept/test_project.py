@@ -213,7 +213,8 @@ def test_fully_qualified_names_are_shortened_everywhere():
     assert "db1.example.net" not in project.files["adopted/cib.xml"][0]
     assert "name: db1\n" in project.files["adopted/corosync.conf"][0]
     assert project.topology.stack.resource_ids == {"grp-mariadb": "grp.mariadb"}
-    assert "mariadb 3306 1 30" in project.files["adopted/files/etc/fenceline/standins"][0]
+    stubbed = adopted("03-mariadb-multipath", forced_stubs=frozenset({"mariadb"}))
+    assert "mariadb 3306 1 30" in stubbed.files["adopted/files/etc/fenceline/standins"][0]
 
 
 def test_addresses_and_interface_names_are_kept():
@@ -485,7 +486,7 @@ def test_promoted_instance_is_probed_at_one_address():
         name: [getattr(part, "port", None) for part in service.group]
         for name, service in services.items()
         if name.startswith("ip")
-    } == {"ip-w": [None, 5432], "ip-w2": [None], "ip-r": [None]}
+    } == {"ip-w": [5432, None], "ip-w2": [None], "ip-r": [None]}
 
 
 def test_service_inherits_the_bans_of_its_clone():
@@ -657,7 +658,9 @@ def test_address_ordered_after_a_promotion_comes_last(order, kinds):
         "op monitor interval=9s role=Promoted\nclone ms db meta promotable=true notify=true\n"
         "primitive ip IPaddr2 params ip=10.1.4.80 op monitor interval=10s\ncolocation c inf: ip ms:Promoted\n" + order
     )
-    project = make_project(classify_sources([Source("crm.txt", crm), Source("corosync.conf", COROSYNC)]))
+    project = make_project(
+        classify_sources([Source("crm.txt", crm), Source("corosync.conf", COROSYNC)]), forced_stubs=frozenset({"db"})
+    )
     assert [part.kind for part in project.topology.services["ip"].group] == kinds
 
 

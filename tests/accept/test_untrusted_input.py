@@ -84,7 +84,7 @@ def test_a_name_that_is_no_plain_name_is_refused_with_its_line(attributes, capsy
 
 def test_a_document_root_cannot_lead_out_of_its_file_system():
     project = project_of({"crm.txt": CRM, "site.conf": "server {\n  root /srv/www/../../../marker;\n}\n"})
-    assert "marker" not in project.files["topologies/adopted.yaml"][0]
+    assert "marker" not in project.files[f"topologies/{project.topology.name}.yaml"][0]
     assert "site.conf:2" in dict(project.dispositions.all("left out"))
 
 

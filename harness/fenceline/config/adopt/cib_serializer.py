@@ -90,6 +90,12 @@ def _assign_ids(sections: dict[str, Element]) -> None:
     taken = {element.get("id") for section in sections.values() for element in section.walk() if element.get("id")}
     need_no_id = {"cib", "configuration", *_SECTIONS, "operations", "resource_ref", "obj_ref", "select", "role"}
 
+    constraint_ids: set[str] = set()
+    for constraint in sections["constraints"].children:  # pcs numbers several rules for one resource
+        if constraint.get("id") in constraint_ids:
+            constraint.attributes.pop("id", None)
+        constraint_ids.add(constraint.get("id"))
+
     def assign(parent: Element, prefix: str) -> None:
         for element in parent.children:
             current_id = element.get("id")

@@ -314,7 +314,7 @@ class CibTopology(CibConverter):
         group = [*cloned, *group] if waits_for_promotion or is_real else [*group, *cloned]
         if not group:
             return None
-        probed = self._choose_probe(group, has_client=bool(client))
+        probed = self._choose_probe(group, cloned if self.cib.is_promotable(clone) else [], has_client=bool(client))
         name = identifier(leader, "service")
         while name in services:
             name = f"{name[:27]}-{len(services)}"
@@ -562,16 +562,16 @@ class CibTopology(CibConverter):
                 return 30.0
         return 0.0
 
-    def _choose_probe(self, group: list[dict[str, Any]], has_client: bool) -> str:
+    def _choose_probe(self, group: list[dict[str, Any]], promoted: list[dict[str, Any]], has_client: bool) -> str:
         """Leave one probe in ``group``, and return the id of its resource, or "" if there is none.
 
-        A suspect resource is preferred, then real software, then the last that listens. A group without a VIP has no
-        probe. If nothing listens, clients probe the VIP itself.
+        A suspect resource is preferred, then the ``promoted`` one, then real software, then the last that listens. A
+        group without a VIP has no probe. If nothing listens, clients probe the VIP itself.
         """
         vips = [entry for entry in group if entry["kind"] == "vip"]
         probed = sorted(
             (entry for entry in group if "probe" in entry),
-            key=lambda entry: (entry["of"] in self._suspects, entry["of"] in self.real),
+            key=lambda entry: (entry["of"] in self._suspects, entry in promoted, entry["of"] in self.real),
         )
         chosen = probed.pop()["of"] if probed and vips and not has_client else ""
         for entry in probed:

@@ -115,7 +115,8 @@ def _block_lines(
         elif key in ("key", "keyfile", "cluster_uuid"):
             dispositions.record(corosync.at(directive), "left out", f"{key}: the test cluster has its own key")
             continue
-        elif key == "ip_version" or (key in ("transport", "rrp_mode", "threads") and not has_nodelist):
+        elif key in ("ip_version", "rrp_mode", "threads") or (key == "transport" and value != "knet"):
+            # Corosync 3 has encryption and several links only with knet.
             dispositions.record(
                 corosync.at(directive), "left out", f"{key}: the test cluster's links use knet over IPv4"
             )

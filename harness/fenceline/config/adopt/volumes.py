@@ -199,11 +199,13 @@ class Volumes:
         nfs = self.raw.setdefault("nfs", {"server": NFS_HOST, "exports": []})
         nfs["exports"].append({"name": name})
         self.parameters[resource.id] = {"device": f"@device {mountpoint}@"}
+        # The test cluster's server requires a reserved source port.
+        options = [option for option in resource.value("options").split(",") if option not in ("", "noresvport")]
         if (version := nfs_options(resource.value("options"))[1].get("version")) is not None:
             # The version that the server offers. The client's options are in the CIB.
             nfs.setdefault("version", version)
-            if version == "3" and "nolock" not in resource.value("options"):
-                self.parameters[resource.id]["options"] = f"{resource.value('options')},nolock"
+            options += ["nolock"] if version == "3" and "nolock" not in options else []
+        self.parameters[resource.id]["options"] = ",".join(options)
         self.dispositions.record(
             resource.parameters.get("device", ("", resource.location))[1],
             "stood in",

@@ -325,8 +325,7 @@ def _copy_line_numbers(root: Element, builtin_root: Element, known_by_id: Collec
 _CHECKERS = {
     "cib.xml": 'xmllint --noout --relaxng "/usr/share/pacemaker/$(cat schema).rng" cib.xml',
     "corosync.conf": (
-        'sed -i "0,/^\\( *name: \\).*/s//\\1$(uname -n)/" corosync.conf; '
-        "COROSYNC_MAIN_CONFIG_FILE=/mnt/corosync.conf corosync -t"
+        'sed -i "0,/^\\( *name: \\).*/s//\\1$(uname -n)/" corosync.conf; corosync -t -c /mnt/corosync.conf'
     ),
     "keepalived.conf": (
         "sed -i '/notify_fifo/d; /track_interface/,+2d; s/enable_script_security/dynamic_interfaces/' keepalived.conf; "

@@ -2,4 +2,4 @@ findings: []
 made:
   topologies/billing.yaml: ["bill1: 10s"]
 topology:
-  services.billing.group.1.monitor: 20.0
+  services.billing.group.2.monitor: 20.0

@@ -3,4 +3,4 @@ findings:
 - [pcs.sh:9]
 - [pcs.sh:10]
 topology:
-  stack.expected_down: [c2, w]
+  stack.expected_down: []

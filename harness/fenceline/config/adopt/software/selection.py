@@ -57,6 +57,7 @@ _PORTLESS_AGENTS = (
     "boothd",
     "libvirtd",
     "clvm",
+    "drbd",
     "o2cb",
     "rpcbind",
     "nfs-idmapd",

@@ -94,6 +94,6 @@ register_file_kind(
         precedence=3,
         read=_convert_pcs_config,
         companions=COMPANION_KINDS,
-        pattern=re.compile(r"^Pacemaker Nodes:\s*$", re.MULTILINE),
+        pattern=re.compile(r"^[ \t]*Pacemaker Nodes:\s*$", re.MULTILINE),
     )
 )

@@ -361,11 +361,13 @@ def parse_pcs_config(notes: NoteCollector, source: Source) -> tuple[Element, Dir
 def _lines(source: Source) -> Iterator[tuple[int, int, str, str]]:
     """Yield (line number, indentation, section, text) for each line in a section."""
     section = ""
+    # Output that was copied from a web page is indented as a whole.
+    margin = re.search(r"^([ \t]*)Pacemaker Nodes:", source.text, re.MULTILINE)
     for number, line in enumerate(source.text.splitlines(), 1):
         text = line.strip()
-        indent = len(line) - len(line.lstrip())
-        head = _SECTIONS.match(line)
-        if head and not indent:
+        indent = len(line) - len(line.lstrip()) - (len(margin[1]) if margin else 0)
+        head = _SECTIONS.match(text)
+        if head and indent <= 0:
             section = head[1]
         elif text and section:
             yield number, indent, section, text
