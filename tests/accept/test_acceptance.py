@@ -21,9 +21,11 @@ from fenceline.model.event import Event
 from fenceline.model.load import dump_topology
 from fenceline.model.verdict import Verdict
 from fenceline.report.acceptance import Row, summary
+from fenceline.report.start_problems import start_problems
 from tests.accept.clusters import CLEAN
 from tests.accept.test_tools import TOOLS, in_image
 from tests.clocks import eventually
+from tests.judge.logs import Log
 from tests.reports import sample
 
 BANNED = CLEAN["pacemaker"]["crm.txt"].replace("location home g 50: one", "location cli-ban-g-on-two g -inf: two")
@@ -269,3 +271,22 @@ def test_a_pdf_needs_a_browser_that_prints(project, monkeypatch, tmp_path):
 def test_masking_leaves_generated_text_intact(project):
     text = (project / "adoption.md").read_text()
     assert "with the test cluster's user and password" in text
+
+
+@pytest.mark.parametrize(
+    ("failures", "expected"),
+    [
+        (["p_db_start_0 on rs-01: error"], "p_db does not start: rs-01 mysql(p_db): no datadir"),
+        ([], "from the logs: rs-01 pacemaker-schedulerd: start-up disabled"),
+    ],
+)
+def test_a_failed_bring_up_names_the_resource_and_the_log_line(tmp_path, failures, expected):
+    log = Log().baseline().add(9, "stack", None, "state", failures=failures)
+    lines = {"pacemaker-schedulerd": "start-up disabled", "mysql(p_db)": "no datadir", "nfsserver(nfs)": "not running"}
+    for source, line in lines.items():
+        log.add(5, source, "rs-01", "log", level="error", line=line)
+    assert start_problems(run_folder(tmp_path, "up", log.events))[1:] == [expected]
+
+
+def test_a_good_bring_up_has_no_problems(tmp_path):
+    assert start_problems(run_folder(tmp_path, "up")) == []

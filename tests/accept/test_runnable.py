@@ -336,8 +336,9 @@ def test_a_command_from_an_edited_project_is_not_run():
         changed_cib(TOOLS, "<cib/>", ["pcs cluster destroy --all"])
 
 
-def test_corosync_2_encryption_over_udpu_runs_over_knet():
-    project = adopt(pacemaker(totem="transport: udpu\ncrypto_cipher: aes256\ncrypto_hash: sha1"))
+@pytest.mark.parametrize("tools", [None, pytest.param(TOOLS, marks=in_image)])
+def test_corosync_2_encryption_over_udpu_runs_over_knet(tools):
+    project = adopt(pacemaker(totem="transport: udpu\ncrypto_cipher: aes256\ncrypto_hash: sha1"), tools=tools)
     assert "udpu" not in project.files["adopted/corosync.conf"][0]
 
 
@@ -364,3 +365,23 @@ def test_indented_output_of_pcs_config_is_read():
         "  Resource: vip (class=ocf provider=heartbeat type=IPaddr2)\n   Attributes: ip=10.1.4.80\n"
     )
     assert list(adopt({"config.txt": text}).topology.services) == ["vip"]
+
+
+def test_replicas_that_would_stream_from_a_replica_are_refused():
+    crm = REPLICATED.format("pgsql params rep_mode=sync node_list='a b' master_ip=192.168.50.99")
+    reader = "\nprimitive reader IPaddr2 params ip=192.168.50.99\ncolocation r inf: reader c-db:"
+    with pytest.raises(FencelineError, match="master_ip is the address of reader, which runs on a replica"):
+        cluster(f"{crm}{reader}Unpromoted")
+    assert primitive(cluster(f"{crm}{reader}Promoted"), "db")[0] == "pgsql"
+
+
+def test_a_group_may_mount_several_nfs_exports():
+    mounts = (f"primitive {name} Filesystem params device=nas:/{name} directory=/srv/{name}" for name in "ab")
+    project = cluster("\n".join(mounts) + "\ngroup g a b vip")
+    assert [primitive(project, name)[1]["device"].rpartition("/")[2] for name in "ab"] == ["a", "b"]
+
+
+@pytest.mark.parametrize(("agent", "parameter"), [("fence_sbd", "devices"), ("external/sbd", "sbd_device")])
+def test_an_sbd_device_names_the_lun_of_the_test_cluster(agent, parameter):
+    project = adopt(pacemaker(agent="", crm=f"primitive sbd stonith:{agent} params {parameter}=/dev/sdc1"))
+    assert primitive(project, "sbd")[1][parameter] == "/dev/fenceline/sbd-1"

@@ -6,7 +6,7 @@ import threading
 
 import pytest
 
-from fenceline.core.clock import HOST_CLOCK, Flag
+from fenceline.core.clock import HOST_CLOCK, Flag, Lock
 from fenceline.core.errors import FaultError, Timeout
 from fenceline.core.wait import Deadline, poll_until
 from fenceline.observe.log import EventLog
@@ -35,6 +35,19 @@ def test_a_flag_wakes_its_waiters():
     assert not woken.wait(0.05)
     flag.set()
     assert woken.wait(WAIT_TIMEOUT_S)
+
+
+def test_a_lock_admits_the_next_thread_only_when_it_is_released():
+    lock, entered = Lock(HOST_CLOCK), threading.Event()
+
+    def enter():
+        with lock:
+            entered.set()
+
+    with lock:
+        HOST_CLOCK.thread(enter, "waits")
+        assert not entered.wait(0.05)
+    assert entered.wait(WAIT_TIMEOUT_S)
 
 
 def test_a_deadline_uses_its_clock():

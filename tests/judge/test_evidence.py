@@ -5,8 +5,9 @@ from __future__ import annotations
 import pytest
 
 from fenceline.judge.verdict import judge
+from fenceline.model.load import parse_topology
 from fenceline.model.verdict import Verdict
-from tests.judge.logs import SAN, A, B, Log
+from tests.judge.logs import SAN, VIP, A, B, Log, topology
 
 PASS, UNKNOWN, INVALID, BROKEN = Verdict.PASS, Verdict.UNKNOWN, Verdict.INVALID, Verdict.BROKEN
 
@@ -204,3 +205,17 @@ def test_a_fencing_loop_at_start_is_not_a_harness_failure(case, shots, awaited, 
     judgement = judge(log.end(15).events, log.topology)
     assert judgement.verdict is verdict, judgement.reason
     assert verdict is BROKEN or judgement.reason.startswith("healthy cluster fences nobody: rs-01 was fenced at 3")
+
+
+@pytest.mark.parametrize(("active", "verdict"), [(A, PASS), (B, INVALID)])
+def test_the_node_that_steps_call_active_must_have_the_vip(active, verdict):
+    log = base(ready=False).add(0.5, "scenario", None, "ready", service="web", roles={"the active node": active})
+    assert log.end(30).check("evidence").verdict is verdict
+
+
+@pytest.mark.parametrize(("probe", "verdict"), [({"probe_port": 80}, PASS), ({}, INVALID)])
+def test_a_scenario_about_a_service_that_no_client_probes_is_invalid(probe, verdict):
+    raw = topology().model_dump(mode="json", exclude_unset=True)
+    raw["services"]["web"]["group"] = [{"kind": "vip", "address": VIP, **probe}]
+    log = Log(parse_topology(raw, "a test")).baseline().ready().good(0.1, 30, A).ticks(0, 30, A, B)
+    assert log.end(30).check("evidence").verdict is verdict

@@ -910,6 +910,27 @@ def test_anti_colocation_may_displace_a_service(case, targets, impact, web, verd
 
 
 @pytest.mark.parametrize(
+    ("avoids", "arrives_on", "verdict"),
+    [({"app": ["web"]}, "node2", PASS), ({}, "node2", FAIL), ({"app": ["web"]}, "node3", FAIL)],
+)
+def test_a_service_may_leave_only_the_node_to_which_an_avoided_service_comes(avoids, arrives_on, verdict):
+    """SAP's ERS leaves the node on which ASCS has started."""
+    raw = load_topology("services-3").model_dump(mode="json", exclude_unset=True)
+    raw["services"]["app"] |= {"after": [], "colocated_with": [], "apart_from": []}
+    raw["stack"] |= {"config": "adopted", "avoids": avoids}
+    log = Log(parse_topology(raw, "a test"))
+    set_service = start_members(log)
+    set_service(0.2, "web", "node1")
+    set_service(0.2, "app", "node2")
+    log.ready(1).fault(10, "a-fault", "node1", impact=Impact(ineligible_for=frozenset({("web", "node1")})))
+    set_service(11, "web", "node1", False)
+    set_service(12, "web", arrives_on)
+    set_service(13, "app", "node2", False)
+    set_service(14, "app", "node1")
+    assert end_and_check(log).verdict is verdict
+
+
+@pytest.mark.parametrize(
     ("case", "build", "verdict"),
     [
         ("nothing happens to it", lambda log: log, PASS),

@@ -893,3 +893,13 @@ def test_a_node_that_rejoined_must_serve_again(served, verdict):
     result = log.end(121).check("liveness at the end")
     assert result.verdict is verdict, result.reason
     assert f"did not answer on {B}, a member again since 25.000 s" in result.reason or verdict is PASS
+
+
+@pytest.mark.parametrize(("went_off", "verdict"), [(True, PASS), (False, FAIL)])
+def test_a_node_that_is_off_cannot_take_over_even_if_its_fault_was_not_confirmed(went_off, verdict):
+    """A torn power cut is not confirmed if the disk's cache was empty."""
+    log = base().fault(3, "power-off-torn", B, confirmed=False, healed=40, impact=Impact(lost=frozenset({B})))
+    if went_off:
+        log.off(3.1, B, "power_off").quorum(4, A, True, A).power(40, B, "on").partitioned(45, (A, B))
+    log.fault(5, "service-stop", A, id=2, healed=22, impact=Impact(ineligible_for=frozenset({("web", A)})))
+    assert outage(log, 22.2, node=A).check("liveness at the end").verdict is verdict

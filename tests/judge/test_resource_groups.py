@@ -130,3 +130,20 @@ def test_a_service_that_is_active_on_all_nodes_has_only_an_order():
 
     assert end_and_check(log(), TOGETHER).verdict is Verdict.NOT_APPLICABLE
     assert end_and_check(log(), ORDER).verdict is PASS and "not judged" not in end_and_check(log(), ORDER).reason
+
+
+@pytest.mark.parametrize(
+    ("stack", "starts", "verdict"),
+    [
+        ({}, ("mount", "listen", "vip"), FAIL),
+        ({"config": "adopted"}, ("mount", "listen", "vip"), PASS),
+        ({"config": "adopted"}, ("listen", "mount", "vip"), FAIL),
+    ],
+)
+def test_an_adopted_cluster_chooses_the_order_of_its_address_and_its_application(stack, starts, verdict):
+    raw = topology().model_dump(mode="json", exclude_unset=True)
+    raw["stack"] |= stack
+    log = Log(parse_topology(raw, "a test")).baseline().ready(1).off(10, A)
+    for second, start in enumerate(starts, 12):
+        getattr(log, start)(second, B)
+    assert end_and_check(log, ORDER).verdict is verdict

@@ -234,3 +234,10 @@ def test_starting_resource_is_not_healthy(web, tmp_path):
     assert starting.owner("web") is None
     with make_cluster(web, tmp_path) as cluster:
         assert state_problems(cluster, starting) == ["web-daemon is Starting"]
+
+
+@pytest.mark.parametrize(("orphaned", "roles"), [("false", ["Started", "Stopped"]), ("true", ["Started"])])
+def test_a_stopped_instance_beyond_clone_max_is_not_listed(orphaned, roles):
+    stopped = 'role="Stopped" active="false" orphaned='
+    xml = (DATA / "fenced-by-hand.xml").read_text().replace(f'{stopped}"false"', f'{stopped}"{orphaned}"')
+    assert [resource.role for resource in parse("a", xml).resources if resource.name == "dlm"] == roles

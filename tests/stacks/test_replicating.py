@@ -12,7 +12,7 @@ from fenceline.core.errors import UnreadableOutput
 from fenceline.guest.seed import SeedDisk
 from fenceline.model.load import TopologyError, load_topology, load_with_overrides
 from fenceline.stacks.base import make_stack
-from fenceline.stacks.pacemaker.redundancy import promotion_problems
+from fenceline.stacks.pacemaker.redundancy import candidate_problems, promotion_problems
 from fenceline.stacks.patroni import status
 from fenceline.stacks.patroni.membership import members
 from fenceline.stacks.replicating import cluster_state
@@ -122,3 +122,14 @@ def test_a_member_without_a_positive_promotion_score_is_a_problem():
     ]
     with pytest.raises(UnreadableOutput):
         promotion_problems(PAF, "what?")
+
+
+@pytest.mark.parametrize(("score", "problems"), [(100, []), (-1, ["no replica of ms has a promotion score"])])
+def test_an_adopted_clone_needs_a_second_candidate(score, problems):
+    nodes = "".join(
+        f'<node_state uname="{name}"><nvpair name="master-db" value="{value}"/></node_state>'
+        for name, value in (("a", 1000), ("b", score))
+    )
+    resources = '<resources><clone id="ms"><primitive id="db"/></clone></resources>'
+    cib = f"<cib><configuration>{resources}</configuration><status>{nodes}</status></cib>"
+    assert candidate_problems(["ms"], cib) == problems

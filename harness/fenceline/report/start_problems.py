@@ -26,17 +26,17 @@ def start_problems(folder: Path) -> list[str]:
     if judgement.verdict is not Verdict.FAIL and any(event.kind == "ready" for event in events):
         return []
     status = next((event.data for event in reversed(events) if event.kind == "state"), {})
-    # A resource with a failed action comes first, because the others may only wait for it.
-    failures = " ".join(status.get("failures", ()))
-    stopped = [entry["name"] for entry in status.get("resources", ()) if entry["failed"] or not entry["active"]]
-    names = sorted(dict.fromkeys(stopped), key=lambda name: f"{name}_" not in failures)
+    # Only resources with a failed action are named, because the others may just wait for them.
+    names = list(dict.fromkeys(re.sub(r"_[a-z]+_\d+ on .*", "", failure) for failure in status.get("failures", ())))
     errors = [line for line in load_node_logs(folder, events) if line.data.get("level") in _ERROR_LEVELS]
     lines = [judgement.reason]
     for name in names[:_MAX_RESOURCES]:
         mention = next((line for line in errors if re.search(rf"\b{re.escape(name)}(\b|_)", _text(line))), None)
         lines += [f"{name} does not start: {_text(mention)}"] if mention else []
     if len(lines) == 1 and errors:
-        lines.append(f"the last error in the logs: {_text(errors[-1])}")
+        # The scheduler says why it starts nothing. Other errors may come from probes, which are expected to fail.
+        error = next((line for line in errors if line.source == "pacemaker-schedulerd"), errors[-1])
+        lines.append(f"from the logs: {_text(error)}")
     return [one_line(line)[:_MAX_LINE_LENGTH] for line in lines]
 
 

@@ -304,6 +304,7 @@ class CibTopology(CibConverter):
         leader = next((unit for unit in in_file_order if unit not in needed), in_file_order[0])
         # "of" is the id of the entry's resource. It is removed again below.
         group = [entry | {"of": resource.id} for resource in resources for entry in self._group_entries(resource)]
+        group = self._without_extra_exports(group)
         client = self._add_nfs_server(resources, group)
         clone, cloned = self._cloned_application(resources, group)
         waits_for_promotion = any(
@@ -338,6 +339,16 @@ class CibTopology(CibConverter):
         is_suspect = self._suspects & {resource.id for resource in resources}
         self.draft.raw["services"] = {name: service} | services if is_suspect else services | {name: service}
         return name
+
+    def _without_extra_exports(self, group: list[dict[str, Any]]) -> list[dict[str, Any]]:
+        """Return ``group`` with either its disks or one NFS mount. Mounting an export twice does no harm."""
+        exports = [entry for entry in group if "export" in entry]
+        has_disk = sum(entry["kind"] == "filesystem" for entry in group) > len(exports)
+        extra = exports if has_disk else exports[1:]
+        for entry in extra:
+            location = self.cib.primitives_in[entry["of"]][0].location
+            self.dispositions.record(location, "kept", f"{entry['mountpoint']} is mounted, but is not observed")
+        return [entry for entry in group if entry not in extra]
 
     def _cloned_application(
         self, resources: list[Primitive], group: list[dict[str, Any]]

@@ -187,6 +187,7 @@ class CibWriter:
         for device in self._cib.devices:
             element = _find_primitive(root, device.id)
             if is_sbd(device):
+                self._use_sbd_luns(element)
                 self._dispositions.record(device.location, "kept", f"{device.id}: SBD, with iSCSI LUNs as its disks")
                 continue
             if device.type in TEST_ONLY_AGENTS:
@@ -214,6 +215,13 @@ class CibWriter:
                     device,
                     [(host, machine) for host, machine in zip(targets, machines, strict=True) if machine],
                 )
+
+    def _use_sbd_luns(self, element: Element) -> None:
+        """Name the LUNs themselves, since fence_sbd follows only one symbolic link."""
+        disks = [f"/dev/fenceline/{lun['name']}" for lun in self._cib_topology.fencing.luns]
+        for pair in (pair for block in element.all("instance_attributes") for pair in block.all("nvpair")):
+            if (separator := {"devices": ",", "sbd_device": ";"}.get(pair.get("name"))) is not None:
+                pair.attributes["value"] = separator.join(disks)
 
     def _keep_non_isolating(self, element: Element, device: Primitive) -> None:
         """Keep an agent that switches nothing: fence_kdump times out, and the ping heuristic succeeds."""
@@ -486,7 +494,7 @@ class CibWriter:
                     f"{resource.location}: a stub for {resource.agent} would be a file that pytest runs on the "
                     "host: rename the agent"
                 )
-        if stubs:
+        if stubs or self._cib_topology.volumes.drbd.unsupported:
             self.files[SERVER_PATH] = (SERVER_SCRIPT, 0o755)
             self.files[TABLE_PATH] = ("\n".join(stub.line for stub in stubs.values()) + "\n", 0o644)
         for resource in self._cib.resources:

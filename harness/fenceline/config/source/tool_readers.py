@@ -320,12 +320,14 @@ def _copy_line_numbers(root: Element, builtin_root: Element, known_by_id: Collec
             set_lines(child, section.line, known)
 
 
-#: The command that checks each generated file. Corosync and DRBD must find this host among the nodes, and keepalived
-#: must not look for its interfaces and its notify script.
+#: The command that checks each generated file. Corosync and DRBD must find this host among the nodes, Corosync needs
+#: a key, and keepalived must not look for its interfaces and its notify script.
 _CHECKERS = {
     "cib.xml": 'xmllint --noout --relaxng "/usr/share/pacemaker/$(cat schema).rng" cib.xml',
     "corosync.conf": (
-        'sed -i "0,/^\\( *name: \\).*/s//\\1$(uname -n)/" corosync.conf; corosync -t -c /mnt/corosync.conf'
+        'sed -i "0,/^\\( *name: \\).*/s//\\1$(uname -n)/" corosync.conf; '
+        "head -c 256 /dev/zero >key; sed -i '/^totem/a keyfile: /mnt/key' corosync.conf; "
+        "corosync -t -c /mnt/corosync.conf"
     ),
     "keepalived.conf": (
         "sed -i '/notify_fifo/d; /track_interface/,+2d; s/enable_script_security/dynamic_interfaces/' keepalived.conf; "

@@ -22,11 +22,14 @@ def start_order(history: History) -> CheckResult:
     """Check that no resource starts on a node before an earlier resource of its group that starts there afterwards.
 
     Restarting an earlier resource in place while later ones run is no violation: it was running when they started.
+    A user's own configuration may start an address and an application in any order, but neither before its file system.
     """
     tally, count = Tally("start order", manual_changes(history)), 0
     for name, keys in resource_groups(history.topology).items():
         count += len(history.held_any(keys))
         for earlier_key, key in combinations(keys, 2):
+            if history.topology.stack.runs_own_configuration and earlier_key[0] != "mount":
+                continue
             for started in history.held(key):
                 _judge_order(history, tally, name, started, history.held(earlier_key, started.node))
     reason = f"{count} resource starts, each in the order of its group" if count else ""

@@ -50,7 +50,12 @@ def parse(seen_by: str, xml: str) -> ClusterState:
         for element in group.findall("resource")
     ]
     # The instances of a clone share a name, and each has its own role.
-    resources += [_resource(element, None) for element in root.findall("resources/clone/resource")]
+    resources += [
+        _resource(element, None)
+        for element in root.findall("resources/clone/resource")
+        # A node beyond clone-max is listed with an orphaned instance, which is never meant to start.
+        if _is_true(element, "active") or not _is_true(element, "orphaned")
+    ]
     # Cloned groups are numbered: NAME:0, NAME:1.
     resources += [
         _resource(element, group.get("id", "?").partition(":")[0])

@@ -178,13 +178,15 @@ class PacemakerStack(SessionStack):
     def redundancy_problems(self) -> list[str]:
         """Return the votes, Corosync links, SBD daemons and promotion scores that a member lacks.
 
-        Of a user's own configuration, only the promotion scores are checked: it runs with its mistakes, and need not
-        match the topology.
+        A user's own configuration runs with its mistakes, and need not match the topology. Only its promotion scores
+        are checked, and that no action is pending: without stickiness, resources move just after a node has joined.
 
         Raises:
             FencelineError: If a member does not answer.
         """
         if self.topology.stack.runs_own_configuration:
+            if self.command(["sh", "-c", "crm_resource --wait --timeout=2s >/dev/null 2>&1 || echo pending"]).strip():
+                return ["Pacemaker has pending actions"]
             clones = settings_of(self.topology).promoted_clones.values()
             return redundancy.candidate_problems(clones, self.command(["cibadmin", "--query"])) if clones else []
         command = ["sh", "-c", redundancy.command(self.topology)]

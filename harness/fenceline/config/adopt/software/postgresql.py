@@ -6,9 +6,13 @@ import re
 from typing import Any
 
 from fenceline.config.adopt.software.recipe import ASYNCHRONOUS_RPO, LOCAL_DATA, Recipe, Site, removed, set_aside
+from fenceline.config.formats.cib.values import INFINITY, score_or_zero
 from fenceline.config.lint.diagnostic import SHOWN_BY_REJOIN, Diagnostic
+from fenceline.core.errors import FencelineError
 from fenceline.model.declared_daemons import DAEMONS, fill_markers
 
+#: PG-REX ships a variant of the agent pgsql. Debian's takes its place.
+PG_REX_AGENT = "ocf:linuxhajp:pgsql"
 _BIN = "/usr/lib/postgresql/15/bin"
 _IGNORED_FILES = r"postgresql.*\.conf|pg_hba\.conf|recovery\.conf"
 _SETTINGS = "/etc/fenceline/postgresql.conf"
@@ -55,12 +59,18 @@ def paf(site: Site) -> Recipe | None:
 
 
 def pgsql(site: Site) -> Recipe | None:
-    """Return the recipe for the agent pgsql or for a unit, or None for a replica that has no primary to stream from."""
+    """Return the recipe for the agent pgsql or for a unit, or None for a replica that has no primary to stream from.
+
+    Raises:
+        FencelineError: If the replicas would stream from an address that runs on a replica.
+    """
     resource, port = site.resource, site.port("pgport", 5432)
     mode = resource.value("rep_mode", "none")
     primary = site.addresses.get(resource.value("master_ip"), site.primary_address)
     if mode != "none" and not (primary and site.is_promotable):
         return None
+    if mode != "none":
+        _check_master_ip(site)
     is_ocf = resource.kind == "ocf"
     data = site.path("pgdata", "/var/lib/pgsql/data") if is_ocf else site.data_folder("postgresql")
     template, move_template = set_aside("/var/lib/postgresql/15/main", "postgresql")
@@ -80,6 +90,7 @@ def pgsql(site: Site) -> Recipe | None:
     return Recipe(
         _entry(port),
         start_s=5.0 if mode == "none" else 10.0,
+        agent="ocf:heartbeat:pgsql" if is_ocf else "",
         parameters=parameters | replication if is_ocf else {},
         files=files,
         setup=(
@@ -98,6 +109,25 @@ def pgsql(site: Site) -> Recipe | None:
         assumption=("How much may a failover lose?", f"an RPO of {ASYNCHRONOUS_RPO}") if mode == "async" else None,
         limitation=None if mode == "none" else _lock_file_limitation(site),
     )
+
+
+def _check_master_ip(site: Site) -> None:
+    cib, resource = site.config.require_cib, site.resource
+    with_replica = (
+        follower
+        for constraint in cib.constraints("rsc_colocation")
+        if constraint.get("with-rsc-role").lower() in ("slave", "unpromoted")
+        and score_or_zero(constraint.get("score", "INFINITY")) >= INFINITY
+        for dependent, target in cib.dependencies(constraint)
+        if target == resource.top_level_id
+        for follower in cib.primitives_in.get(dependent, ())
+    )
+    for follower in with_replica:
+        if follower.value("ip") and follower.value("ip") == resource.value("master_ip"):
+            raise FencelineError(
+                f"{resource.location_of('master_ip')}: {resource.id}: master_ip is the address of {follower.id}, which "
+                "runs on a replica, so no replica can stream from the primary. Set it to the primary's address"
+            )
 
 
 def _entry(port: int) -> dict[str, Any]:
