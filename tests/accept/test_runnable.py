@@ -385,3 +385,23 @@ def test_a_group_may_mount_several_nfs_exports():
 def test_an_sbd_device_names_the_lun_of_the_test_cluster(agent, parameter):
     project = adopt(pacemaker(agent="", crm=f"primitive sbd stonith:{agent} params {parameter}=/dev/sdc1"))
     assert primitive(project, "sbd")[1][parameter] == "/dev/fenceline/sbd-1"
+
+
+@pytest.mark.parametrize(
+    ("constraint", "avoided"),
+    [
+        ("colocation r inf: reader c-db:Unpromoted", {"vip"}),
+        ("location r reader rule 200: db-status eq HS:sync", {"vip"}),
+        ("location r reader 200: beta", set()),
+    ],
+)
+def test_the_address_of_a_replica_gives_way_to_the_primary(constraint, avoided):
+    crm = REPLICATED.format("pgsql params rep_mode=sync") + "\nprimitive reader IPaddr2 params ip=192.168.50.99\n"
+    assert cluster(crm + constraint).topology.stack.avoided_by("reader") == avoided
+
+
+@pytest.mark.parametrize(("line", "timeout"), [("", "60s"), ("wal_sender_timeout = 20s", "20s")])
+def test_the_time_that_commits_wait_for_a_lost_replica_is_the_users(line, timeout):
+    files = pacemaker(crm=REPLICATED.format("pgsql params rep_mode=sync"))
+    project = adopt(files | {"postgresql.conf": f"listen_addresses = '*'\nwal_level = replica\n{line}\n"})
+    assert f"'{timeout}'" in project.files["adopted/files/etc/fenceline/replication.conf"][0]

@@ -42,7 +42,7 @@ from fenceline.config.source.agent_catalog import (
     WEB_SERVER,
 )
 from fenceline.config.source.failover_budget import Durations, failover_budget, nfs_grace_s
-from fenceline.config.source.placement import allowed_nodes, is_leftover
+from fenceline.config.source.placement import allowed_nodes, is_leftover, units_on_replicas
 from fenceline.config.source.source_config import SourceConfig
 from fenceline.core.errors import FencelineError
 from fenceline.model.units import format_duration
@@ -283,6 +283,9 @@ class CibTopology(CibConverter):
             for pair in cib.dependencies(constraint) if is_preference else ():
                 if (dependent := names.get(pair[0])) and (other := names.get(pair[1])):
                     self._avoids.setdefault(dependent, []).append(other)
+        for primary, clone in self._promoted_clones.items():
+            for reader in {names.get(unit) for unit in units_on_replicas(cib, clone)} - {None, primary}:
+                self._avoids.setdefault(str(reader), []).append(primary)
         groups = self.volumes.groups.values()
         self.real |= {resource.id: lvm.recipe(group, groups) for group in groups for resource in group.resources}
         return self.draft.raw["services"]

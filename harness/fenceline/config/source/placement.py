@@ -106,6 +106,28 @@ def allowed_nodes(config: SourceConfig, names: set[str], promoted: bool = False)
     ]
 
 
+def units_on_replicas(cib: Cib, clone: str) -> set[str]:
+    """Return the top-level resources that follow a replica of the promotable ``clone``, such as a read-only address.
+
+    They are colocated with its unpromoted role, or a rule prefers the replication state "HS:" of the agent pgsql.
+    """
+    colocated = {
+        dependent
+        for constraint in cib.constraints("rsc_colocation")
+        if constraint.get("with-rsc-role").lower() in ("slave", "unpromoted")
+        and score_or_zero(constraint.get("score", "INFINITY")) > 0
+        for dependent, target in cib.dependencies(constraint)
+        if target == clone
+    }
+    attributes = {f"{resource.id}-status" for resource in cib.primitives_in.get(clone, ())}
+    return colocated | {
+        constraint.get("rsc")
+        for constraint in cib.constraints("rsc_location")
+        for element in constraint.walk()
+        if element.get("attribute") in attributes and element.get("value").startswith("HS:")
+    }
+
+
 def nothing_may_run(config: CibConfig) -> bool:
     """Return whether symmetric-cluster is off and no location constraint allows any resource on any node."""
     return not config.cib.is_on("symmetric-cluster", True) and not any(

@@ -185,7 +185,7 @@ class PacemakerStack(SessionStack):
             FencelineError: If a member does not answer.
         """
         if self.topology.stack.runs_own_configuration:
-            if self.command(["sh", "-c", "crm_resource --wait --timeout=2s >/dev/null 2>&1 || echo pending"]).strip():
+            if not self._settles_within(2):
                 return ["Pacemaker has pending actions"]
             clones = settings_of(self.topology).promoted_clones.values()
             return redundancy.candidate_problems(clones, self.command(["cibadmin", "--query"])) if clones else []
@@ -198,6 +198,11 @@ class PacemakerStack(SessionStack):
         if any(service.promotable for service in self.topology.services.values()):
             problems += redundancy.promotion_problems(self.topology, self.command(["cibadmin", "--query"]))
         return problems
+
+    def _settles_within(self, seconds: int) -> bool:
+        """Return whether Pacemaker has no pending action, now or within ``seconds``."""
+        command = f"crm_resource --wait --timeout={seconds}s >/dev/null 2>&1 || echo pending"
+        return not self.command(["sh", "-c", command]).strip()
 
     def repair_by_hand(self) -> bool:
         """Run ``repair.sh`` from ``stack.config`` on every member. It prints something if it repaired anything."""
@@ -312,6 +317,9 @@ class PacemakerStack(SessionStack):
 
     def cleanup(self) -> None:
         """Clear the failed actions and fail counts, so that the next scenario sees only its own."""
+        if self.topology.stack.runs_own_configuration:
+            # A cleanup cancels a slow agent's first monitor, which the transition then records as failed.
+            self._settles_within(10)
         self.command(["crm_resource", "--cleanup"])
 
     def epoch(self) -> int:

@@ -6,8 +6,8 @@ import re
 from typing import Any
 
 from fenceline.config.adopt.software.recipe import ASYNCHRONOUS_RPO, LOCAL_DATA, Recipe, Site, removed, set_aside
-from fenceline.config.formats.cib.values import INFINITY, score_or_zero
 from fenceline.config.lint.diagnostic import SHOWN_BY_REJOIN, Diagnostic
+from fenceline.config.source.placement import units_on_replicas
 from fenceline.core.errors import FencelineError
 from fenceline.model.declared_daemons import DAEMONS, fill_markers
 
@@ -74,7 +74,8 @@ def pgsql(site: Site) -> Recipe | None:
     is_ocf = resource.kind == "ocf"
     data = site.path("pgdata", "/var/lib/pgsql/data") if is_ocf else site.data_folder("postgresql")
     template, move_template = set_aside("/var/lib/postgresql/15/main", "postgresql")
-    files = _settings(port) | ({} if is_ocf else site.unit(f"{_BIN}/postgres -D {data}", "postgres"))
+    timeout = _wal_sender_timeout(site)
+    files = _settings(port, timeout) | ({} if is_ocf else site.unit(f"{_BIN}/postgres -D {data}", "postgres"))
     parameters = removed(*_SITE_PARAMETERS) | {
         "pgctl": f"{_BIN}/pg_ctl",
         "psql": f"{_BIN}/psql",
@@ -106,23 +107,18 @@ def pgsql(site: Site) -> Recipe | None:
         repair="" if mode == "none" else _rebuild_script(data, primary, port),
         guarantees=guarantees if mode != "none" or site.mountpoint_of(data) else None,
         ignored_files=_IGNORED_FILES,
-        assumption=("How much may a failover lose?", f"an RPO of {ASYNCHRONOUS_RPO}") if mode == "async" else None,
+        assumption={
+            "async": ("How much may a failover lose?", f"an RPO of {ASYNCHRONOUS_RPO}"),
+            "sync": ("How long do commits wait for a lost replica (wal_sender_timeout)?", timeout),
+        }.get(mode),
         limitation=None if mode == "none" else _lock_file_limitation(site),
     )
 
 
 def _check_master_ip(site: Site) -> None:
     cib, resource = site.config.require_cib, site.resource
-    with_replica = (
-        follower
-        for constraint in cib.constraints("rsc_colocation")
-        if constraint.get("with-rsc-role").lower() in ("slave", "unpromoted")
-        and score_or_zero(constraint.get("score", "INFINITY")) >= INFINITY
-        for dependent, target in cib.dependencies(constraint)
-        if target == resource.top_level_id
-        for follower in cib.primitives_in.get(dependent, ())
-    )
-    for follower in with_replica:
+    units = sorted(units_on_replicas(cib, resource.top_level_id))
+    for follower in (follower for unit in units for follower in cib.primitives_in.get(unit, ())):
         if follower.value("ip") and follower.value("ip") == resource.value("master_ip"):
             raise FencelineError(
                 f"{resource.location_of('master_ip')}: {resource.id}: master_ip is the address of {follower.id}, which "
@@ -136,12 +132,18 @@ def _entry(port: int) -> dict[str, Any]:
     return {"port": port} | {key: declared[key] for key in ("process", "packages", "probe", "probe_interval")}
 
 
-def _settings(port: int) -> dict[str, str]:
+def _wal_sender_timeout(site: Site) -> str:
+    """Return the setting from the user's files, or PostgreSQL's default."""
+    texts = "\n".join(file.source.text for file in site.config.service_files)
+    return ["60s", *re.findall(r"^\s*wal_sender_timeout\s*=\s*'?(\d+(?:ms|s|min)?)\b", texts, re.MULTILINE)][-1]
+
+
+def _settings(port: int, wal_sender_timeout: str) -> dict[str, str]:
     """Return the configuration files. The agent manages synchronous_standby_names itself."""
     settings = fill_markers(DAEMONS.find("postgresql-paf")["files"][_SETTINGS], {"port": str(port)})
     return {
         _SETTINGS: settings,
-        "/etc/fenceline/replication.conf": "",
+        "/etc/fenceline/replication.conf": f"wal_sender_timeout = '{wal_sender_timeout}'\n",
         "/etc/fenceline/pg_hba.conf": "local all all trust\nhost all all all trust\nhost replication all all trust\n",
     }
 
