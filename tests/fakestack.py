@@ -35,6 +35,9 @@ class FakeStack:
     def redundancy_problems(self) -> list[str]:
         return []
 
+    def repair_by_hand(self) -> bool:
+        return False
+
     def state(self, node: str | None = None, within: float = 10.0) -> ClusterState:
         """Return a healthy state, overridden by ``changes``."""
         if self.broken is not None:

@@ -213,7 +213,7 @@ def test_fully_qualified_names_are_shortened_everywhere():
     assert "db1.example.net" not in project.files["adopted/cib.xml"][0]
     assert "name: db1\n" in project.files["adopted/corosync.conf"][0]
     assert project.topology.stack.resource_ids == {"grp-mariadb": "grp.mariadb"}
-    stubbed = adopted("03-mariadb-multipath", forced_stubs=frozenset({"mariadb"}))
+    stubbed = adopted("03-mariadb-multipath", forced_stubs=frozenset({"svc.mariadb"}))
     assert "mariadb 3306 1 30" in stubbed.files["adopted/files/etc/fenceline/standins"][0]
 
 

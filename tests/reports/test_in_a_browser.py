@@ -40,7 +40,7 @@ def page(request, tmp_path):
         return path
     adopted = request.getfixturevalue("project")
     base = adopted / "reports" / "a"
-    run_folder(base, "The active node loses power")
+    write_run_page(run_folder(base, "The active node loses power"))
     return acceptance.write_report(adopted, base, expected=1).page
 
 

@@ -84,4 +84,7 @@ def test_every_member_is_asked_unless_the_configuration_is_the_users(monkeypatch
     stack = PacemakerStack(topology, sessions, "secret", lambda node: True)
     assert stack.redundancy_problems() == [NO_VOTE.replace("rs-01", "rs-02")]
     monkeypatch.setattr(type(topology.stack), "runs_own_configuration", True)
+    monkeypatch.setattr(stack, "command", lambda arguments: "")
     assert stack.redundancy_problems() == []
+    monkeypatch.setattr(stack, "command", lambda arguments: "pending\n")
+    assert stack.redundancy_problems() == ["Pacemaker has pending actions"]

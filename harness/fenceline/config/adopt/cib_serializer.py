@@ -73,7 +73,8 @@ def _schema(cib: Cib, dispositions: Dispositions) -> str:
     """Return the schema of the source CIB, or the guest's newest if that is older."""
     match = re.search(r'validate-with="pacemaker-(\d+)\.(\d+)"', cib.source.text)
     if match and (int(match[1]), int(match[2])) <= _SCHEMA:
-        return f"pacemaker-{match[1]}.{match[2]}"
+        major, minor = max((int(match[1]), int(match[2])), (1, 2))  # 1.2 is the first with systemd units
+        return f"pacemaker-{major}.{minor}"
     if match:
         line = cib.source.text[: match.start()].count("\n") + 1
         dispositions.record(

@@ -284,8 +284,9 @@ class CibTopology(CibConverter):
                 if (dependent := names.get(pair[0])) and (other := names.get(pair[1])):
                     self._avoids.setdefault(dependent, []).append(other)
         for primary, clone in self._promoted_clones.items():
-            for reader in {names.get(unit) for unit in units_on_replicas(cib, clone)} - {None, primary}:
-                self._avoids.setdefault(str(reader), []).append(primary)
+            for unit in sorted(units_on_replicas(cib, clone)):
+                if (reader := names.get(unit)) and reader != primary:
+                    self._avoids.setdefault(reader, []).append(primary)
         groups = self.volumes.groups.values()
         self.real |= {resource.id: lvm.recipe(group, groups) for group in groups for resource in group.resources}
         return self.draft.raw["services"]
@@ -373,7 +374,7 @@ class CibTopology(CibConverter):
         for clone in candidates:
             entries = [
                 entry | {"of": resource.id}
-                for resource in self.cib.primitives_in[clone]
+                for resource in self.cib.primitives_in.get(clone, ())
                 if self._ports.get(resource.id)
                 for entry in self._group_entries(resource)
             ]

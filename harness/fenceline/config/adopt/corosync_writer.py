@@ -40,6 +40,8 @@ def corosync_text(corosync: BlockFile, layout: Layout, topology: Topology, dispo
             lines += _block_lines(block, corosync, layout, topology, dispositions, 0)
         elif len(block.words) > 1:
             lines.append(f"{block.name.rstrip(':')}: {block.value}")
+    if not any(True for _ in corosync.root.all("totem")):
+        lines += ["totem {", "    version: 2", f"    cluster_name: {topology.name}", "}"]
     if not any(True for _ in corosync.root.all("nodelist")):
         lines += _nodelist_lines(corosync, layout, topology, dispositions)
     if not corosync.last("quorum", "provider"):
@@ -100,6 +102,9 @@ def _block_lines(
             value = new_address
         elif member is not None and key == "name":
             value = member
+        elif member is not None and key == "nodeid" and value != str(layout.node_ids[member]):
+            dispositions.record(corosync.at(directive), "stood in", f"the id {value} becomes {layout.node_ids[member]}")
+            value = str(layout.node_ids[member])
         elif block.name == "net" and key == "host":
             dispositions.record(
                 corosync.at(directive), "stood in", f"the quorum device {value} runs on the machine {QUORUM_HOST}"

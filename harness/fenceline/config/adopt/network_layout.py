@@ -103,11 +103,12 @@ class Layout:
 
     @functools.cached_property
     def node_ids(self) -> dict[str, int]:
-        """The Corosync node id of each machine: the configured one, or a free one."""
+        """The Corosync node id of each machine: the configured one, or a free one. knet's ids have 16 bits."""
         configured = {
             self.names[name]: int(number)
             for name, node in self._nodes.items()
             if name in self.names and re.fullmatch(r"[1-9]\d{0,9}", number := _value(node, "nodeid"))
+            if int(number) < 2**16
         }
         free = (number for number in itertools.count(1) if number not in configured.values())
         return {

@@ -26,6 +26,7 @@ from fenceline.config.adopt.saved_state import without_saved_state
 from fenceline.config.adopt.volumes import file_commands
 from fenceline.config.convert.cluster_conf_cib import untranslated_attributes
 from fenceline.config.convert.file_kinds import tool_that_printed
+from fenceline.config.convert.generated_files import generated_files
 from fenceline.config.convert.inputs.secret_search import without_secrets
 from fenceline.config.convert.validation import validate_topology
 from fenceline.config.formats.cib.view import short_name
@@ -51,8 +52,6 @@ from fenceline.core.errors import FencelineError
 from fenceline.core.masking import mask, one_line, with_throwaway_keys
 from fenceline.judge.timeline.resources import serves_clients
 from fenceline.model.topology import Topology
-from fenceline.stacks.keepalived.config import keepalived_conf
-from fenceline.storage.drbd.resources import resource_file
 
 #: The folders on a member in which an input file may be installed.
 _ALLOWED_FOLDERS = ("/etc/", "/usr/local/", "/usr/lib/ocf/", "/opt/", "/srv/", "/var/lib/")
@@ -199,15 +198,11 @@ def _check_generated_files(project: Project, tools: Tools) -> None:
         FencelineError: If a checker refuses a file. The cluster would never come up.
     """
     topology, cib = project.topology, project.config.cib
-    files = {
+    files = generated_files(topology) | {
         name: project.files[path][0]
         for name in ("cib.xml", "corosync.conf")
         if (path := f"adopted/{name}") in project.files
     }
-    if project.config.keepalived:
-        files["keepalived.conf"] = keepalived_conf(topology, topology.cluster_nodes[0])
-    if topology.storage.drbd:
-        files["drbd.conf"] = "".join(resource_file(topology, mirror.name, "secret") for mirror in topology.storage.drbd)
     try:
         refused = refusals(tools, files)
         if cib is not None:
