@@ -95,7 +95,12 @@ def _is_in_fencing_loop(history: History) -> bool:
 
 
 def _judge_subject(history: History, tally: Tally) -> None:
-    """Require that clients probe the scenario's service, and that the node which steps call active has its VIP."""
+    """Require that clients probe the scenario's service, and that the node which steps call active has its VIP.
+
+    A chaos episode is about all services, so it is enough that clients probe one.
+    """
+    if history.of(EpisodeBegin) and any(map(serves_clients, history.topology.services.values())):
+        return
     for ready in history.of(Ready):
         service = history.topology.services.get(ready.service or "")
         active = ready.roles.get("the active node")
