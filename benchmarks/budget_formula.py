@@ -71,7 +71,9 @@ VARIANTS = {
     "start-delay": pacemaker(crm=_APPLICATION),
     "msgwait": pacemaker(agent="", crm="primitive sbd stonith:external/sbd\nproperty stonith-timeout=40s")
     | {"sbd.dump": _SBD_DUMP},
-    "stonith-watchdog-timeout": pacemaker(3, agent="", crm="property have-watchdog=true stonith-watchdog-timeout=30s"),
+    "stonith-watchdog-timeout": pacemaker(3, agent="", crm="property have-watchdog=true stonith-watchdog-timeout=30s")
+    # Without the delay, the node would return before its fencing has ended, and be reset again.
+    | {"sbd": "SBD_WATCHDOG_DEV=/dev/watchdog\nSBD_WATCHDOG_TIMEOUT=5\nSBD_DELAY_START=20\n"},
     "advert_int": {
         "keepalived.conf": (
             "vrrp_instance budget {\nstate MASTER\ninterface eth0\nvirtual_router_id 7\npriority 100\nadvert_int 3\n"

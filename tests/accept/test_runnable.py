@@ -405,3 +405,9 @@ def test_the_time_that_commits_wait_for_a_lost_replica_is_the_users(line, timeou
     files = pacemaker(crm=REPLICATED.format("pgsql params rep_mode=sync"))
     project = adopt(files | {"postgresql.conf": f"listen_addresses = '*'\nwal_level = replica\n{line}\n"})
     assert f"'{timeout}'" in project.files["adopted/files/etc/fenceline/replication.conf"][0]
+
+
+@pytest.mark.parametrize(("value", "delay_s"), [("no", 0), ("yes", 10), ("25", 25), ("216", 60)])
+def test_sbd_delay_start_is_kept(value, delay_s):
+    files = VARIANTS["stonith-watchdog-timeout"] | {"sbd": f"SBD_WATCHDOG_TIMEOUT=5\nSBD_DELAY_START={value}\n"}
+    assert adopt(files).topology.fencing.sbd.delay_start == delay_s

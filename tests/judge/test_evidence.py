@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from fenceline.judge.verdict import judge
-from fenceline.model.load import parse_topology
+from fenceline.model.load import load_topology, parse_topology
 from fenceline.model.verdict import Verdict
 from tests.judge.logs import SAN, VIP, A, B, Log, topology
 
@@ -219,3 +219,11 @@ def test_a_scenario_about_a_service_that_no_client_probes_is_invalid(probe, verd
     raw["services"]["web"]["group"] = [{"kind": "vip", "address": VIP, **probe}]
     log = Log(parse_topology(raw, "a test")).baseline().ready().good(0.1, 30, A).ticks(0, 30, A, B)
     assert log.end(30).check("evidence").verdict is verdict
+
+
+@pytest.mark.parametrize(("is_chaos", "is_reported"), [(False, True), (True, False)])
+def test_a_chaos_episode_may_start_with_a_service_that_no_client_probes(is_chaos, is_reported):
+    log = Log(load_topology("kvm-ocfs2")).add(1, "scenario", None, "ready", service="images")
+    if is_chaos:
+        log.add(2, "scenario", None, "chaos", actions=0)
+    assert ("no client can probe images" in log.end(30).check("evidence").reason) is is_reported

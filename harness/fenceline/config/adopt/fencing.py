@@ -16,12 +16,15 @@ from fenceline.config.source.fence_devices import (
     msgwait_s,
     priority_delay_s,
     random_delay_s,
+    sbd_start_delay_s,
     sbd_watchdog_timeout_s,
     watchdog_fencing_s,
 )
 from fenceline.config.source.source_config import SourceConfig
 from fenceline.core.errors import FencelineError
 from fenceline.model.units import format_duration
+
+_MAX_START_DELAY_S = 60  # the limit of fencing.sbd.delay_start
 
 
 def uses_sbd(cib: Cib) -> bool:
@@ -95,7 +98,7 @@ class Fencing:
             # The survivors wait for stonith-watchdog-timeout, as they would for a poison pill.
             wait_s = watchdog_fencing_s(self._config)
             wait = {"msgwait": format_duration(round(wait_s))} if wait_s > watchdog else {}
-            return {"watchdog_timeout": format_duration(min(60.0, watchdog)), **wait}
+            return {"watchdog_timeout": format_duration(min(60.0, watchdog)), **wait, **self._start_delay(2 * watchdog)}
         if len(disks) == 2:  # A topology takes one or three SBD disks.
             self._dispositions.record(
                 self._cib.source.name, "stood in", f"the SBD disks {' and '.join(disks)} become one disk"
@@ -105,8 +108,18 @@ class Fencing:
             name = f"sbd-{index}"
             self.links[disk] = f"/dev/fenceline/{name}"
             self.luns.append({"name": name, "filesystem": None, "size": "16M"})
+        msgwait = msgwait_s(self._config) or 2 * watchdog
         return {
             "luns": [lun["name"] for lun in self.luns],
             "watchdog_timeout": format_duration(min(60.0, watchdog)),
-            "msgwait": format_duration(msgwait_s(self._config) or 2 * watchdog),
+            "msgwait": format_duration(msgwait),
+            **self._start_delay(msgwait),
         }
+
+    def _start_delay(self, msgwait: float) -> dict[str, str]:
+        delay_s = round(sbd_start_delay_s(self._config, msgwait))
+        if delay_s > _MAX_START_DELAY_S:
+            self._dispositions.record(
+                self._cib.source.name, "stood in", f"SBD_DELAY_START is shortened to {_MAX_START_DELAY_S} s"
+            )
+        return {"delay_start": format_duration(min(delay_s, _MAX_START_DELAY_S))} if delay_s else {}

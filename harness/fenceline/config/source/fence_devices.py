@@ -107,6 +107,13 @@ def sbd_watchdog_timeout_s(config: SourceConfig) -> float:
     return max(in_headers, default=configured_s or 5.0)
 
 
+def sbd_start_delay_s(config: SourceConfig, msgwait: float) -> float:
+    """Return how long a node waits at boot. For SBD_DELAY_START=yes that is ``msgwait`` seconds (sbd(8))."""
+    lines = config.sbd_settings.all("sbd_delay_start") if config.sbd_settings else []
+    value = lines[-1][1][0].lower() if lines and lines[-1][1] else "no"
+    return msgwait if value in ("yes", "y", "true", "on", "1") else parse_seconds(value) or 0.0
+
+
 def watchdog_fencing_s(config: SourceConfig) -> float:
     """Return how long the survivors wait for a lost node to reset itself, or 0 if they do not.
 
