@@ -145,6 +145,8 @@ while read -r id port starts stops folder process address attribute registers ta
     [ "$id" = "$I" ] && break
 done <{TABLE_PATH}
 [ "$id" = "$I" ] || port=0 starts=0 stops=0 folder=- process=none address=- attribute=- registers=1 takeover=0
+# `fenceline accept` may have applied its recommended change to the CIB.
+[ "$OCF_RESKEY_AUTOMATED_REGISTER" = true ] && registers=1
 promotable=${{OCF_RESKEY_CRM_meta_promoted_max:-$OCF_RESKEY_CRM_meta_master_max}}
 alive() {{
     [ -e "$S" ] || return 1
