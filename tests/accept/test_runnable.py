@@ -411,3 +411,9 @@ def test_the_time_that_commits_wait_for_a_lost_replica_is_the_users(line, timeou
 def test_sbd_delay_start_is_kept(value, delay_s):
     files = VARIANTS["stonith-watchdog-timeout"] | {"sbd": f"SBD_WATCHDOG_TIMEOUT=5\nSBD_DELAY_START={value}\n"}
     assert adopt(files).topology.fencing.sbd.delay_start == delay_s
+
+
+@pytest.mark.parametrize(("interval", "severity"), [("40s", "warning"), ("300s", "error")])
+def test_a_usual_monitor_interval_of_storage_is_no_error(interval, severity):
+    crm = f"primitive vg LVM params volgrpname=data op monitor interval={interval}\ngroup g vg vip"
+    assert rules(cluster(crm))["slow-monitor"] == severity

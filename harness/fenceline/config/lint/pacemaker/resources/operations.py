@@ -22,7 +22,7 @@ from fenceline.config.lint.diagnostic import (
     rule,
 )
 from fenceline.config.lint.pacemaker.misspelled_options import misspelled_options
-from fenceline.config.source.agent_catalog import LOCK_MANAGER_AGENTS, LONG_MONITOR_INTERVALS_S
+from fenceline.config.source.agent_catalog import LOCK_MANAGER_AGENTS, LONG_MONITOR_INTERVALS_S, STORAGE_AGENTS
 from fenceline.config.source.custom_agents import minimum_timeout_s
 from fenceline.config.source.source_config import CibConfig, SourceConfig
 
@@ -157,6 +157,8 @@ def check_monitor_interval(config: SourceConfig, budget: float) -> Iterator[Diag
             budget, LONG_MONITOR_INTERVALS_S.get(resource.agent, advised_s)
         ):
             op = min(monitors, key=lambda op: op.interval)
+            # A derived budget leaves out the monitors of storage, so a usual interval may exceed it.
+            is_usual = resource.type in STORAGE_AGENTS and op.interval <= 60
             yield diagnostic_at(
                 op.location,
                 message=(
@@ -164,7 +166,7 @@ def check_monitor_interval(config: SourceConfig, budget: float) -> Iterator[Diag
                     f"failure can go unnoticed for {op.interval:g} s"
                 ),
                 change=changes.add_monitor(resource.id, _ADVISED_INTERVAL_S),
-            )
+            ).as_warning_if(is_usual)
 
 
 @rule("ignored-failure", "Pacemaker Explained, resource operations: on-fail", SHOWN_BY_KILL)
