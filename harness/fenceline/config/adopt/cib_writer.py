@@ -219,7 +219,7 @@ class CibWriter:
     def _use_sbd_luns(self, element: Element) -> None:
         """Name the LUNs themselves, since fence_sbd follows only one symbolic link."""
         disks = [f"/dev/fenceline/{lun['name']}" for lun in self._cib_topology.fencing.luns]
-        for pair in (pair for block in element.all("instance_attributes") for pair in block.all("nvpair")):
+        for pair in _parameter_pairs(element):
             if (separator := {"devices": ",", "sbd_device": ";"}.get(pair.get("name"))) is not None:
                 pair.attributes["value"] = separator.join(disks)
 
@@ -232,7 +232,7 @@ class CibWriter:
                 f"{device.id}: no node sends a kernel dump, so it times out and the next level is tried",
             )
             return
-        for pair in (pair for block in element.all("instance_attributes") for pair in block.all("nvpair")):
+        for pair in _parameter_pairs(element):
             if pair.get("name") == "ping_targets":
                 pair.attributes["value"] = "127.0.0.1"
         self._dispositions.record(
@@ -261,7 +261,7 @@ class CibWriter:
     def _use_virtual_bmc(self, element: Element, device: Primitive, machine: str) -> None:
         keeps_address = machine in self._cib_topology.layout.bmcs
         use_virtual_bmc_login(element, device.type.startswith("external/"))
-        for pair in (pair for block in element.all("instance_attributes") for pair in block.all("nvpair")):
+        for pair in _parameter_pairs(element):
             if pair.get("name") == "hostname" and device.type.startswith("external/"):
                 continue  # Here it is the node's name, not the BMC's address.
             if pair.get("name") in ADDRESS_PARAMETERS:
@@ -535,6 +535,10 @@ def _set_agent(primitive: Element, agent: str) -> None:
     primitive.attributes.pop("provider", None)
     if "template" not in primitive.attributes:  # a template keeps its agent
         primitive.attributes |= {"class": kind, **({"provider": provider[0]} if provider else {}), "type": name}
+
+
+def _parameter_pairs(primitive: Element) -> list[Element]:
+    return [pair for block in primitive.all("instance_attributes") for pair in block.all("nvpair")]
 
 
 def _find_primitive(root: Element, name: str) -> Element:

@@ -33,7 +33,7 @@ _MARGIN = 1.25
 _DEFAULT_TOKEN_S = 3.0
 _TOKEN_COEFFICIENT_S = 0.65
 #: Slower monitors are ignored, and slower keepalived checks count as this limit. Lint rules report them instead.
-_MAX_MONITOR_INTERVAL_S = 60.0
+MAX_MONITOR_INTERVAL_S = 60.0
 _MAX_CHECK_TIME_S = 15.0
 #: Corosync's default consensus timeout, as a multiple of the token timeout.
 _CONSENSUS_FACTOR = 1.2
@@ -188,7 +188,7 @@ def _slowest_restart(config: SourceConfig, durations: Durations) -> BudgetTerm:
 
     terms = []
     for resource in config.cib.resources:
-        intervals = [op.interval for op in resource.ops("monitor") if 0 < op.interval <= _MAX_MONITOR_INTERVAL_S]
+        intervals = [op.interval for op in resource.ops("monitor") if 0 < op.interval <= MAX_MONITOR_INTERVAL_S]
         if intervals and resource.type not in STORAGE_AGENTS:
             top_level_id = resource.top_level_id
             start_s = _start_s(resource, durations)

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from fenceline.config.formats import booleans
 from fenceline.config.formats.cib.fencing import IPMI_AGENTS as IPMI
 from fenceline.config.formats.cib.fencing import fencing_delays_s, is_sbd
 from fenceline.config.formats.cib.values import parse_seconds, score_or_zero
@@ -101,17 +102,21 @@ def priority_delay_s(config: SourceConfig) -> float:
 
 def sbd_watchdog_timeout_s(config: SourceConfig) -> float:
     """Return SBD's watchdog timeout: from the disk headers, from its sysconfig file, or the default of sbd(8)."""
-    lines = config.sbd_settings.all("sbd_watchdog_timeout") if config.sbd_settings else []
-    configured_s = parse_seconds(lines[-1][1][0]) if lines and lines[-1][1] else None
+    configured_s = parse_seconds(_sbd_setting(config, "sbd_watchdog_timeout"))
     in_headers = (float(values["watchdog"].value) for _, values in config.sbd_dump if "watchdog" in values)
     return max(in_headers, default=configured_s or 5.0)
 
 
 def sbd_start_delay_s(config: SourceConfig, msgwait: float) -> float:
     """Return how long a node waits at boot. For SBD_DELAY_START=yes that is ``msgwait`` seconds (sbd(8))."""
-    lines = config.sbd_settings.all("sbd_delay_start") if config.sbd_settings else []
-    value = lines[-1][1][0].lower() if lines and lines[-1][1] else "no"
-    return msgwait if value in ("yes", "y", "true", "on", "1") else parse_seconds(value) or 0.0
+    value = _sbd_setting(config, "sbd_delay_start")
+    return msgwait if booleans.SBD.is_true(value) else parse_seconds(value) or 0.0
+
+
+def _sbd_setting(config: SourceConfig, name: str) -> str:
+    """Return the last value of ``name`` in SBD's sysconfig file, or ""."""
+    lines = config.sbd_settings.all(name) if config.sbd_settings else []
+    return lines[-1][1][0] if lines and lines[-1][1] else ""
 
 
 def watchdog_fencing_s(config: SourceConfig) -> float:

@@ -92,7 +92,7 @@ def promotion_problems(topology: Topology, cib: str) -> list[str]:
 
 
 def candidate_problems(clones: Collection[str], cib: str) -> list[str]:
-    """Return those of the promotable ``clones`` in which no second member could be promoted.
+    """Return a message for each of the promotable ``clones`` in which no replica could be promoted.
 
     Raises:
         UnreadableOutput: If ``cib`` is not XML.

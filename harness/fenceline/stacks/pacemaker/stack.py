@@ -185,7 +185,7 @@ class PacemakerStack(SessionStack):
             FencelineError: If a member does not answer.
         """
         if self.topology.stack.runs_own_configuration:
-            if not self._settles_within(2):
+            if not self._wait_until_idle(2):
                 return ["Pacemaker has pending actions"]
             clones = settings_of(self.topology).promoted_clones.values()
             return redundancy.candidate_problems(clones, self.command(["cibadmin", "--query"])) if clones else []
@@ -199,17 +199,20 @@ class PacemakerStack(SessionStack):
             problems += redundancy.promotion_problems(self.topology, self.command(["cibadmin", "--query"]))
         return problems
 
-    def _settles_within(self, seconds: int) -> bool:
-        """Return whether Pacemaker has no pending action, now or within ``seconds``."""
+    def _wait_until_idle(self, seconds: int) -> bool:
+        """Wait at most ``seconds`` until Pacemaker has no pending action. Return whether it has none."""
         command = f"crm_resource --wait --timeout={seconds}s >/dev/null 2>&1 || echo pending"
         return not self.command(["sh", "-c", command]).strip()
 
     def repair_by_hand(self) -> bool:
         """Run ``repair.sh`` from ``stack.config`` on every member. It prints something if it repaired anything."""
-        has_folder = self.topology.stack.runs_own_configuration
-        script = has_folder and custom_config.read_file(self.topology, custom_config.REPAIR, self._bmc_password)
-        members = self.topology.cluster_nodes if script else ()
-        return any([self._run_with_timeout(node, ["sh", "-c", str(script)], 90.0).strip() for node in members])
+        if not self.topology.stack.runs_own_configuration:
+            return False
+        script = custom_config.read_file(self.topology, custom_config.REPAIR, self._bmc_password)
+        if not script:
+            return False
+        outputs = [self._run_with_timeout(node, ["sh", "-c", script], 90.0) for node in self.topology.cluster_nodes]
+        return any(output.strip() for output in outputs)
 
     def move(self, service: str, target: str | None) -> None:
         """Move ``service`` with crm_resource, to ``target`` or away from its current node."""
@@ -319,7 +322,7 @@ class PacemakerStack(SessionStack):
         """Clear the failed actions and fail counts, so that the next scenario sees only its own."""
         if self.topology.stack.runs_own_configuration:
             # A cleanup cancels a slow agent's first monitor, which the transition then records as failed.
-            self._settles_within(10)
+            self._wait_until_idle(10)
         self.command(["crm_resource", "--cleanup"])
 
     def epoch(self) -> int:

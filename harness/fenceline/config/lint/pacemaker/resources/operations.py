@@ -24,6 +24,7 @@ from fenceline.config.lint.diagnostic import (
 from fenceline.config.lint.pacemaker.misspelled_options import misspelled_options
 from fenceline.config.source.agent_catalog import LOCK_MANAGER_AGENTS, LONG_MONITOR_INTERVALS_S, STORAGE_AGENTS
 from fenceline.config.source.custom_agents import minimum_timeout_s
+from fenceline.config.source.failover_budget import MAX_MONITOR_INTERVAL_S
 from fenceline.config.source.source_config import CibConfig, SourceConfig
 
 #: A migration-threshold this large is never reached in practice.
@@ -158,7 +159,7 @@ def check_monitor_interval(config: SourceConfig, budget: float) -> Iterator[Diag
         ):
             op = min(monitors, key=lambda op: op.interval)
             # A derived budget leaves out the monitors of storage, so a usual interval may exceed it.
-            is_usual = resource.type in STORAGE_AGENTS and op.interval <= 60
+            is_usual_for_storage = resource.type in STORAGE_AGENTS and op.interval <= MAX_MONITOR_INTERVAL_S
             yield diagnostic_at(
                 op.location,
                 message=(
@@ -166,7 +167,7 @@ def check_monitor_interval(config: SourceConfig, budget: float) -> Iterator[Diag
                     f"failure can go unnoticed for {op.interval:g} s"
                 ),
                 change=changes.add_monitor(resource.id, _ADVISED_INTERVAL_S),
-            ).as_warning_if(is_usual)
+            ).as_warning_if(is_usual_for_storage)
 
 
 @rule("ignored-failure", "Pacemaker Explained, resource operations: on-fail", SHOWN_BY_KILL)
