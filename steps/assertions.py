@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import contextlib
-from collections.abc import Collection, Sequence
+from collections.abc import Callable, Collection, Sequence
 from dataclasses import asdict
 from typing import cast
 
@@ -18,7 +18,7 @@ from fenceline.model.verdict import Outage, Verdict
 from fenceline.scenario.context import ScenarioContext
 from fenceline.scenario.step_requirements import needs
 from fenceline.scenario.timed_assertions import DeadlineMissed
-from fenceline.scenario.vip_tracker import VipTracker
+from fenceline.scenario.vip_tracker import responders
 from fenceline.stacks.state import ClusterState
 from fenceline.steps.patterns import phrase, then, when
 
@@ -125,36 +125,34 @@ def _quick_reboot_hint(context: ScenarioContext, service: str) -> str:
 @needs("failover {service}")
 def relocates(context: ScenarioContext, service: str, node: str, seconds: str) -> None:
     name = context.node(node)
-    settings = context.cluster.topology.services[service]
-    if not settings.real_servers:
-        try:
-            context.since_fault.expect_event(
-                good_reply(service, context.moments.fault_injected_ns, name),
-                float(seconds),
-                f"{service} answered by {name}",
-            )
-        except DeadlineMissed as error:
-            raise DeadlineMissed(f"{error}{_quick_reboot_hint(context, service)}") from None
-        return
-    # A real server sends the reply, so check which director had the VIP when the request was sent.
-    vip_owners, is_good_reply = (
-        VipTracker(context.cluster.log, str(settings.required_vip.address)),
-        good_reply(service, context.moments.fault_injected_ns),
-    )
-    context.since_fault.expect_event(
-        lambda event: is_good_reply(event) and vip_owners.holder_at(event.data["sent_ns"]) == name,
-        float(seconds),
-        f"{service} answered by way of {name}",
-    )
+    how = "by way of" if context.cluster.topology.services[service].real_servers else "by"
+    try:
+        context.since_fault.expect_event(
+            _served_by(context, service, context.moments.fault_injected_ns, name),
+            float(seconds),
+            f"{service} answered {how} {name}",
+        )
+    except DeadlineMissed as error:
+        raise DeadlineMissed(f"{error}{_quick_reboot_hint(context, service)}") from None
+
+
+def _served_by(context: ScenarioContext, service: str, since_ns: int, node: str) -> Callable[[Event], bool]:
+    """Return a predicate for good replies that ``node`` served, to requests that were sent after ``since_ns``."""
+    is_good, responder = good_reply(service, since_ns), _responders(context, service)
+    return lambda event: is_good(event) and responder(event) == node
+
+
+def _responders(context: ScenarioContext, service: str) -> Callable[[Event], str | None]:
+    return responders(context.cluster.log, context.cluster.topology.services[service])
 
 
 @then(phrase(r"<service> answers within <seconds>"))
 def answers(context: ScenarioContext, service: str, seconds: str) -> None:
     """Assert that a request sent after the fault became active is answered by a node that the fault did not take
     out."""
-    is_good_reply = good_reply(service, context.moments.fault_injected_ns)
+    is_good_reply, responder = good_reply(service, context.moments.fault_injected_ns), _responders(context, service)
     context.since_fault.expect_event(
-        lambda event: is_good_reply(event) and not context.faults.is_lost(event.data["from"]),
+        lambda event: is_good_reply(event) and not context.faults.is_lost(event.data["from"] or responder(event)),
         float(seconds),
         f"{service} answering",
     )
@@ -195,13 +193,21 @@ def stays(context: ScenarioContext, service: str, node: str, seconds: str) -> No
 
 def only_answered_by(context: ScenarioContext, service: str, name: str, seconds: float, noun: str) -> None:
     """Assert that only the machine ``name`` answers for a service from now on. ``noun`` is used in the message."""
+    responder = _responders(context, service)
+
+    def is_from_machine(reply: Event) -> bool:
+        return (reply.data["from"] or responder(reply)) == name
+
     context.from_now.expect_no_next_event(
-        lambda since: lambda event: good_reply(service, since)(event) and event.data["from"] != name,
+        lambda since: lambda event: good_reply(service, since)(event) and not is_from_machine(event),
         seconds,
         f"{service} was answered by a {noun} other than {name}",
     )
     # The absence of other replies proves nothing unless this machine still answers.
-    context.from_now.expect_reply(service, name)
+    is_good = good_reply(service, context.clock.now_ns())
+    context.from_now.expect_next_event(
+        lambda event: is_good(event) and is_from_machine(event), 2.0, f"{service} answered by {name}"
+    )
 
 
 @then(phrase(r"<service> does not answer for <seconds>"))
@@ -223,7 +229,7 @@ def restarted_in_place(context: ScenarioContext, service: str, node: str, second
         f"{service}'s daemon restarted on {name}",
     )
     context.since_fault.expect_event(
-        good_reply(service, context.moments.fault_injected_ns, None if settings.real_servers else name),
+        _served_by(context, service, context.moments.fault_injected_ns, name),
         float(seconds),
         f"{service} answered by {name}",
     )

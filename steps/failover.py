@@ -3,11 +3,11 @@
 from __future__ import annotations
 
 from fenceline.core.errors import Undecided
-from fenceline.model.event import Event, good_reply
+from fenceline.model.event import good_reply
 from fenceline.model.verdict import Verdict
 from fenceline.scenario.context import ScenarioContext
 from fenceline.scenario.step_requirements import needs
-from fenceline.scenario.vip_tracker import VipTracker
+from fenceline.scenario.vip_tracker import responders
 from fenceline.steps.assertions import assert_invariant, is_fenced, outage_at_most
 from fenceline.steps.patterns import phrase, then
 
@@ -38,12 +38,7 @@ def fails_over(
     settings, since_ns = context.cluster.topology.services[service], context.moments.when_steps_start_ns
     if settings.active == "all":
         raise Undecided(f'{service} runs on all nodes, so it does not fail over; write: "{service}" answers within')
-    # Behind a load balancer a real server sends the reply, and the director is the node that has the VIP.
-    owners = VipTracker(context.run.log, str(settings.required_vip.address)) if settings.real_servers else None
-
-    def owner(reply: Event) -> str | None:
-        return owners.holder_at(reply.data["sent_ns"]) if owners else reply.data["from"]
-
+    owner = responders(context.run.log, settings)
     earlier = (event for event in reversed(context.run.log.events()) if event.t_ns <= since_ns)
     before = next(filter(good_reply(service, -1), earlier), None)
     if before is None:

@@ -417,3 +417,14 @@ def test_sbd_delay_start_is_kept(value, delay_s):
 def test_a_usual_monitor_interval_of_storage_is_no_error(interval, severity):
     crm = f"primitive vg LVM params volgrpname=data op monitor interval={interval}\ngroup g vg vip"
     assert rules(cluster(crm))["slow-monitor"] == severity
+
+
+@pytest.mark.parametrize(
+    ("resource", "unit", "package"),
+    [("systemd:smb", "smbd", "samba"), ("lsb:postfix", "postfix@-", "postfix"), ("systemd:billing", "billing", None)],
+)
+def test_a_unit_runs_for_real_if_its_debian_package_is_known(resource, unit, package):
+    project = cluster(f"primitive app {resource} op monitor interval=10s\ngroup g vip app")
+    assert primitive(project, "app")[0] == unit
+    assert project.topology.packages == ({package} if package else set())
+    assert bool(project.stubs) is (package is None)

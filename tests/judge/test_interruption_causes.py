@@ -13,7 +13,7 @@ from fenceline.judge.timeline.ownership import interruptions
 from fenceline.model.impact import Impact
 from fenceline.model.load import load_topology, parse_topology
 from fenceline.model.verdict import Verdict
-from tests.judge.logs import SAN, A, B, C, Log, farm, green, topology
+from tests.judge.logs import SAN, A, B, C, Log, farm, green, ns, topology
 
 MOVED = "moved only for cause"
 PASS, FAIL = Verdict.PASS, Verdict.FAIL
@@ -1029,3 +1029,19 @@ def test_a_director_without_a_peer_may_release_the_address_only_if_its_own_cable
         log.add(t, "guest", node, "address", ip="192.168.70.200", present=present)
     result = end_and_check(log)
     assert result.verdict is verdict, result.reason
+
+
+@pytest.mark.parametrize(
+    ("is_promotable", "failed_on", "begin", "seconds", "verdict"),
+    [(True, A, 31, 0.1, PASS), (False, A, 31, 0.1, FAIL), (True, B, 31, 0.1, FAIL)]
+    + [(True, A, 29, 0.1, FAIL), (True, A, 40, 0.1, FAIL), (True, A, 31, 5, FAIL)],
+)
+def test_our_cleanup_explains_only_a_brief_restart_of_what_follows_a_promoted_instance(
+    is_promotable, failed_on, begin, seconds, verdict
+):
+    plain = topology()
+    stack = plain.stack.model_copy(update={"promoted_clones": {"web": "db"} if is_promotable else {}})
+    log = Log(plain.model_copy(update={"stack": stack})).baseline().ready(1)
+    log.vip(begin, A, False).vip(begin + seconds, A)
+    cleanup = {"cleaned": [f"db_monitor_0 on {failed_on}: error"], "cleanup_start_ns": ns(30), "cleanup_end_ns": ns(31)}
+    assert log.add(50, "scenario", None, "whole", **cleanup).end(60).check(MOVED).verdict is verdict

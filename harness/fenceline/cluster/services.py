@@ -87,8 +87,8 @@ class Services:
     def serving(self, service: str) -> str:
         """Return the node that serves ``service`` now, as seen from outside.
 
-        This is the node that answers the next probe. For a load balancer, whose real servers answer, it is the node
-        with the VIP. If neither identifies a single node, the cluster's own view decides.
+        This is the node that answers the next probe. If a real server answers, or the reply names no node, it is the
+        node with the VIP. If neither identifies a single node, the cluster's own view decides.
 
         Raises:
             ClusterError: If no node serves, and the cluster reports that the service runs nowhere.
@@ -108,7 +108,7 @@ class Services:
         except Timeout:
             return self.owner(service)
         holders = [event.data["from"]]
-        if settings.real_servers:
+        if settings.vip and (settings.real_servers or holders == [None]):
             vip = f"address {settings.vip.address}"
             holders = [
                 node

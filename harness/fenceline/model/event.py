@@ -99,7 +99,7 @@ healing            scenario  {faults: [...]}: from here on, the remaining faults
 whole              scenario  {seconds, within, problems: [...], switched_on: [node, ...], rebooted: [node, ...],
                              cleaned: [...]}: the cluster recovered, unless there are problems; or {skipped: why
                              recovery was not required}. ``within`` is the time allowed, and ``cleaned`` the failed
-                             actions that the harness cleaned up
+                             actions that the harness cleaned up. {cleanup_start_ns, cleanup_end_ns} say when
 chaos              scenario  {schedule, seed, profile, ground: survivable | any | maintenance, actions: a count}: a list
                              of generated faults starts. ``ground`` limits how much of the cluster they may take down
 chaos.hit          scenario  {number, fault, when, state, doing, roles: {node: role}, in_force: [fault, ...]}: the

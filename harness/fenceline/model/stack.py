@@ -200,6 +200,10 @@ class StackModel(Strict):
         """Whether the cluster runs the user's configuration files unchanged, including their mistakes."""
         return False
 
+    def follows_promoted_clone(self, service: str) -> bool:
+        """Return whether the user's own configuration ties ``service`` to the promoted instance of a clone."""
+        return False
+
     def avoided_by(self, service: str) -> frozenset[str]:
         """Return the services whose node ``service`` leaves if it can, according to the user's configuration."""
         return frozenset()

@@ -239,6 +239,7 @@ def heal_and_recover(cluster: Any) -> bool:
             "switched_on": recovery.switched_on,
             "rebooted": recovery.rebooted,
             "cleaned": recovery.cleaned,
+            **recovery.cleanup_times,
         },
     )
     return not recovery.problems
@@ -277,6 +278,7 @@ class _Recovery:
     switched_on: list[str] = field(default_factory=list)
     rebooted: list[str] = field(default_factory=list)
     cleaned: list[str] = field(default_factory=list)
+    cleanup_times: dict[str, int] = field(default_factory=dict)
     _off_since: dict[str, float] = field(default_factory=dict)
 
     def wait(self, within: float) -> None:
@@ -324,7 +326,9 @@ class _Recovery:
         )
 
     def _clean_up(self, failures: list[str]) -> None:
+        start_ns = self.cluster.clock.now_ns()
         if try_cleanup(self.cluster):
+            self.cleanup_times = {"cleanup_start_ns": start_ns, "cleanup_end_ns": self.cluster.clock.now_ns()}
             self.cleaned = [failure.removeprefix(FAILED_ACTION) for failure in failures]
 
     def _switch_on(self) -> None:

@@ -1,8 +1,11 @@
-"""Track which node holds a VIP, to find the load balancer that forwarded a request."""
+"""Track which node holds a VIP, to find the node behind a reply that does not name it."""
 
 from __future__ import annotations
 
+from collections.abc import Callable
+
 from fenceline.model.event import Event
+from fenceline.model.topology import Service
 from fenceline.observe.log import EventLog
 
 _KINDS = frozenset({"address", "power.off", "power.paused", "power.resumed"})
@@ -40,3 +43,17 @@ class VipTracker:
             if event.kind == "address" and event.data["present"]:
                 holders[event.node] = None
         return next((node for node in reversed(holders) if node not in paused), None)
+
+
+def responders(log: EventLog, service: Service) -> Callable[[Event], str | None]:
+    """Return a function that gives the node which served a reply of ``service``, or None if that is unknown.
+
+    That is the holder of the VIP if the reply comes from a real server, or if it names no node, as with a TCP probe.
+    """
+    tracker = VipTracker(log, str(service.vip.address)) if service.vip else None
+
+    def responder(reply: Event) -> str | None:
+        named = None if service.real_servers else reply.data["from"] or reply.data.get("to")
+        return named or (tracker.holder_at(reply.data["sent_ns"]) if tracker else None)
+
+    return responder

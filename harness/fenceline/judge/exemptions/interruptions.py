@@ -8,7 +8,7 @@ from fenceline.judge.exemptions.availability import NO_QUORUM, cannot_run
 from fenceline.judge.exemptions.fencing import LOSSY_LINKS, frozen_file_system
 from fenceline.judge.exemptions.registry import Exemption
 from fenceline.judge.timeline.causes import causes_of
-from fenceline.judge.timeline.events import FaultStage, Resumed, View
+from fenceline.judge.timeline.events import FaultStage, FinalWait, Resumed, View
 from fenceline.judge.timeline.fault_records import FaultRecord, fault_records, faults_during
 from fenceline.judge.timeline.history import History
 from fenceline.judge.timeline.interruption_causes import faults_behind
@@ -40,6 +40,14 @@ MADE_ROOM = Exemption(
     "The other service came to its node, because an administrator moved it there or it had no other node left. A "
     "service that it only avoids was on its node, or arrived there within the action timeout.",
 )
+CLEANUP = Exemption(
+    "restarted by the cleanup",
+    "A cleanup erases the history of a promoted instance. Until it has probed that instance again, Pacemaker takes it "
+    "for stopped, and restarts what is ordered after its promotion.",
+    "The service follows a promoted instance. It was restarted in place within a second, while or just after Fenceline "
+    "cleaned up a failure on its node.",
+)
+_CLEANUP_REACTION_NS, _CLEANUP_RESTART_NS = to_ns(3.0), to_ns(1.0)
 FAILBACK = Exemption(
     "failback",
     "With `failback: true`, a service moves to a preferred node once each time that node becomes eligible again.",
@@ -61,6 +69,8 @@ def interruption_exemptions(history: History, interruption: Interruption) -> Ite
         yield from _over(history, DEPENDENCY, interruption, f"it needs {other}")
     for other in _displacing_services(history, interruption):
         yield from _over(history, MADE_ROOM, interruption, f"{other} came to {owner}")
+    if _follows_cleanup(history, interruption):
+        yield from _over(history, CLEANUP, interruption, f"failed actions on {owner} were cleaned up")
     yield from frozen_file_system(history, owner, interruption.start_ns, name)
     for title in _lossy_link_faults(history, interruption):
         yield from _over(history, LOSSY_LINKS, interruption, title)
@@ -79,6 +89,17 @@ def only_paused(history: History, interruption: Interruption) -> list[ExemptionU
 def _over(history: History, exemption: Exemption, interruption: Interruption, detail: str) -> list[ExemptionUse]:
     return exemption.over(
         history, interruption.span, detail, service=interruption.service, nodes=[interruption.old_owner]
+    )
+
+
+def _follows_cleanup(history: History, interruption: Interruption) -> bool:
+    is_brief_restart = interruption.is_in_place and interruption.span.length_ns <= _CLEANUP_RESTART_NS
+    if not (is_brief_restart and history.topology.stack.follows_promoted_clone(interruption.service)):
+        return False
+    return any(
+        interruption.start_ns in Span(recovery.cleanup_start_ns, recovery.cleanup_end_ns + _CLEANUP_REACTION_NS)
+        for recovery in history.of(FinalWait, kind="whole")
+        if any(f" on {interruption.old_owner}:" in failure for failure in recovery.cleaned)
     )
 
 

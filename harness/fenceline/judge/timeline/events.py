@@ -471,6 +471,8 @@ class FinalWait(Event):
     switched_on: tuple[str, ...] = ()
     rebooted: tuple[str, ...] = ()
     cleaned: tuple[str, ...] = ()
+    cleanup_start_ns: int = 0
+    cleanup_end_ns: int = 0
 
 
 @event_type("chaos")

@@ -245,6 +245,9 @@ class PacemakerSettings(StackModel):
     def displaces_services(self) -> bool:
         return self.properties.get("placement-strategy", "default") != "default"
 
+    def follows_promoted_clone(self, service: str) -> bool:
+        return service in self.promoted_clones
+
     def avoided_by(self, service: str) -> frozenset[str]:
         return frozenset(self.avoids.get(service, ()))
 

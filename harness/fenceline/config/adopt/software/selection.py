@@ -6,7 +6,7 @@ import re
 from collections import Counter
 from collections.abc import Callable, Collection, Iterable, Mapping
 
-from fenceline.config.adopt.software import mariadb, nfs, postgresql, redis, web
+from fenceline.config.adopt.software import mariadb, nfs, packaged, postgresql, redis, web
 from fenceline.config.adopt.software.recipe import Recipe, Site
 from fenceline.config.formats.cib.view import Primitive
 from fenceline.config.source.agent_catalog import ADDRESS_AGENTS, CLOUD_ADDRESS_AGENTS, KNOWN_PORTS, NFS_SERVERS
@@ -24,6 +24,7 @@ _RECIPES: tuple[tuple[str, str, Callable[[Site], Recipe | None]], ...] = (
     ("redis", "redis(-server)?", redis.redis),
     ("nfsserver", "|".join(NFS_SERVERS), nfs.server),
     ("exportfs", "", nfs.export),
+    ("", packaged.UNIT_NAMES, packaged.server),
 )
 #: Agents that run unchanged and start no application.
 _UNCHANGED_AGENTS = (
