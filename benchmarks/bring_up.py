@@ -15,12 +15,12 @@ import sys
 import tempfile
 from pathlib import Path
 
-from fenceline.cluster.cluster import Cluster, ClusterOptions
 from fenceline.core.clock import SECOND
 from fenceline.core.progress import Progress
 from fenceline.core.trust import NO_SANDBOX
 from fenceline.machines.uml.kernel import KERNEL_VARIABLE
 from fenceline.model.load import load_topology
+from fenceline.provision.cluster import ClusterOptions, ProvisionedCluster
 from fenceline.scenario.pool import ClusterPool
 
 #: (phase, event kind, event data). A phase ends with the first matching event on the preferred node.
@@ -34,7 +34,7 @@ PHASES = (
 )
 
 
-def relocate(cluster: Cluster, node: str) -> None:
+def relocate(cluster: ProvisionedCluster, node: str) -> None:
     """Move "web" to ``node``, clear the move constraint, and wait until the cluster is healthy.
 
     Raises:

@@ -22,13 +22,13 @@ from pathlib import Path
 
 from benchmarks.memory import host_memory_mib
 from benchmarks.virtual_time import Run, measure_phase
-from fenceline.cluster.cluster import Cluster, ClusterOptions
 from fenceline.core.errors import ClusterError
 from fenceline.core.progress import Progress
 from fenceline.machines.drivers import make_clock
 from fenceline.model.load import load_topology, parse_topology
 from fenceline.model.topology import Topology
 from fenceline.observe.log import EventLog
+from fenceline.provision.cluster import ClusterOptions, ProvisionedCluster
 
 _KIB_PER_MIB = 1024
 _RSS_COMMAND = (
@@ -70,7 +70,7 @@ def measure(count: int, memory: str, idle_s: float) -> tuple[float, ...]:
     run, topology = Run(), with_members(count, memory)
     with tempfile.TemporaryDirectory() as folder:
         log = EventLog(Path(folder) / "events.jsonl", make_clock("virtual", seed=1))
-        cluster = Cluster(topology, log, Path(folder) / "consoles", ClusterOptions("virtual"), Progress())
+        cluster = ProvisionedCluster(topology, log, Path(folder) / "consoles", ClusterOptions("virtual"), Progress())
         run.count_steps_of(log.clock.calendar)
         try:
             with measure_phase(run, cluster, "formed"):

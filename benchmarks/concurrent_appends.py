@@ -18,11 +18,11 @@ from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass
 from pathlib import Path
 
-from fenceline.cluster.cluster import Cluster, ClusterOptions
 from fenceline.daemons.ledger import PROGRAM
 from fenceline.model.load import load_topology, merged, parse_topology
 from fenceline.model.topology import Topology
 from fenceline.observe.log import EventLog
+from fenceline.provision.cluster import ClusterOptions, ProvisionedCluster
 
 #: The topology and its overrides, by row name.
 FILE_SYSTEMS: dict[str, tuple[str, dict]] = {
@@ -96,7 +96,7 @@ def topology_of(name: str) -> Topology:
 def measure(topology: Topology, records: int, driver: str) -> Iterator[Row]:
     """Yield the rows without and with the lock, measured on a new cluster."""
     with tempfile.TemporaryDirectory(prefix="fl-bench-") as scratch:
-        cluster = Cluster(topology, EventLog(), Path(scratch) / "consoles", ClusterOptions(driver))
+        cluster = ProvisionedCluster(topology, EventLog(), Path(scratch) / "consoles", ClusterOptions(driver))
         cluster.up()
         try:
             cluster.append_client.stop()  # its records would disturb the measurement
@@ -107,7 +107,7 @@ def measure(topology: Topology, records: int, driver: str) -> Iterator[Row]:
             cluster.down()
 
 
-def run_round(cluster: Cluster, path: str, records: int, locked: bool) -> Row:
+def run_round(cluster: ProvisionedCluster, path: str, records: int, locked: bool) -> Row:
     """Make every node append ``records`` records to the file ``path``."""
     nodes = cluster.topology.cluster_nodes
 

@@ -99,12 +99,12 @@ def _plain_http_server() -> Iterator[tuple]:
 
 @contextlib.contextmanager
 def _real_cluster(name: str) -> Iterator[tuple]:
-    from fenceline.cluster.cluster import Cluster, ClusterOptions
     from fenceline.core.progress import Progress
+    from fenceline.provision.cluster import ClusterOptions, ProvisionedCluster
 
     with TemporaryDirectory(prefix="fl-bench-") as scratch:
         log = EventLog()
-        cluster = Cluster(
+        cluster = ProvisionedCluster(
             load_topology(name),
             log,
             Path(scratch) / "consoles",

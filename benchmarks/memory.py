@@ -18,12 +18,12 @@ import tempfile
 from pathlib import Path
 
 from benchmarks.bring_up import relocate
-from fenceline.cluster.cluster import Cluster, ClusterOptions
 from fenceline.core.errors import FencelineError
 from fenceline.core.progress import Progress
 from fenceline.host.sandbox import program_pid
 from fenceline.model.load import load_topology
 from fenceline.observe.log import EventLog
+from fenceline.provision.cluster import ClusterOptions, ProvisionedCluster
 
 _PAGE, _MIB = 4096, 2**20
 
@@ -54,7 +54,7 @@ def page_digests(pid: int) -> set[bytes]:
     return digests
 
 
-def move_and_return(cluster: Cluster) -> None:
+def move_and_return(cluster: ProvisionedCluster) -> None:
     """Move the service to the standby and back.
 
     Raises:
@@ -64,7 +64,7 @@ def move_and_return(cluster: Cluster) -> None:
         relocate(cluster, node)
 
 
-def measure(cluster: Cluster, balloons: list[int]) -> None:
+def measure(cluster: ProvisionedCluster, balloons: list[int]) -> None:
     """Print a row for each way to save memory."""
     members = [cluster.machines[node] for node in cluster.topology.cluster_nodes]
     pids = [program_pid(member.processes()[0]) for member in members]
@@ -105,7 +105,7 @@ def main() -> int:
     parser.add_argument("--balloon", type=int, nargs="+", default=[64, 128, 192], metavar="MIB")
     options = parser.parse_args()
     with tempfile.TemporaryDirectory() as folder:
-        cluster = Cluster(
+        cluster = ProvisionedCluster(
             load_topology("web-iscsi"),
             EventLog(Path(folder) / "events.jsonl"),
             Path(folder) / "consoles",

@@ -16,7 +16,6 @@ import sys
 import tempfile
 from pathlib import Path
 
-from fenceline.cluster.cluster import Cluster, ClusterOptions
 from fenceline.core.clock import HOST_CLOCK
 from fenceline.core.errors import Timeout
 from fenceline.faults import make_fault
@@ -24,6 +23,7 @@ from fenceline.model.event import Event
 from fenceline.model.load import load_topology, merged, parse_topology
 from fenceline.model.totem import Totem
 from fenceline.observe.log import EventLog
+from fenceline.provision.cluster import ClusterOptions, ProvisionedCluster
 
 
 def main() -> int:
@@ -38,7 +38,7 @@ def main() -> int:
     topology = parse_topology(merged(raw, {"fencing": {"method": "none"}, "stack": {"token": options.token}}), "bench")
     totem = Totem(topology.stack.token)
     with tempfile.TemporaryDirectory(prefix="fl-bench-") as scratch:
-        cluster = Cluster(topology, EventLog(), Path(scratch) / "consoles", ClusterOptions(options.driver))
+        cluster = ProvisionedCluster(topology, EventLog(), Path(scratch) / "consoles", ClusterOptions(options.driver))
         cluster.up()
         try:
             print(
@@ -53,7 +53,7 @@ def main() -> int:
     return 0
 
 
-def measure(cluster: Cluster, percent: float, seconds: float) -> str:
+def measure(cluster: ProvisionedCluster, percent: float, seconds: float) -> str:
     """Apply one loss rate and return the formatted cells of its row."""
     cluster.waits.members(60)
     before, since = links_down(cluster), HOST_CLOCK.now_ns()
@@ -75,7 +75,7 @@ def measure(cluster: Cluster, percent: float, seconds: float) -> str:
     return f"{packets:8} {packets / seconds:9.1f} {links_down(cluster) - before:11} {len(splits):6} {first}"
 
 
-def links_down(cluster: Cluster) -> int:
+def links_down(cluster: ProvisionedCluster) -> int:
     """Return the total number of link failures that Corosync has counted on all nodes."""
     return sum(
         int(count)

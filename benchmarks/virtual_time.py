@@ -23,12 +23,12 @@ from collections.abc import Iterator
 from dataclasses import dataclass, field
 from pathlib import Path
 
-from fenceline.cluster.cluster import Cluster, ClusterOptions
 from fenceline.core.progress import Progress
 from fenceline.machines.drivers import make_clock
 from fenceline.machines.virtual.calendar import Calendar
 from fenceline.model.load import load_topology
 from fenceline.observe.log import EventLog
+from fenceline.provision.cluster import ClusterOptions, ProvisionedCluster
 
 _TICKS_PER_S = os.sysconf("SC_CLK_TCK")
 
@@ -56,7 +56,7 @@ class Run:
         calendar.step = timed
 
 
-def guest_cpu_seconds(cluster: Cluster) -> Counter[int]:
+def guest_cpu_seconds(cluster: ProvisionedCluster) -> Counter[int]:
     """Return the CPU seconds used by each running machine, by process group."""
     groups = {os.getpgid(machine.pid) for machine in cluster.machines.values() if machine.pid}
     cpu_s: Counter[int] = Counter()
@@ -71,7 +71,7 @@ def guest_cpu_seconds(cluster: Cluster) -> Counter[int]:
 
 
 @contextlib.contextmanager
-def measure_phase(run: Run, cluster: Cluster, name: str) -> Iterator[None]:
+def measure_phase(run: Run, cluster: ProvisionedCluster, name: str) -> Iterator[None]:
     """Measure one phase. Guest CPU time counts only machines that still run at its end."""
     clock, guests, harness = cluster.clock, guest_cpu_seconds(cluster), time.process_time()
     virtual, real, simulation = clock.now(), time.monotonic(), run.simulation_cpu_s
@@ -94,7 +94,7 @@ def measure(topology_name: str, seed: int, idle_s: float) -> Run:
     run, topology = Run(), load_topology(topology_name)
     with tempfile.TemporaryDirectory() as folder:
         log = EventLog(Path(folder) / "events.jsonl", make_clock("virtual", seed=seed))
-        cluster = Cluster(topology, log, Path(folder) / "consoles", ClusterOptions("virtual"), Progress())
+        cluster = ProvisionedCluster(topology, log, Path(folder) / "consoles", ClusterOptions("virtual"), Progress())
         run.count_steps_of(log.clock.calendar)
         try:
             with measure_phase(run, cluster, "power-on until healthy"):

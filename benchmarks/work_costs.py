@@ -19,12 +19,12 @@ from collections.abc import Callable
 from dataclasses import fields, replace
 from pathlib import Path
 
-from fenceline.cluster.cluster import Cluster, ClusterOptions
 from fenceline.core.progress import Progress
 from fenceline.machines.drivers import make_clock
 from fenceline.machines.virtual.work_costs import PROFILES, WorkCosts
 from fenceline.model.load import load_topology
 from fenceline.observe.log import EventLog
+from fenceline.provision.cluster import ClusterOptions, ProvisionedCluster
 
 HOST = "san-01"
 #: Runs in the guest and prints the microseconds per operation for each kind of work.
@@ -61,11 +61,13 @@ print(json.dumps({name: min(took(count, do) for _ in range(RUNS)) for name, (do,
 """
 
 
-def measure(driver: str, runs: int, prepare: Callable[[Cluster], None] = lambda cluster: None) -> dict[str, float]:
+def measure(
+    driver: str, runs: int, prepare: Callable[[ProvisionedCluster], None] = lambda cluster: None
+) -> dict[str, float]:
     """Return the microseconds per operation for each kind of work on a guest of ``driver``."""
     with tempfile.TemporaryDirectory() as folder:
         log = EventLog(Path(folder) / "events.jsonl", make_clock(driver, seed=1))
-        cluster = Cluster(
+        cluster = ProvisionedCluster(
             load_topology("web-iscsi"),
             log,
             Path(folder) / "consoles",

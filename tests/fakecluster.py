@@ -15,7 +15,6 @@ from pathlib import Path
 from types import SimpleNamespace
 from typing import Annotated, Any, ClassVar
 
-from fenceline.cluster.access import write_access
 from fenceline.core.errors import ClusterError, FaultError, MachineError
 from fenceline.faults import FaultControl
 from fenceline.faults.base import fault
@@ -23,6 +22,7 @@ from fenceline.faults.parameters import Node, Seconds
 from fenceline.lab import supervisor
 from fenceline.machines.protocol import Power
 from fenceline.model.impact import Impact
+from fenceline.provision.access import write_access
 from fenceline.stacks.state import ClusterState, MemberState, ResourceState
 
 ROOT = Path(__file__).resolve().parents[1]

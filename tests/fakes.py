@@ -13,8 +13,6 @@ from pathlib import Path
 from types import SimpleNamespace
 from typing import Any
 
-from fenceline.cluster.cluster import Cluster
-from fenceline.cluster.guests import Guests
 from fenceline.cluster.logs import GuestLogs
 from fenceline.cluster.services import Services
 from fenceline.cluster.waits import Waits
@@ -30,6 +28,8 @@ from fenceline.machines.network.bridge_rules import BridgeRules
 from fenceline.machines.protocol import AgentStream, Power
 from fenceline.model.topology import Topology
 from fenceline.observe.log import EventLog
+from fenceline.provision.cluster import ProvisionedCluster
+from fenceline.provision.guests import Guests
 from fenceline.scenario.context import ScenarioContext
 from fenceline.scenario.pool import ClusterPool
 from fenceline.scenario.run import Run, RunInfo
@@ -316,11 +316,11 @@ class FakeWaits(Waits):
 class FakeCluster:
     """A cluster whose state is in plain attributes that tests can set."""
 
-    machine = Cluster.machine
-    is_running = Cluster.is_running
-    power_on = Cluster.power_on
-    state = Cluster.state
-    problems = Cluster.problems
+    machine = ProvisionedCluster.machine
+    is_running = ProvisionedCluster.is_running
+    power_on = ProvisionedCluster.power_on
+    state = ProvisionedCluster.state
+    problems = ProvisionedCluster.problems
 
     def __init__(
         self, topology: Topology, log: EventLog, consoles: Path, options: Any = None, progress: Progress | None = None

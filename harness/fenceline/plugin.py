@@ -305,8 +305,8 @@ def _end_on_sigterm(config: pytest.Config) -> None:
 @pytest.fixture(scope="session")
 def fenceline_pool(request: pytest.FixtureRequest) -> Iterator[ClusterPool]:
     """The session's cluster pool."""
-    from fenceline.cluster.cluster import ClusterOptions
     from fenceline.core.progress import Progress
+    from fenceline.provision.cluster import ClusterOptions
     from fenceline.scenario.pool import ClusterPool
 
     config = request.config

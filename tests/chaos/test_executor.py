@@ -14,7 +14,6 @@ from fenceline.chaos.episode import EpisodeRunner
 from fenceline.chaos.executor import ScheduleExecutor, run_chaos
 from fenceline.chaos.history import open_chaos_history
 from fenceline.chaos.schedule import SCHEDULE_FILE, ScheduleError, load_schedule, parse_schedule
-from fenceline.cluster.cluster import ClusterOptions
 from fenceline.core.errors import ClusterError, FaultError
 from fenceline.core.progress import Progress
 from fenceline.faults.base import FAULTS, OnNode, fault
@@ -25,6 +24,7 @@ from fenceline.machines.virtual.clock import VirtualClock
 from fenceline.model.impact import Impact
 from fenceline.model.verdict import Verdict
 from fenceline.observe.log import EventLog
+from fenceline.provision.cluster import ClusterOptions
 from fenceline.scenario.pool import ClusterPool
 from tests.clocks import WAIT_TIMEOUT_S
 from tests.fakes import FakeCluster, make_cluster, make_context
@@ -288,7 +288,7 @@ def test_the_chaos_step_generates_runs_and_saves_a_schedule(context, tickle, tmp
 
 def test_an_episode_is_a_judged_run(tickle, tmp_path, monkeypatch):
     """Use the real pool, context and judge with fake machines, which no client probes."""
-    monkeypatch.setattr("fenceline.scenario.pool.Cluster", FakeCluster)
+    monkeypatch.setattr("fenceline.scenario.pool.ProvisionedCluster", FakeCluster)
     lines: list[str] = []
     runner = EpisodeRunner(
         ClusterPool(ClusterOptions("uml"), Progress(lines.append)),
@@ -305,7 +305,7 @@ def test_an_episode_is_a_judged_run(tickle, tmp_path, monkeypatch):
 
 
 def test_an_invalid_schedule_builds_no_cluster(tmp_path, monkeypatch):
-    monkeypatch.setattr("fenceline.scenario.pool.Cluster", None)
+    monkeypatch.setattr("fenceline.scenario.pool.ProvisionedCluster", None)
     with pytest.raises(ScheduleError, match="no node 'rs-09'"):
         EpisodeRunner(ClusterPool(ClusterOptions("uml"), Progress(print)), tmp_path / "runs").run(
             schedule({"fault": "stun", "with": {"node": "rs-09"}, "at": 0}), "a test"

@@ -9,22 +9,22 @@ from pathlib import Path
 
 import pytest
 
-from fenceline.cluster.cluster import Cluster, ClusterOptions
 from fenceline.machines.drivers import make_clock
 from fenceline.machines.image.guest_image import find_image
 from fenceline.machines.virtual.kernel_build import find_kernel
 from fenceline.model.load import load_with_overrides
 from fenceline.observe.log import EventLog
+from fenceline.provision.cluster import ClusterOptions, ProvisionedCluster
 from tests.fabrics import skip_unless
 from tests.machines.test_contract import libvirt_rig, spec  # noqa: F401 - the first is a fixture
 
 
 @contextlib.contextmanager
-def booted(driver: str, folder: Path) -> Iterator[Cluster]:
+def booted(driver: str, folder: Path) -> Iterator[ProvisionedCluster]:
     """The machines of web-iscsi, without their cluster software."""
     topology = load_with_overrides("web-iscsi", (), {"stack": {"start": "never"}}, "the test")
     log = EventLog(folder / "events.jsonl", make_clock(driver, seed=1))
-    cluster = Cluster(topology, log, folder / "consoles", ClusterOptions(driver))
+    cluster = ProvisionedCluster(topology, log, folder / "consoles", ClusterOptions(driver))
     try:
         cluster.up()
         yield cluster

@@ -9,7 +9,6 @@ from pathlib import Path
 
 import pytest
 
-from fenceline.cluster.cluster import Cluster
 from fenceline.core.errors import HostError
 from fenceline.core.paths import remove_folder
 from fenceline.core.trust import NO_SANDBOX
@@ -17,6 +16,7 @@ from fenceline.host import process
 from fenceline.host import sandbox as module
 from fenceline.host.sandbox import SANDBOX_ID, Sandbox, program_pid
 from fenceline.observe.log import EventLog
+from fenceline.provision.cluster import ProvisionedCluster
 from tests.clocks import WAIT_TIMEOUT_S, eventually
 from tests.sandbox.conftest import SECRET
 
@@ -126,7 +126,7 @@ def test_a_kernel_cannot_leave_its_process_group():
 
 def test_a_host_without_the_sandbox_refuses_unless_the_user_says_otherwise(web, tmp_path, monkeypatch):
     monkeypatch.setattr(module, "sandbox_problem", lambda: "apt-get install bubblewrap")
-    for refused in (lambda: bash("true"), Cluster(web, EventLog(), tmp_path).up):
+    for refused in (lambda: bash("true"), ProvisionedCluster(web, EventLog(), tmp_path).up):
         with pytest.raises(HostError, match="apt-get install bubblewrap.*--no-sandbox"):
             refused()
     monkeypatch.setenv(NO_SANDBOX.variable, "1")

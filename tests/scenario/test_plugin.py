@@ -55,7 +55,7 @@ def judge(events, topology):
     figures = figures | {"longest_outage_s": outages[0].seconds} if outages else figures
     return Judgement(verdict, (CheckResult("single mount", verdict, "as the tag says"),), outages, figures)
 
-fenceline.scenario.pool.Cluster = make
+fenceline.scenario.pool.ProvisionedCluster = make
 fenceline.scenario.pool.make_clock = lambda *_: SimulatedClock()
 fenceline.scenario.run.judge = fenceline.scenario.ending.judge = judge
 fenceline.scenario.ending.configuration_digests = lambda cluster: {}

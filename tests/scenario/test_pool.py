@@ -4,14 +4,14 @@ from __future__ import annotations
 
 import pytest
 
-from fenceline.cluster.cluster import ClusterOptions
-from fenceline.cluster.snapshots import SavedState, Snapshot
 from fenceline.core.errors import ClusterError, MachineError
 from fenceline.core.progress import Progress
 from fenceline.faults import make_fault
 from fenceline.machines.protocol import Power
 from fenceline.model.load import load_topology
 from fenceline.model.verdict import VIOLATED_AS_EXPECTED, CheckResult, Judgement, Verdict
+from fenceline.provision.cluster import ClusterOptions
+from fenceline.provision.snapshots import SavedState, Snapshot
 from fenceline.scenario import pool as pool_module
 from fenceline.scenario.pool import ClusterPool, reset_placement
 from tests.clocks import SimulatedClock
@@ -54,7 +54,7 @@ def rig(tmp_path, web, monkeypatch):
             return any(text in line for line in self.lines)
 
     clusters, clock = Clusters(), SimulatedClock()
-    monkeypatch.setattr(pool_module, "Cluster", clusters.make)
+    monkeypatch.setattr(pool_module, "ProvisionedCluster", clusters.make)
     monkeypatch.setattr(pool_module, "make_clock", lambda *_: clock)
     yield clusters
     for cluster in clusters.created:

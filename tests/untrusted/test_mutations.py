@@ -24,14 +24,14 @@ from fenceline.chaos.generation.generator import ScheduleGenerator
 from fenceline.chaos.profile import load_profile
 from fenceline.chaos.schedule import check_schedule, dump_schedule, topology_of
 from fenceline.cli.commands.chaos import load_schedule_or_run
-from fenceline.cluster.access import write_access
-from fenceline.cluster.builder import MachinePlan, Secrets
 from fenceline.core.errors import FencelineError
 from fenceline.daemons import tables
 from fenceline.machines.image import rootfs
 from fenceline.machines.image.guest_image import ensure_image, recipe_key
 from fenceline.model import documents
 from fenceline.model.load import TOPOLOGY_DIR, TopologyError, load_topology, merged
+from fenceline.provision.access import write_access
+from fenceline.provision.builder import MachinePlan, Secrets
 from fenceline.scenario.run import Run
 from fenceline.stacks.base import make_stack
 from tests.untrusted.inputs import SECRET

@@ -7,10 +7,10 @@ from contextlib import contextmanager
 from pathlib import Path
 
 from fenceline.chaos.episode import EpisodeRunner
-from fenceline.cluster.cluster import ClusterOptions
 from fenceline.core.progress import Progress
 from fenceline.core.project import Project
 from fenceline.faults.requirements import local_environment, unmet_requirements
+from fenceline.provision.cluster import ClusterOptions
 from fenceline.scenario.pool import ClusterPool
 
 

@@ -6,10 +6,9 @@ import contextlib
 from collections.abc import Callable
 from functools import partial
 from pathlib import Path
+from typing import cast
 
-from fenceline.cluster.cluster import Cluster, ClusterOptions
-from fenceline.cluster.guests import Guests
-from fenceline.cluster.snapshots import Snapshot, publish
+from fenceline.cluster.cluster import Cluster
 from fenceline.core.errors import FencelineError, HostError, MachineError
 from fenceline.core.interrupts import uninterrupted
 from fenceline.core.progress import Progress
@@ -18,6 +17,9 @@ from fenceline.model.load import dump_topology
 from fenceline.model.topology import Service, Topology
 from fenceline.model.verdict import Judgement
 from fenceline.observe.log import EventLog
+from fenceline.provision.cluster import ClusterOptions, ProvisionedCluster
+from fenceline.provision.guests import Guests
+from fenceline.provision.snapshots import Snapshot, publish
 
 
 class ClusterPool:
@@ -40,7 +42,7 @@ class ClusterPool:
         self.progress = progress
         self._reuse, self._reuse_simulations = reuse, reuse_simulations
         self._uses_snapshots = snapshots
-        self._cluster: Cluster | None = None
+        self._cluster: ProvisionedCluster | None = None
         # the saved new cluster, and its place in the cache if the cluster's first scenario finds nothing wrong
         self._unpublished: tuple[Snapshot, Snapshot] | None = None
         self.log = EventLog()
@@ -49,7 +51,7 @@ class ClusterPool:
         self.reused = 0
 
     @property
-    def cluster(self) -> Cluster | None:
+    def cluster(self) -> ProvisionedCluster | None:
         """The cluster that is running or being built."""
         return self._cluster
 
@@ -93,7 +95,7 @@ class ClusterPool:
             restored.baseline()
             return restored
         begin()
-        cluster = self._cluster = Cluster(topology, self.log, consoles, self._options, self.progress)
+        cluster = self._cluster = ProvisionedCluster(topology, self.log, consoles, self._options, self.progress)
         try:
             cluster.up()
             # after trouble while forming, a healthy cluster may run a service on another node
@@ -123,12 +125,12 @@ class ClusterPool:
             return None
         return None if any(image.boots_itself for image in images) else Snapshot.of(topology, images, settings)
 
-    def _restore(self, topology: Topology, snapshot: Snapshot, consoles: Path) -> Cluster | None:
+    def _restore(self, topology: Topology, snapshot: Snapshot, consoles: Path) -> ProvisionedCluster | None:
         """Return the healthy cluster from ``snapshot``. If that fails, remove the snapshot and return None."""
         self.log.switch(None)
         try:
             with self.progress.step(f"{topology.name}: restoring the cluster from a snapshot"):
-                self._cluster = Cluster(topology, self.log, consoles, self._options, self.progress, snapshot)
+                self._cluster = ProvisionedCluster(topology, self.log, consoles, self._options, self.progress, snapshot)
                 self._cluster.up()
         except FencelineError as error:
             self.progress(f"{topology.name}: booting the cluster, because its snapshot cannot be used: {error.message}")
@@ -136,7 +138,7 @@ class ClusterPool:
             snapshot.remove()
         return self._cluster
 
-    def _save(self, cluster: Cluster, snapshot: Snapshot) -> None:
+    def _save(self, cluster: ProvisionedCluster, snapshot: Snapshot) -> None:
         try:
             with self.progress.step(f"{cluster.topology.name}: saving a snapshot"):
                 self._unpublished = cluster.save(), snapshot
@@ -177,7 +179,7 @@ class ClusterPool:
             return []
         problems = cluster.faults.heal_all()
         is_kept = self._reuse_simulations if self.log.clock.is_repeatable else self._reuse
-        if problems or not is_kept or not cluster.guests.have_initial_images:
+        if problems or not is_kept or not cast(ProvisionedCluster, cluster).guests.have_initial_images:
             self.close()
         return problems
 

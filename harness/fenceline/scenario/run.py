@@ -152,14 +152,16 @@ class Run:
     def start_captures(self, cluster: Any) -> None:
         """Start the packet captures, and record the driver, versions and configuration of the running ``cluster``."""
         cluster.guest_logs.dump_configuration(self.folder, "before")
-        cluster.capture.start(self.folder / "captures")
+        if cluster.capture is not None:
+            cluster.capture.start(self.folder / "captures")
         self.note(driver_used=cluster.driver.name, versions=cluster.versions())
 
     def collect_final_evidence(self, cluster: Any) -> None:
         """Call ``read_back`` and stop the packet captures. A failure gives the verdict BROKEN, and is not raised."""
         try:
             self.read_back(cluster)
-            cluster.capture.stop()
+            if cluster.capture is not None:
+                cluster.capture.stop()
         except Exception as error:  # no error may cost the run its verdict
             self.broken(error)
 

@@ -24,12 +24,12 @@ from fenceline.chaos.workers.answer import failure, receive
 from fenceline.chaos.workers.archive import packed
 from fenceline.chaos.workers.pool import STOP_TIMEOUT_S, Job, WorkerMessage, WorkerPool
 from fenceline.chaos.workers.tls import endpoint
-from fenceline.cluster.builder import open_journal, run_folder
 from fenceline.core.clock import HOST_CLOCK
 from fenceline.core.disk_space import DiskFullError
 from fenceline.core.errors import HostError
 from fenceline.core.interrupts import uninterrupted
 from fenceline.core.wait import Deadline
+from fenceline.provision.builder import open_journal, run_folder
 from fenceline.report.untrusted import printable
 
 #: The dask resource of which each job takes one.

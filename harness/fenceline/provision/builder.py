@@ -15,7 +15,6 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any, cast
 
-from fenceline.cluster.access import close_ssh_connections
 from fenceline.core.clock import Clock
 from fenceline.core.key_derivation import derive_bytes
 from fenceline.core.paths import remove_folder
@@ -36,6 +35,7 @@ from fenceline.model.daemon import DAEMON_KINDS
 from fenceline.model.load import dump_topology
 from fenceline.model.storage import storage_kinds_in
 from fenceline.model.topology import Topology
+from fenceline.provision.access import close_ssh_connections
 from fenceline.storage.local_disks import make_local_disks, seed_local_disks
 
 _FENCE_AGENT = Path(fence.__file__)

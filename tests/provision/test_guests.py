@@ -2,12 +2,12 @@
 
 import pytest
 
-from fenceline.cluster.guests import Guests, changed_versions
 from fenceline.core.errors import ClusterError
 from fenceline.core.progress import Progress
 from fenceline.machines.image.guest_image import GuestImage
 from fenceline.model.guest import Guest
 from fenceline.model.load import load_topology
+from fenceline.provision.guests import Guests, changed_versions
 from tests.fakes import fake_image
 
 

@@ -7,8 +7,8 @@ from types import SimpleNamespace
 
 import pytest
 
-from fenceline.cluster.access import close_ssh_connections, write_access
 from fenceline.model.load import load_topology
+from fenceline.provision.access import close_ssh_connections, write_access
 
 
 @pytest.fixture

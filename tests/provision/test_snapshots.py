@@ -6,8 +6,8 @@ import os
 
 import pytest
 
-from fenceline.cluster.snapshots import SavedState, Snapshot, limit_total_size, publish
 from fenceline.core.errors import ClusterError
+from fenceline.provision.snapshots import SavedState, Snapshot, limit_total_size, publish
 from tests.fakes import fake_image
 
 STATE = SavedState(secret=b"\xff\0", configuration="c", next_record=7)

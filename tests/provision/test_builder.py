@@ -8,9 +8,9 @@ from types import SimpleNamespace
 
 import pytest
 
-from fenceline.cluster.builder import MachinePlan, Secrets, make_folder
 from fenceline.journal.journal import Journal, open_entries
 from fenceline.model.load import load_topology
+from fenceline.provision.builder import MachinePlan, Secrets, make_folder
 
 
 @pytest.fixture
