@@ -6,15 +6,17 @@ Steps that inject exactly one fault are generated in ``fenceline.steps.faults``.
 from __future__ import annotations
 
 import shlex
+from typing import Any
 
 from fenceline.chaos.executor import run_chaos
 from fenceline.chaos.schedule import resolve_roles
 from fenceline.core.errors import FaultError
+from fenceline.faults.base import make_fault
 from fenceline.faults.network import shapes
 from fenceline.model.event import is_fencing
 from fenceline.model.totem import Totem
 from fenceline.scenario.context import ScenarioContext
-from fenceline.scenario.step_requirements import injects, needs
+from fenceline.scenario.step_requirements import injects, needs, plans
 from fenceline.steps.patterns import networks, phrase, when
 
 
@@ -108,13 +110,18 @@ def fault_is_healed(context: ScenarioContext, fault: str) -> None:
     context.faults.heal_any([(fault, {})])
 
 
+def _fault_parameters(context: ScenarioContext, fault: str, parameters: str) -> dict[str, Any]:
+    arguments = dict(assignment.partition("=")[::2] for assignment in shlex.split(parameters))
+    return resolve_roles(fault, arguments, context.node)
+
+
 @when(phrase(r'the fault "(?P<fault>[^"]+)" is injected with (?P<parameters>\S+=.+|\'.+)'))
+@plans(lambda context, texts: [make_fault(texts["fault"], **_fault_parameters(context, **texts))])
 def fault_is_injected(context: ScenarioContext, fault: str, parameters: str) -> None:
     """Inject a fault with parameters written as for ``fenceline fault inject``, if none of its own steps can express
     them.
     """
-    arguments = dict(assignment.partition("=")[::2] for assignment in shlex.split(parameters))
-    context.faults.inject(fault, **resolve_roles(fault, arguments, context.node))
+    context.faults.inject(fault, **_fault_parameters(context, fault, parameters))
 
 
 @when(phrase(r"the cluster software is restarted on one node after the other, recovering within <seconds> each time"))

@@ -9,6 +9,7 @@ from typing import cast
 
 from fenceline.core.errors import ClusterSilent, Undecided
 from fenceline.faults.admin.cluster_software import configuration_digests
+from fenceline.faults.node import lost_power_since
 from fenceline.guest import audit
 from fenceline.judge.registry import INVARIANTS
 from fenceline.machines.protocol import Power
@@ -37,6 +38,9 @@ def was_already_off(context: ScenarioContext, node: str):
     """
 
     def matches(event: Event) -> bool:
+        if context.cluster.topology.attached and is_event("fenced", target=node)(event):
+            # Nothing observes the fence devices, so the cluster's own log has to do.
+            return lost_power_since(context.cluster, node, context.moments.when_steps_start_ns)
         if event.kind != "bmc.done" or event.node != node or not event.data["ok"]:
             return False
         power_events = [

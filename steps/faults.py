@@ -175,15 +175,18 @@ def _as_step(
     function.__module__, function.__name__ = __name__, cls.name if faults else f"heal {cls.name}"
     vars(function).update(faults=faults, needs_of=needs, display=display_text(cls, step_text, keyword))
 
-    def check_arguments(context: ScenarioContext, texts: dict[str, str]) -> None:
-        """Resolve the step's arguments, and raise if the fault is incompatible with the topology."""
+    def plan(context: ScenarioContext, texts: dict[str, str]) -> list[Fault]:
+        """Resolve the step's arguments, and return the faults that it injects."""
         arguments = parameters(cls, step_text, context, texts)
-        for fault_parameters in _for_each_network(cls, arguments) if faults else ():
-            reason = incompatibility(make_fault(cls.name, **fault_parameters), context.cluster.topology)
-            if reason:
+        return [make_fault(cls.name, **each) for each in _for_each_network(cls, arguments)] if faults else []
+
+    def check_arguments(context: ScenarioContext, texts: dict[str, str]) -> None:
+        """Raise if an argument cannot be resolved, or a fault is incompatible with the topology."""
+        for fault in plan(context, texts):
+            if reason := incompatibility(fault, context.cluster.topology):
                 raise FaultError(reason)
 
-    vars(function)["check_arguments"] = check_arguments
+    vars(function).update(plan=plan, check_arguments=check_arguments)
     return function
 
 

@@ -31,7 +31,7 @@ from fenceline.model.verdict import Verdict
 from fenceline.scenario.feature_file import FeatureFile, collect, group_by_cluster
 from fenceline.scenario.gates import Gate, GateChecker, gates_of, option_gates
 from fenceline.scenario.names import CONTEXT_FIXTURE, GATE, REPEAT, REPEAT_TAG
-from fenceline.scenario.options import add_options, add_short_options, option, option_arguments, project_of
+from fenceline.scenario.options import ATTACH, add_options, add_short_options, option, option_arguments, project_of
 from fenceline.scenario.result_output import (
     FAILURE_TEXT,
     TerminalWriter,
@@ -100,11 +100,27 @@ def pytest_configure(config: pytest.Config) -> None:
         config.pluginmanager.register(
             AllureBridge(config, lambda item: isinstance(item.parent, FeatureFile)), "fenceline-allure"
         )
+    _check_attach_options(config)
     option_gates(config)  # report a malformed one now
     if not hasattr(config, "workerinput"):
         config.pluginmanager.register(GateChecker(), "fenceline-gates")
     if _remote_target(config):
         _configure_remote_runs(config)
+
+
+def _is_attached(config: pytest.Config) -> bool:
+    return bool(option(config, "driver") == ATTACH)
+
+
+def _check_attach_options(config: pytest.Config) -> None:
+    if not _is_attached(config) and option(config, "live"):
+        raise pytest.UsageError(f"fenceline: --live needs --driver={ATTACH}")
+    is_parallel = getattr(config.option, "numprocesses", None) or _remote_target(config)
+    if _is_attached(config) and (is_parallel or option(config, "keep-on-failure")):
+        raise pytest.UsageError(
+            f"fenceline: --driver={ATTACH} runs one scenario at a time from this host, and always undoes its faults: "
+            "leave out -n, --scheduler and --keep-on-failure"
+        )
 
 
 def _remote_target(config: pytest.Config) -> str | None:
@@ -251,6 +267,7 @@ def _enter_user_namespace(config: pytest.Config) -> None:
     if (
         rootless.is_root()
         or _remote_target(config)
+        or _is_attached(config)
         or not needs_network(option(config, "driver"), option(config, "libvirt-uri"))
     ):
         return
@@ -302,28 +319,35 @@ def _end_on_sigterm(config: pytest.Config) -> None:
             config.add_cleanup(functools.partial(restore_default, number))
 
 
-@pytest.fixture(scope="session")
-def fenceline_pool(request: pytest.FixtureRequest) -> Iterator[ClusterPool]:
-    """The session's cluster pool."""
+def _make_pool(config: pytest.Config) -> ClusterPool:
     from fenceline.core.progress import Progress
     from fenceline.provision.cluster import ClusterOptions
     from fenceline.scenario.pool import ClusterPool
 
-    config = request.config
+    if _is_attached(config):
+        from fenceline.scenario.live_pool import LivePool
+
+        return LivePool(project_of(config), Progress(TerminalWriter(config)), option(config, "abort-probe"))
     options = ClusterOptions(
         option(config, "driver"),
         option(config, "libvirt-uri"),
         tuple(str(Path(path).absolute()) for path in option(config, "deb")),
         option(config, "time-scale"),
     )
-    pool = ClusterPool(
+    return ClusterPool(
         options,
         Progress(TerminalWriter(config)),
         reuse=not option(config, "rebuild"),
         reuse_simulations=option(config, "reuse"),
         snapshots=not option(config, "no-snapshots"),
     )
-    config.stash[_POOL] = pool
+
+
+@pytest.fixture(scope="session")
+def fenceline_pool(request: pytest.FixtureRequest) -> Iterator[ClusterPool]:
+    """The session's cluster pool."""
+    config = request.config
+    pool = config.stash[_POOL] = _make_pool(config)
     config.add_cleanup(pool.close)  # pytest skips the fixtures' teardown if another plugin fails at the session's end
     yield pool
     pool.close()
@@ -377,6 +401,8 @@ def fenceline_context(request: pytest.FixtureRequest, fenceline_pool: ClusterPoo
             context.cluster.progress(
                 "the cluster was taken down, because it could not be healed: " + "; ".join(problems)
             )
+    if fenceline_pool.stop_reason:
+        request.session.shouldfail = f"fenceline: the run is stopped, because {fenceline_pool.stop_reason}"
 
 
 @pytest.hookimpl(wrapper=True)
@@ -526,11 +552,38 @@ class NotJudged(FencelineError):
 def pytest_bdd_before_scenario(request: pytest.FixtureRequest, scenario: Scenario) -> None:
     # create the context now, so that the first step is shown and recorded like the others
     if isinstance(request.node.parent, FeatureFile):
-        _check_fault_requirements(request.config, scenario)
+        if scenario.name in option(request.config, "exclude"):
+            pytest.skip("--fenceline-exclude")
+        if _is_attached(request.config):
+            _prepare_attached_cluster(request, scenario)
+        else:
+            _check_fault_requirements(request.config, scenario)
         reporter = request.config.pluginmanager.get_plugin("terminalreporter")
         if reporter is not None:  # a worker of pytest-xdist has none
             reporter.currentfspath = None  # make pytest print the file name again for the next scenario
         request.getfixturevalue(CONTEXT_FIXTURE)
+
+
+def _prepare_attached_cluster(request: pytest.FixtureRequest, scenario: Scenario) -> None:
+    """Make the attached cluster ready for ``scenario``, or skip that. End the session if the cluster is not ready."""
+    from fenceline.model.load import TopologyError
+    from fenceline.scenario.live_plan import note_skipped
+
+    config, write = request.config, TerminalWriter(request.config)
+    try:
+        pool = request.getfixturevalue("fenceline_pool")
+        plan = pool.plan(scenario.steps)
+        if plan.refusal:
+            write(f"not run: {scenario.name}: {plan.refusal}")
+            if option(config, "live"):
+                note_skipped(_runs_dir(config), scenario.name, plan.refusal)
+            pytest.skip(plan.refusal)
+        if not option(config, "live"):
+            write("\n    ".join((f"would run: {scenario.name}", *plan.lines)))
+            pytest.skip("a dry run: add --live to inject the faults")
+        pool.prepare()
+    except (FencelineError, TopologyError) as error:
+        pytest.exit(f"fenceline: {error}", pytest.ExitCode.INTERRUPTED)
 
 
 def _check_fault_requirements(config: pytest.Config, scenario: Scenario) -> None:

@@ -59,6 +59,7 @@ def make_parser() -> argparse.ArgumentParser:
     adopt.add_lint(commands)
     adopt.add_import(commands)
     adopt.add_accept(commands)
+    adopt.add_attach(commands)
     return parser
 
 
@@ -68,7 +69,7 @@ def main(argv: Sequence[str] | None = None) -> int:
     try:
         args = make_parser().parse_args(argv)  # This loads the plug-ins, for their drivers.
         trust.grant_options(args)
-        if argv is None and getattr(args, "makes_network", False):
+        if argv is None and getattr(args, "makes_network", False) and not getattr(args, "live", False):
             _enter_user_namespace(args)
         status = args.run(args)
         print(end="", flush=True)  # Unlike sys.stdout.flush(), this works without a stdout.

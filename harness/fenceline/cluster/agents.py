@@ -19,6 +19,10 @@ class Agents:
     def __init__(self, nodes: Iterable[str], log: EventLog, loop: ObserverLoop) -> None:
         self._observers = {node: GuestObserver(node, log, loop) for node in nodes}
 
+    def observer(self, node: str) -> GuestObserver:
+        """Return the observer that reads the agent of ``node``."""
+        return self._observers[node]
+
     def attach(self, node: str, stream: AgentStream) -> None:
         """Read the agent of ``node`` from ``stream`` from now on."""
         self._observers[node].attach(stream)

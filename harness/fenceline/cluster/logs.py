@@ -8,6 +8,7 @@ from pathlib import Path
 from typing import Any
 
 from fenceline.core.errors import FencelineError
+from fenceline.core.masking import mask
 from fenceline.core.paths import create_file
 from fenceline.observe.node_logs import CLUSTER_FOLDER
 
@@ -40,6 +41,7 @@ class GuestLogs:
         for node in [node for node in cluster.topology.cluster_nodes if cluster.is_running(node)][:_MAX_DUMP_ATTEMPTS]:
             with contextlib.suppress(FencelineError, OSError):
                 text = cluster.stack.command(command, node, within=_DUMP_TIMEOUT_S)
+                text = mask(text) if cluster.topology.attached else text
                 create_file(folder, f"{CLUSTER_FOLDER}/{name.stem}-{moment}{name.suffix}", text)
                 if cluster.log.node_logs is not None:
                     cluster.log.node_logs.add_dump(node, text)
@@ -50,6 +52,8 @@ class GuestLogs:
 
         If the folder cannot be written, only a progress message is shown, so that the run still gets its verdict.
         """
+        if self._cluster.topology.attached:  # its log files have passwords, which the streamed lines leave out
+            return
         try:
             self._collect(folder)
         except OSError as error:

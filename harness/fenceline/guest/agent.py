@@ -1,6 +1,6 @@
 r"""The guest agent: reports changes on its node to the host, as JSON lines over a serial port.
 
-It runs under Debian 12's ``python3 -S`` with only the standard library. It is installed from the node's seed disk,
+It needs only the standard library of Python 3.6, for attached clusters. It is installed from the node's seed disk,
 which holds the files and boot commands of one node, as in cloud-init. The seed disk adds these modules where the
 topology needs them: ``membership`` (from the stack), ``drbdwatch`` and ``machinewatch``.
 
@@ -695,7 +695,8 @@ class Agent:
         for tail, patterns in self.lines.values():
             for line in tail.read():
                 for kind, pattern in patterns.items():
-                    if match := pattern.search(line):
+                    match = pattern.search(line)
+                    if match:
                         self.out.put(kind, match.groupdict())
 
     def check_drbd(self):

@@ -27,7 +27,7 @@ _ALLOW_SERVICE_STARTS = (
     "rm -f /usr/sbin/policy-rc.d; [ ! -e /usr/sbin/start-stop-daemon.REAL ] || "
     "mv -f /usr/sbin/start-stop-daemon.REAL /usr/sbin/start-stop-daemon"
 )
-_AGENT = Path(__file__).with_name("agent.py")
+AGENT = Path(__file__).with_name("agent.py")
 _LOG_SIZES_FILE = "/run/fenceline-log-sizes"
 _RC_FAILED = "/run/fenceline-rc-failed"
 #: Records each command of the topology's ``rc_local`` that fails with an unchecked exit status. These do not count as
@@ -68,10 +68,10 @@ def create_seed_disk(
     seed.add("/root/.ssh/authorized_keys", login_key.public + "\n", 0o600)
     seed.add("/etc/ssh/ssh_host_ed25519_key", host_key.private, 0o600)
     seed.add("/etc/ssh/ssh_host_ed25519_key.pub", host_key.public + "\n")
-    seed.add("/usr/lib/fenceline/agent.py", _AGENT.read_text(), 0o755)
+    seed.add("/usr/lib/fenceline/agent.py", AGENT.read_text(), 0o755)
     if topology.stack.membership is not None:
         seed.add("/usr/lib/fenceline/membership.py", topology.stack.membership.read_text())
-    seed.add("/etc/fenceline/agent.json", json.dumps({**_agent_settings(topology, node), **extra_agent_settings}))
+    seed.add("/etc/fenceline/agent.json", json.dumps({**agent_settings(topology, node), **extra_agent_settings}))
     seed.setup += [f"hostname {node}", "chmod 700 /root /root/.ssh", _ALLOW_SERVICE_STARTS]
     # pvpanic reports a guest's panic to QEMU at once. User-Mode Linux, whose root disk is /dev/ubda, does not need it.
     seed.setup.append("[ -e /dev/ubda ] || modprobe -q pvpanic-mmio")
@@ -138,7 +138,7 @@ def _virtual_machine_settings(service: Service) -> dict[str, Any]:
     return {"ip": str(service.vip.address), "port": service.port}
 
 
-def _agent_settings(topology: Topology, node: str) -> dict:
+def agent_settings(topology: Topology, node: str) -> dict:
     """Return the configuration of the guest agent on ``node``. The keys are described in ``agent.py``."""
     is_member = topology.nodes[node].role == "cluster"
     log_format = topology.stack.log_format

@@ -7,21 +7,19 @@ descendants of these. A process with the same name and another port is not inclu
 before its children are listed, so a stopped process cannot fork new ones. All processes then get the second signal. The
 exit status is 1 if there are none.
 
-This is a single program because a shell pipeline would take longer than the cluster needs to notice the fault.
+This is a single program because a shell pipeline would take longer than the cluster needs to notice the fault. It
+has no annotations, which Python 3.6 on an attached cluster would not understand.
 """
-
-from __future__ import annotations
 
 import contextlib
 import os
 import signal
 import sys
-from collections.abc import Iterable
 
 _LISTENING = "0A"  # in the fourth column of /proc/net/tcp, see the kernel's Documentation/networking/proc_net_tcp.rst
 
 
-def _process_table() -> dict[int, tuple[str, int, str]]:
+def _process_table():
     """Return {pid: (name, parent pid, state)}."""
     table = {}
     for pid in filter(str.isdigit, os.listdir("/proc")):
@@ -35,7 +33,7 @@ def _process_table() -> dict[int, tuple[str, int, str]]:
     return table
 
 
-def _listening_sockets(port: int) -> set[str]:
+def _listening_sockets(port):
     """Return the sockets that listen on ``port``, named like the links in /proc/PID/fd."""
     sockets = set()
     for table in filter(os.path.exists, ("/proc/net/tcp", "/proc/net/tcp6")):
@@ -47,7 +45,7 @@ def _listening_sockets(port: int) -> set[str]:
     return sockets
 
 
-def _has_socket(pid: int, sockets: set[str]) -> bool:
+def _has_socket(pid, sockets):
     folder = f"/proc/{pid}/fd"
     try:
         return any(os.readlink(f"{folder}/{fd}") in sockets for fd in os.listdir(folder))
@@ -55,7 +53,7 @@ def _has_socket(pid: int, sockets: set[str]) -> bool:
         return False
 
 
-def _root_pids(name: str, port: int) -> set[int]:
+def _root_pids(name, port):
     table, sockets, roots = _process_table(), _listening_sockets(port), set()
     for pid in [
         pid for pid, (process_name, _, _) in table.items() if process_name == name and _has_socket(pid, sockets)
@@ -66,16 +64,16 @@ def _root_pids(name: str, port: int) -> set[int]:
     return roots
 
 
-def _send(signals: Iterable[signal.Signals], pids: set[int]) -> None:
+def _send(signals, pids):
     for signal_number in signals:
         for pid in pids:
             with contextlib.suppress(ProcessLookupError):
                 os.kill(pid, signal_number)
 
 
-def main() -> int:
+def main():
     signals = [signal.Signals[name] for name in sys.argv[3:]]
-    service_pids: set[int] = set()
+    service_pids = set()
     new_pids = _root_pids(sys.argv[1], int(sys.argv[2]))
     while new_pids:
         _send(signals[:1], new_pids)

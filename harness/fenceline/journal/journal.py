@@ -21,6 +21,9 @@ from typing import Any
 from fenceline.core.clock import HOST_CLOCK
 from fenceline.core.errors import HostError
 
+#: The kinds of entry for the nodes of an attached cluster. ``fenceline.attach.cleanup`` undoes them.
+ATTACHED_AGENT, ATTACHED_POWER = "attached agent", "attached power"
+
 
 def state_dir() -> Path:
     """Return the folder for journals: $FENCELINE_STATE, $XDG_STATE_HOME/fenceline or ~/.local/state/fenceline."""
@@ -152,3 +155,21 @@ def open_entries(path: Path) -> list[Entry]:
         else:
             entries.pop(record["id"], None)
     return sorted(entries.values(), key=lambda entry: -entry.id)
+
+
+def open_journal(identity: str, undo: contextlib.ExitStack) -> Journal:
+    """Open the undo journal of the cluster ``identity``, which lists what the run has created on the host.
+
+    ``undo`` closes the journal, and removes it if nothing is left to undo.
+    """
+    journal = Journal(state_dir() / "journal" / f"{identity}.jsonl")
+
+    def close() -> None:
+        # keep the journal for `fenceline reap` if anything could not be removed; faults ended with their machines
+        remaining = [
+            entry for entry in open_entries(journal.path) if entry.kind != "fault" and entry.id not in journal.undone
+        ]
+        journal.close(remove=not remaining)
+
+    undo.callback(close)
+    return journal

@@ -10,6 +10,7 @@ from dataclasses import replace
 from fenceline.core.aliases import current_invariant
 from fenceline.judge.check_results import Tally
 from fenceline.judge.evidence import check_evidence
+from fenceline.judge.observability import with_observability
 from fenceline.judge.registry import INVARIANTS
 from fenceline.judge.timeline.events import Expectation, Step
 from fenceline.judge.timeline.history import History, first
@@ -31,8 +32,9 @@ def apply_expectations(result: CheckResult, history: History) -> CheckResult:
 
     An expected violation that occurred gives PASS. If a required violation did not occur, the result is FAIL, or
     UNKNOWN if a step that could neither pass nor fail ended the scenario early. A violation that was merely allowed
-    need not occur. An UNKNOWN result stays UNKNOWN.
+    need not occur. An UNKNOWN result stays UNKNOWN. The result of a check that cannot be observed is N/A.
     """
+    result = with_observability(result, history)
     named = (expectation for expectation in history.of(Expectation) if expectation.invariant)
     expectations = [expectation for expectation in named if current_invariant(expectation.invariant) == result.check]
     if expectations and result.verdict is Verdict.FAIL:
@@ -44,6 +46,8 @@ def apply_expectations(result: CheckResult, history: History) -> CheckResult:
     if step := first(step for step in history.of(Step) if step.status == "undecided"):
         reason = f"a violation was expected, and had not occurred when a step was left undecided: {result.reason}"
         tally.add(Verdict.UNKNOWN, step.t_ns, reason, step)
+    elif result.is_unobservable:
+        tally.add(Verdict.UNKNOWN, expectations[0].t_ns, f"a violation was expected, but it is {result.reason}")
     else:
         tally.fail(
             expectations[0].t_ns, f"a violation was expected and did not occur: {result.reason}", expectations[0]

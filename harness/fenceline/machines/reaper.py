@@ -18,10 +18,12 @@ from fenceline.core.errors import FencelineError, HostError
 from fenceline.core.paths import remove_folder
 from fenceline.host import process
 from fenceline.host.namespace import namespace_pids, remove_namespace
-from fenceline.journal.journal import Entry, open_entries, state_dir
+from fenceline.journal.journal import ATTACHED_AGENT, ATTACHED_POWER, Entry, open_entries, state_dir
 from fenceline.machines.kinds import HasUndoActions, kinds_with
 
 _NAMESPACE = re.compile(r"fl-[0-9a-f]{8}")  # the name of a run's network namespace, and of its temporary folder
+#: For each kind of entry, the function that undoes it and describes what it removed.
+UndoActions = dict[str, Callable[[Entry], str]]
 
 
 @dataclass(frozen=True)
@@ -40,10 +42,13 @@ class ReapResult:
     problems: tuple[str, ...] = ()
 
 
-def reap(folder: Path | None = None) -> list[ReapResult]:
-    """Undo the journals of all dead runs in ``folder``. Safe to repeat and to run concurrently."""
+def reap(folder: Path | None = None, remote_actions: UndoActions | None = None) -> list[ReapResult]:
+    """Undo the journals of all dead runs in ``folder``. Safe to repeat and to run concurrently.
+
+    ``remote_actions`` undo the entries for attached clusters, by kind. Without them, such an entry is a problem.
+    """
     base = folder or state_dir() / "journal"
-    return [reap_journal(path) for path in sorted(base.glob("*.jsonl"))] if base.is_dir() else []
+    return [reap_journal(path, remote_actions) for path in sorted(base.glob("*.jsonl"))] if base.is_dir() else []
 
 
 @contextmanager
@@ -56,7 +61,16 @@ def _try_lock(path: Path):
         os.close(fd)
 
 
-def reap_journal(path: Path) -> ReapResult:
+def is_running(journal: Path) -> bool:
+    """Return whether the run that writes ``journal`` is still running."""
+    try:
+        with _try_lock(journal) as is_dead:
+            return not is_dead
+    except FileNotFoundError:
+        return False
+
+
+def reap_journal(path: Path, remote_actions: UndoActions | None = None) -> ReapResult:
     """Undo the journal at ``path`` if its run is dead."""
     try:
         with _try_lock(path) as is_dead:
@@ -65,7 +79,7 @@ def reap_journal(path: Path) -> ReapResult:
             undone, problems = [], []
             for entry in open_entries(path):
                 try:
-                    undone.append(_undo(entry))
+                    undone.append((remote_actions or {}).get(entry.kind, _undo)(entry))
                 except KeyError:
                     problems.append(f"{entry.kind}: not known to this version of Fenceline: {entry.undo}")
                 except (FencelineError, OSError) as error:
@@ -110,11 +124,11 @@ def _undo_folder(entry: Entry) -> str:
 
 
 def _undo_fault(entry: Entry) -> str:
-    # A fault exists only inside a machine or the cluster's network namespace, and goes away with them.
+    # A fault goes away with its machines and their network namespace, or with the agents of an attached cluster.
     return f"fault {entry.undo['name']} (with its machines)"
 
 
-_UNDO: dict[str, Callable[[Entry], str]] = {
+_UNDO: UndoActions = {
     "process": _undo_process,
     "netns": _undo_netns,
     "folder": _undo_folder,
@@ -126,6 +140,8 @@ def _undo(entry: Entry) -> str:
     """Run one undo action and return its description. Raise KeyError if its kind is unknown."""
     if entry.kind in _UNDO:
         return _UNDO[entry.kind](entry)
+    if entry.kind in (ATTACHED_AGENT, ATTACHED_POWER):
+        raise HostError("a run on an attached cluster was killed: run `fenceline reap`")
     drivers_by_entry_kind = {
         kind: driver for driver in kinds_with(HasUndoActions).values() for kind in driver.entry_kinds
     }

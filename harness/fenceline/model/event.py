@@ -2,7 +2,7 @@
 
 Every event has a timestamp in nanoseconds on the run's clock, taken when the observation reached the harness. In real
 time that clock is the *host's* ``CLOCK_MONOTONIC``. ``late_ns`` is the error bound: the event really happened within
-``[t_ns - late_ns, t_ns]``. The guests' own clocks are never used.
+``[t_ns - late_ns, t_ns]``. The guests' own clocks are used only on an attached cluster, with measured offsets.
 
 The judge understands these kinds. ``node`` is the cluster node concerned, or None. The source ``fabric`` is the
 cluster's virtual network, and ``wire`` is packet capture on it. ``guest`` is the guest agent, Fenceline's observer
@@ -154,6 +154,9 @@ from fenceline.model.documents import parse_json
 
 #: Values of ``why`` in ``power.off`` that mean fencing: by a fence device, the watchdog or an SBD poison pill.
 FENCING_REASONS = frozenset({"fence", "watchdog", "sysrq"})
+#: In the data of a report that a node of an attached cluster timed itself: the part of ``late_ns`` that is due to the
+#: offset of its clock.
+CLOCK_ERROR = "clock_error_ns"
 #: The source of the events that record the stack's decisions.
 DECISION_SOURCE = "log"
 

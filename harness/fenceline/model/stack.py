@@ -319,6 +319,16 @@ class StackModel(Strict):
         """Return the running stack. See ``fenceline.stacks.base.make_stack``."""
         raise NotImplementedError
 
+    def attach(
+        self, topology: TopologyView, sessions: Mapping[str, Any], is_reachable: Callable[[str], bool], site: Any
+    ) -> Any:
+        """Return the stack of an existing cluster. See ``fenceline.stacks.attached``.
+
+        Raises:
+            HostError: If that is not supported.
+        """
+        raise HostError(f"Fenceline cannot attach to a {self.kind} cluster")
+
 
 #: The model of each kind of cluster software, by kind.
 STACKS: Registry[type[StackModel]] = Registry("stack", recursive=False)

@@ -90,6 +90,8 @@ class StorageKind:
     #: Whether its disks are shared SCSI disks. One without a file system can hold SBD's poison pills. One with a file
     #: system can be reserved for the nodes whose keys are registered.
     is_scsi: ClassVar[bool] = False
+    #: {module name: file} for the modules with which the guest agent watches it.
+    agent_modules: ClassVar[dict[str, Path]] = {}
 
     @property
     def disk_noun(self) -> str:

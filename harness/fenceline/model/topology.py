@@ -17,7 +17,7 @@ class Topology(TopologyFields):
 
     @model_validator(mode="after")
     def _check_consistency(self) -> Topology:
-        problems = remaining_problems(topology_problems(self), self.mistakes)
+        problems = [] if self.attached else remaining_problems(topology_problems(self), self.mistakes)
         if problems:
             raise ValueError("\n".join(problems))
         return self

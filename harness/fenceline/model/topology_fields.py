@@ -135,6 +135,9 @@ class TopologyFields(Strict):
             "the error message gives its name"
         ),
     )
+    attached: bool = Field(
+        False, description="it describes an existing cluster, and cannot be built; only Fenceline sets this, in a run"
+    )
     guest: Guest = Field(Guest(), description="the guest system of all machines")
     upgrade: Guest | None = Field(None, description="overrides for a machine's guest when it is upgraded")
     journal: Literal["volatile", "persistent"] = Field(

@@ -10,6 +10,8 @@ from fenceline.core.clock import SECOND
 
 #: The prefix of a check result's reason when the scenario expected a violation and it occurred.
 VIOLATED_AS_EXPECTED = "violated as expected"
+#: The prefix of an N/A result's reason when an attached cluster does not show what the check needs.
+NOT_OBSERVABLE = "not observable"
 
 
 class Verdict(StrEnum):
@@ -69,6 +71,11 @@ class CheckResult:
     def found_nothing(self) -> bool:
         """Whether the result is PASS or N/A."""
         return self.verdict in (Verdict.PASS, Verdict.NOT_APPLICABLE)
+
+    @property
+    def is_unobservable(self) -> bool:
+        """Whether the result is N/A because the evidence for it cannot be had."""
+        return self.verdict is Verdict.NOT_APPLICABLE and self.reason.startswith(NOT_OBSERVABLE)
 
 
 @dataclass(frozen=True, slots=True)
@@ -182,11 +189,13 @@ class Judgement:
             if result.verdict is self.verdict and result.verdict is not Verdict.PASS:
                 return f"{result.check}: {result.reason}"
         violated = [result.check for result in self.results if result.reason.startswith(VIOLATED_AS_EXPECTED)]
-        skipped = sum(result.verdict is Verdict.NOT_APPLICABLE for result in self.results)
+        unobservable = sum(result.is_unobservable for result in self.results)
+        skipped = sum(result.verdict is Verdict.NOT_APPLICABLE for result in self.results) - unobservable
         exemptions = ", ".join(dict.fromkeys(use.name for _, use in self.exemptions))
         return (
             (f"violated as the scenario expected: {', '.join(violated)}; " if violated else "")
             + f"all {'other ' if violated else ''}applicable invariants hold"
             + (f" ({skipped} of {len(self.results)} checks do not apply)" if skipped else "")
+            + (f"; {unobservable} invariants are {NOT_OBSERVABLE} on an attached cluster" if unobservable else "")
             + (f"; exemptions used: {exemptions}" if exemptions else "")
         )

@@ -11,7 +11,7 @@ from typing import Any
 
 from fenceline.machines.protocol import AgentStream
 from fenceline.model.documents import parse_json
-from fenceline.model.event import Event
+from fenceline.model.event import CLOCK_ERROR, Event
 from fenceline.observe.log import EventLog
 from fenceline.observe.loop import ObserverLoop
 
@@ -159,9 +159,13 @@ class GuestObserver:
         self._last_read_ns = arrived_ns
         for line in lines:
             if line.strip():
-                self._handle_line(line, arrived_ns, silence_ns if silence_ns > _SILENCE_NS else 0)
+                self.add_line(line, arrived_ns, silence_ns)
 
-    def _handle_line(self, line: bytes, arrived_ns: int, silence_ns: int) -> None:
+    def add_line(self, line: bytes, arrived_ns: int, silence_ns: int, clock_error_ns: int | None = None) -> None:
+        """Record a ``line`` of the agent, which had been silent for ``silence_ns`` before it.
+
+        ``clock_error_ns`` is given if the agent timed the line itself, and ``arrived_ns`` may be that much too late.
+        """
         try:
             kind, data = parse_line(line)
             if self._pass_to_node_logs(kind, data, arrived_ns):
@@ -172,8 +176,8 @@ class GuestObserver:
                 self._log.record("guest", self.name, "log", {"file": "agent", "line": f"[fenceline: {error}]"})
             return
         self._update_state(kind, data)
-        late = late_ns(kind, data) + silence_ns
-        self._record(kind, data, arrived_ns, late)
+        late = late_ns(kind, data) + (silence_ns if silence_ns > _SILENCE_NS else 0) + (clock_error_ns or 0)
+        self._record(kind, data if clock_error_ns is None else data | {CLOCK_ERROR: clock_error_ns}, arrived_ns, late)
 
     def _pass_to_node_logs(self, kind: str, data: dict[str, Any], arrived_ns: int) -> bool:
         """Pass a report on to the run's node logs, if there are any. Return whether it was meant only for them."""

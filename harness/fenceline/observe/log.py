@@ -97,6 +97,10 @@ class EventLog:
         with self._changed:
             return list(self._events)
 
+    def complete_events(self) -> list[Event]:
+        """Like ``events``, but first wait for observations that are still on their way. Use this for judging."""
+        return self.events()
+
     def switch(self, path: Path | None) -> None:
         """Close the current segment and start an empty one in ``path``. Waits in progress see only the new events."""
         with self._changed:

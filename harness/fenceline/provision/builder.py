@@ -26,7 +26,7 @@ from fenceline.guest.common_setup import add_rc_local, create_seed_disk
 from fenceline.guest.seed import SeedDisk
 from fenceline.guest.ssh import KEY_BYTES, KeyPair, Session, make_key, write_private_key
 from fenceline.guest.user_image import add_user_image_files
-from fenceline.journal.journal import Journal, open_entries, state_dir
+from fenceline.journal.journal import Journal
 from fenceline.machines.image.guest_image import GuestImage
 from fenceline.machines.network.protocols import Networks
 from fenceline.machines.protocol import Driver, MachineSpec, Nic
@@ -82,24 +82,6 @@ def make_folder(topology: Topology, identity: str, journal: Journal, secrets: Se
     write_private_key(secrets.key, folder / "id_ed25519")
     (folder / "topology.yaml").write_text(dump_topology(topology))
     return folder
-
-
-def open_journal(identity: str, undo: ExitStack) -> Journal:
-    """Open the undo journal of the cluster ``identity``, which lists what the run has created on the host.
-
-    ``undo`` closes the journal, and removes it if nothing is left to undo.
-    """
-    journal = Journal(state_dir() / "journal" / f"{identity}.jsonl")
-
-    def close() -> None:
-        # keep the journal for `fenceline reap` if anything could not be removed; faults ended with their machines
-        remaining = [
-            entry for entry in open_entries(journal.path) if entry.kind != "fault" and entry.id not in journal.undone
-        ]
-        journal.close(remove=not remaining)
-
-    undo.callback(close)
-    return journal
 
 
 def make_sessions(

@@ -23,6 +23,7 @@ from fenceline.fencing.pdu import PduRack
 from fenceline.fencing.progress import is_being_fenced
 from fenceline.fencing.virsh import VirshServer
 from fenceline.host.sandbox import require_sandbox
+from fenceline.journal.journal import open_journal
 from fenceline.machines.drivers import ensure_driver_kernel, make_driver, make_fabric, needs_network
 from fenceline.machines.image.store import using_image
 from fenceline.machines.network.protocols import HostNetworks
@@ -40,7 +41,7 @@ from fenceline.observe.register_clients import RegisterClients
 from fenceline.observe.wire import WireObserver
 from fenceline.observe.writes import WriteObserver
 from fenceline.provision.access import write_access
-from fenceline.provision.builder import MachinePlan, Secrets, make_folder, make_sessions, open_journal
+from fenceline.provision.builder import MachinePlan, Secrets, make_folder, make_sessions
 from fenceline.provision.guests import Guests, changed_versions
 from fenceline.provision.snapshots import SavedState, Snapshot, configuration_hash
 from fenceline.stacks.base import make_stack
@@ -122,6 +123,8 @@ class ProvisionedCluster(Cluster):
     def _build(self) -> None:
         require_sandbox()
         topology = self.topology
+        if topology.attached:
+            raise ClusterError(f"{topology.name} describes an attached cluster: use the topology in its project")
         self.guests = Guests(topology, self.options.debs, self.progress)
         for image in self.guests.all_images():
             self._undo.enter_context(using_image(image))

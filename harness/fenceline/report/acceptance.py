@@ -6,6 +6,7 @@
 
 from __future__ import annotations
 
+import os
 from collections.abc import Sequence
 from dataclasses import dataclass, field
 from pathlib import Path
@@ -40,6 +41,7 @@ class Row:
         picture: The timeline as SVG, for a run that did not pass.
         causes: The diagnostics on the configuration that explain a failure.
         expected: Whether the scenario expects an outage, as when no node has power.
+        unobservable: (invariant, reason) for those that an attached cluster does not show.
     """
 
     scenario: str
@@ -55,6 +57,7 @@ class Row:
     causes: tuple[dict[str, Any], ...] = ()
     versions: dict[str, Any] = field(default_factory=dict)
     expected: bool = False
+    unobservable: tuple[tuple[str, str], ...] = ()
 
     @property
     def changes(self) -> list[dict[str, Any]]:
@@ -77,6 +80,20 @@ class Row:
             + ("" if self.is_over else ", not over")
             + (", as expected" if self.expected else "")
         )
+
+
+@dataclass(frozen=True, slots=True)
+class LiveRun:
+    """What the report on a real cluster adds: the rows of its ``rehearsal``, and {scenario: why it was skipped}."""
+
+    rehearsal: Sequence[Row]
+    skipped: dict[str, str]
+
+    @property
+    def impossible(self) -> list[str]:
+        """The skipped scenarios that did not fail in rehearsal. They do not keep the cluster from being accepted."""
+        failed = {row.scenario for row in self.rehearsal if row.verdict is Verdict.FAIL}
+        return [scenario for scenario in self.skipped if scenario not in failed]
 
 
 def read_row(folder: Path, diagnostics: dict[str, list[dict[str, Any]]]) -> Row | None:
@@ -109,6 +126,7 @@ def read_row(folder: Path, diagnostics: dict[str, list[dict[str, Any]]]) -> Row 
         causes=tuple(diagnostics.get(name, ())) if judgement.verdict is Verdict.FAIL else (),
         versions=info.get("versions") or {},
         expected=any(event.kind == "expect" and "outage" in event.data for event in events),
+        unobservable=tuple((result.check, result.reason) for result in judgement.results if result.is_unobservable),
     )
 
 
@@ -117,22 +135,23 @@ def count_errors(adoption: dict[str, Any]) -> int:
     return sum(diagnostic["severity"] == "error" for group in adoption["diagnostics"] for diagnostic in group)
 
 
-def summary(adoption: dict[str, Any], rows: Sequence[Row], planned: int) -> list[str]:
+def summary(adoption: dict[str, Any], rows: Sequence[Row], planned: int, live: LiveRun | None = None) -> list[str]:
     """Return the result as sentences: the measured downtime, the verdict, and the limits of what was tested.
 
     Args:
         adoption: The content of adoption.json.
         rows: The scenarios that were run.
         planned: The number of scenarios that should have been run.
+        live: Given if they ran on the real cluster.
     """
-    cluster, errors = f"the cluster {adoption['topology']}", count_errors(adoption)
+    cluster, errors = f"the {'real ' if live else ''}cluster {adoption['topology']}", count_errors(adoption)
     if not rows:
         return [f"No scenario was run on {cluster}.", *_configuration_sentences(errors)]
     return [
         _downtime_sentence(cluster, rows),
         _verdict_sentence(adoption, rows, planned),
         *_configuration_sentences(errors),
-        *_coverage_sentences(adoption),
+        *(_live_sentences(rows, live) if live else _coverage_sentences(adoption)),
     ]
 
 
@@ -167,6 +186,15 @@ def _configuration_sentences(errors: int) -> list[str]:
     return [f"Its configuration has {errors} error{'s' * (errors != 1)}."] if errors else []
 
 
+def _live_sentences(rows: Sequence[Row], live: LiveRun) -> list[str]:
+    counts = {
+        "Scenarios that failed in rehearsal and were not run: {}.": len(live.skipped) - len(live.impossible),
+        "Scenarios that cannot be run on a real cluster: {}.": len(live.impossible),
+        "Invariants that cannot be observed there, such as the durability of writes: {}.": len(rows[0].unobservable),
+    }
+    return [text.format(count) for text, count in counts.items() if count]
+
+
 def _coverage_sentences(adoption: dict[str, Any]) -> list[str]:
     sentences = {
         "stubs": "Stubs replaced {}, so that software was not tested.",
@@ -177,7 +205,12 @@ def _coverage_sentences(adoption: dict[str, Any]) -> list[str]:
 
 
 def acceptance_page(
-    adoption: dict[str, Any], rows: Sequence[Row], retried: Sequence[Row], planned: int, base: Path
+    adoption: dict[str, Any],
+    rows: Sequence[Row],
+    retried: Sequence[Row],
+    planned: int,
+    base: Path,
+    live: LiveRun | None = None,
 ) -> str:
     """Return the page.
 
@@ -187,6 +220,7 @@ def acceptance_page(
         retried: The failed scenarios that were run again with the recommended changes.
         planned: The number of scenarios that should have been run.
         base: The folder that links are relative to.
+        live: Given if ``rows`` ran on the real cluster.
     """
     failed = any(row.verdict is Verdict.FAIL for row in rows)
     accepted = bool(rows) and len(rows) >= planned and all(row.verdict is Verdict.PASS for row in rows)
@@ -202,7 +236,9 @@ def acceptance_page(
         if accepted and not count_errors(adoption)
         else Verdict.UNKNOWN,
         adoption=adoption,
-        sentences=summary(adoption, rows, planned),
+        sentences=summary(adoption, rows, planned, live),
+        live=live,
+        compared=_side_by_side(rows, live) if live else [],
         rows=rows,
         scenarios=[(row.scenario, row) for row in rows],
         retried={row.scenario: row for row in retried},
@@ -212,8 +248,13 @@ def acceptance_page(
     )
 
 
+def _side_by_side(rows: Sequence[Row], live: LiveRun) -> list[tuple[str, Row | None, Row | None]]:
+    """Return (scenario, its row in the rehearsal, its live row)."""
+    rehearsed, real = ({row.scenario: row for row in each} for each in (live.rehearsal, rows))
+    return [(name, rehearsed.get(name), real.get(name)) for name in real | rehearsed | dict.fromkeys(live.skipped)]
+
+
 def _link(row: Row, base: Path) -> str:
-    try:
-        return str(Path(row.folder).relative_to(base) / "report.html")
-    except ValueError:
+    if not Path(row.folder).is_relative_to(base.parent):  # a rehearsal is beside the live report
         return ""
+    return os.path.relpath(Path(row.folder) / "report.html", base)

@@ -73,6 +73,7 @@ class ScenarioContext:
             FencelineError: If that fails.
         """
         topology = load_with_overrides(name, self._topologies, changes, "the scenario", self._release)
+        topology = self.pool.resolve(topology)
         self.given = stable_name(name, self._topologies), changes
         if service not in topology.services:
             raise ClusterError(
@@ -198,7 +199,7 @@ class ScenarioContext:
         skip_reason = (
             "the scenario ended early"
             if error is not None
-            else reason_to_skip_recovery(self.run.log.events(), cluster.topology)
+            else reason_to_skip_recovery(self.run.log.complete_events(), cluster.topology)
         )
         if skip_reason is not None:
             # the event "whole" records the result of the recovery

@@ -86,7 +86,7 @@ def settle(
         if query_state is not None:
             with contextlib.suppress(FencelineError):  # a failed query is recorded in the log
                 query_state()
-        history = History(log.events(), topology)
+        history = History(log.complete_events(), topology)
         pending = pending_items(history, log.clock.now_ns() - _OVERDUE_NS)
         for item in pending:
             deadlines[item.description].add(item.due_ns // SECOND)
@@ -124,7 +124,7 @@ def wait_for_fault_effects(log: EventLog, topology: Topology, progress: Callable
     waited_for: set[str] = set()
     while True:
         scan_start_s = log.clock.now()
-        pending = pending_effects(History(log.events(), topology), log.clock.now_ns())
+        pending = pending_effects(History(log.complete_events(), topology), log.clock.now_ns())
         if not pending:
             return
         for what in sorted({item.description for item in pending} - waited_for):

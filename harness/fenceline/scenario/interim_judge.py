@@ -23,7 +23,7 @@ class InterimJudge:
 
     def check(self, invariant: str) -> CheckResult:
         """Return the check result for ``invariant``, ignoring whether the scenario expects a violation."""
-        events = [event for event in self._context.run.log.events() if event.kind != "expect"]
+        events = [event for event in self._context.run.log.complete_events() if event.kind != "expect"]
         # run only this check: it may be called ten times per second, and the observers share the interpreter
         return check(invariant, History(events, self._context.cluster.topology))
 
@@ -53,5 +53,5 @@ class InterimJudge:
 
     def outages(self, service: str) -> list[Outage]:
         """Return the outages of ``service`` so far."""
-        history = History(self._context.run.log.events(), self._context.cluster.topology)
+        history = History(self._context.run.log.complete_events(), self._context.cluster.topology)
         return list(certain_outages(client_outages(history, service)))

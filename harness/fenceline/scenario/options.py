@@ -10,6 +10,7 @@ from typing import Any, get_args
 
 import pytest
 
+from fenceline.attach.settings import DRIVER as ATTACH
 from fenceline.core import trust
 from fenceline.core.project import TOPOLOGIES, TOPOLOGIES_INI, Project, current_project
 from fenceline.machines import drivers
@@ -20,9 +21,24 @@ FEATURES_INI = "fenceline_features"
 _PREFIX = "--fenceline-"
 _OPTIONS: dict[str, dict[str, Any]] = {
     "driver": {
-        "choices": drivers.driver_names(),
+        "choices": (*drivers.driver_names(), ATTACH),
         "default": drivers.AUTO,
-        "help": "the machine driver (default: auto, which is libvirt where KVM works and uml elsewhere)",
+        "help": "the machine driver (default: auto, which is libvirt where KVM works and uml elsewhere); "
+        f"{ATTACH}: the existing cluster in attach.yaml",
+    },
+    "live": {
+        "action": "store_true",
+        "help": f"with the driver {ATTACH}: really inject the faults; otherwise only print what would be done",
+    },
+    "exclude": {
+        "action": "append",
+        "default": [],
+        "metavar": "TITLE",
+        "help": "do not run the scenario with exactly this title; may be repeated",
+    },
+    "abort-probe": {
+        "metavar": "COMMAND",
+        "help": "with --live: run this shell command every 2 s, and stop the run when it fails",
     },
     "libvirt-uri": {
         "metavar": "URI",
@@ -92,7 +108,7 @@ _OPTIONS: dict[str, dict[str, Any]] = {
         ),
     },
 }
-_HAVE_NO_SHORT_NAME = ("seed", "point", "gate", "certificates")  # other plugins are likely to use these
+_HAVE_NO_SHORT_NAME = ("seed", "exclude", "point", "gate", "certificates")  # other plugins are likely to use these
 
 
 def add_options(parser: pytest.Parser) -> None:

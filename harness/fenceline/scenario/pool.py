@@ -55,6 +55,15 @@ class ClusterPool:
         """The cluster that is running or being built."""
         return self._cluster
 
+    @property
+    def stop_reason(self) -> str | None:
+        """Why no further scenario may run, or None."""
+        return None
+
+    def resolve(self, topology: Topology) -> Topology:
+        """Return the topology of the cluster that ``acquire`` provides for a scenario that names ``topology``."""
+        return topology
+
     def acquire(self, topology: Topology, begin: Callable[[], None], consoles: Path, seed: int = 0) -> Cluster:
         """Return a healthy cluster of ``topology``, reused, restored from a snapshot, or newly built.
 

@@ -170,6 +170,7 @@ class Run:
 
         Lost writes then show in the log.
         """
+        self.log.complete_events()
         cluster.waits.last_client_reports()
         for service in cluster.append_client.services:
             cluster.append_client.read_back(service)

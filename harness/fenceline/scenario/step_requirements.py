@@ -49,9 +49,34 @@ def injects(*names: str) -> Callable:
     return mark
 
 
+def plans(plan: Callable[[Any, dict[str, str]], list[Any]]) -> Callable:
+    """Mark a step function with a ``plan``, which returns its faults, given a context and the step's arguments."""
+
+    def mark(function: Callable) -> Callable:
+        vars(function)["plan"] = plan
+        return function
+
+    return mark
+
+
 def injected_faults(definition: Any) -> tuple[str, ...]:
     """Return the names of the faults that the step ``definition`` injects."""
     return _mark(definition.step_func, "faults")
+
+
+def planned_faults(definition: Any, context: StaticContext, text: str) -> list[Any]:
+    """Return the faults that the step ``text`` would inject, if its ``definition`` can say that without running.
+
+    Raises:
+        FencelineError: If the step names something that does not exist.
+    """
+    plan = _mark(definition.step_func, "plan")
+    return plan(context, definition.parser.parse_arguments(text) or {}) if plan else []
+
+
+def service_of(steps: Iterable[Any]) -> str:
+    """Return the service that a scenario's ``steps`` are about. They must bring up a topology."""
+    return next(match[2] for step in steps if (match := _GIVEN.match(step.name)))
 
 
 def _mark(function: Any, name: str) -> Any:
@@ -66,9 +91,7 @@ def _mark(function: Any, name: str) -> Any:
 def faults_of(steps: Iterable[Any], definitions: Iterable[Any]) -> list[str]:
     """Return the names of the faults that a scenario's ``steps`` inject, including deferred ones."""
     return [
-        name
-        for _, _, _, definition in _matched_steps(steps, tuple(definitions))
-        for name in injected_faults(definition)
+        name for _, _, _, definition in matched_steps(steps, tuple(definitions)) for name in injected_faults(definition)
     ]
 
 
@@ -77,7 +100,7 @@ def matches(definition: Any, kind: str, text: str) -> bool:
     return definition.type in (None, kind) and definition.parser.is_matching(text)
 
 
-def _matched_steps(steps: Iterable[Any], definitions: Sequence[Any]) -> Iterator[tuple[Any, str, str, Any]]:
+def matched_steps(steps: Iterable[Any], definitions: Sequence[Any]) -> Iterator[tuple[Any, str, str, Any]]:
     """Yield (step, kind, text, definition) for each match of ``steps`` and of the steps that they defer."""
     for step in steps:
         for kind, text in step_texts(step, definitions):
@@ -203,10 +226,8 @@ def capability_problems(
                 continue
             if topology is None:
                 continue
-            candidates = static_contexts(
-                topology, next(match[2] for step in steps if (match := _GIVEN.match(step.name)))
-            )
-            matched = list(_matched_steps(steps, definitions))
+            candidates = static_contexts(topology, service_of(steps))
+            matched = list(matched_steps(steps, definitions))
             faults = _all_injected_faults(matched)
             for step, kind, text, definition in matched:
                 required = {*required_capabilities(definition, text), *_fault_capabilities(definition)}

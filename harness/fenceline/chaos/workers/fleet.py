@@ -29,7 +29,8 @@ from fenceline.core.disk_space import DiskFullError
 from fenceline.core.errors import HostError
 from fenceline.core.interrupts import uninterrupted
 from fenceline.core.wait import Deadline
-from fenceline.provision.builder import open_journal, run_folder
+from fenceline.journal.journal import open_journal
+from fenceline.provision.builder import run_folder
 from fenceline.report.untrusted import printable
 
 #: The dask resource of which each job takes one.

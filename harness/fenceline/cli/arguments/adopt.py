@@ -1,6 +1,8 @@
-"""Arguments of the commands for existing clusters: lint, import, adopt and accept."""
+"""Arguments of the commands for existing clusters: lint, import, adopt, accept, attach and abort."""
 
 from __future__ import annotations
+
+import argparse
 
 from fenceline.cli.arguments.base import Commands, lazy, positive
 
@@ -47,6 +49,22 @@ def add_import(commands: Commands) -> None:
     importer.add_argument("--name", default="imported", help="the topology's name (default: imported)")
 
 
+def _add_project_options(parser: argparse.ArgumentParser) -> None:
+    parser.add_argument("--into", metavar="DIR", help="the project's folder (default: the cluster's name)")
+    parser.add_argument(
+        "--budget",
+        metavar="TIME",
+        help="the longest acceptable outage, such as 45s (default: calculated from the cluster's timeouts)",
+    )
+    parser.add_argument(
+        "--stub",
+        metavar="RESOURCE",
+        action="append",
+        default=[],
+        help="replace this resource with a stub, even if its software is available; may be repeated",
+    )
+
+
 def add_accept(commands: Commands) -> None:
     adopt = commands.add(
         "adopt",
@@ -61,28 +79,19 @@ def add_accept(commands: Commands) -> None:
         "and adoption.md, which explains what happened to each line. Diagnostics go to stdout, with file and line.",
     )
     adopt.add_argument("files", nargs="+", metavar="FILES", help="configuration files, folders or archives")
-    adopt.add_argument("--into", metavar="DIR", help="the project's folder (default: the cluster's name)")
     adopt.add_argument("--name", help="the topology's name (default: the cluster's name)")
-    adopt.add_argument(
-        "--budget",
-        metavar="TIME",
-        help="the longest acceptable outage, such as 45s (default: calculated from the cluster's timeouts)",
-    )
-    adopt.add_argument(
-        "--stub",
-        metavar="RESOURCE",
-        action="append",
-        default=[],
-        help="replace this resource with a stub, even if its software is available; may be repeated",
-    )
+    _add_project_options(adopt)
 
     accept = commands.add(
         "accept",
         lazy("accept", "accept"),
         "run an adopted cluster's scenarios, and write the acceptance report",
-        "Run this in a project that `fenceline adopt` created. It starts the cluster once, and stops if that fails.\n"
+        "Run this in a project that `fenceline adopt` or `attach` created. It starts a virtual copy of the cluster\n"
+        "once, and stops if that fails.\n"
         "It then runs features/acceptance.feature with pytest, repeats failed scenarios on a copy that has the\n"
         "recommended changes, and writes the report as one HTML file.\n"
+        "With --live, the scenarios run on the real cluster instead, and the report compares them with the latest\n"
+        "rehearsal. Nodes are then switched off and cut off, and services go down.\n"
         "exit status: 0 every scenario passed and the configuration has no error; 1 a scenario failed or the\n"
         "configuration has an error; 2 undecided, or the scenarios could not be run.",
         is_check=True,
@@ -99,3 +108,38 @@ def add_accept(commands: Commands) -> None:
     )
     accept.add_argument("--pdf", action="store_true", help="also write the report as a PDF, using Chromium")
     accept.add_argument("--runs", metavar="DIR", help="run nothing, and write the report for the runs in DIR")
+    where = accept.add_mutually_exclusive_group()
+    where.add_argument("--rehearse", action="store_true", help="run on a virtual copy (the default)")
+    where.add_argument("--live", action="store_true", help="run on the real cluster in attach.yaml")
+    accept.add_argument(
+        "--dry-run", action="store_true", help="with --live: only check the cluster, and print what would be done"
+    )
+    accept.add_argument(
+        "--include-failed", action="store_true", help="with --live: also run the scenarios that failed in rehearsal"
+    )
+    accept.add_argument(
+        "--abort-probe", metavar="COMMAND", help="with --live: run this shell command every 2 s, and stop when it fails"
+    )
+
+
+def add_attach(commands: Commands) -> None:
+    attach = commands.add(
+        "attach",
+        lazy("attach", "attach"),
+        "create an acceptance test project from a running cluster, without changing it",
+        "Logs in with your SSH settings, reads and checks the configuration, and writes a project as `adopt` does.\n"
+        "Its attach.yaml names each machine with its host key. One member of a Pacemaker cluster is enough if the\n"
+        "others can be reached under their own names. For keepalived, give every director.\n"
+        "example: fenceline attach root@node1 --into staging",
+    )
+    attach.add_argument("members", nargs="+", metavar="[USER@]HOST", help="a user other than root needs sudo")
+    _add_project_options(attach)
+    attach.add_argument(
+        "--probe-from", metavar="[USER@]HOST", help="the machine from which clients probe (default: this one)"
+    )
+    commands.add(
+        "abort",
+        lazy("attach", "abort"),
+        "stop a run on an attached cluster, and undo its faults",
+        "Run this in a second terminal, as the user who started the run. It returns when the nodes are clean.",
+    )

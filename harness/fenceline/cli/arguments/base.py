@@ -74,6 +74,7 @@ class GroupedHelp(argparse.RawDescriptionHelpFormatter):
         "set up": "init doctor image kernel cache reap completion",
         "write scenarios": "steps topology",
         "test an existing configuration": "lint import adopt accept",
+        "test a running cluster": "attach abort",
         "examine one run": "open logs judge export replay",
         "compare runs": "report compare matrix",
         "search for failures": "chaos sweep certificates scheduler worker",

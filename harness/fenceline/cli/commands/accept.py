@@ -7,11 +7,16 @@ from __future__ import annotations
 
 import argparse
 import os
+from collections.abc import Sequence
 from dataclasses import replace
 from pathlib import Path
+from typing import TYPE_CHECKING
 
 from fenceline.cli.commands.cluster import log_progress
 from fenceline.core.errors import FencelineError
+
+if TYPE_CHECKING:
+    from fenceline.config.adopt.adopted_project import Project
 
 
 def adopt(args: argparse.Namespace) -> int:
@@ -22,18 +27,27 @@ def adopt(args: argparse.Namespace) -> int:
     """
     from fenceline.config.adopt.project_builder import make_project
     from fenceline.config.formats.limits import resource_limits
-    from fenceline.config.lint.output import format_text
     from fenceline.config.source.input_files import read_input_files, unread_messages
     from fenceline.config.source.tools import find_tools
-    from fenceline.core.masking import mask, masked_errors, one_line
+    from fenceline.core.masking import masked_errors
 
     tools = find_tools()
     with masked_errors(), resource_limits(", ".join(args.files)):
         files = read_input_files(args.files)
         project = make_project(files, args.name, args.budget, frozenset(args.stub), tools)
-    folder = Path(args.into) if args.into else _default_folder(project.topology.name)
+    folder = Path(args.into) if args.into else default_folder(project.topology.name)
     project.write(folder)
-    lines = unread_messages(file.source for file in files)
+    print_adoption(project, folder, unread_messages(file.source for file in files))
+    log_progress(f"next:\n  cd {folder}\n  fenceline accept          # writes the report; or: pytest features/")
+    return 0
+
+
+def print_adoption(project: Project, folder: Path, messages: Sequence[str] = ()) -> None:
+    """Print ``messages``, and then the diagnostics and the budget of the ``project`` in ``folder``."""
+    from fenceline.config.lint.output import format_text
+    from fenceline.core.masking import mask, one_line
+
+    lines = list(messages)
     diagnostics = [replace(entry, locations=tuple(map(one_line, entry.locations))) for entry in project.diagnostics]
     lines += [f"{location}: {message}" for location, message in project.tool_messages]
     lines += format_text(diagnostics, ()).splitlines()
@@ -45,11 +59,9 @@ def adopt(args: argparse.Namespace) -> int:
         f"failover budget: {project.budget.explanation()}",
     ]
     print(mask("\n".join(map(one_line, lines))))
-    log_progress(f"next:\n  cd {folder}\n  fenceline accept          # writes the report; or: pytest features/")
-    return 0
 
 
-def _default_folder(name: str) -> Path:
+def default_folder(name: str) -> Path:
     """Return the path of the new project ``name`` in the current directory.
 
     The name comes from untrusted configuration files, so it must not select a folder that has content.
@@ -72,40 +84,59 @@ def accept(args: argparse.Namespace) -> int:
     Raises:
         FencelineError: If the current folder is not an adopted project, or the cluster does not come up.
     """
-    from fenceline.config.adopt.acceptance import (
-        bring_up,
-        create_report_folder,
-        read_adoption,
-        retry_with_changes,
-        run_scenarios,
-        write_pdf,
-        write_report,
-    )
-    from fenceline.config.source.tools import find_tools
-    from fenceline.machines.drivers import needs_network
+    from fenceline.config.adopt.acceptance import read_adoption, write_pdf, write_report
+    from fenceline.config.adopt.live_acceptance import print_live_plan, run_live
 
     project = Path.cwd()
     read_adoption(project)
+    _check_live_options(args)
+    options = ["-k", args.only] if args.only else []
+    if args.dry_run:
+        return print_live_plan(project, options, args.include_failed)
     if args.runs:
         folder = Path(args.runs)
+    elif args.live:
+        options += [f"--fenceline-abort-probe={args.abort_probe}"] if args.abort_probe else []
+        folder = run_live(project, options, args.include_failed)
     else:
-        folder = create_report_folder(project)
-        # All scenarios use one topology, so recovering the cluster is faster than rebuilding it, even in virtual time.
-        options = ["--fenceline-reuse", *([f"--fenceline-driver={args.driver}"] if args.driver else [])]
-        bring_up(project, folder, options)
-        # The simulation, the only driver that needs no host network, gets one job per CPU: each run uses one CPU, and
-        # its results do not depend on the host's load.
-        jobs = args.jobs or (1 if needs_network(args.driver) else len(os.sched_getaffinity(0)))
-        options += ["-n", str(jobs), "--dist=worksteal"] if jobs > 1 else []
-        run_scenarios(project, folder, [*options, *(["-k", args.only] if args.only else [])])
-        try:
-            if tools := find_tools():
-                retry_with_changes(project, folder, options, tools)
-        except FencelineError as error:  # The report is still worth having.
-            log_progress(error.message)
+        folder = _rehearse(project, args, options)
     acceptance = write_report(project, folder)
     print(acceptance.summary)
     print(acceptance.page)
     if args.pdf:
         print(write_pdf(acceptance.page))
     return 0 if acceptance.accepted else 1 if acceptance.is_decided else 2
+
+
+def _check_live_options(args: argparse.Namespace) -> None:
+    from fenceline.attach.settings import DRIVER
+
+    if args.driver == DRIVER:
+        raise FencelineError(f"use --live instead of --driver={DRIVER}")
+    if args.live and (args.driver or args.jobs):
+        raise FencelineError("--driver and --jobs are for the virtual copy, and cannot be combined with --live")
+    if not args.live and (args.dry_run or args.include_failed or args.abort_probe):
+        raise FencelineError("--dry-run, --include-failed and --abort-probe need --live")
+
+
+def _rehearse(project: Path, args: argparse.Namespace, selection: list[str]) -> Path:
+    """Run the scenarios that the pytest options ``selection`` choose on a virtual copy. Return the report folder."""
+    from fenceline.config.adopt.acceptance import bring_up, create_report_folder, retry_with_changes, run_scenarios
+    from fenceline.config.source.tools import find_tools
+    from fenceline.machines.drivers import needs_network
+
+    folder = create_report_folder(project)
+    # All scenarios use one topology, so recovering the cluster is faster than rebuilding it, even in virtual time.
+    options = ["--fenceline-reuse", *([f"--fenceline-driver={args.driver}"] if args.driver else [])]
+    bring_up(project, folder, options)
+    # The simulation, the only driver that needs no host network, gets one job per CPU: each run uses one CPU, and
+    # its results do not depend on the host's load.
+    jobs = args.jobs or (1 if needs_network(args.driver) else len(os.sched_getaffinity(0)))
+    options += ["-n", str(jobs), "--dist=worksteal"] if jobs > 1 else []
+    run_scenarios(project, folder, [*options, *selection])
+    try:
+        if tools := find_tools():
+            retry_with_changes(project, folder, options, tools)
+    except FencelineError as error:  # The report is still worth having.
+        log_progress(error.message)
+    return folder

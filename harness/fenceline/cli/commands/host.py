@@ -178,12 +178,14 @@ def cache_import(args: argparse.Namespace) -> int:
 
 def reap(args: argparse.Namespace) -> int:
     """Remove what killed runs have left."""
+    from fenceline.attach.cleanup import undo_actions
+    from fenceline.core.progress import Progress
     from fenceline.machines.reaper import reap as reap_journals
 
     removed = [f"cluster {name}: its name and socket" for name in control.remove_dead()]
     problems = []
     alive = 0
-    for result in reap_journals():
+    for result in reap_journals(remote_actions=undo_actions(Progress(log_progress))):
         alive += result.alive
         removed += [f"{result.journal.stem}: {item}" for item in result.undone]
         problems += [f"{result.journal}: {problem}" for problem in result.problems]

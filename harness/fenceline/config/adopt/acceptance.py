@@ -15,16 +15,20 @@ from typing import Any
 from fenceline.config.source.tool_readers import changed_cib
 from fenceline.config.source.tools import Tools
 from fenceline.core.errors import FencelineError
+from fenceline.core.interrupts import uninterrupted
 from fenceline.core.paths import confined, replace_file
 from fenceline.model.verdict import Verdict
-from fenceline.report.acceptance import Row, acceptance_page, count_errors, read_row, summary
+from fenceline.report.acceptance import LiveRun, Row, acceptance_page, count_errors, read_row, summary
 from fenceline.report.start_problems import start_problems
+from fenceline.scenario.live_plan import read_skipped
 from fenceline.scenario.names import slug
 
 ADOPTION_JSON, PAGE = "adoption.json", "report.html"
 FEATURE, BRING_UP_FEATURE = "features/acceptance.feature", "features/0-bring-up.feature"
 #: The folders in a report: the scenarios' runs, the first start, and the copy with the recommended changes.
-_RUNS, _BRING_UP, _CHANGED = "runs", "bring-up", "changed"
+RUNS, _BRING_UP, _CHANGED = "runs", "bring-up", "changed"
+#: In the report of a live run: the folder of its runs, and a file with the name of the rehearsal's report.
+LIVE, REHEARSAL = "live", "rehearsal.txt"
 _ADOPTION_KEYS = frozenset(
     {"topology", "nodes", "budget", "is_budget_explicit", "budget_rows", "stubs", "address_only", "unprobed"}
     | {"diagnostics", "shows", "dispositions", "questions"}
@@ -88,7 +92,7 @@ def bring_up(project: Path, folder: Path, options: Sequence[str]) -> None:
     Raises:
         FencelineError: If the cluster does not come up. The message names the resources and their log lines.
     """
-    if _run_pytest(project, [BRING_UP_FEATURE], folder / _BRING_UP, options) == 0:
+    if run_pytest(project, [BRING_UP_FEATURE], folder / _BRING_UP, options) == 0:
         return
     runs = sorted(path.parent for path in (folder / _BRING_UP).glob("*/events.jsonl") if not path.parent.is_symlink())
     if not runs:
@@ -109,7 +113,7 @@ def run_scenarios(project: Path, folder: Path, options: Sequence[str]) -> int:
     Raises:
         FencelineError: If the project has no feature file.
     """
-    return _run_pytest(project, [FEATURE], folder / _RUNS, options)
+    return run_pytest(project, [FEATURE], folder / RUNS, options)
 
 
 def retry_with_changes(project: Path, folder: Path, options: Sequence[str], tools: Tools) -> None:
@@ -118,7 +122,7 @@ def retry_with_changes(project: Path, folder: Path, options: Sequence[str], tool
     Raises:
         FencelineError: If pcs refuses a change.
     """
-    rows = _read_rows(folder, read_adoption(project))
+    rows = read_rows(folder, read_adoption(project))
     failed = {row.scenario: commands for row in rows if (commands := row.mechanical_commands)}
     if not failed:
         return
@@ -129,10 +133,15 @@ def retry_with_changes(project: Path, folder: Path, options: Sequence[str], tool
         shutil.copytree(confined(project, name), copy / name, symlinks=True)
     shutil.copy(confined(project, "pytest.ini"), copy)
     replace_file(confined(copy, "adopted/cib.xml"), changed_cib(tools, cib, all_commands))
-    _run_pytest(copy, [f"{FEATURE}::test_{slug(title)}" for title in failed], copy / _RUNS, options)
+    run_pytest(copy, [f"{FEATURE}::test_{slug(title)}" for title in failed], copy / RUNS, options)
 
 
-def _run_pytest(project: Path, tests: Sequence[str], runs: Path, options: Sequence[str]) -> int:
+def run_pytest(project: Path, tests: Sequence[str], runs: Path, options: Sequence[str]) -> int:
+    """Run the ``tests`` of ``project`` with pytest's ``options``, save them in ``runs``, and return the exit status.
+
+    Raises:
+        FencelineError: If their feature file is missing.
+    """
     if not confined(project, feature := tests[0].partition("::")[0]).is_file():
         raise FencelineError(f"there is no {feature} in {project}: adopt the cluster again")
     # If this process is killed, pytest and its clusters must stop too.
@@ -148,7 +157,13 @@ def _run_pytest(project: Path, tests: Sequence[str], runs: Path, options: Sequen
         str(runs.absolute()),
         *options,
     ]
-    return subprocess.run(command, cwd=project, check=False).returncode
+    with subprocess.Popen(command, cwd=project) as process:
+        try:
+            return process.wait()
+        except KeyboardInterrupt:  # pytest has got it too, and must not be killed while it undoes its faults
+            with uninterrupted():
+                process.wait()
+            raise
 
 
 def count_scenarios(project: Path) -> int:
@@ -168,18 +183,29 @@ def write_report(project: Path, folder: Path, expected: int | None = None) -> Ac
         FencelineError: If ``project`` is not an adopted project.
     """
     adoption = read_adoption(project)
-    rows = _read_rows(folder, adoption)
     count = count_scenarios(project) if expected is None else expected
     folder.mkdir(parents=True, exist_ok=True)
-    retried = _read_rows(folder / _CHANGED, adoption)
-    page = replace_file(folder / PAGE, acceptance_page(adoption, rows, retried, count, folder))
+    if (folder / LIVE).is_dir():
+        rows = read_rows(confined(folder, LIVE), adoption)
+        live = LiveRun(_rehearsal_rows(folder, adoption), read_skipped(folder / LIVE))
+        count -= len(live.impossible)
+    else:
+        rows, live = read_rows(folder, adoption), None
+    retried = read_rows(folder / _CHANGED, adoption)
+    page = replace_file(folder / PAGE, acceptance_page(adoption, rows, retried, count, folder, live))
     decided = bool(rows) and len(rows) >= count and all(row.verdict in (Verdict.PASS, Verdict.FAIL) for row in rows)
     return Acceptance(
         page,
-        " ".join(summary(adoption, rows, count)),
+        " ".join(summary(adoption, rows, count, live)),
         decided and not count_errors(adoption) and all(row.verdict is Verdict.PASS for row in rows),
         decided or any(row.verdict is Verdict.FAIL for row in rows),
     )
+
+
+def _rehearsal_rows(folder: Path, adoption: dict[str, Any]) -> list[Row]:
+    if not (folder / REHEARSAL).is_file():
+        return []
+    return read_rows(confined(folder.parent, confined(folder, REHEARSAL).read_text().strip()), adoption)
 
 
 def write_pdf(page: Path) -> Path:
@@ -218,8 +244,9 @@ def write_pdf(page: Path) -> Path:
     return target
 
 
-def _read_rows(folder: Path, adoption: dict[str, Any]) -> list[Row]:
-    runs = confined(folder, _RUNS) if (folder / _RUNS).is_dir() else folder
+def read_rows(folder: Path, adoption: dict[str, Any]) -> list[Row]:
+    """Return the result of the last run of each scenario in the report's ``folder``."""
+    runs = confined(folder, RUNS) if (folder / RUNS).is_dir() else folder
     rows: dict[str, Row] = {}
     for path in sorted(runs.iterdir()) if runs.is_dir() else ():
         if not (path / "events.jsonl").is_file():

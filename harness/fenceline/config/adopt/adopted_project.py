@@ -38,6 +38,10 @@ class Project:
     #: (location, message) for each complaint of crmsh, crm_verify or Corosync.
     tool_messages: list[tuple[str, str]] = field(default_factory=list)
     files: dict[str, tuple[str, int]] = field(default_factory=dict)
+    #: {floating address in the topology: the one in the input}
+    real_addresses: dict[str, str] = field(default_factory=dict)
+    #: {member of a CIB: its machine in the topology}
+    machines: dict[str, str] = field(default_factory=dict)
 
     def write(self, folder: Path) -> None:
         """Write all files into ``folder``, or none. An existing ``.gitignore`` is kept, and ``config/`` gets its own.

@@ -26,8 +26,8 @@ from fenceline.model.units import format_duration
 
 def converted_topology(
     config: SourceConfig, name: str, budget: Budget, dispositions: Dispositions
-) -> tuple[dict[str, Any], list[str]]:
-    """Return the topology and the applications that stubs replace. Record in ``dispositions`` what was changed.
+) -> tuple[Draft, list[str]]:
+    """Return the topology's draft and the applications that stubs replace. Record in ``dispositions`` what was changed.
 
     Raises:
         FencelineError: If none of the services can be converted.
@@ -54,7 +54,7 @@ def converted_topology(
             for entry in [entry for entry in service["group"] if entry["kind"] == "vip"][:1]:
                 entry["probe_port"] = ADDRESS_PROBE_PORT
     draft.raw["boot_time"] = format_duration(BOOT_TIME_S)
-    return draft.raw, stubs
+    return draft, stubs
 
 
 def _add_script_stubs(draft: Draft) -> list[str]:

@@ -166,10 +166,12 @@ def _build_project(
     runnable = _translate_cluster_conf(config, dispositions) if config.cluster_conf is not None else config
     if runnable.cib is None:
         budget = failover_budget(config, explicit_budget, _HEARTBEAT_DURATIONS)
-        raw, stubs = converted_topology(config, topology_name, budget, dispositions)
+        draft, stubs = converted_topology(config, topology_name, budget, dispositions)
+        raw = draft.raw
         project = Project(
             config, validate_topology(raw, config.files[0].name), budget, diagnostics, dispositions, [], stubs
         )
+        project.real_addresses = {str(vip): str(real) for vip, real in draft.vips.items()}
     else:
         raw, project = _adopt_cib(runnable, topology_name, explicit_budget, dispositions, forced_stubs, diagnostics)
         project.config = config
@@ -384,9 +386,12 @@ def _adopt_cib(
         if resource.id in cib_topology.stubs and cib_topology.stubs[resource.id].port
     ]
     diagnostics = [*diagnostics, *cib_topology.limitations]
-    return cib_topology.raw, Project(
+    project = Project(
         config, topology, cib_topology.budget, diagnostics, dispositions, cib_topology.questions, stubs, files=generated
     )
+    project.real_addresses = {vip: real for real, vip in cib_topology.layout.new_addresses.items()}
+    project.machines = cib_topology.layout.names
+    return cib_topology.raw, project
 
 
 def _locks_setup(config: SourceConfig, topology: Topology) -> list[str]:

@@ -68,8 +68,8 @@ class DraftResources(NoteCollector):
     def __init__(self) -> None:
         super().__init__()
         self._service_net: ipaddress.IPv4Network | None = None
-        self._source_addresses: set[ipaddress.IPv4Address] = set()
-        self._vips: set[ipaddress.IPv4Address] = set()
+        #: {floating address in the topology: the one in the input}
+        self.vips: dict[ipaddress.IPv4Address, ipaddress.IPv4Address] = {}
         self._mountpoints: set[str] = set()
         self._volumes: dict[str, str] = {}
         #: (script or agent, the resources of its service, its position among them) for each unknown application.
@@ -92,9 +92,9 @@ class DraftResources(NoteCollector):
             source_address = ipaddress.IPv4Address(text.split("/")[0])
         except ValueError as error:
             raise FencelineError(f"{location}: {text} is not a valid address: {error}") from error
-        if len(self._vips) > 254 - VIP_FIRST:
+        if len(self.vips) > 254 - VIP_FIRST:
             self.note(
-                location, f"{text}: there are {len(self._vips)} floating addresses already, no more are free; left out"
+                location, f"{text}: there are {len(self.vips)} floating addresses already, no more are free; left out"
             )
             return None
         network = ipaddress.IPv4Network(f"{source_address}/24", strict=False)
@@ -107,12 +107,11 @@ class DraftResources(NoteCollector):
             number += VIP_FIRST
         number = min(number, 254)
         address = self._service_net.network_address + number
-        is_duplicate = source_address in self._source_addresses
-        self._source_addresses.add(source_address)
-        while address in self._vips:
+        is_duplicate = source_address in self.vips.values()
+        while address in self.vips:
             number = number + 1 if number < 254 else VIP_FIRST
             address = self._service_net.network_address + number
-        self._vips.add(address)
+        self.vips[address] = source_address
         if is_duplicate:
             self.note(location, f"{source_address} is used twice: replaced by {address}")
         elif address != source_address:

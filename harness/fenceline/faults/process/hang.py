@@ -31,7 +31,7 @@ FAMILY = (
 )
 
 #: A script that runs in the guest. It finds a service's processes by name and port, and sends them signals.
-_SERVICE_PROCESSES = Path(__file__).parents[2] / "guest" / "service_processes.py"
+SERVICE_PROCESSES = Path(__file__).parents[2] / "guest" / "service_processes.py"
 _RESUME_TIMEOUT_S = 15.0  # time until a continued process must be running
 _RESPAWN_TIMEOUT_S = 30.0  # time until a killed daemon must have been respawned twice
 
@@ -138,7 +138,7 @@ def signal_service(cluster: ClusterHandle, node: str, service: str, *signals: st
         ["python3", "-S", "-", daemon.process_name, str(daemon.port), *signals],
         within=15,
         check=False,
-        text=_SERVICE_PROCESSES.read_text(),
+        text=SERVICE_PROCESSES.read_text(),
     )
     if result.status > 0:  # the status is negative if the connection to the node was lost
         raise FaultError(

@@ -144,6 +144,8 @@ def _was_confirmed_off(history: History, node: str, during: Span) -> bool:
     """Return whether a fencing found ``node`` off. The device's monitor sends the same query, and fences nothing."""
     queries = (reply for reply in history.of(DeviceReply, node, during) if reply.ok and reply.action == "status")
     off_ns = first_ns(query for query in queries if history.power_at(node, query.t_ns) == OFF)
+    if history.topology.attached:  # nothing observes the fence devices
+        off_ns = min((off.span.start_ns for off in history.off(node) if off.span.touches(during)), default=FOREVER)
     if not history.has("unclean.watch"):  # the stack's log is not followed
         return off_ns < FOREVER
     return any(claim.target == node for claim in history.of(ConsideredFenced, during=during & Span(off_ns)))

@@ -12,7 +12,7 @@ from dataclasses import dataclass, replace
 from enum import StrEnum
 
 from fenceline.core.clock import SECOND
-from fenceline.model.event import Event
+from fenceline.model.event import CLOCK_ERROR, Event
 from fenceline.model.verdict import Verdict
 
 FOREVER = 2**62
@@ -217,12 +217,15 @@ def is_after(end: Edge, start: Edge) -> bool | None:
 
     A late timestamp alone does not put a clean handover in doubt. Two timestamps in the right order and 100 ms apart
     prove that order if the error bound of ``start`` is at most half a second, because the same kind of agent reports
-    both. A larger bound means that the agent was starved of CPU, and then the order is open.
+    both. A larger bound means that the agent was starved of CPU, and then the order is open. So it is
+    between the separate clocks of an attached cluster's nodes.
     """
     if start.earliest_ns >= end.latest_ns or _reported_in_order(end.event, start.event):
         return True
     if start.latest_ns < end.earliest_ns:
         return False
+    if start.event is not None and CLOCK_ERROR in start.event.data:
+        return None
     return True if start.latest_ns - end.latest_ns >= CLEAN_GAP_NS and start.error_ns <= TRUSTED_LATE_NS else None
 
 

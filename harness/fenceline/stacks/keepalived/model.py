@@ -34,5 +34,12 @@ class Keepalived(KeepalivedSettings):
 
         return KeepalivedStack(cast("Topology", topology), sessions, is_reachable)
 
+    def attach(
+        self, topology: TopologyView, sessions: Mapping[str, Any], is_reachable: Callable[[str], bool], site: Any
+    ) -> Any:
+        from fenceline.stacks.keepalived.attached import AttachedKeepalived
+
+        return AttachedKeepalived(cast("Topology", topology), sessions, is_reachable, site)
+
 
 STACKS.register("keepalived", Keepalived)

@@ -46,5 +46,12 @@ class Pacemaker(PacemakerSettings):
 
         return PacemakerStack(cast("Topology", topology), sessions, bmc_password, is_reachable)
 
+    def attach(
+        self, topology: TopologyView, sessions: Mapping[str, Any], is_reachable: Callable[[str], bool], site: Any
+    ) -> Any:
+        from fenceline.stacks.pacemaker.attached import AttachedPacemaker
+
+        return AttachedPacemaker(cast("Topology", topology), sessions, is_reachable, site)
+
 
 STACKS.register("pacemaker", Pacemaker)

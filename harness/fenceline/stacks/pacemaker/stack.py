@@ -159,9 +159,7 @@ class PacemakerStack(SessionStack):
             if not self._is_reachable(name):
                 continue
             try:
-                state = custom_config.with_service_names(
-                    self.topology, crm_mon.parse(name, self._run_with_timeout(name, crm_mon.COMMAND, within))
-                )
+                state = self._parse_state(name, self._run_with_timeout(name, crm_mon.COMMAND, within))
             except FencelineError as error:
                 failed[name] = error
                 continue
@@ -171,6 +169,13 @@ class PacemakerStack(SessionStack):
         if states:
             return next((state for state in states if state.seen_by in state.online()), states[0])
         raise self._no_answer_error("no member reports the cluster's state", failed)
+
+    def _parse_state(self, node: str, output: str) -> ClusterState:
+        return custom_config.with_service_names(self.topology, crm_mon.parse(node, output))
+
+    def _member_name(self, node: str) -> str:
+        """Return the name that Pacemaker has for ``node``."""
+        return node
 
     def corosync_conf(self, changes: Mapping[str, str]) -> str:
         return corosync_conf(self.topology, changes)
@@ -216,7 +221,7 @@ class PacemakerStack(SessionStack):
 
     def move(self, service: str, target: str | None) -> None:
         """Move ``service`` with crm_resource, to ``target`` or away from its current node."""
-        node_option = ["--node", target] if target else []
+        node_option = ["--node", self._member_name(target)] if target else []
         move = ["crm_resource", "--move", *self._move_options(service), *node_option]
         try:
             self.command(move)
@@ -229,7 +234,7 @@ class PacemakerStack(SessionStack):
 
     def ban(self, service: str, node: str) -> None:
         """Ban ``service`` from ``node``. ``clear_moves`` lifts the ban."""
-        self.command(["crm_resource", "--ban", *self._move_options(service), "--node", node])
+        self.command(["crm_resource", "--ban", *self._move_options(service), "--node", self._member_name(node)])
 
     def clear_moves(self, service: str) -> None:
         """Remove the constraints that ``move`` created.
@@ -238,14 +243,14 @@ class PacemakerStack(SessionStack):
         restored.
         """
         self.command(["crm_resource", "--clear", "--resource", self._moved_id(service)])
-        for constraint in sorted(_move_constraints(self._cib(), self._moved_id(service))):
+        for constraint in sorted(move_constraints(self._cib(), self._moved_id(service))):
             self.command(["cibadmin", "--modify", "--allow-create", "--scope", "constraints", "--xml-text", constraint])
 
     def has_moves(self, service: str) -> bool:
         """Return whether the move constraints of ``service`` differ from those in the initial configuration."""
         name = self._moved_id(service)
         out = self.command(["cibadmin", "--query", "--scope", "constraints"])
-        return _move_constraints(out, name) != _move_constraints(self._cib(), name)
+        return move_constraints(out, name) != move_constraints(self._cib(), name)
 
     def switch_service(self, service: str, on: bool) -> None:
         """Start ``service``, or stop it and keep it stopped, by its target-role."""
@@ -269,7 +274,9 @@ class PacemakerStack(SessionStack):
         Raises:
             UnreadableOutput: If crm_failcount prints no count.
         """
-        out = self.command(["crm_failcount", "--query", "--quiet", "--resource", resource, "--node", node]).strip()
+        out = self.command(
+            ["crm_failcount", "--query", "--quiet", "--resource", resource, "--node", self._member_name(node)]
+        ).strip()
         if not re.fullmatch(r"INFINITY|\d{1,9}", out):
             raise UnreadableOutput(f"crm_failcount printed no count: {out[:80]!r}")
         return 1_000_000 if out == "INFINITY" else int(out)
@@ -287,12 +294,21 @@ class PacemakerStack(SessionStack):
 
     def standby(self, node: str, on: bool) -> None:
         """Put ``node`` into standby, or take it out."""
-        self.command(["crm_attribute", "--node", node, "--name", "standby", "--update", "on" if on else "off"])
+        self.command(
+            ["crm_attribute", "--node", self._member_name(node), "--name", "standby", "--update", "on" if on else "off"]
+        )
 
     def node_maintenance(self, node: str, on: bool) -> None:
         """Put ``node`` into maintenance mode, or take it out."""
         self.command(
-            ["crm_attribute", "--node", node, "--name", "maintenance", *(["--update", "true"] if on else ["--delete"])]
+            [
+                "crm_attribute",
+                "--node",
+                self._member_name(node),
+                "--name",
+                "maintenance",
+                *(["--update", "true"] if on else ["--delete"]),
+            ]
         )
 
     def start_daemon(self, node: str, daemon: str) -> None:
@@ -334,7 +350,7 @@ class PacemakerStack(SessionStack):
         return int(match[1])
 
 
-def _move_constraints(xml: str, resource: str) -> frozenset[str]:
+def move_constraints(xml: str, resource: str) -> frozenset[str]:
     """Return, as canonical XML, the constraints that ``crm_resource --move`` or ``--ban`` created for ``resource``."""
     prefer_id, ban_id_prefix = f"cli-prefer-{resource}", f"cli-ban-{resource}-on-"
     return frozenset(

@@ -37,6 +37,7 @@ class DrbdKind(StorageKind):
     packets = "drbd"
     is_block = True
     promotes = True
+    agent_modules = {"drbdwatch": _WATCH}
 
     def disks(self, topology: Topology) -> tuple[Disk, ...]:
         return tuple(Disk(drbd.name, drbd.size, drbd.filesystem) for drbd in self.settings(topology))

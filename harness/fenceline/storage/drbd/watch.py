@@ -132,7 +132,7 @@ class DrbdWatch(threading.Thread):
                     stdout=subprocess.PIPE,
                     stdin=subprocess.DEVNULL,
                     stderr=subprocess.DEVNULL,
-                    text=True,
+                    universal_newlines=True,  # noqa: UP021 - Python 3.6 lacks `text`
                 ) as process:
                     for line in process.stdout:
                         self._report(line)

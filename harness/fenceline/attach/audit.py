@@ -1,0 +1,61 @@
+"""The audit log: every command that Fenceline sends to a machine of an attached cluster."""
+
+from __future__ import annotations
+
+import hashlib
+import os
+import threading
+from datetime import UTC, datetime
+from pathlib import Path
+
+from fenceline.core.errors import HostError
+from fenceline.core.masking import mask
+
+#: The log's path in a project.
+FILE = "reports/audit.log"
+#: Longer input is a program, and is logged by its hash.
+_MAX_INPUT_LENGTH = 3000
+
+
+class AuditLog:
+    """Appends to the file ``path``, or only to ``entries`` if that is None. Thread-safe."""
+
+    def __init__(self, path: Path | None) -> None:
+        self.path = path
+        self.entries: list[str] = []
+        self._secrets: list[str] = []
+        self._lock = threading.Lock()
+
+    def add_secret(self, value: str) -> None:
+        """Mask ``value`` from now on, wherever it appears."""
+        if value and value not in self._secrets:
+            self._secrets = sorted([*self._secrets, value], key=len, reverse=True)
+
+    def masked(self, text: str) -> str:
+        """Return ``text`` without secrets."""
+        for secret in self._secrets:
+            text = text.replace(secret, "...")
+        return mask(text)
+
+    def record(self, machine: str, command: str, text: str | None = None) -> None:
+        """Log a ``command`` with the input ``text``, before it is sent to ``machine``.
+
+        Raises:
+            HostError: If the file cannot be written. The command must then not be sent.
+        """
+        if text and len(text) > _MAX_INPUT_LENGTH:
+            text = f"({len(text)} characters with the SHA-256 hash {hashlib.sha256(text.encode()).hexdigest()})"
+        lines = [self.masked(command).replace("\n", "\n    ")]
+        lines += [f"  < {line}" for line in self.masked(text or "").splitlines()]
+        entry = f"{datetime.now(UTC).isoformat(timespec='milliseconds')} {machine}: " + "\n".join(lines) + "\n"
+        with self._lock:
+            if self.path is None:
+                self.entries.append(entry)
+                return
+            try:
+                self.path.parent.mkdir(parents=True, exist_ok=True)
+                flags = os.O_WRONLY | os.O_APPEND | os.O_CREAT | os.O_NOFOLLOW
+                with open(os.open(self.path, flags, 0o600), "w", encoding="utf-8") as file:
+                    file.write(entry)
+            except OSError as error:
+                raise HostError(f"{self.path}: can't write the audit log: {error.strerror}") from error

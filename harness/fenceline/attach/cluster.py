@@ -1,0 +1,208 @@
+"""A cluster that already exists, reached with SSH and fence agents."""
+
+from __future__ import annotations
+
+import contextlib
+from functools import partial
+from pathlib import Path
+from types import SimpleNamespace
+from typing import Any, cast
+
+from fenceline.attach.agent import agent_config
+from fenceline.attach.audit import AuditLog
+from fenceline.attach.cleanup import NodeJournal, abort_marker
+from fenceline.attach.faults import LiveFaultControl
+from fenceline.attach.machine import AttachedMachine
+from fenceline.attach.power import PowerSwitch
+from fenceline.attach.probes import ControllerNetwork, LiveClient, RemoteClient
+from fenceline.attach.relay import RelaySession
+from fenceline.attach.settings import DRIVER, AttachError, AttachSettings
+from fenceline.attach.stop import LiveLog
+from fenceline.attach.watch import MAX_SILENCE_S
+from fenceline.cluster.agents import Agents
+from fenceline.cluster.cluster import Cluster
+from fenceline.cluster.health import state_problems
+from fenceline.core.errors import ClusterError, FencelineError, Timeout
+from fenceline.core.masking import one_line
+from fenceline.core.progress import Progress
+from fenceline.core.wait import poll_until
+from fenceline.journal.journal import open_journal
+from fenceline.model.topology import Topology
+from fenceline.observe.append_client import AppendClient
+from fenceline.observe.loop import ObserverLoop
+from fenceline.stacks.attached import AttachedStack, Site
+
+#: Seconds that a cluster which is in order may take to show that: its agents start, and a transition may be running.
+_READY_TIMEOUT_S = 30.0
+_VERSIONS_COMMAND = '. /etc/os-release; echo "$PRETTY_NAME"; uname -r'
+
+
+class AttachedCluster(Cluster):
+    """The cluster that ``settings`` name. ``topology`` comes from ``live_topology``.
+
+    ``connect`` and ``require_ready`` change nothing on the nodes. ``up`` installs the agents; ``down`` removes them.
+
+    Attributes:
+        nodes: The members. Unlike ``machines``, this has their full interface.
+    """
+
+    def __init__(
+        self, topology: Topology, settings: AttachSettings, log: LiveLog, audit: AuditLog, progress: Progress
+    ) -> None:
+        super().__init__(topology, log, Path("/dev/null"), progress)
+        self.settings, self._audit, self.stop_switch = settings, audit, log.stop_switch
+        self.driver = SimpleNamespace(name=DRIVER)
+        self.fabric = cast(Any, ControllerNetwork())
+        self.faults = LiveFaultControl(self)
+        self.journal = open_journal(self.identity, self._undo)
+        self._undo.callback(abort_marker(self.journal.path).unlink, missing_ok=True)
+        self._node_journal = NodeJournal(self.journal, self.identity, settings, audit)
+        self._loop = ObserverLoop(log)
+        self._undo.callback(self._loop.stop)
+        self.agents = Agents(topology.nodes, log, self._loop)
+        has_fencing = topology.fencing.method != "none"
+        self.nodes = {
+            name: AttachedMachine(
+                name, settings, self.agents.observer(name), log, audit, self._node_journal, has_fencing
+            )
+            for name in topology.cluster_nodes
+        }
+        self.machines = cast(Any, self.nodes)
+        self._sessions = cast(Any, {name: node.session for name, node in self.nodes.items()})
+        site = Site(
+            settings.cluster,
+            {name: node.name for name, node in settings.nodes.items()},
+            {
+                daemon.name: start
+                for name, service in topology.services.items()
+                if (daemon := service.daemon) and (start := settings.services[name].start)
+            },
+        )
+        self.attached_stack: AttachedStack = topology.stack.attach(topology, self._sessions, self._is_reachable, site)
+        self.stack = cast(Any, self.attached_stack)
+        self.append_client = AppendClient(self.fabric, topology, log, self._loop)  # no service takes writes
+        self.routed_client = LiveClient(topology, settings.model_copy(update={"services": {}}), log, self._loop)
+        self.client = LiveClient(topology, settings, log, self._loop)
+        self._has_agents = False
+        log.wait_for_evidence = self._wait_for_evidence
+
+    def connect(self) -> None:
+        """Log in to every machine.
+
+        Raises:
+            AttachError: If one is unreachable, has another host key, lacks sudo, or is locked by another run.
+        """
+        for node in self.nodes.values():
+            node.session.connect()
+            self._undo.callback(node.session.close)
+            node.watch.start()
+            self._undo.callback(node.watch.stop)
+            node.agent.require_unlocked()
+
+    def require_ready(self) -> None:
+        """Check that faults may be injected now.
+
+        Raises:
+            AttachError: If the cluster is another one, is unhealthy or in maintenance, or cannot fence.
+        """
+        try:
+            problems = self.attached_stack.read_configuration() or self._fencing_problems()
+            problems = problems or self._health_problems()
+        except FencelineError as error:
+            problems = [error.message]
+        if problems:
+            raise AttachError(one_line(f"{self.settings.cluster} is not ready for a test: {'; '.join(problems)}"))
+
+    def _fencing_problems(self) -> list[str]:
+        """Choose each node's power switch, and return a problem for the first fence device that does not answer."""
+        for name, node in self.nodes.items():
+            switches = []
+            if devices := self.attached_stack.power_devices(name):
+                switches.append(PowerSwitch(name, devices, partial(self._peers_of, name), self._audit))
+            if node.settings.power:
+                switches.append(PowerSwitch.on_controller(name, node.settings.power, self._audit))
+            if off := [switch for switch in switches if not switch.is_on()]:
+                return [f"{name} is running, but {off[0]} reports it off: the device may switch another machine"]
+            node.switch = switches[-1] if switches else None
+        return []
+
+    def _health_problems(self) -> list[str]:
+        if not self._has_agents:
+            return state_problems(self, self.state())
+        problems: list[str] = []
+
+        def is_healthy() -> bool:
+            problems[:] = self.problems()
+            return not problems
+
+        with contextlib.suppress(ClusterError):
+            self.poll(is_healthy, _READY_TIMEOUT_S, "the cluster to be healthy")
+        return problems
+
+    def up(self) -> None:
+        """Install the agents, and start the clients. Call ``connect`` and ``require_ready`` first."""
+        self._undo.callback(self._switch_nodes_on)
+        if host := self.settings.probe_host:
+            session = RelaySession("probe host", host.ssh, host.host_key, self._audit, needs_root=False)
+            session.connect()
+            self._undo.callback(session.close)
+            self.client = RemoteClient(session, self.topology, self.settings, self.log, self._loop)
+        self.client.start()
+        self._undo.callback(self.client.stop)
+        for name, node in self.nodes.items():
+            self._undo.callback(self._remove_agent, node, self._node_journal.note_agent(name))
+            node.agent.install(self.topology, agent_config(self.topology, name, list(self.settings.drbd.values())))
+            node.watch.has_agent = True
+        self._has_agents = True
+
+    def _remove_agent(self, node: AttachedMachine, entry: int) -> None:
+        node.watch.has_agent = False
+        try:
+            node.agent.remove()
+            self.journal.done(entry)
+        except FencelineError as error:
+            self.progress(f"{node.name} may still have Fenceline's agent ({error.message}): run `fenceline reap`")
+
+    def _switch_nodes_on(self) -> None:
+        for node in map(self.nodes.__getitem__, self._node_journal.nodes_left_off):
+            try:
+                if node.is_answering:
+                    self._node_journal.note_running(node.name)
+                else:
+                    node.start()
+            except FencelineError as error:
+                self.progress(f"{node.name} may still be off ({error.message}): run `fenceline reap`")
+
+    def _peers_of(self, name: str) -> list[RelaySession]:
+        return [node.session for other, node in self.nodes.items() if other != name and self._is_reachable(other)]
+
+    def _is_reachable(self, node: str) -> bool:
+        return self.is_running(node) and self.nodes[node].is_answering
+
+    def is_running(self, node: str) -> bool:
+        """Return whether ``node`` is a member that has booted and is not paused."""
+        return node in self.nodes and self.nodes[node].watch.is_up and not self.nodes[node].is_paused
+
+    def power_on(self, node: str) -> None:
+        def is_being_fenced() -> bool:
+            with contextlib.suppress(FencelineError):
+                return any((each["target"], each["status"]) == (node, "pending") for each in self.stack.state().fencing)
+            return False
+
+        with contextlib.suppress(ClusterError):
+            self.poll(lambda: not is_being_fenced(), self.topology.fencing.timeout, f"the fencing of {node} to finish")
+        self.nodes[node].start()
+
+    def _wait_for_evidence(self, until_ns: int) -> None:
+        for node in self.nodes.values():
+            try:
+                has_reported = partial(node.watch.has_reported, until_ns)
+                poll_until(self.clock, has_reported, MAX_SILENCE_S + 30, "its reports", interval_s=0.05)
+            except Timeout:
+                node.watch.has_agent = False
+                node.watch.give_up("its agent reports nothing")
+
+    def versions(self) -> dict[str, str]:
+        node = next(iter(self.nodes.values()))
+        lines = map(one_line, node.session.run(_VERSIONS_COMMAND, check=False).out.splitlines())
+        return dict(zip(("system", "kernel"), lines, strict=False)) | self.stack.state().versions

@@ -1,0 +1,62 @@
+"""The base class of live faults. Each extends a registered fault, and replaces what needs a virtual cluster."""
+
+from __future__ import annotations
+
+import zlib
+from typing import TYPE_CHECKING, Any, ClassVar, TypeVar, cast
+
+if TYPE_CHECKING:
+    from fenceline.attach.cluster import AttachedCluster
+
+#: The live variant of each fault that has one, by name.
+LIVE_FAULTS: dict[str, Any] = {}
+_Class = TypeVar("_Class", bound=type)
+
+
+def live(cls: _Class) -> _Class:
+    """Class decorator that offers a fault on attached clusters."""
+    LIVE_FAULTS[cast(Any, cls).name] = cls
+    return cls
+
+
+class LiveFault:
+    """A mixin that gives the nodes' agents the scripts that undo a fault, before it is injected.
+
+    Attributes:
+        procedure: What is done to the target, for a dry run and the reference.
+        survives_reboot: Whether the scripts are still needed after a reboot.
+    """
+
+    procedure: ClassVar[str]
+    survives_reboot: ClassVar[bool] = False
+
+    @property
+    def key(self) -> str:
+        """The name of its scripts and firewall rules. With a suffix, it fits into iptables' 28 characters."""
+        return f"fenceline_{zlib.crc32(repr(self).encode()):08x}"
+
+    def refusal(self, cluster: AttachedCluster) -> str | None:
+        """Return why it cannot be injected into ``cluster``, or None."""
+        return None
+
+    def describe(self, cluster: AttachedCluster) -> str:
+        """Return what would be done to which machine."""
+        return f"{', '.join(cast(Any, self).targets) or 'the cluster'}: {self.procedure}"
+
+    def undo_scripts(self, cluster: AttachedCluster) -> dict[str, str]:
+        """Return {node: an idempotent shell script that ends the fault without the controller}."""
+        return {}
+
+    def inject(self, cluster: Any) -> None:
+        for node, script in self.undo_scripts(cluster).items():
+            cluster.nodes[node].agent.hold(self.key, script, self.survives_reboot)
+        self.apply(cluster)
+
+    def apply(self, cluster: AttachedCluster) -> None:
+        """Cause the fault. By default, that is done as on a virtual cluster."""
+        cast(Any, super()).inject(cluster)
+
+
+def with_cleanup(cluster: AttachedCluster, script: str) -> str:
+    """Return ``script``, followed by a cleanup of the failed actions that its fault may have caused."""
+    return f"(\n{script}\n); status=$?\ntimeout 8 {cluster.attached_stack.cleanup_script()}\nexit $status"

@@ -1,0 +1,77 @@
+"""The topology of an attached cluster: that of its virtual copy, with the real addresses and applications."""
+
+from __future__ import annotations
+
+import json
+from typing import Any
+from urllib.parse import urlsplit
+
+from fenceline.attach.settings import FILE, AttachedService, AttachError, AttachSettings
+from fenceline.model.fencing import SCSI
+from fenceline.model.load import parse_topology
+from fenceline.model.topology import Topology
+
+#: Stands for the resource agent of an application that the cluster does not start through a script.
+_NO_AGENT = "systemd:{}"
+
+
+def live_topology(copy: Topology, settings: AttachSettings) -> Topology:
+    """Return the topology of the real cluster, given that of its virtual ``copy``.
+
+    Raises:
+        AttachError: If the two disagree on the members or services, or the cluster cannot be observed.
+        TopologyError: If ``settings`` give an invalid topology.
+    """
+    for key, named, expected in (
+        ("nodes", settings.nodes, copy.service_nodes),
+        ("services", settings.services, copy.services),
+    ):
+        if set(named) != set(expected):
+            raise AttachError(
+                f"{FILE}: {key}: it names {', '.join(named)}, but the topology {copy.name} has {', '.join(expected)}: "
+                "run `fenceline attach` again"
+            )
+    if SCSI in copy.fencing.devices:
+        raise AttachError(
+            f"{settings.cluster} fences with SCSI reservations, which only the storage could confirm: it can be "
+            "tested only on its virtual copy"
+        )
+    raw = json.loads(copy.model_dump_json()) | {"attached": True, "boot_deadline": settings.boot_timeout}
+    for name, node in settings.nodes.items():
+        raw["nodes"][name]["addresses"] |= {
+            network: str(interface.address)
+            for network, interface in node.networks.items()
+            if interface.address.version == 4
+        }
+    for name, service in settings.services.items():
+        raw["services"][name] |= {"guarantees": None, "client": None}
+        raw["services"][name]["group"] = _group(copy, raw["services"][name]["group"], name, service)
+    if "cloned_ports" in raw["stack"]:
+        raw["stack"]["cloned_ports"] = [each.port for each in settings.services.values() if each.on_every_member]
+    return parse_topology(raw, FILE)
+
+
+def _group(copy: Topology, group: list[dict[str, Any]], name: str, service: AttachedService) -> list[dict[str, Any]]:
+    """Return ``group`` with the real VIPs, and with the real application in the place of those of the copy."""
+    addresses = {str(vip): str(real) for vip, real in service.addresses.items()}
+    has_responder = service.probe and service.port is None and not copy.services[name].virtual_server
+    probe_port = urlsplit(service.probe).port if has_responder else None
+    result: list[dict[str, Any]] = []
+    position = len(group)
+    for entry in group:
+        if entry["kind"] in ("daemon", "resource", "export"):
+            position = len(result)
+        elif entry["kind"] != "vip":
+            result.append(entry)
+        elif entry["address"] in addresses:
+            result.append(entry | {"address": addresses[entry["address"]], "probe_port": probe_port})
+    if service.port is not None:
+        application = {
+            "kind": "resource",
+            "agent": service.agent or _NO_AGENT.format(name),
+            "daemon": service.process if service.process in copy.stack.serving_daemons else None,
+            "port": service.port,
+            "process": service.process,
+        }
+        result.insert(position, application)
+    return result

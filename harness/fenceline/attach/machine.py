@@ -1,0 +1,246 @@
+"""One node of an attached cluster: its power, its pauses and its firewall rules."""
+
+from __future__ import annotations
+
+import contextlib
+import shlex
+from collections.abc import Collection, Sequence
+
+from fenceline.attach.agent import UNIT, VOLATILE_FOLDER, NodeAgent
+from fenceline.attach.audit import AuditLog
+from fenceline.attach.cleanup import NodeJournal
+from fenceline.attach.firewall import FIREWALLS, Rule
+from fenceline.attach.power import PowerSwitch
+from fenceline.attach.relay import RelaySession
+from fenceline.attach.settings import AttachSettings
+from fenceline.attach.spool import SpoolReader
+from fenceline.attach.stop import LiveLog
+from fenceline.attach.watch import NodeWatch
+from fenceline.core.errors import FaultError, FencelineError, MachineError, Timeout
+from fenceline.core.wait import poll_until
+from fenceline.machines.protocol import Power
+from fenceline.observe.guests import GuestObserver
+
+_PAUSE = "fenceline_pause"
+_FROZEN_PIDS = f"{VOLATILE_FOLDER}/frozen"
+#: Seconds for which a node may still answer after the command that stops it has succeeded.
+_STOP_TIMEOUT_S = 20.0
+#: Seconds for which a fence device's answer "off" is reused.
+_STATUS_MAX_AGE_S = 3.0
+
+
+class AttachedMachine:
+    """The member ``name``. It implements the part of ``fenceline.machines.protocol.Machine`` that live faults use.
+
+    ``has_fencing`` says whether the cluster fences, and so explains a stop that no fault caused.
+
+    Attributes:
+        switch: Its fence devices, or None if it has none that Fenceline can use.
+        is_paused: Whether its processes are stopped.
+        cut_networks: {name of a rule set: the networks that it cuts}.
+    """
+
+    def __init__(
+        self,
+        name: str,
+        settings: AttachSettings,
+        observer: GuestObserver,
+        log: LiveLog,
+        audit: AuditLog,
+        journal: NodeJournal,
+        has_fencing: bool,
+    ) -> None:
+        self.name, self.settings = name, settings.nodes[name]
+        self._log, self._journal, self._firewall = log, journal, FIREWALLS[settings.firewall]
+        self.session = RelaySession(name, self.settings.ssh, self.settings.host_key, audit, log.clock)
+        self.agent = NodeAgent(self.session, journal.identity)
+        spool = SpoolReader(
+            observer,
+            {node.name: machine for machine, node in settings.nodes.items()},
+            {real: resource for resource, real in settings.drbd.items()},
+            lambda reason: self.watch.give_up(reason),
+        )
+        self.watch: NodeWatch = NodeWatch(
+            self.session,
+            spool,
+            log,
+            journal.identity,
+            "fence" if has_fencing else "crash",
+            self._device_reports_off,
+            self._on_power,
+        )
+        self.switch: PowerSwitch | None = None
+        self.is_paused = False
+        self.cut_networks: dict[str, Collection[str]] = {}
+        self._is_booting = False
+        self._seen_off_s = 0.0
+
+    @property
+    def is_answering(self) -> bool:
+        """Whether it would run a command now."""
+        return self.watch.is_up and not self.watch.is_silent
+
+    # -- power ---------------------------------------------------------------------------------------------
+
+    def power(self) -> Power:
+        """Return its state. A node that has stopped counts as on again once its fence device says so."""
+        if self.watch.is_up:
+            return Power.PAUSED if self.is_paused else Power.ON
+        if not self._is_booting and self._log.clock.now() > self._seen_off_s + _STATUS_MAX_AGE_S:
+            with contextlib.suppress(FencelineError):
+                self._is_booting = self.switch is None or self.switch.is_on()
+            self._seen_off_s = self._log.clock.now()
+        return Power.ON if self._is_booting else Power.OFF
+
+    def _device_reports_off(self) -> bool:
+        with contextlib.suppress(FencelineError):
+            return self.switch is not None and not self.switch.is_on()
+        return False
+
+    def _on_power(self, is_on: bool) -> None:
+        self.is_paused = self._is_booting = False
+        self._seen_off_s = self._log.clock.now()
+        if is_on:
+            self._journal.note_running(self.name)
+            return
+        if self.switch is not None:
+            self._journal.note_off(self.name, self.switch)
+        for name in list(self.cut_networks):
+            self._record_links(name, is_up=True)
+
+    def expect_stop(self, why: str) -> None:
+        """Call this before a command that stops the node. ``why`` is for the ``power.off`` event."""
+        if self.switch is not None:
+            self._journal.note_off(self.name, self.switch)
+        self.watch.expected_reason = why if self.watch.is_up else None
+
+    def start(self) -> None:
+        """Switch it on, without waiting for the boot."""
+        if self.switch is not None:
+            self.switch.switch(on=True)
+        self._is_booting = True
+
+    def power_off(self, why: str = "power_off") -> None:
+        """Switch it off with its fence device, and wait until it is silent.
+
+        Raises:
+            FencelineError: If the device fails, or the node keeps answering.
+        """
+        if self.switch is None:
+            raise MachineError(f"{self.name} has no fence device that Fenceline can use")
+        self.expect_stop(why)
+        try:
+            self.switch.switch(on=False)
+            self._wait_until_stopped("its fence device reported it off; the device may switch another machine")
+        finally:
+            self.watch.expected_reason, self.watch.is_cut, self._is_booting = None, False, False
+
+    def reset(self, why: str = "reset") -> None:
+        """Cut the power and switch it on again. Without a fence device, the kernel reboots at once instead."""
+        if self.switch is None:
+            self._trigger_sysrq("b", why)
+        else:
+            self.power_off(why)
+        self.start()
+
+    def panic(self) -> None:
+        """Crash the kernel."""
+        self._trigger_sysrq("c", "panic")
+
+    def _trigger_sysrq(self, key: str, why: str) -> None:
+        self.session.run("[ -w /proc/sysrq-trigger ]")
+        self.expect_stop(why)
+        try:
+            with contextlib.suppress(MachineError, Timeout):
+                self.session.run(f"echo {key} >/proc/sysrq-trigger", within=1.0)
+            self._wait_until_stopped(f"the SysRq key {key}")
+        finally:
+            self.watch.expected_reason, self.watch.is_cut = None, False
+
+    def _wait_until_stopped(self, cause: str) -> None:
+        self.watch.is_cut = self.watch.is_up
+        poll_until(
+            self._log.clock,
+            lambda: not self.watch.is_cut,
+            _STOP_TIMEOUT_S,
+            "",
+            lambda text, waited: FaultError(f"{self.name} still answers {waited:.0f} s after {cause}"),
+        )
+
+    # -- pauses --------------------------------------------------------------------------------------------
+
+    def pause(self, watchdog: float = 0.0) -> None:
+        """Stop its processes, and drop its traffic except SSH. The node's own watchdog needs no emulation."""
+        self.agent.hold(f"{_PAUSE}_thaw", f"kill -CONT $(cat {_FROZEN_PIDS}) 2>/dev/null; rm -f {_FROZEN_PIDS}")
+        script = self._prepare_rules(_PAUSE, [Rule("in"), Rule("out")], self._devices_without_ssh())
+        start_ns = self._log.clock.now_ns()
+        self.session.call("freeze", _STOP_TIMEOUT_S, pid_file=_FROZEN_PIDS, unit=UNIT)
+        self.is_paused = True
+        self._log.record("machine", self.name, "power.paused", late_ns=self._log.clock.now_ns() - start_ns)
+        self.session.run(script)
+
+    def resume(self) -> None:
+        """End a pause."""
+        self._log.record("machine", self.name, "power.resumed")
+        self.is_paused = False
+        self.agent.undo(_PAUSE)
+        self.agent.undo(f"{_PAUSE}_thaw")
+
+    # -- firewall ------------------------------------------------------------------------------------------
+
+    def ssh_device(self) -> str:
+        """Return the interface that carries this run's SSH connection."""
+        route = self.session.run(["ip", "route", "get", self.session.relay.client_address]).out.split()
+        return route[route.index("dev") + 1] if "dev" in route[:-1] else ""
+
+    def _devices_without_ssh(self) -> list[str]:
+        return sorted({interface.device for interface in self.settings.networks.values()} - {self.ssh_device()})
+
+    def add_rules(
+        self, name: str, rules: Sequence[Rule], networks: Collection[str] = (), whole_devices: Collection[str] = ()
+    ) -> None:
+        """Add the rule set ``name``, which the end of the lease or a reboot removes.
+
+        Args:
+            name: Its name in the node's firewall.
+            rules: What to drop.
+            networks: The networks that this cuts, for the event log.
+            whole_devices: The interfaces that must send nothing at all, not even ARP.
+        """
+        muted = [device for device in self._devices_without_ssh() if device in whole_devices] if whole_devices else []
+        script = self._prepare_rules(name, rules, muted)
+        start_ns = self._log.clock.now_ns()
+        self.session.run(script)
+        self.cut_networks[name] = networks
+        self._record_links(name, False, self._log.clock.now_ns() - start_ns)
+
+    def _prepare_rules(self, name: str, rules: Sequence[Rule], muted_devices: Sequence[str]) -> str:
+        """Hand the agent the script that removes the rules, and return the one that adds them."""
+        firewall = self._firewall(name)
+        add, remove = [firewall.add_script(rules, self.session.relay.ssh_port)], [firewall.remove_script]
+        # The IP filter does not see ARP. `tc qdisc add` fails, harmlessly, if the administrator has set a qdisc.
+        for device in map(shlex.quote, muted_devices):
+            marker = f"{VOLATILE_FOLDER}/{name}-{device}"
+            add.append(f"touch {marker}; tc qdisc add dev {device} root blackhole || rm {marker}")
+            remove.insert(0, f"[ ! -e {marker} ] || {{ tc qdisc del dev {device} root; rm {marker}; }}")
+        self.agent.hold(name, "\n".join(remove))
+        return "\n".join(["set -e", *add])
+
+    def dropped_packets(self, name: str = _PAUSE) -> int:
+        """Return how many packets the rule set ``name`` has dropped."""
+        firewall = self._firewall(name)
+        return firewall.dropped(self.session.run(firewall.list_script).out)
+
+    def has_rules(self, name: str) -> bool:
+        """Return whether the node's firewall has the rule set ``name``."""
+        return name in self.session.run(self._firewall(name).list_script, check=False).out
+
+    def remove_rules(self, name: str) -> None:
+        """Remove the rule set ``name``, if it is there."""
+        self._record_links(name, is_up=True)
+        self.agent.undo(name)
+
+    def _record_links(self, name: str, is_up: bool, late_ns: int = 0) -> None:
+        for network in self.cut_networks.pop(name, ()) if is_up else self.cut_networks[name]:
+            kind = "link.up" if is_up else "link.down"
+            self._log.record("fabric", self.name, kind, {"network": network}, late_ns=late_ns)

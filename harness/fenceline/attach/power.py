@@ -1,0 +1,100 @@
+"""Switches a node through stock fence agents (ClusterLabs' fence-agents, doc/FenceAgentAPI.md)."""
+
+from __future__ import annotations
+
+import os
+import shutil
+import subprocess
+from collections.abc import Callable, Sequence
+
+from fenceline.attach.audit import AuditLog
+from fenceline.attach.relay import RelaySession
+from fenceline.attach.settings import FILE, AttachError, PowerAgent
+from fenceline.core.errors import FencelineError, MachineError
+from fenceline.core.masking import is_secret, one_line
+from fenceline.core.places import search_path
+from fenceline.stacks.attached import FenceDevice
+
+_TIMEOUT_S = 120.0
+_STATUS_OFF = 2
+_FROM_ENVIRONMENT = "env:"
+
+
+class PowerSwitch:
+    """The fence ``devices`` that together switch ``node``. All methods raise ``MachineError`` if a device fails.
+
+    ``peers`` returns the other members that can run the agents now. If it is None, they run on the controller. Only the
+    user's own parameters may be used there: those of a cluster can name programs.
+    """
+
+    def __init__(
+        self,
+        node: str,
+        devices: Sequence[FenceDevice],
+        peers: Callable[[], list[RelaySession]] | None,
+        audit: AuditLog,
+    ) -> None:
+        self.devices, self.runs_on_controller = devices, peers is None
+        self._node, self._peers, self._audit = node, peers, audit
+
+    @staticmethod
+    def on_controller(node: str, power: PowerAgent, audit: AuditLog) -> PowerSwitch:
+        """Return the switch for the ``power`` section of ``node`` in attach.yaml."""
+        parameters = {name: str(value) for name, value in power.parameters.items()}
+        return PowerSwitch(node, [FenceDevice(f"nodes.{node}.power in {FILE}", power.agent, parameters)], None, audit)
+
+    def __str__(self) -> str:
+        agents = " and ".join(dict.fromkeys(device.agent for device in self.devices))
+        return f"{agents} on {'the controller' if self.runs_on_controller else 'another member'}"
+
+    def is_on(self) -> bool:
+        """Return whether any device supplies power."""
+        return any([self._run(device, "status") != _STATUS_OFF for device in self.devices])
+
+    def switch(self, on: bool) -> None:
+        """Switch all devices on or off, and wait until they report that state."""
+        for device in self.devices:
+            self._run(device, "on" if on else "off")
+
+    def _run(self, device: FenceDevice, action: str) -> int:
+        parameters = {name: self._value(name, value) for name, value in device.parameters.items()} | {"action": action}
+        text = "".join(f"{name}={one_line(value)}\n" for name, value in parameters.items())
+        problem = "no other member is running to try it"
+        for peer in [None] if self._peers is None else self._peers():
+            try:
+                status, output = self._run_agent(peer, device.agent, text)
+            except FencelineError as error:
+                status, output = -1, error.message
+            if status == 0 or (action, status) == ("status", _STATUS_OFF):
+                return status
+            last_line = self._audit.masked(output.strip().rpartition("\n")[2][-200:])
+            problem = f"{device.agent} on {peer.node if peer else 'the controller'}: {last_line or f'status {status}'}"
+        raise MachineError(
+            f"the fence device of {self._node} ({device.name}) does not answer to '{action}' ({problem}): check its "
+            "address, user name and password"
+        )
+
+    def _value(self, name: str, value: str) -> str:
+        is_variable = self.runs_on_controller and value.startswith(_FROM_ENVIRONMENT)
+        if is_variable:
+            variable = value.removeprefix(_FROM_ENVIRONMENT)
+            if variable not in os.environ:
+                raise AttachError(f"{FILE}: nodes.{self._node}.power: {name}: set the environment variable {variable}")
+            value = os.environ[variable]
+        if is_variable or is_secret(name):
+            self._audit.add_secret(value)
+        return value
+
+    def _run_agent(self, peer: RelaySession | None, agent: str, text: str) -> tuple[int, str]:
+        if peer is not None:
+            remote = peer.run([agent], _TIMEOUT_S, check=False, text=text)
+            return remote.status, remote.err or remote.out
+        path = shutil.which(agent, path=search_path())
+        if path is None:
+            return -1, "it is not installed: apt-get install fence-agents"
+        self._audit.record("controller", agent, text)
+        try:
+            local = subprocess.run([path], input=text, capture_output=True, text=True, timeout=_TIMEOUT_S, check=False)
+        except subprocess.TimeoutExpired:
+            return -1, f"no result within {_TIMEOUT_S:g} s"
+        return local.returncode, local.stderr or local.stdout

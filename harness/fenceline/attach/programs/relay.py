@@ -1,0 +1,160 @@
+"""Answers the controller's requests on one node. It runs from memory, and ends with its SSH connection.
+
+Requests and replies are JSON lines with an ``id``. A request's ``operation`` is a function in ``OPERATIONS``, and its
+other keys are the arguments. One process serves them all, because a login and sudo for each would take too long.
+"""
+
+import contextlib
+import json
+import os
+import shutil
+import signal
+import socket
+import subprocess
+import sys
+import threading
+import time
+
+IDLE_TIMEOUT_S = 30
+MAX_READ_BYTES = 1 << 20
+PROBE_TIMEOUT_S = 1.0
+#: A frozen node still needs these processes to accept a login and to be thawed.
+NEVER_FROZEN = ("ssh", "sudo", "systemd", "(sd-pam)", "dbus", "sssd", "nscd", "nslcd", "winbind", "auditd", "agetty")
+PF_KTHREAD = 0x200000  # linux/sched.h
+
+output_lock = threading.Lock()
+probe_results: list = []
+
+
+def now_ns():
+    """Return the time since the boot, on the clock that NTP never adjusts."""
+    return int(time.clock_gettime(time.CLOCK_MONOTONIC_RAW) * 1e9)
+
+
+def read_text(path):
+    with contextlib.suppress(OSError), open(path, errors="replace") as file:
+        return file.read()
+    return ""
+
+
+def run(command, text, timeout_s):
+    """Run a shell command with the input ``text``."""
+    if not shutil.which("python3"):  # RHEL 8 has only platform-python
+        command = 'python3() { "$PYTHON" "$@"; }; ' + command
+    result = subprocess.run(  # noqa: UP022 (Python 3.6)
+        ["timeout", "--signal=KILL", str(timeout_s), "bash", "-c", command],
+        input=text.encode(),
+        stdout=subprocess.PIPE,
+        stderr=subprocess.PIPE,
+    )
+    out, err = (data.decode(errors="replace") for data in (result.stdout, result.stderr))
+    return {"status": result.returncode if result.returncode >= 0 else 128 - result.returncode, "out": out, "err": err}
+
+
+def poll(folder, lease, owner, offsets):
+    """Renew the ``lease`` if ``owner`` has the lock, and return the clock, new probe results and new spool lines.
+
+    ``offsets`` has the bytes of each boot's spool that were read before.
+    """
+    reply = {"ns": now_ns(), "spools": {}, "probes": [probe_results.pop(0) for _ in range(len(probe_results))]}
+    if read_text(folder + "/owner").split()[:1] != [owner]:
+        return reply
+    with contextlib.suppress(OSError):
+        with open(lease + ".new", "w") as file:
+            file.write(str(now_ns()))
+        os.rename(lease + ".new", lease)
+        reply["has_lease"] = True
+    with contextlib.suppress(OSError):
+        for boot in os.listdir(folder + "/spool"):
+            with open(folder + "/spool/" + boot, "rb") as spool:
+                spool.seek(offsets.get(boot, 0))
+                data = spool.read(MAX_READ_BYTES)
+            if b"\n" in data:
+                reply["spools"][boot] = data[: data.rindex(b"\n") + 1].decode("latin-1")
+    return reply
+
+
+def freeze(pid_file, unit):
+    """Stop all processes except those of ``unit`` and those that a login needs. Each is first added to ``pid_file``."""
+    frozen = set()
+    with open(pid_file, "a") as file:
+        for _ in range(3):  # a process may have forked before it was stopped
+            for pid in filter(str.isdigit, os.listdir("/proc")):
+                if pid not in frozen and may_freeze(pid, unit):
+                    print(pid, file=file, flush=True)
+                    frozen.add(pid)
+                    with contextlib.suppress(ProcessLookupError):
+                        os.kill(int(pid), signal.SIGSTOP)
+    return {"count": len(frozen)}
+
+
+def may_freeze(pid, unit):
+    head, _, tail = read_text("/proc/" + pid + "/stat").rpartition(")")
+    fields = tail.split()  # proc(5): state, ppid, pgrp, session, tty_nr, tpgid, flags
+    if not fields or fields[0] in "TZ" or int(fields[6]) & PF_KTHREAD:
+        return False
+    is_ours = int(fields[3]) == os.getsid(0) or int(pid) in (1, os.getpid(), os.getppid())
+    is_needed = head.partition("(")[2].startswith(NEVER_FROZEN)
+    return not (is_ours or is_needed or unit in read_text("/proc/" + pid + "/cgroup"))
+
+
+def start_probes(targets):
+    """Probe each of ``targets``, which have address, port, request (HTTP, or "" for TCP) and interval_s."""
+
+    def probe_regularly(number, target):
+        while not has_ended.wait(target["interval_s"]):
+            threading.Thread(target=probe, args=(number, target), daemon=True).start()
+
+    for number, target in enumerate(targets):
+        threading.Thread(target=probe_regularly, args=(number, target), daemon=True).start()
+    return {}
+
+
+def probe(number, target):
+    result = {"target": number, "sent_ns": now_ns(), "connect_ns": None, "error": None}
+    try:
+        with socket.create_connection((target["address"], target["port"]), PROBE_TIMEOUT_S) as connection:
+            result["connect_ns"] = now_ns() - result["sent_ns"]
+            if target["request"]:
+                connection.sendall(target["request"].encode())
+                with connection.makefile("rb") as response:
+                    status = response.readline(200).split()[1:2]
+                if status != [b"200"]:
+                    result["error"] = "status " + b"".join(status).decode("latin-1")
+    except OSError as error:
+        result["error"] = str(error)
+    probe_results.append(dict(result, ns=now_ns()))
+
+
+OPERATIONS = {function.__name__: function for function in (run, poll, freeze, start_probes)}
+has_ended = threading.Event()
+
+
+def answer(request):
+    number = request.pop("id")
+    try:
+        reply = OPERATIONS[request.pop("operation")](**request)
+    except Exception as error:  # the controller reports it
+        reply = {"error": repr(error)}
+    with output_lock, contextlib.suppress(OSError):
+        print(json.dumps(dict(reply, id=number)), flush=True)
+
+
+def main():
+    os.chdir("/")
+    os.environ.update(LC_ALL="C", PYTHON=sys.executable, PATH=os.environ["PATH"] + ":/usr/local/sbin:/usr/sbin:/sbin")
+    boot = read_text("/proc/sys/kernel/random/boot_id").strip()
+    print(json.dumps({"id": 0, "boot": boot, "python": sys.executable, "ssh": sys.argv[-1]}), flush=True)
+    signal.alarm(IDLE_TIMEOUT_S)  # ends this process if the controller has lost its network
+    for line in sys.stdin:
+        signal.alarm(IDLE_TIMEOUT_S)
+        request = json.loads(line)
+        if request["operation"] == "run":
+            threading.Thread(target=answer, args=(request,)).start()
+        else:
+            answer(request)
+    has_ended.set()
+
+
+if __name__ == "__main__":
+    main()

@@ -1,0 +1,128 @@
+"""attach.yaml: the machines of an existing cluster, and how the project's topology maps onto them."""
+
+from __future__ import annotations
+
+from pathlib import Path
+from typing import Annotated, Literal
+
+from pydantic import Field, IPvAnyAddress, ValidationError
+
+from fenceline.core.errors import FencelineError
+from fenceline.model.documents import errors_text, read_mapping
+from fenceline.model.strict import Name, SingleLine, Strict
+from fenceline.model.units import Duration
+
+FILE = "attach.yaml"
+#: The value of ``--driver`` for the cluster in that file.
+DRIVER = "attach"
+#: In a probe's URL, this stands for each node's own address.
+EACH_NODE = "each-node"
+
+HOST_NAME_PATTERN = r"[A-Za-z0-9_][A-Za-z0-9_.:-]*"
+DESTINATION_PATTERN = rf"^([A-Za-z0-9_][A-Za-z0-9_.@-]*@)?{HOST_NAME_PATTERN}$"
+Destination = Annotated[str, Field(pattern=DESTINATION_PATTERN)]
+Word = Annotated[str, Field(pattern=r"^[A-Za-z0-9_][A-Za-z0-9_.:@-]*$")]
+Selector = Annotated[str, Field(pattern=r"^((tcp|udp)/\d{1,5}(-\d{1,5})?|vrrp|[0-9a-f]*[.:][0-9a-f.:]+)$")]
+
+
+class AttachError(FencelineError):
+    """The cluster cannot be reached, is not the one that the project names, or is not ready for a test."""
+
+    status = 2
+
+
+class Host(Strict):
+    """A machine that is reached with SSH."""
+
+    ssh: Destination = Field(description="[USER@]HOST, as for ssh; a user other than root needs sudo")
+    host_key: Annotated[str, Field(pattern=r"^[a-z0-9@.-]+ [A-Za-z0-9+/=]+$")] = Field(
+        description="its public SSH key; Fenceline refuses a machine that has another"
+    )
+
+
+class Interface(Strict):
+    """A node's connection to one network."""
+
+    device: Word = Field(description="the interface's name")
+    address: IPvAnyAddress = Field(description="the node's own address")
+
+
+class PowerAgent(Strict):
+    """A fence agent on the controller that switches one node."""
+
+    agent: Annotated[str, Field(pattern=r"^fence_[a-z0-9_]+$")] = Field(description="such as fence_redfish")
+    parameters: dict[Word, SingleLine | int] = Field(
+        description="its parameters; the value env:NAME is read from the environment variable NAME"
+    )
+
+
+class AttachedNode(Host):
+    """A member of the cluster."""
+
+    name: Word = Field(description="its name in the cluster's configuration")
+    networks: dict[Name, Interface] = Field(description="its interface in each network of the topology")
+    power: PowerAgent | None = Field(
+        None, description="default: the cluster's own fence device for the node, run on another member"
+    )
+
+
+class AttachedService(Strict):
+    """What a service of the topology consists of on the real cluster."""
+
+    addresses: dict[IPvAnyAddress, IPvAnyAddress] = Field(description="{VIP in the topology: the real VIP}")
+    probe: Annotated[str, Field(pattern=r"^(http|tcp)://[\w.:\[\]-]+:\d{1,5}(/\S*)?$")] | None = Field(
+        None,
+        description=f"http://ADDRESS:PORT/PATH, which must give status 200, or tcp://ADDRESS:PORT; ADDRESS may be "
+        f"{EACH_NODE}",
+    )
+    probe_interval: Duration = Field(0.05, ge=0.008, le=0.5, description="time between two probes")
+    port: int | None = Field(
+        None,
+        ge=1,
+        le=65535,
+        description="the TCP port of its application; without one, Fenceline's agent accepts the probes",
+    )
+    process: Annotated[str, Field(pattern=r"^[\w.:+-]{1,15}$")] | None = Field(
+        None, description="the name of the process that listens there"
+    )
+    agent: Word | None = Field(None, description="the application's resource agent, such as ocf:heartbeat:nginx")
+    on_every_member: bool = Field(False, description="the port is open on the standby too")
+    start: SingleLine | None = Field(None, description="keepalived: the command that starts the application again")
+
+
+class AttachSettings(Strict):
+    """The content of attach.yaml."""
+
+    cluster: SingleLine = Field(description="the cluster's name; Corosync's cluster_name must match, if it is set")
+    topology: Name = Field(description="the topology in topologies/ that describes the cluster")
+    nodes: dict[Name, AttachedNode] = Field(min_length=1, description="the members, by their names in the topology")
+    services: dict[Name, AttachedService] = Field(description="the services, by their names in the topology")
+    traffic: dict[Name, list[Selector]] = Field(
+        default_factory=dict,
+        description=(
+            "the traffic of each network, such as udp/5405, vrrp or a VIP; only this is dropped if the network shares "
+            "its interface with one that is not cut"
+        ),
+    )
+    drbd: dict[Name, Word] = Field(default_factory=dict, description="{DRBD resource in the topology: its real name}")
+    firewall: Literal["nftables", "iptables"] = Field("nftables", description="the tool that drops packets")
+    boot_timeout: Duration = Field(600.0, ge=10, description="time from power-on until a node must answer on SSH")
+    probe_host: Host | None = Field(None, description="the machine from which clients probe; default: the controller")
+
+
+def load_settings(project: Path) -> AttachSettings:
+    """Return the settings in the folder ``project``.
+
+    Raises:
+        AttachError: If it has no attach.yaml, or that is invalid.
+    """
+    path = project / FILE
+    if not path.exists():
+        raise AttachError(
+            f"there is no {FILE} in {project}: create a project with `fenceline attach USER@NODE --into DIR`, and run "
+            "this in its folder"
+        )
+    try:
+        return AttachSettings.model_validate(read_mapping(path, AttachError, "cluster, topology, nodes, services"))
+    except ValidationError as error:
+        raise AttachError(errors_text(str(path), error)) from None

@@ -1,0 +1,31 @@
+"""The invariants that cannot be observed on an attached cluster. Their result is never PASS there."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+
+from fenceline.judge.timeline.history import History
+from fenceline.model.storage import storage_kinds_in
+from fenceline.model.verdict import NOT_OBSERVABLE, CheckResult, Verdict
+
+_NO_WRITES = "no client writes to an attached cluster"
+_REASONS = {
+    "single writer": "nothing watches the traffic to the shared disks",
+    "new owner announces itself": "nothing watches the nodes' ARP announcements",
+    "clients behind a router": "there is only one client",
+    "NFS locks survive": "no client locks a file",
+    **dict.fromkeys(("durability", "same on every node", "cluster file system freezes", "single primary"), _NO_WRITES),
+    **dict.fromkeys(("no stale reads", "monotonic reads", "linearizability"), _NO_WRITES),
+}
+
+
+def with_observability(result: CheckResult, history: History) -> CheckResult:
+    """Return ``result``, or N/A if its check lacks its evidence on an attached cluster. A violation always counts."""
+    topology = history.topology
+    if not topology.attached or result.check not in _REASONS or result.verdict is Verdict.FAIL:
+        return result
+    kinds = storage_kinds_in(topology)
+    if result.check == "single writer" and kinds and all(kind.promotes for kind in kinds):
+        return result  # the nodes report their roles
+    reason = f"{NOT_OBSERVABLE}: {_REASONS[result.check]}"
+    return replace(result, verdict=Verdict.NOT_APPLICABLE, reason=reason, at_ns=None, evidence=(), problems=())

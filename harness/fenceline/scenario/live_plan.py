@@ -1,0 +1,92 @@
+"""What a scenario would do to an attached cluster, or why it cannot run there."""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Sequence
+from dataclasses import dataclass, field
+from pathlib import Path
+from typing import Any
+
+from fenceline.attach.cluster import AttachedCluster
+from fenceline.attach.faults import LIVE_FAULTS, live_refusal, to_live
+from fenceline.attach.faults.machine import LeavesOff, stranding_reason
+from fenceline.core.errors import FencelineError
+from fenceline.core.paths import replace_file
+from fenceline.scenario.feature_checks import step_definitions
+from fenceline.scenario.static_context import StaticContext
+from fenceline.scenario.step_requirements import (
+    injected_faults,
+    matched_steps,
+    planned_faults,
+    required_capabilities,
+    service_of,
+)
+from fenceline.stacks.capabilities import capabilities_of
+
+SKIPPED_FILE = "skipped.json"
+_BUILT_IN = "fenceline.steps."
+#: The other built-in steps need clients that write, a view of the network, or virtual time; or they destroy data.
+_LIVE_STEP_MODULES = (
+    *("actions", "assertions", "commands", "failover", "faults"),
+    *("interruptions", "invariants", "preconditions", "waiting"),
+)
+
+
+@dataclass
+class LivePlan:
+    """``lines`` has the steps, each followed by what it does to which machine. ``refusal`` says why it cannot run."""
+
+    lines: list[str] = field(default_factory=list)
+    refusal: str | None = None
+
+
+def plan_scenario(steps: Sequence[Any], cluster: AttachedCluster) -> LivePlan:
+    """Return the plan for pytest-bdd's ``steps``, whose roles are resolved as they are now. This changes nothing.
+
+    Raises:
+        FencelineError: If the cluster does not report its state.
+    """
+    topology, service = cluster.topology, service_of(steps)
+    active = cluster.stack.state().owner(service) or topology.preferred_nodes(service)[0]
+    context, plan, stopped = StaticContext(topology, service, active), LivePlan(), set[str]()
+    for step, _, text, definition in matched_steps(steps, step_definitions()):
+        plan.lines.append(f"{step.keyword} {text}")
+        try:
+            faults = planned_faults(definition, context, text)
+        except FencelineError as error:
+            return LivePlan(refusal=error.message)
+        stopped |= {node for fault in faults if isinstance(to_live(fault), LeavesOff) for node in fault.targets}
+        reasons = (live_refusal(fault, cluster) for fault in faults)
+        if refusal := next(filter(None, reasons), None) or _step_refusal(definition, text, cluster):
+            return LivePlan(refusal=refusal)
+        if all(cluster.nodes[node].switch for node in stopped) and (refusal := stranding_reason(cluster, stopped)):
+            return LivePlan(refusal=refusal)
+        procedures = [to_live(fault).describe(cluster) for fault in faults] or [
+            f"the members that the step names: {LIVE_FAULTS[name].procedure}" for name in injected_faults(definition)
+        ]
+        plan.lines += [f"  -> {procedure}" for procedure in procedures]
+    return plan
+
+
+def _step_refusal(definition: Any, text: str, cluster: AttachedCluster) -> str | None:
+    module = definition.step_func.__module__
+    is_offered = not module.startswith(_BUILT_IN) or module.removeprefix(_BUILT_IN) in _LIVE_STEP_MODULES
+    missing = set(required_capabilities(definition, text)) - capabilities_of(cluster.topology)
+    if missing or not is_offered or text.startswith("chaos "):
+        return f"this step cannot be run or observed on an attached cluster: {text}"
+    return None
+
+
+def note_skipped(runs: Path, scenario: str, reason: str) -> None:
+    """Record for the acceptance report, in the folder ``runs``, that ``scenario`` was not run."""
+    runs.mkdir(parents=True, exist_ok=True)
+    replace_file(runs / SKIPPED_FILE, json.dumps(read_skipped(runs) | {scenario: reason}, indent=1) + "\n")
+
+
+def read_skipped(runs: Path) -> dict[str, str]:
+    """Return {scenario: reason} from the calls of ``note_skipped``."""
+    try:
+        return {str(name): str(reason) for name, reason in json.loads((runs / SKIPPED_FILE).read_text()).items()}
+    except (OSError, ValueError, AttributeError):
+        return {}

@@ -1,0 +1,65 @@
+"""The interface to the cluster software of a cluster that Fenceline did not build."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from dataclasses import dataclass
+from typing import Literal, Protocol, runtime_checkable
+
+#: What a fault changes in the cluster's configuration: the constraints or the target role of a service, an attribute
+#: of a node, or a property of the cluster.
+Change = Literal["constraints", "target-role", "standby", "maintenance", "maintenance-mode"]
+
+
+@dataclass(frozen=True, slots=True)
+class Site:
+    """What the topology does not say about the real cluster.
+
+    Attributes:
+        member_names: {node in the topology: its name in the cluster's configuration}.
+        start_commands: {application that the stack does not start: the shell command that does}.
+    """
+
+    cluster_name: str
+    member_names: Mapping[str, str]
+    start_commands: Mapping[str, str]
+
+
+@dataclass(frozen=True, slots=True)
+class FenceDevice:
+    """A fence ``agent``, such as fence_ipmilan, with the ``parameters`` that select one node."""
+
+    name: str
+    agent: str
+    parameters: Mapping[str, str]
+
+
+class AttachedStack(Protocol):
+    """What an attached cluster needs in addition to ``fenceline.stacks.base.Stack``."""
+
+    def read_configuration(self) -> list[str]:
+        """Read the current configuration, and return why it does not allow a test. This changes nothing.
+
+        Raises:
+            FencelineError: If no member answers.
+        """
+
+    def power_devices(self, node: str) -> list[FenceDevice]:
+        """Return the cluster's devices that together switch ``node`` off and on. Empty if there are none."""
+
+    def start_script(self, daemon: str = "") -> str | None:
+        """Return a shell script that starts ``daemon``, or the cluster software, if it is down. None if unknown."""
+
+    def cleanup_script(self) -> str:
+        """Return a shell script that clears the recorded failures."""
+
+
+@runtime_checkable
+class RestoresConfiguration(Protocol):
+    """An attached stack whose configuration faults may change."""
+
+    def restore_script(self, change: Change, subject: str) -> str:
+        """Return a shell script for any member that undoes a ``change`` of the service or node ``subject``.
+
+        It restores what ``read_configuration`` last read.
+        """
