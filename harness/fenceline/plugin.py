@@ -489,6 +489,12 @@ def pytest_runtest_makereport(
     return report
 
 
+@pytest.hookimpl(tryfirst=True)
+def pytest_report_teststatus(report: pytest.TestReport, config: pytest.Config) -> tuple[str, str, str] | None:
+    """Print no "s" for a scenario that is not run on an attached cluster: it has a line of its own."""
+    return ("skipped", "", "SKIPPED") if report.skipped and _is_attached(config) else None
+
+
 @pytest.hookimpl(wrapper=True)
 def pytest_report_from_serializable(data: dict[str, Any]) -> Generator[None, Any, Any]:
     """Add the injection point to the id of a report from a pytest-xdist worker."""

@@ -90,7 +90,7 @@ class AttachedCluster(Cluster):
         """Log in to every machine.
 
         Raises:
-            AttachError: If one is unreachable, has another host key, lacks sudo, or is locked by another run.
+            AttachError: If one is unreachable, has another host key, lacks sudo or a firewall, or is locked.
         """
         for node in self.nodes.values():
             node.session.connect()
@@ -98,6 +98,7 @@ class AttachedCluster(Cluster):
             node.watch.start()
             self._undo.callback(node.watch.stop)
             node.agent.require_unlocked()
+            node.require_firewall()
 
     def require_ready(self) -> None:
         """Check that faults may be injected now.
@@ -166,7 +167,7 @@ class AttachedCluster(Cluster):
     def _switch_nodes_on(self) -> None:
         for node in map(self.nodes.__getitem__, self._node_journal.nodes_left_off):
             try:
-                if node.is_answering:
+                if node.watch.is_answering():
                     self._node_journal.note_running(node.name)
                 else:
                     node.start()
@@ -177,7 +178,7 @@ class AttachedCluster(Cluster):
         return [node.session for other, node in self.nodes.items() if other != name and self._is_reachable(other)]
 
     def _is_reachable(self, node: str) -> bool:
-        return self.is_running(node) and self.nodes[node].is_answering
+        return self.is_running(node) and self.nodes[node].watch.is_answering()
 
     def is_running(self, node: str) -> bool:
         """Return whether ``node`` is a member that has booted and is not paused."""

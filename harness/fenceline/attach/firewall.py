@@ -51,6 +51,9 @@ class Rule:
 class Nftables:
     """The rule set ``name``, as a table of its own. A drop in any table is final, whatever firewalld accepts."""
 
+    #: Succeeds if the tool and the kernel support the rules. It changes nothing.
+    check_script = "nft --check 'table inet fenceline { chain input { type filter hook input priority 0; counter; }; }'"
+
     def __init__(self, name: str) -> None:
         self._table = f"inet {name}"
         self.remove_script = f"! nft list table {self._table} >/dev/null 2>&1 || nft delete table {self._table}"
@@ -85,6 +88,8 @@ class Nftables:
 
 class Iptables:
     """The rule set ``name``, as two chains at the top of INPUT and OUTPUT. IPv6 is filtered if the node has it."""
+
+    check_script = "iptables -w -S"
 
     def __init__(self, name: str) -> None:
         self._chains = {"in": ("INPUT", f"{name}_in"), "out": ("OUTPUT", f"{name}_out")}

@@ -12,11 +12,12 @@ from fenceline.attach.cleanup import NodeJournal
 from fenceline.attach.firewall import FIREWALLS, Rule
 from fenceline.attach.power import PowerSwitch
 from fenceline.attach.relay import RelaySession
-from fenceline.attach.settings import AttachSettings
+from fenceline.attach.settings import FILE, AttachError, AttachSettings
 from fenceline.attach.spool import SpoolReader
 from fenceline.attach.stop import LiveLog
 from fenceline.attach.watch import NodeWatch
 from fenceline.core.errors import FaultError, FencelineError, MachineError, Timeout
+from fenceline.core.masking import one_line
 from fenceline.core.wait import poll_until
 from fenceline.machines.protocol import Power
 from fenceline.observe.guests import GuestObserver
@@ -74,11 +75,6 @@ class AttachedMachine:
         self.cut_networks: dict[str, Collection[str]] = {}
         self._is_booting = False
         self._seen_off_s = 0.0
-
-    @property
-    def is_answering(self) -> bool:
-        """Whether it would run a command now."""
-        return self.watch.is_up and not self.watch.is_silent
 
     # -- power ---------------------------------------------------------------------------------------------
 
@@ -187,6 +183,16 @@ class AttachedMachine:
         self.agent.undo(f"{_PAUSE}_thaw")
 
     # -- firewall ------------------------------------------------------------------------------------------
+
+    def require_firewall(self) -> None:
+        """Raise ``AttachError`` unless the node can drop packets."""
+        result = self.session.run(self._firewall.check_script, check=False)
+        if not result.ok:
+            cause = one_line(result.err.strip().partition("\n")[0])
+            raise AttachError(
+                f"{self.name} cannot drop packets ({cause}): install nftables or iptables there, and name it as "
+                f"`firewall` in {FILE}"
+            )
 
     def ssh_device(self) -> str:
         """Return the interface that carries this run's SSH connection."""

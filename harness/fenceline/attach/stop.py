@@ -7,15 +7,11 @@ import threading
 from collections.abc import Callable
 
 from fenceline.core.clock import SECOND, HostClock
-from fenceline.core.errors import Timeout
+from fenceline.core.errors import RunStopped, Timeout
 from fenceline.model.event import Event
 from fenceline.observe.log import EventLog, Predicate
 
 _CHECK_INTERVAL_S = 0.2
-
-
-class RunStopped(Exception):
-    """The run was stopped. This is no ``FencelineError``, because code that retries would swallow that."""
 
 
 class StopSwitch:

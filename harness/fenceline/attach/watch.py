@@ -47,7 +47,6 @@ class NodeWatch:
 
     Attributes:
         is_up: Whether the node has answered since it last stopped.
-        is_silent: Whether an answer is overdue.
         has_agent: Set this once the agent is installed. Its loss then ends the run.
         expected_reason: Set this before stopping the node. It becomes ``why`` in the next ``power.off`` event.
         is_cut: Set this when the command that stops the node has succeeded, which confirms a silence.
@@ -67,7 +66,8 @@ class NodeWatch:
         self._session, self._spool, self._log, self._clock = session, spool, log, log.clock
         self._identity, self._default_reason = identity, default_reason
         self._device_reports_off, self._on_power = device_reports_off, on_power
-        self.is_up, self.is_silent, self.has_agent = True, False, False
+        self.is_up, self.has_agent = True, False
+        self._overdue_poll: Request | None = None
         self.expected_reason: str | None = None
         self.is_cut = self.may_stall = False
         self._round_trips_s = deque([0.0], maxlen=30)
@@ -86,6 +86,12 @@ class NodeWatch:
         self._stopping.set()
         if self._note_claim in self._log.listeners:
             self._log.listeners.remove(self._note_claim)
+
+    def is_answering(self, within_s: float = _MIN_SILENCE_S) -> bool:
+        """Return whether the node would run a command now. An overdue answer may take ``within_s`` in all."""
+        if (poll := self._overdue_poll) is not None:
+            poll.has_ended.wait(max(0.0, within_s - (self._clock.now_ns() - poll.sent_ns) / SECOND))
+        return self.is_up and (poll is None or poll.reply is not None)
 
     def has_reported(self, until_ns: int) -> bool:
         """Return whether everything that happened on the node until ``until_ns`` is in the log."""
@@ -120,9 +126,9 @@ class NodeWatch:
         poll = self._send_poll(self._session.relay, self._identity)
         poll.has_ended.wait(max(_MIN_OVERDUE_S, 2 * max(self._round_trips_s)))
         if poll.reply is None:
-            self.is_silent = True
+            self._overdue_poll = poll
             self._wait_out_silence(poll)
-            self.is_silent = False
+            self._overdue_poll = None
         if poll.reply is None or not self.is_up:
             return
         self._alive_ns = poll.sent_ns

@@ -23,6 +23,10 @@ class FencelineError(Exception):
         self.detail = detail
 
 
+class RunStopped(Exception):
+    """A run on an attached cluster was stopped. Unlike a ``FencelineError``, no code that retries swallows this."""
+
+
 class HostError(FencelineError):
     """The host lacks something: a package, a permission, memory, disk space. The verdict is BROKEN."""
 

@@ -308,7 +308,9 @@ Unit = Annotated[str, UNIT]
 def _declarations(cls: type) -> dict[str, tuple[ParameterType, str]]:
     """Return (parameter type, meaning or "") for each parameter of a fault class, by name."""
     declarations = {}
-    hints = typing.get_type_hints(cls, include_extras=True)
+    # A mixin of a subclass may annotate a parameter again, without its parameter type.
+    declaring_class = next(base for base in cls.__mro__ if "__dataclass_fields__" in vars(base))
+    hints = typing.get_type_hints(declaring_class, include_extras=True)
     for field in dataclasses.fields(cls):
         metadata = getattr(hints[field.name], "__metadata__", ())
         types = [annotation for annotation in metadata if isinstance(annotation, ParameterType)]

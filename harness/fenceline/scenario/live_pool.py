@@ -11,10 +11,10 @@ from fenceline.attach import audit
 from fenceline.attach.cluster import AttachedCluster
 from fenceline.attach.live_topology import live_topology
 from fenceline.attach.settings import DRIVER, AttachError, load_settings
-from fenceline.attach.stop import LiveLog, RunStopped
+from fenceline.attach.stop import LiveLog
 from fenceline.attach.supervision import Supervision, abort_probe_problem
 from fenceline.cluster.cluster import Cluster
-from fenceline.core.errors import FencelineError
+from fenceline.core.errors import FencelineError, RunStopped
 from fenceline.core.paths import confined
 from fenceline.core.progress import Progress
 from fenceline.core.project import Project

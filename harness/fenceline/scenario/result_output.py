@@ -13,7 +13,7 @@ from typing import TYPE_CHECKING, cast
 
 import pytest
 
-from fenceline.core.errors import FencelineError
+from fenceline.core.errors import FencelineError, RunStopped
 from fenceline.model.verdict import Judgement, Verdict, time_scale_text
 from fenceline.scenario.names import example_row
 from fenceline.scenario.options import option
@@ -102,7 +102,7 @@ def show_failure_text(item: pytest.Item, report: pytest.TestReport, error: BaseE
     if not text:
         return
     module = [frame for frame, _ in traceback.walk_tb(error.__traceback__)][-1].f_globals.get("__name__", "")
-    is_explained = isinstance(error, AssertionError | FencelineError) and module.startswith("fenceline.")
+    is_explained = isinstance(error, AssertionError | FencelineError | RunStopped) and module.startswith("fenceline.")
     if is_explained and not item.config.option.fulltrace:
         detail = f"\n\n{printable(error.detail)}" if isinstance(error, FencelineError) and error.detail else ""
         report.longrepr = text + detail

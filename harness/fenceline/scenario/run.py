@@ -16,7 +16,7 @@ from typing import Any
 
 from fenceline.core.code_hash import code_key
 from fenceline.core.disk_space import DiskFullError, is_caused_by_full_disk, is_full
-from fenceline.core.errors import ClusterError, FencelineError, Timeout
+from fenceline.core.errors import ClusterError, FencelineError, RunStopped, Timeout
 from fenceline.core.interrupts import uninterrupted
 from fenceline.core.paths import replace_file
 from fenceline.judge.verdict import judge, judgement_to_json
@@ -183,6 +183,8 @@ class Run:
         """
         if is_caused_by_full_disk(error):
             error = DiskFullError(self.folder)
+        if isinstance(error, RunStopped):
+            error = FencelineError(f"the run was stopped, because {error}")
         message = error.message if isinstance(error, FencelineError) else f"{type(error).__name__}: {error}"
         awaited = {"awaited": True} if isinstance(error, ClusterError | Timeout) else {}
         self.log.record("scenario", None, "broken", {"reason": message, **awaited})

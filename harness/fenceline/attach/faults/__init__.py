@@ -7,7 +7,7 @@ from typing import Any
 
 from fenceline.attach.faults import admin, machine, network, process
 from fenceline.attach.faults.base import LIVE_FAULTS
-from fenceline.attach.stop import RunStopped
+from fenceline.core.errors import RunStopped
 from fenceline.faults.base import ActiveFault, Fault, FaultControl
 
 __all__ = ["LIVE_FAULTS", "LiveFaultControl", "admin", "live_refusal", "machine", "network", "process", "to_live"]

@@ -10,7 +10,7 @@ from fenceline.attach.faults.base import LiveFault, live, with_cleanup
 from fenceline.attach.settings import FILE
 from fenceline.core.errors import FaultError
 from fenceline.faults.machine import exhaustion
-from fenceline.faults.node import confirm_silent, prepare_for_heal
+from fenceline.faults.node import prepare_for_heal
 from fenceline.faults.process import hang, kill, resource_agent
 
 if TYPE_CHECKING:
@@ -172,8 +172,9 @@ class CpuOverload(_Load, kill.CpuOverload):
         return {self.node: f"timeout 15 sh -c 'while [ -e {self._pid_file} ]; do sleep 0.2; done'"}
 
     def confirm(self, cluster: Any, since_ns: int) -> dict[str, Any]:
-        confirm_silent(cluster, self.node, 0.8)
-        return {"agent": "not scheduled for 0.8 s"}
+        watch = cluster.nodes[self.node].watch
+        cluster.poll(lambda: not watch.is_answering(0.8), _MAX_OVERLOAD_S, f"{self.node} to stall", FaultError)
+        return {"relay": "not scheduled for 0.8 s"}
 
 
 @live

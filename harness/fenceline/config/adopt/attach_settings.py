@@ -11,6 +11,7 @@ import yaml
 from pydantic import ValidationError
 
 from fenceline.attach.discovery import COROSYNC_CONF, DRBD_CONF, Listener, Member
+from fenceline.attach.firewall import Nftables
 from fenceline.attach.settings import EACH_NODE, FILE, AttachError, AttachSettings, Host, Interface
 from fenceline.config.adopt.adopted_project import Project
 from fenceline.config.formats.names import identifier
@@ -86,7 +87,7 @@ class _Mapper:
             "traffic": {network: self._traffic(network) for network in self._topology.networks}
             | {f"drbd-{disk}": _tcp_selectors(self._drbd[name]) for disk, name in drbd.items()},
             "drbd": drbd,
-            "firewall": "nftables" if self._first.output("nft list tables && echo works") else "iptables",
+            "firewall": "nftables" if self._first.output(f"{Nftables.check_script} && echo works") else "iptables",
         }
 
     def _node(self, member: Member) -> dict[str, Any]:

@@ -1,0 +1,1 @@
+"""Benchmarks of ``fenceline attach``. The "real" cluster is one that ``fenceline up`` has started."""

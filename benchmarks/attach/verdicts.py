@@ -1,0 +1,160 @@
+"""Compare the verdicts and failover times of runs on attached clusters with the ground truth.
+
+    .venv/bin/python -m benchmarks.attach.verdicts [--jobs N] [--keep DIR] [CASE...]
+
+Each case gets a new UML cluster, to which a controller attaches. The ground truth is the judgement of the cluster's own
+event log, which has the exact power events, the traffic to the disks and a client that probes every 8 ms. From the
+controller it takes only what was done to the cluster, and when.
+
+The exit status is 1 if a verdict differs from the truth and is not UNKNOWN, if more than one in ten is UNKNOWN, if a
+failover time is outside its error bound, or if the truth is not what the case intends.
+"""
+
+from __future__ import annotations
+
+import argparse
+import contextlib
+import subprocess
+import sys
+from concurrent.futures import ThreadPoolExecutor
+from dataclasses import dataclass, replace
+from pathlib import Path
+from tempfile import TemporaryDirectory
+
+from benchmarks.attach.cases import GOOD, KNOWN_BAD, NFS, VRRP, Case
+from benchmarks.attach.site import Site, running_site
+from fenceline.judge import judge, judge_folder, load_run
+from fenceline.model.addressing import address
+from fenceline.model.event import Event
+from fenceline.model.verdict import Judgement, Outage, Verdict
+
+CASES = GOOD | KNOWN_BAD
+_SCENARIO_TIMEOUT_S = 600
+#: What only the controller knows, apart from its faults.
+_CONTROLLER_KINDS = ("power.paused", "power.resumed", "link.down", "link.up", "command", "healing", "whole")
+#: Keeps the controller's fault ids apart from those of the hidden faults.
+_FIRST_FAULT_ID = 1000
+#: The controller's client may miss a shorter outage between two probes.
+_MIN_OUTAGE_S = 0.5
+
+
+@dataclass(frozen=True)
+class Comparison:
+    """The judgements of the case ``name``."""
+
+    name: str
+    attached: Judgement
+    truth: Judgement
+
+    @property
+    def outage_pairs(self) -> list[tuple[Outage | None, Outage]]:
+        """(the attached run's outage or None, the true one) for each true outage during that run."""
+        return [
+            (next((seen for seen in self.attached.outages if _overlap(seen, true)), None), true)
+            for true in self.truth.outages
+            if true.seconds >= _MIN_OUTAGE_S
+        ]
+
+    @property
+    def problems(self) -> list[str]:
+        """What misses the targets, apart from an UNKNOWN."""
+        problems = []
+        if self.truth.verdict is not (Verdict.PASS if self.name in GOOD else Verdict.FAIL):
+            problems.append(f"the truth is not as intended: {self.truth.reason}")
+        if self.attached.verdict not in (self.truth.verdict, Verdict.UNKNOWN):
+            problems.append(f"wrong verdict: {self.attached.reason}")
+        for seen, true in self.outage_pairs:
+            if seen is None or abs(seen.seconds - true.seconds) > seen.plus_minus + true.plus_minus:
+                problems.append(f"the outage of {_duration(true)} was measured as {_duration(seen)}")
+        return problems
+
+    def __str__(self) -> str:
+        outages = "; ".join(f"{_duration(seen)} (true: {_duration(true)})" for seen, true in self.outage_pairs)
+        checks = [each.reason.partition(":")[0] for each in (self.attached, self.truth) if not each.is_clean]
+        line = f"{self.name:22} {self.attached.verdict:7} (true: {self.truth.verdict}) {' / '.join(checks)} {outages}"
+        return "\n    ".join([line, *self.problems])
+
+
+def _overlap(first: Outage, second: Outage) -> bool:
+    return max(first.start_ns, second.start_ns) < min(first.end_ns or sys.maxsize, second.end_ns or sys.maxsize)
+
+
+def _duration(outage: Outage | None) -> str:
+    return f"{outage.seconds:.2f} s ± {outage.plus_minus:.2f} s" if outage else "none"
+
+
+def ground_truth(own_run: Path, attached_run: Path) -> Judgement:
+    """Judge the cluster's own log, with the actions of the attached run. Both are on this host's monotonic clock."""
+    (own_events, topology), (events, _) = load_run(own_run), load_run(attached_run)
+    service = next(iter(topology.services))
+
+    def with_own_names(event: Event) -> Event:
+        data = dict(event.data)
+        if "id" in data:
+            data["id"] += _FIRST_FAULT_ID
+        if "service" in data.get("params", ()):
+            data["params"] = data["params"] | {"service": service}
+        return replace(event, data=data)
+
+    actions = [with_own_names(event) for event in events if event.source == "fault" or event.kind in _CONTROLLER_KINDS]
+    truth = judge(sorted([*own_events, *actions], key=lambda event: event.t_ns), topology)
+    end_ns = max(event.t_ns for event in events)
+    return replace(truth, outages=tuple(each for each in truth.outages if each.end_ns and each.end_ns < end_ns))
+
+
+def attach_as_user_would(site: Site) -> None:
+    """Attach to ``site``, and complete attach.yaml where discovery cannot."""
+    site.attach()
+    with site.edited_settings() as settings:
+        service, own = next(iter(settings["services"].values())), site.topology.services[site.service]
+        if site.topology.name == NFS:  # an application on the NFS client shows whether the export works
+            assert own.client is not None
+            service["probe"] = f"http://{address(site.topology, own.client.node, 'service')}:{own.client.port}/"
+        if site.topology.name == VRRP:  # this HAProxy has no systemd unit
+            service["start"] = "haproxy -D -f /etc/haproxy/fenceline-web.cfg"
+
+
+def run_case(name: str, case: Case, folder: Path) -> Comparison:
+    """Run ``case`` in the new ``folder``."""
+    with running_site(folder, case.topology, case.overrides) as site:
+        attach_as_user_would(site)
+        for fault in case.hidden_faults:
+            site.inject(fault)
+        with (folder / "output.txt").open("w") as output:
+            command = site.live_command(name, case.steps)
+            subprocess.run(command, cwd=site.project, stdout=output, stderr=output, timeout=_SCENARIO_TIMEOUT_S)
+    if (log := next(site.project.glob("reports/runs/*/events.jsonl"), None)) is None:
+        raise RuntimeError((folder / "output.txt").read_text())
+    return Comparison(name, judge_folder(log.parent), ground_truth(site.run_folder, log.parent))
+
+
+def main() -> int:
+    """Run the benchmark."""
+    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
+    parser.add_argument("cases", nargs="*", metavar="CASE", help=f"default: all of {', '.join(CASES)}")
+    parser.add_argument("--jobs", type=int, default=1, help="clusters that run at once (default: 1)")
+    parser.add_argument("--keep", type=Path, metavar="DIR", help="keep the runs in this new folder")
+    args = parser.parse_args()
+    if unknown := set(args.cases) - set(CASES):
+        parser.error(f"unknown cases: {', '.join(unknown)}")
+    with contextlib.ExitStack() as stack:
+        root = (args.keep or Path(stack.enter_context(TemporaryDirectory()))).absolute()
+
+        def compare(name: str) -> Comparison | None:
+            try:
+                comparison = run_case(name, CASES[name], root / name)
+            except (RuntimeError, subprocess.TimeoutExpired) as error:
+                print(f"{name:22} did not run: {error}", flush=True)
+                return None
+            print(comparison, flush=True)
+            return comparison
+
+        results = list(stack.enter_context(ThreadPoolExecutor(args.jobs)).map(compare, args.cases or CASES))
+    undecided = sum(each is not None and each.attached.verdict is Verdict.UNKNOWN for each in results)
+    missed = sum(each is None or bool(each.problems) for each in results)
+    print(f"{len(results)} cases: {undecided} UNKNOWN, {missed} with a problem")
+    return int(missed > 0 or 10 * undecided > len(results))
+
+
+if __name__ == "__main__":
+    sys.exit(main())
