@@ -14,6 +14,8 @@ from typing import Any
 import yaml
 
 from fenceline.attach import settings
+from fenceline.attach.ssh import CONFIG_VARIABLE
+from fenceline.machines.uml.kernel import KERNEL_VARIABLE
 from fenceline.model.load import dump_topology, load_with_overrides
 from fenceline.model.topology import Topology
 
@@ -22,9 +24,9 @@ _TIMEOUT_S = 900
 _FEATURE = "features/live.feature"
 
 
-def run(*command: str | Path, cwd: Path | None = None) -> str:
+def run(*command: str | Path, cwd: Path | None = None, timeout_s: float = _TIMEOUT_S) -> str:
     """Return the output of ``command``. Raise ``RuntimeError`` with it if the command fails."""
-    result = subprocess.run(command, cwd=cwd, capture_output=True, text=True, timeout=_TIMEOUT_S, check=False)
+    result = subprocess.run(command, cwd=cwd, capture_output=True, text=True, timeout=timeout_s, check=False)
     if result.returncode:
         raise RuntimeError(f"{' '.join(map(str, command))}: {result.stdout}{result.stderr}")
     return result.stdout
@@ -36,15 +38,16 @@ class Site:
     def __init__(self, name: str, topology: Topology, folder: Path) -> None:
         self.name, self.topology, self.folder, self.project = name, topology, folder, folder / "project"
         self.service = next(iter(topology.services))
+        self._environment = [f"FENCELINE_STATE={folder / 'state'}"]
 
     @property
     def run_folder(self) -> Path:
         """The folder with the cluster's own event log."""
         return next(self.folder.glob("runs/*-up-*"))
 
-    def on_node(self, node: str, script: str) -> str:
+    def on_node(self, node: str, script: str, timeout_s: float = _TIMEOUT_S) -> str:
         """Return the output of a shell ``script`` that runs on ``node``, without the controller's knowledge."""
-        return run(FENCELINE, "ssh", "-c", self.name, node, script)
+        return run(FENCELINE, "ssh", "-c", self.name, node, script, timeout_s=timeout_s)
 
     def inject(self, fault: str) -> None:
         """Inject ``fault`` ("NAME KEY=VALUE ..."), without the controller's knowledge."""
@@ -52,7 +55,13 @@ class Site:
 
     def on_controller(self, *command: str) -> list[str]:
         """Return the command line that runs ``command`` as the controller, which has its own journals."""
-        return [FENCELINE, "exec", "-c", self.name, "--", "env", f"FENCELINE_STATE={self.folder / 'state'}", *command]
+        return [FENCELINE, "exec", "-c", self.name, "--", "env", *self._environment, *command]
+
+    def use_ssh_settings(self, text: str) -> None:
+        """Put ``text`` at the top of the controller's ssh_config."""
+        own = run(*self.on_controller("sh", "-c", f"cat ${CONFIG_VARIABLE}"))
+        (path := self.folder / "ssh_config").write_text(text + own)
+        self._environment.append(f"{CONFIG_VARIABLE}={path}")
 
     def attach(self, user: str = "root", options: Sequence[str] = ()) -> None:
         """Create the project, with the same failover budget as the cluster's own topology."""
@@ -89,7 +98,19 @@ def running_site(
     topology = load_with_overrides(topology_name, (), dict(overrides), folder.name)
     (path := folder / f"{topology_name}.yaml").write_text(dump_topology(topology))
     site = Site(f"site-{os.getpid()}-{folder.name}", topology, folder)
-    run(FENCELINE, "up", path, "--name", site.name, "--runs-dir", folder / "runs", *options)
+    # The kernel in Debian's UML package has no packet filter.
+    run(
+        "env",
+        f"{KERNEL_VARIABLE}=own",
+        FENCELINE,
+        "up",
+        path,
+        "--name",
+        site.name,
+        "--runs-dir",
+        folder / "runs",
+        *options,
+    )
     try:
         yield site
     finally:

@@ -108,9 +108,9 @@ class Iptables:
         return f"for tool in 'iptables -w' 'ip6tables -w'; do {commands}; done"
 
     def add_script(self, rules: Sequence[Rule], ssh_port: int) -> str:
-        """Return the script that adds all ``rules``."""
+        """Return the script that adds all ``rules``. It needs ``set -e``."""
         return (
-            f"set -e\n{self._restore('iptables', rules, ssh_port)}\n"
+            f"{self._restore('iptables', rules, ssh_port)}\n"
             f"[ ! -s /proc/net/if_inet6 ] || ! ip6tables -w -S >/dev/null 2>&1 || "
             f"{self._restore('ip6tables', rules, ssh_port)}"
         )

@@ -30,6 +30,10 @@ _STOP_TIMEOUT_S = 20.0
 _STATUS_MAX_AGE_S = 3.0
 
 
+def _first_line(errors: str) -> str:
+    return one_line(errors.strip().partition("\n")[0] or "no answer")
+
+
 class AttachedMachine:
     """The member ``name``. It implements the part of ``fenceline.machines.protocol.Machine`` that live faults use.
 
@@ -173,7 +177,7 @@ class AttachedMachine:
         self.session.call("freeze", _STOP_TIMEOUT_S, pid_file=_FROZEN_PIDS, unit=UNIT)
         self.is_paused = True
         self._log.record("machine", self.name, "power.paused", late_ns=self._log.clock.now_ns() - start_ns)
-        self.session.run(script)
+        self._change_firewall(script)
 
     def resume(self) -> None:
         """End a pause."""
@@ -188,10 +192,9 @@ class AttachedMachine:
         """Raise ``AttachError`` unless the node can drop packets."""
         result = self.session.run(self._firewall.check_script, check=False)
         if not result.ok:
-            cause = one_line(result.err.strip().partition("\n")[0])
             raise AttachError(
-                f"{self.name} cannot drop packets ({cause}): install nftables or iptables there, and name it as "
-                f"`firewall` in {FILE}"
+                f"{self.name} cannot drop packets ({_first_line(result.err)}): install nftables or iptables there, "
+                f"and name it as `firewall` in {FILE}"
             )
 
     def ssh_device(self) -> str:
@@ -216,9 +219,14 @@ class AttachedMachine:
         muted = [device for device in self._devices_without_ssh() if device in whole_devices] if whole_devices else []
         script = self._prepare_rules(name, rules, muted)
         start_ns = self._log.clock.now_ns()
-        self.session.run(script)
+        self._change_firewall(script)
         self.cut_networks[name] = networks
         self._record_links(name, False, self._log.clock.now_ns() - start_ns)
+
+    def _change_firewall(self, script: str) -> None:
+        result = self.session.run(script, check=False)
+        if not result.ok:
+            raise FaultError(f"the firewall of {self.name} did not take the rules: {_first_line(result.err)}")
 
     def _prepare_rules(self, name: str, rules: Sequence[Rule], muted_devices: Sequence[str]) -> str:
         """Hand the agent the script that removes the rules, and return the one that adds them."""

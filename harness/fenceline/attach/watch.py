@@ -50,7 +50,7 @@ class NodeWatch:
         has_agent: Set this once the agent is installed. Its loss then ends the run.
         expected_reason: Set this before stopping the node. It becomes ``why`` in the next ``power.off`` event.
         is_cut: Set this when the command that stops the node has succeeded, which confirms a silence.
-        may_stall: Set this while the node may fall silent long before it stops, as during a shutdown.
+        may_stall_until_s: Until this time, the node may fall silent long before it stops, as during a shutdown.
     """
 
     def __init__(
@@ -69,7 +69,7 @@ class NodeWatch:
         self.is_up, self.has_agent = True, False
         self._overdue_poll: Request | None = None
         self.expected_reason: str | None = None
-        self.is_cut = self.may_stall = False
+        self.is_cut, self.may_stall_until_s = False, 0.0
         self._round_trips_s = deque([0.0], maxlen=30)
         self._alive_ns = self._leased_ns = self._clock.now_ns()
         self._claimed_ns = self._off_ns = 0
@@ -173,14 +173,15 @@ class NodeWatch:
 
     def _record_off(self, overdue_ns: int | None, confirmed_ns: int) -> None:
         """Record that the node had stopped by ``overdue_ns`` if that is known, and in any case by ``confirmed_ns``."""
-        off_ns = confirmed_ns if overdue_ns is None or self.may_stall else min(overdue_ns, confirmed_ns)
+        may_have_stalled = self._alive_ns < self.may_stall_until_s * SECOND
+        off_ns = confirmed_ns if overdue_ns is None or may_have_stalled else min(overdue_ns, confirmed_ns)
         self._off_ns = off_ns = max(off_ns, self._alive_ns + 1)
         is_fenced = self._claimed_ns > self._alive_ns
         why = self.expected_reason or ("poweroff" if overdue_ns is None and not is_fenced else self._default_reason)
         self._spool.end_boot(self._session.relay.boot, off_ns)
         self._session.close()
         self._log.record("machine", self._session.node, "power.off", {"why": why}, off_ns, off_ns - self._alive_ns)
-        self.expected_reason, self.is_cut, self.may_stall = None, False, False
+        self.expected_reason, self.is_cut, self.may_stall_until_s = None, False, 0.0
         self._on_power(False)
         self.is_up = False
 

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import contextlib
+import math
 from typing import TYPE_CHECKING, Any, cast
 
 from fenceline.attach.faults.base import LiveFault, live
@@ -70,7 +71,7 @@ class _ShutsDown(LeavesOff):
     def apply(self, cluster: AttachedCluster) -> None:
         cluster.session(self.node).wait(cluster.boot_deadline)
         cluster.nodes[self.node].expect_stop("poweroff")
-        cluster.nodes[self.node].watch.may_stall = True
+        cluster.nodes[self.node].watch.may_stall_until_s = math.inf
         super().apply(cluster)
 
 

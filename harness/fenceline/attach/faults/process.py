@@ -140,7 +140,6 @@ class _Load(LiveFault):
     def heal(self, cluster: Any) -> None:
         if prepare_for_heal(cluster, self.node, self.seconds):
             cluster.nodes[self.node].agent.undo(self.key)
-            cluster.nodes[self.node].watch.may_stall = False
 
     def _confirm_undone(self, cluster: Any) -> dict[str, Any]:
         if (
@@ -160,7 +159,7 @@ class CpuOverload(_Load, kill.CpuOverload):
         return f"it may last {_MAX_OVERLOAD_S:g} s at most" if self.seconds > _MAX_OVERLOAD_S else None
 
     def _program(self, cluster: AttachedCluster) -> str:
-        cluster.nodes[self.node].watch.may_stall = True
+        cluster.nodes[self.node].watch.may_stall_until_s = cluster.clock.now() + self.seconds + 1
         loops = f"for i in $(seq $(nproc)); do while ((SECONDS < {self.seconds:.0f})); do :; done & done; wait"
         return (
             f"limit=$(cat {_RT_LIMIT}); sleep 0.3; echo -1 >{_RT_LIMIT}; chrt -f 99 bash -c {shlex.quote(loops)}; "
