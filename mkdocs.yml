@@ -23,6 +23,7 @@ nav:
       - how-to/downtime.md
       - how-to/lint.md
       - how-to/adopt.md
+      - how-to/attach.md
       - how-to/postgresql-replication.md
       - how-to/postgresql-nfs.md
       - how-to/chaos.md
@@ -46,6 +47,7 @@ nav:
       - reference/shipped-topologies.md
       - reference/chaos-files.md
       - reference/configuration-input.md
+      - reference/attach.md
       - reference/run-folder.md
       - reference/platforms.md
       - reference/driver-parity.md

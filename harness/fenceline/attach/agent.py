@@ -29,8 +29,8 @@ UNIT = "fenceline-attach.service"
 #: The first folder survives a reboot, and the second does not.
 FOLDER, VOLATILE_FOLDER = "/var/lib/fenceline-attach", "/run/fenceline-attach"
 LEASE_FILE = f"{VOLATILE_FOLDER}/lease"
-#: A node is clean within 30 s after the controller is gone. That leaves 10 s for the undo scripts.
-LEASE_S = 20
+#: A node is clean within 30 s after the controller is gone. That leaves 15 s for the undo scripts.
+LEASE_S = 15
 #: The agent starts before the network and sshd do.
 _BOOT_GRACE_S = 180
 _UNIT_FILE = f"/etc/systemd/system/{UNIT}"
@@ -42,6 +42,7 @@ _INSTALL_TIMEOUT_S, _UNDO_TIMEOUT_S, _REMOVE_TIMEOUT_S = 90.0, 60.0, 400.0
 #: it keeps failing, the folder stays, and with it the lock.
 _REMOVE_SCRIPT = f"""\
 pkill -P $$
+touch {LEASE_FILE}.returned 2>/dev/null
 undo() {{ for script in $(ls -t $1/undo 2>/dev/null); do timeout 20 bash $1/undo/$script && rm $1/undo/$script; done; }}
 undo {VOLATILE_FOLDER}
 rm -rf {VOLATILE_FOLDER}
@@ -115,7 +116,7 @@ class NodeAgent:
             owner = one_line(result.out.strip().partition(" ")[2][:200]) or "unknown"
             raise AttachError(
                 f"{self._session.node} is locked by another test ({owner}). If that was killed, the lock ends within "
-                f"{LEASE_S + 10} s; otherwise run `fenceline reap` there, or `bash {FOLDER}/remove` on the node"
+                f"{2 * LEASE_S} s; otherwise run `fenceline reap` there, or `bash {FOLDER}/remove` on the node"
             )
 
     def install(self, topology: Topology, config: dict[str, Any]) -> None:
@@ -162,7 +163,7 @@ class NodeAgent:
         """
         path = f"{FOLDER if survives_reboot else VOLATILE_FOLDER}/undo/{name}"
         sync = f" && sync {path} {FOLDER}/undo" if survives_reboot else ""
-        self._session.run(f"[ -e {LEASE_FILE} ] && cat >{path}{sync}", text=script)
+        self._session.run(f"[ -e {LEASE_FILE} ] && [ ! -e {LEASE_FILE}.returned ] && cat >{path}{sync}", text=script)
 
     def undo(self, name: str) -> None:
         """Run the held script ``name`` now, unless a reboot has made it unnecessary."""

@@ -26,6 +26,7 @@ from fenceline.core.errors import ClusterError, FencelineError, Timeout
 from fenceline.core.masking import one_line
 from fenceline.core.progress import Progress
 from fenceline.core.wait import poll_until
+from fenceline.faults.background import stop_workers
 from fenceline.journal.journal import open_journal
 from fenceline.model.topology import Topology
 from fenceline.observe.append_client import AppendClient
@@ -155,6 +156,7 @@ class AttachedCluster(Cluster):
             node.agent.install(self.topology, agent_config(self.topology, name, list(self.settings.drbd.values())))
             node.watch.has_agent = True
         self._has_agents = True
+        self._undo.callback(stop_workers, self)  # or one might inject its fault again after the agent has undone it
 
     def _remove_agent(self, node: AttachedMachine, entry: int) -> None:
         node.watch.has_agent = False

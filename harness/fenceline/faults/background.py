@@ -5,6 +5,7 @@ A thread ends when its fault is healed or its cluster is gone.
 
 from __future__ import annotations
 
+import contextlib
 import weakref
 from collections.abc import Callable
 from typing import TYPE_CHECKING, Any
@@ -96,6 +97,13 @@ def stop_worker(cluster: ClusterHandle, fault: Any) -> None:
     worker = _workers.get(cluster.faults, {}).pop(fault, None)
     if worker is not None:
         worker.stop()
+
+
+def stop_workers(cluster: ClusterHandle) -> None:
+    """Stop all background workers of ``cluster``, without healing their faults."""
+    for fault in list(_workers.get(cluster.faults, ())):
+        with contextlib.suppress(FaultError):
+            stop_worker(cluster, fault)
 
 
 def worker_of(cluster: ClusterHandle, fault: Any) -> Worker | None:

@@ -286,6 +286,8 @@ def load_with_overrides(
         raw["guest"] = {**guest, "release": release}
     origin = f"topology {name!r} as {changed_by} changes it" if changes else str(path)
     topology = parse_topology(raw, origin, path, changes)
+    if topology.attached:  # it would switch off the checks of the topology, and several invariants
+        raise TopologyError(f"{origin}: attached: only Fenceline sets this field: remove it")
     check_paths(host_paths(topology), folders, origin)
     return topology
 

@@ -3,16 +3,13 @@
 from __future__ import annotations
 
 from dataclasses import replace
-from typing import TYPE_CHECKING, Any, ClassVar, cast
+from typing import Any, ClassVar, cast
 
-from fenceline.attach.faults.base import LiveFault, live
-from fenceline.faults.admin import cluster_software, commands, service_stop
+from fenceline.attach.faults.base import LiveCluster, LiveFault, live
+from fenceline.faults.admin import cluster_software, commands, quorum, service_stop
 from fenceline.faults.claims import Claim
 from fenceline.model.topology import Topology
 from fenceline.stacks.attached import Change, RestoresConfiguration
-
-if TYPE_CHECKING:
-    from fenceline.attach.cluster import AttachedCluster
 
 
 class _ChangesConfiguration(LiveFault):
@@ -21,16 +18,16 @@ class _ChangesConfiguration(LiveFault):
     change: ClassVar[Change]
     survives_reboot = True
 
-    def _restore_script(self, cluster: AttachedCluster) -> str:
+    def _restore_script(self, cluster: LiveCluster) -> str:
         subject = getattr(self, "service", None) or getattr(self, "node", "")
         return cast(RestoresConfiguration, cluster.stack).restore_script(self.change, subject)
 
-    def refusal(self, cluster: AttachedCluster) -> str | None:
+    def refusal(self, cluster: LiveCluster) -> str | None:
         if isinstance(cluster.stack, RestoresConfiguration):
             return None
         return f"{cluster.stack.name} has no command for it that leaves its configuration as it is"
 
-    def undo_scripts(self, cluster: AttachedCluster) -> dict[str, str]:
+    def undo_scripts(self, cluster: LiveCluster) -> dict[str, str]:
         return dict.fromkeys(filter(cluster.is_running, cluster.nodes), self._restore_script(cluster))
 
     def heal(self, cluster: Any) -> None:
@@ -70,10 +67,19 @@ class ServiceStopped(_ChangesConfiguration, service_stop.ServiceStopped):
     procedure, change = "set the service's target-role to Stopped", "target-role"
 
 
+@live
+class ExpectedVotes(LiveFault, quorum.ExpectedVotes):
+    procedure = "corosync-quorumtool -e"
+
+    def undo_scripts(self, cluster: LiveCluster) -> dict[str, str]:
+        script = f"corosync-quorumtool -e {self._configured_votes(cluster)}"
+        return dict.fromkeys(filter(cluster.is_running, cluster.nodes), script)
+
+
 class _StopsSoftware(LiveFault):
     procedure = "stop the cluster software with systemctl"
 
-    def undo_scripts(self, cluster: AttachedCluster) -> dict[str, str]:
+    def undo_scripts(self, cluster: LiveCluster) -> dict[str, str]:
         return dict.fromkeys(cast(Any, self).targets or cluster.nodes, cluster.attached_stack.start_script() or "")
 
 
@@ -96,7 +102,7 @@ class NearQuorum(_StopsSoftware, cluster_software.NearQuorum):
 class ComponentStop(_StopsSoftware, cluster_software.ComponentStop):
     procedure = "stop or kill one unit of the cluster software with systemctl"
 
-    def undo_scripts(self, cluster: AttachedCluster) -> dict[str, str]:
+    def undo_scripts(self, cluster: LiveCluster) -> dict[str, str]:
         unit = f"{self.component}.service"
         unmask = f"systemctl unmask --runtime --quiet {unit}; systemctl reset-failed {unit}"
         return {node: f"{unmask}; {start}" for node, start in super().undo_scripts(cluster).items()}

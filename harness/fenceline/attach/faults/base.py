@@ -3,14 +3,24 @@
 from __future__ import annotations
 
 import zlib
-from typing import TYPE_CHECKING, Any, ClassVar, TypeVar, cast
+from typing import Any, ClassVar, Protocol, TypeVar, cast
 
-if TYPE_CHECKING:
-    from fenceline.attach.cluster import AttachedCluster
+from fenceline.attach.machine import AttachedMachine
+from fenceline.attach.settings import AttachSettings
+from fenceline.faults.cluster_handle import ClusterHandle
+from fenceline.stacks.attached import AttachedStack
 
 #: The live variant of each fault that has one, by name.
 LIVE_FAULTS: dict[str, Any] = {}
 _Class = TypeVar("_Class", bound=type)
+
+
+class LiveCluster(ClusterHandle, Protocol):
+    """What live faults use of ``fenceline.attach.cluster.AttachedCluster``."""
+
+    nodes: dict[str, AttachedMachine]
+    settings: AttachSettings
+    attached_stack: AttachedStack
 
 
 def live(cls: _Class) -> _Class:
@@ -35,15 +45,15 @@ class LiveFault:
         """The name of its scripts and firewall rules. With a suffix, it fits into iptables' 28 characters."""
         return f"fenceline_{zlib.crc32(repr(self).encode()):08x}"
 
-    def refusal(self, cluster: AttachedCluster) -> str | None:
+    def refusal(self, cluster: LiveCluster) -> str | None:
         """Return why it cannot be injected into ``cluster``, or None."""
         return None
 
-    def describe(self, cluster: AttachedCluster) -> str:
+    def describe(self, cluster: LiveCluster) -> str:
         """Return what would be done to which machine."""
         return f"{', '.join(cast(Any, self).targets) or 'the cluster'}: {self.procedure}"
 
-    def undo_scripts(self, cluster: AttachedCluster) -> dict[str, str]:
+    def undo_scripts(self, cluster: LiveCluster) -> dict[str, str]:
         """Return {node: an idempotent shell script that ends the fault without the controller}."""
         return {}
 
@@ -52,11 +62,11 @@ class LiveFault:
             cluster.nodes[node].agent.hold(self.key, script, self.survives_reboot)
         self.apply(cluster)
 
-    def apply(self, cluster: AttachedCluster) -> None:
+    def apply(self, cluster: LiveCluster) -> None:
         """Cause the fault. By default, that is done as on a virtual cluster."""
         cast(Any, super()).inject(cluster)
 
 
-def with_cleanup(cluster: AttachedCluster, script: str) -> str:
+def with_cleanup(cluster: LiveCluster, script: str) -> str:
     """Return ``script``, followed by a cleanup of the failed actions that its fault may have caused."""
     return f"(\n{script}\n); status=$?\ntimeout 8 {cluster.attached_stack.cleanup_script()}\nexit $status"

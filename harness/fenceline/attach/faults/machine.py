@@ -4,19 +4,16 @@ from __future__ import annotations
 
 import contextlib
 import math
-from typing import TYPE_CHECKING, Any, cast
+from typing import Any, cast
 
-from fenceline.attach.faults.base import LiveFault, live
+from fenceline.attach.faults.base import LiveCluster, LiveFault, live
 from fenceline.attach.settings import FILE
 from fenceline.core.errors import FaultError, FencelineError
 from fenceline.faults.machine import crash, restart, stun
 from fenceline.faults.node import lost_power_since
 
-if TYPE_CHECKING:
-    from fenceline.attach.cluster import AttachedCluster
 
-
-def stranding_reason(cluster: AttachedCluster, nodes: set[str]) -> str | None:
+def stranding_reason(cluster: LiveCluster, nodes: set[str]) -> str | None:
     """Return why nothing could switch the members on again if ``nodes`` were all off, or None."""
     switches = (node.switch for node in cluster.nodes.values())
     if set(cluster.nodes) - nodes or any(switch and switch.runs_on_controller for switch in switches):
@@ -27,13 +24,13 @@ def stranding_reason(cluster: AttachedCluster, nodes: set[str]) -> str | None:
 class LeavesOff(LiveFault):
     """A fault after which a fence device must switch its targets on."""
 
-    def refusal(self, cluster: AttachedCluster) -> str | None:
+    def refusal(self, cluster: LiveCluster) -> str | None:
         targets = cast(Any, self).targets
         if lacking := [node for node in targets if cluster.nodes[node].switch is None]:
             return f"no fence agent is known that switches {lacking[0]}: give it a `power` section in {FILE}"
         return stranding_reason(cluster, {*targets, *(node for node in cluster.nodes if not cluster.is_running(node))})
 
-    def describe(self, cluster: AttachedCluster) -> str:
+    def describe(self, cluster: LiveCluster) -> str:
         switches = dict.fromkeys(str(cluster.nodes[node].switch) for node in cast(Any, self).targets)
         return f"{super().describe(cluster)} (power: {', '.join(switches)})"
 
@@ -52,7 +49,7 @@ class PowerOffSeveral(LeavesOff, restart.PowerOffSeveral):
 class Reset(LeavesOff, restart.Reset):
     procedure = "switch it off and on with its fence agent; without one, reboot it at once with SysRq b"
 
-    def refusal(self, cluster: AttachedCluster) -> str | None:
+    def refusal(self, cluster: LiveCluster) -> str | None:
         return super().refusal(cluster) if cluster.nodes[self.node].switch else None
 
 
@@ -68,7 +65,7 @@ class Panic(LeavesOff, crash.Panic):
 class _ShutsDown(LeavesOff):
     node: str
 
-    def apply(self, cluster: AttachedCluster) -> None:
+    def apply(self, cluster: LiveCluster) -> None:
         cluster.session(self.node).wait(cluster.boot_deadline)
         cluster.nodes[self.node].expect_stop("poweroff")
         cluster.nodes[self.node].watch.may_stall_until_s = math.inf

@@ -6,22 +6,20 @@ import contextlib
 import shlex
 from collections.abc import Collection, Iterator
 from dataclasses import replace
-from typing import TYPE_CHECKING, Any, Literal, cast
+from typing import Any, Literal, cast
 
-from fenceline.attach.faults.base import LiveFault, live
+from fenceline.attach.faults.base import LiveCluster, LiveFault, live
 from fenceline.attach.firewall import Rule
 from fenceline.attach.settings import FILE, AttachSettings
 from fenceline.core.errors import FaultError, FencelineError, MachineError
+from fenceline.faults.background import start_worker, stop_worker
 from fenceline.faults.claims import Claim, guest_claim
-from fenceline.faults.network import cables, firewall, netem, partition, traffic, vip
+from fenceline.faults.network import cables, firewall, flap, netem, partition, traffic, vip
 from fenceline.faults.network.sampling_error import min_sample_size
 from fenceline.faults.node import is_up_after_boot, lost_power_since, prepare_for_heal
 from fenceline.faults.storage import drbd
 from fenceline.guest.ping import parse_ping, ping_command
 from fenceline.model.topology import Topology
-
-if TYPE_CHECKING:
-    from fenceline.attach.cluster import AttachedCluster
 
 _DIRECTIONS: tuple[Literal["in", "out"], ...] = ("in", "out")
 _COUNT_TIMEOUT_S = 10.0
@@ -58,7 +56,7 @@ class _Drops(LiveFault):
     procedure = "drop packets with firewall rules, except SSH"
     _ping_options: tuple[str, ...] = ()
 
-    def rules(self, cluster: AttachedCluster, node: str) -> list[Rule]:
+    def rules(self, cluster: LiveCluster, node: str) -> list[Rule]:
         """Return the rules for ``node``, one of ``holders``."""
         raise NotImplementedError
 
@@ -66,7 +64,7 @@ class _Drops(LiveFault):
         """Return the nodes that get rules."""
         return topology.cluster_nodes
 
-    def probed_links(self, cluster: AttachedCluster) -> Iterator[tuple[str, str, str]]:
+    def probed_links(self, cluster: LiveCluster) -> Iterator[tuple[str, str, str]]:
         """Yield (network, sender, receiver) for the links on which pings must be lost."""
         return iter(())
 
@@ -77,7 +75,7 @@ class _Drops(LiveFault):
     def claims(self, topology: Topology) -> frozenset[Claim]:
         return frozenset(guest_claim(f"the rules {self.key}", node) for node in self.holders(topology))
 
-    def refusal(self, cluster: AttachedCluster) -> str | None:
+    def refusal(self, cluster: LiveCluster) -> str | None:
         for node in self.holders(cluster.topology):
             if node not in cluster.nodes:
                 return f"{node} is not a member"
@@ -85,14 +83,14 @@ class _Drops(LiveFault):
                 return f"{FILE} does not say which interface or traffic of {node} that is"
         return None
 
-    def describe(self, cluster: AttachedCluster) -> str:
+    def describe(self, cluster: LiveCluster) -> str:
         holders = self.holders(cluster.topology)
         subjects = dict.fromkeys(_subject(rule) for rule in self.rules(cluster, holders[0]))
         return (
             f"{', '.join(holders)}: drop packets with {cluster.settings.firewall} ({', '.join(subjects)}), except SSH"
         )
 
-    def apply(self, cluster: AttachedCluster) -> None:
+    def apply(self, cluster: LiveCluster) -> None:
         for node in filter(cluster.is_running, self.holders(cluster.topology)):
             cluster.nodes[node].add_rules(self.key, self.rules(cluster, node))
 
@@ -116,7 +114,7 @@ class _Drops(LiveFault):
             raise
         return {"dropped": sum(dropped)} | ({"pings": pings} if pings else {})
 
-    def _confirm_lost_pings(self, cluster: AttachedCluster) -> str:
+    def _confirm_lost_pings(self, cluster: LiveCluster) -> str:
         """Ping across the first link that the rules cover completely, and return the result, or "" if there is none."""
         count = 2 if self._loss_percent == 100 else min(_MAX_PINGS, min_sample_size(self._loss_percent))
         for network, sender, receiver in self.probed_links(cluster):
@@ -151,7 +149,7 @@ def _subject(rule: Rule) -> str:
     return " ".join(filter(None, (rule.device or "every interface", protocol, rule.local, rule.peer)))
 
 
-def _is_whole(cluster: AttachedCluster, node: str, network: str, networks: Collection[str]) -> bool:
+def _is_whole(cluster: LiveCluster, node: str, network: str, networks: Collection[str]) -> bool:
     interface = cluster.settings.nodes[node].networks.get(network) if node in cluster.nodes else None
     return interface is not None and interface.device in whole_devices(cluster.settings, node, networks)
 
@@ -163,7 +161,7 @@ class _OnOneNode(_Drops):
     def holders(self, topology: Topology) -> tuple[str, ...]:
         return (self.node,)
 
-    def probed_links(self, cluster: AttachedCluster) -> Iterator[tuple[str, str, str]]:
+    def probed_links(self, cluster: LiveCluster) -> Iterator[tuple[str, str, str]]:
         peers = getattr(self, "peers", ("*",))
         for network in self.networks:
             if _is_whole(cluster, self.node, network, self.networks):
@@ -173,12 +171,65 @@ class _OnOneNode(_Drops):
 
 @live
 class NetworkCut(_OnOneNode, cables.NetworkCut):
-    def rules(self, cluster: AttachedCluster, node: str) -> list[Rule]:
+    def rules(self, cluster: LiveCluster, node: str) -> list[Rule]:
         return [rule for way in _DIRECTIONS for rule in rules_for(cluster.settings, node, self.networks, Rule(way))]
 
-    def apply(self, cluster: AttachedCluster) -> None:
+    def apply(self, cluster: LiveCluster) -> None:
         devices = whole_devices(cluster.settings, self.node, self.networks)
         cluster.nodes[self.node].add_rules(self.key, self.rules(cluster, self.node), self.networks, devices)
+
+
+@live
+class LinkFlap(NetworkCut, flap.LinkFlap):
+    procedure = "add and remove firewall rules in turn"
+
+    def apply(self, cluster: LiveCluster) -> None:
+        phases = flap.Phases(self.down, self.up)
+
+        def switch_rules() -> float:
+            with contextlib.suppress(FencelineError):  # it is being fenced, or is booting
+                NetworkCut.apply(self, cluster) if phases.next() else NetworkCut.heal(self, cluster)
+            return phases.remaining_s(cluster.clock.now())
+
+        start_worker(cluster, self, switch_rules, 0.0)
+
+    def confirm(self, cluster: Any, since_ns: int) -> dict[str, Any]:
+        def has_dropped() -> bool:
+            with contextlib.suppress(FencelineError):  # the rules are there only while the link is down
+                return bool(cluster.nodes[self.node].dropped_packets(self.key))
+            return lost_power_since(cluster, self.node, since_ns)
+
+        cluster.poll(has_dropped, self.down + self.up + _COUNT_TIMEOUT_S, "the rules to drop a packet", FaultError)
+        return {"rules": "drop packets"}
+
+    def heal(self, cluster: Any) -> None:
+        try:
+            stop_worker(cluster, self)
+        finally:
+            super().heal(cluster)
+
+
+@live
+class CutOneByOne(LiveFault, cables.CutOneByOne):
+    procedure = "drop packets with firewall rules on one node after the other, except SSH"
+
+    def _cuts(self) -> list[Any]:
+        return [NetworkCut(node, self.networks) for node in self.nodes]
+
+    def refusal(self, cluster: LiveCluster) -> str | None:
+        return next(filter(None, (cut.refusal(cluster) for cut in self._cuts())), None)
+
+    def apply(self, cluster: LiveCluster) -> None:
+        self._one_by_one(cluster, self._cuts(), lambda cut: cut.inject(cluster))
+
+    def confirm(self, cluster: Any, since_ns: int) -> dict[str, Any]:
+        return {cut.node: cut.confirm(cluster, since_ns) for cut in self._cuts()}
+
+    def heal(self, cluster: Any) -> None:
+        self._one_by_one(cluster, self._cuts()[::-1], lambda cut: cut.heal(cluster))
+
+    def confirm_healed(self, cluster: Any) -> dict[str, Any]:
+        return {cut.node: cut.confirm_healed(cluster) for cut in self._cuts()}
 
 
 @live
@@ -186,7 +237,7 @@ class Firewall(_OnOneNode, firewall.Firewall):
     def incompatibility(self, topology: Topology) -> None:
         return None
 
-    def rules(self, cluster: AttachedCluster, node: str) -> list[Rule]:
+    def rules(self, cluster: LiveCluster, node: str) -> list[Rule]:
         template, settings = Rule(cast(Any, self.way), rejects=self.answer == "reject"), cluster.settings
         if "*" in self.peers:
             return rules_for(settings, node, self.networks, template)
@@ -201,7 +252,7 @@ class PortBlocked(_Drops, firewall.PortBlocked):
     def holders(self, topology: Topology) -> tuple[str, ...]:
         return (self.node,)
 
-    def rules(self, cluster: AttachedCluster, node: str) -> list[Rule]:
+    def rules(self, cluster: LiveCluster, node: str) -> list[Rule]:
         port = cluster.topology.services[self.service].port
         return [Rule("in", protocol="tcp", ports=str(port), rejects=self.answer == "reject")] if port else []
 
@@ -220,10 +271,10 @@ class _LostLinks(_Drops):
     def holders(self, topology: Topology) -> tuple[str, ...]:
         return tuple(dict.fromkeys(node for node, _, _ in self._ends(topology)))
 
-    def refusal(self, cluster: AttachedCluster) -> str | None:
+    def refusal(self, cluster: LiveCluster) -> str | None:
         return cast(Any, self).incompatibility(cluster.topology) or super().refusal(cluster)
 
-    def rules(self, cluster: AttachedCluster, node: str) -> list[Rule]:
+    def rules(self, cluster: LiveCluster, node: str) -> list[Rule]:
         settings = cluster.settings
         templates = dict.fromkeys(
             Rule(direction, peer=address, percent=self._loss_percent)
@@ -233,7 +284,7 @@ class _LostLinks(_Drops):
         )
         return [rule for template in templates for rule in rules_for(settings, node, self.networks, template)]
 
-    def probed_links(self, cluster: AttachedCluster) -> Iterator[tuple[str, str, str]]:
+    def probed_links(self, cluster: LiveCluster) -> Iterator[tuple[str, str, str]]:
         for sender, receiver in sorted(cast(Any, self).links(cluster.topology)):
             whole = (network for network in self.networks if _is_whole(cluster, receiver, network, self.networks))
             yield from ((network, sender, receiver) for network in whole)
@@ -267,7 +318,7 @@ class PartitionRing(_LostLinks, partition.PartitionRing):
 class _OnEveryMember(_Drops):
     network: str
 
-    def probed_links(self, cluster: AttachedCluster) -> Iterator[tuple[str, str, str]]:
+    def probed_links(self, cluster: LiveCluster) -> Iterator[tuple[str, str, str]]:
         first, *others = cluster.nodes
         whole = (other for other in others if _is_whole(cluster, other, self.network, [self.network]))
         return ((self.network, first, other) for other in whole)
@@ -275,7 +326,7 @@ class _OnEveryMember(_Drops):
 
 @live
 class PacketDrop(_OnEveryMember, cables.PacketDrop):
-    def rules(self, cluster: AttachedCluster, node: str) -> list[Rule]:
+    def rules(self, cluster: LiveCluster, node: str) -> list[Rule]:
         return rules_for(cluster.settings, node, [self.network], Rule("in", percent=self.percent))
 
 
@@ -283,13 +334,13 @@ class PacketDrop(_OnEveryMember, cables.PacketDrop):
 class PacketSizeDrop(_OnEveryMember, traffic.PacketSizeDrop):
     _ping_options = ("-s", "1420")  # larger than every ``size``, and not fragmented
 
-    def rules(self, cluster: AttachedCluster, node: str) -> list[Rule]:
+    def rules(self, cluster: LiveCluster, node: str) -> list[Rule]:
         return rules_for(cluster.settings, node, [self.network], Rule("in", longer_than=self.size))
 
 
 @live
 class PacketKindDrop(_Drops, traffic.PacketKindDrop):
-    def rules(self, cluster: AttachedCluster, node: str) -> list[Rule]:
+    def rules(self, cluster: LiveCluster, node: str) -> list[Rule]:
         packets, interface = (
             self._packet_filter(cluster.topology),
             cluster.settings.nodes[node].networks.get(self.network),
@@ -303,7 +354,7 @@ class PacketKindDrop(_Drops, traffic.PacketKindDrop):
 
 @live
 class DrbdLinkCut(_Drops, drbd.DrbdLinkCut):
-    def rules(self, cluster: AttachedCluster, node: str) -> list[Rule]:
+    def rules(self, cluster: LiveCluster, node: str) -> list[Rule]:
         selectors = cluster.settings.traffic.get(f"drbd-{self.resource}", ())
         return [rule for way in _DIRECTIONS for selector in selectors for rule in Rule(way).narrowed(selector)]
 
@@ -315,10 +366,10 @@ class DrbdLinkCut(_Drops, drbd.DrbdLinkCut):
 class VipRemoved(LiveFault, vip.VipRemoved):
     procedure = "remove the VIP with ip addr"
 
-    def undo_scripts(self, cluster: AttachedCluster) -> dict[str, str]:
+    def undo_scripts(self, cluster: LiveCluster) -> dict[str, str]:
         return {self.node: cluster.attached_stack.cleanup_script()}
 
-    def apply(self, cluster: AttachedCluster) -> None:
+    def apply(self, cluster: LiveCluster) -> None:
         address = cluster.topology.services[self.service].required_vip.address
         command = f'set -- $(ip -o addr show to {address}); [ $# -gt 3 ] && ip addr del "$4" dev "$2"'
         if not cluster.session(self.node).run(command, check=False).ok:
@@ -332,7 +383,7 @@ class _Netem(LiveFault):
     node: str
     network: str
 
-    def _device(self, cluster: AttachedCluster) -> str:
+    def _device(self, cluster: LiveCluster) -> str:
         return shlex.quote(cluster.settings.nodes[self.node].networks[self.network].device)
 
     def _is_shaped(self, cluster: object) -> bool:
@@ -341,17 +392,17 @@ class _Netem(LiveFault):
     def claims(self, topology: Topology) -> frozenset[Claim]:
         return frozenset({guest_claim(f"the queue in {self.network}", self.node)})
 
-    def refusal(self, cluster: AttachedCluster) -> str | None:
+    def refusal(self, cluster: LiveCluster) -> str | None:
         is_management = cluster.topology.networks[self.network].role == "management"
         if is_management or not _is_whole(cluster, self.node, self.network, [self.network]):
             return f"the network {self.network} has no interface of its own on {self.node}, apart from SSH"
         return None
 
-    def undo_scripts(self, cluster: AttachedCluster) -> dict[str, str]:
+    def undo_scripts(self, cluster: LiveCluster) -> dict[str, str]:
         device = self._device(cluster)
         return {self.node: f"! tc qdisc show dev {device} root | grep -q ' fe:' || tc qdisc del dev {device} root"}
 
-    def apply(self, cluster: AttachedCluster) -> None:
+    def apply(self, cluster: LiveCluster) -> None:
         # The handle marks it as ours. This fails if the administrator has set a queueing discipline.
         shaping = shlex.join(cast(Any, self)._shaping().tc)
         cluster.session(self.node).run(f"tc qdisc add dev {self._device(cluster)} root handle fe: {shaping}")

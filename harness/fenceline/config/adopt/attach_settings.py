@@ -16,6 +16,7 @@ from fenceline.attach.settings import EACH_NODE, FILE, AttachError, AttachSettin
 from fenceline.config.adopt.adopted_project import Project
 from fenceline.config.formats.names import identifier
 from fenceline.model.documents import errors_text
+from fenceline.model.storage import storage_kinds_in
 from fenceline.model.topology import Service
 
 #: Where the node agent accepts the probes of an address without an application.
@@ -74,7 +75,9 @@ class _Mapper:
     def settings(self) -> dict[str, Any]:
         drbd = {
             disk.name: name
-            for disk in self._topology.storage.drbd
+            for kind in storage_kinds_in(self._topology)
+            if kind.promotes
+            for disk in kind.disks(self._topology)
             for name in self._drbd
             if identifier(name, "") == disk.name
         }
