@@ -46,11 +46,11 @@ _FAILURES = {
 
 @contextlib.contextmanager
 def _changed_host_key(site: Site) -> Iterator[None]:
-    with site.edited_settings() as settings:
+    with site.edited() as settings:
         key = settings["nodes"][_NODE]["host_key"]
         settings["nodes"][_NODE]["host_key"] = key[:-4] + "AAAA"
     yield
-    with site.edited_settings() as settings:
+    with site.edited() as settings:
         settings["nodes"][_NODE]["host_key"] = key
 
 

@@ -70,9 +70,9 @@ class Site:
         run(*self.on_controller(FENCELINE, "attach", *members, budget, "--into", str(self.project), *options))
 
     @contextlib.contextmanager
-    def edited_settings(self) -> Iterator[dict[str, Any]]:
-        """Yield the content of attach.yaml, and save it afterwards."""
-        path = self.project / settings.FILE
+    def edited(self, name: str = settings.FILE) -> Iterator[dict[str, Any]]:
+        """Yield the content of the project's YAML file ``name``, and save it afterwards."""
+        path = self.project / name
         content = yaml.safe_load(path.read_text())
         yield content
         path.write_text(yaml.safe_dump(content, sort_keys=False))

@@ -103,15 +103,19 @@ def ground_truth(own_run: Path, attached_run: Path) -> Judgement:
 
 
 def attach_as_user_would(site: Site) -> None:
-    """Attach to ``site``, and complete attach.yaml where discovery cannot."""
+    """Attach to ``site``, and add to the project what discovery cannot know."""
     site.attach()
-    with site.edited_settings() as settings:
+    with site.edited() as settings:
         service, own = next(iter(settings["services"].values())), site.topology.services[site.service]
         if site.topology.name == NFS:  # an application on the NFS client shows whether the export works
             assert own.client is not None
             service["probe"] = f"http://{address(site.topology, own.client.node, 'service')}:{own.client.port}/"
         if site.topology.name == VRRP:  # this HAProxy has no systemd unit
             service["start"] = "haproxy -D -f /etc/haproxy/fenceline-web.cfg"
+    # The project takes its start order from the CIB, which has the wrong one in a known-bad case.
+    with site.edited(f"topologies/{settings['topology']}.yaml") as topology:
+        for service in topology["services"].values():
+            service["group"].sort(key=lambda resource: resource["kind"] != "filesystem")
 
 
 def run_case(name: str, case: Case, folder: Path) -> Comparison:

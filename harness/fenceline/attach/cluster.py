@@ -21,7 +21,7 @@ from fenceline.attach.stop import LiveLog
 from fenceline.attach.watch import MAX_SILENCE_S
 from fenceline.cluster.agents import Agents
 from fenceline.cluster.cluster import Cluster
-from fenceline.cluster.health import state_problems
+from fenceline.cluster.health import health_problems, state_problems
 from fenceline.core.errors import ClusterError, FencelineError, Timeout
 from fenceline.core.masking import one_line
 from fenceline.core.progress import Progress
@@ -35,6 +35,7 @@ from fenceline.stacks.attached import AttachedStack, Site
 
 #: Seconds that a cluster which is in order may take to show that: its agents start, and a transition may be running.
 _READY_TIMEOUT_S = 30.0
+_REPORT_INTERVAL_S = 30.0
 _VERSIONS_COMMAND = '. /etc/os-release; echo "$PRETTY_NAME"; uname -r'
 
 
@@ -84,7 +85,7 @@ class AttachedCluster(Cluster):
         self.append_client = AppendClient(self.fabric, topology, log, self._loop)  # no service takes writes
         self.routed_client = LiveClient(topology, settings.model_copy(update={"services": {}}), log, self._loop)
         self.client = LiveClient(topology, settings, log, self._loop)
-        self._has_agents = False
+        self._has_agents, self._next_report_s = False, 0.0
         log.wait_for_evidence = self._wait_for_evidence
 
     def connect(self) -> None:
@@ -128,13 +129,21 @@ class AttachedCluster(Cluster):
             node.switch = switches[-1] if switches else None
         return []
 
+    def problems(self) -> list[str]:
+        """See ``Cluster.problems``. They are also shown as progress now and then, since a recovery may take minutes."""
+        problems, now_s = super().problems(), self.clock.now()
+        if problems and now_s > self._next_report_s:
+            self.progress(one_line(f"waiting: {'; '.join(problems)}"))
+            self._next_report_s = now_s + _REPORT_INTERVAL_S
+        return problems
+
     def _health_problems(self) -> list[str]:
         if not self._has_agents:
             return state_problems(self, self.state())
         problems: list[str] = []
 
         def is_healthy() -> bool:
-            problems[:] = self.problems()
+            problems[:] = health_problems(self)
             return not problems
 
         with contextlib.suppress(ClusterError):

@@ -53,6 +53,9 @@ class AttachedStack(Protocol):
     def cleanup_script(self) -> str:
         """Return a shell script that clears the recorded failures."""
 
+    def refresh_script(self, service: str, node: str) -> str:
+        """Return a shell script that makes the stack check ``service`` on ``node`` now."""
+
 
 @runtime_checkable
 class RestoresConfiguration(Protocol):

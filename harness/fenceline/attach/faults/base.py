@@ -67,6 +67,21 @@ class LiveFault:
         cast(Any, super()).inject(cluster)
 
 
+class MayGoUnnoticed(LiveFault):
+    """A fault that the cluster should repair. If it has no monitor for that, healing makes it look."""
+
+    node: str
+    service: str
+
+    def undo_scripts(self, cluster: LiveCluster) -> dict[str, str]:
+        return {self.node: f"timeout 8 {cluster.attached_stack.refresh_script(self.service, self.node)}; true"}
+
+    def heal(self, cluster: Any) -> None:
+        cast(Any, super()).heal(cluster)
+        if cluster.is_running(self.node) and not cluster.services.is_answering(self.service):
+            cluster.nodes[self.node].agent.undo(self.key)
+
+
 def with_cleanup(cluster: LiveCluster, script: str) -> str:
     """Return ``script``, followed by a cleanup of the failed actions that its fault may have caused."""
     return f"(\n{script}\n); status=$?\ntimeout 8 {cluster.attached_stack.cleanup_script()}\nexit $status"

@@ -8,7 +8,7 @@ from collections.abc import Collection, Iterator
 from dataclasses import replace
 from typing import Any, Literal, cast
 
-from fenceline.attach.faults.base import LiveCluster, LiveFault, live
+from fenceline.attach.faults.base import LiveCluster, LiveFault, MayGoUnnoticed, live
 from fenceline.attach.firewall import Rule
 from fenceline.attach.settings import FILE, AttachSettings
 from fenceline.core.errors import FaultError, FencelineError, MachineError
@@ -363,11 +363,8 @@ class DrbdLinkCut(_Drops, drbd.DrbdLinkCut):
 
 
 @live
-class VipRemoved(LiveFault, vip.VipRemoved):
+class VipRemoved(MayGoUnnoticed, vip.VipRemoved):
     procedure = "remove the VIP with ip addr"
-
-    def undo_scripts(self, cluster: LiveCluster) -> dict[str, str]:
-        return {self.node: cluster.attached_stack.cleanup_script()}
 
     def apply(self, cluster: LiveCluster) -> None:
         address = cluster.topology.services[self.service].required_vip.address

@@ -6,7 +6,7 @@ import shlex
 from typing import Any, cast
 
 from fenceline.attach.agent import LEASE_S, VOLATILE_FOLDER
-from fenceline.attach.faults.base import LiveCluster, LiveFault, live, with_cleanup
+from fenceline.attach.faults.base import LiveCluster, LiveFault, MayGoUnnoticed, live, with_cleanup
 from fenceline.attach.settings import FILE
 from fenceline.core.errors import FaultError
 from fenceline.faults.machine import exhaustion
@@ -63,7 +63,7 @@ class _OfApplication(LiveFault):
 
 
 @live
-class ServiceKill(_OfApplication, kill.ServiceKill):
+class ServiceKill(_OfApplication, MayGoUnnoticed, kill.ServiceKill):
     procedure = "kill the application with SIGKILL"
 
     def _start_script(self, cluster: LiveCluster) -> str | None:
@@ -77,7 +77,7 @@ class ServiceKill(_OfApplication, kill.ServiceKill):
         return None if self._start_script(cluster) else f"{FILE} does not say how to `start` {self.service} again"
 
     def undo_scripts(self, cluster: LiveCluster) -> dict[str, str]:
-        return {self.node: with_cleanup(cluster, self._start_script(cluster) or "")}
+        return {self.node: f"{self._start_script(cluster)}; {super().undo_scripts(cluster)[self.node]}"}
 
 
 @live

@@ -101,3 +101,6 @@ class AttachedKeepalived(SessionStack):
 
     def cleanup_script(self) -> str:
         return "true"
+
+    def refresh_script(self, service: str, node: str) -> str:
+        return "true"

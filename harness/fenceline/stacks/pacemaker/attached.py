@@ -115,6 +115,9 @@ class AttachedPacemaker(PacemakerStack):
     def cleanup_script(self) -> str:
         return "crm_resource --cleanup"
 
+    def refresh_script(self, service: str, node: str) -> str:
+        return shlex.join(["crm_resource", "--refresh", "--resource", self._id(service), "--node", self._names[node]])
+
     def restore_script(self, change: Change, subject: str) -> str:
         if change == "constraints":
             resource = self._moved_id(subject)
