@@ -32,8 +32,6 @@ CASES = GOOD | KNOWN_BAD
 _SCENARIO_TIMEOUT_S = 600
 #: What only the controller knows, apart from its faults.
 _CONTROLLER_KINDS = ("power.paused", "power.resumed", "link.down", "link.up", "command", "healing", "whole")
-#: Keeps the controller's fault ids apart from those of the hidden faults.
-_FIRST_FAULT_ID = 1000
 #: The controller's client may miss a shorter outage between two probes.
 _MIN_OUTAGE_S = 0.5
 
@@ -91,7 +89,7 @@ def ground_truth(own_run: Path, attached_run: Path) -> Judgement:
     def with_own_names(event: Event) -> Event:
         data = dict(event.data)
         if "id" in data:
-            data["id"] += _FIRST_FAULT_ID
+            data["id"] = f"attached-{data['id']}"  # the hidden faults have the same ids
         if "service" in data.get("params", ()):
             data["params"] = data["params"] | {"service": service}
         return replace(event, data=data)
