@@ -10,13 +10,12 @@ from __future__ import annotations
 
 import argparse
 import contextlib
-import difflib
 import os
 import random
 import signal
 import subprocess
 import sys
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from pathlib import Path
 from tempfile import TemporaryDirectory
 
@@ -27,6 +26,7 @@ from fenceline.attach.agent import FOLDER
 from fenceline.core.clock import HOST_CLOCK
 from fenceline.core.errors import Timeout
 from fenceline.core.wait import poll_until
+from fenceline.judge import load_run
 
 _STEPS = (
     "the power of the active node is cut",
@@ -44,7 +44,6 @@ _STEPS = (
 #: A run is killed up to this long after it has begun to install its agents. The fault comes after about 4 s.
 _MAX_LIFE_S = 14.0
 _CLEAN_S, _START_TIMEOUT_S, _RECOVERY_TIMEOUT_S = 30.0, 60.0, 120.0
-_BOOT_ID = "cat /proc/sys/kernel/random/boot_id"
 #: Prints what a run might leave behind.
 _TRACES = r"""
 find /etc /run /tmp /var/tmp /root /var/lib -maxdepth 4 -name '*fenceline[-_]*' ! -path '/run/systemd/*' | sort
@@ -68,7 +67,7 @@ class Killer:
             RuntimeError: If something was left, or the cluster did not recover.
         """
         site, log = self._site, self._site.project / audit.FILE
-        boots = {node: site.on_node(node, _BOOT_ID) for node in self._nodes}
+        start_ns = HOST_CLOCK.now_ns()
         log.write_text("")
         command = site.live_command("killed", f"When {step}\nAnd 60 seconds pass")
         with subprocess.Popen(
@@ -80,23 +79,25 @@ class Killer:
                     controller.wait(life_s)
             finally:
                 os.killpg(controller.pid, signal.SIGKILL)
-        clean_s = _wait(lambda: self._leftovers(boots), _CLEAN_S)
+        clean_s = _wait(lambda: self._leftovers(self._running_since(start_ns)), _CLEAN_S)
         run(*site.on_controller(FENCELINE, "reap"))
-        _wait(lambda: self._leftovers(None) or self._readiness_problem(), _RECOVERY_TIMEOUT_S)
+        _wait(lambda: self._leftovers(self._nodes) or self._readiness_problem(), _RECOVERY_TIMEOUT_S)
         return f"clean after {clean_s:.0f} s"
 
-    def _leftovers(self, boots: dict[str, str] | None) -> str:
-        """Return what differs from before on all nodes, or only on those that still have the boot ids ``boots``."""
+    def _running_since(self, start_ns: int) -> list[str]:
+        events, _ = load_run(self._site.run_folder)
+        stopped = {event.node for event in events if event.kind == "power.off" and event.t_ns > start_ns}
+        return [node for node in self._nodes if node not in stopped]
+
+    def _leftovers(self, nodes: Sequence[str]) -> str:
+        """Return what is new on ``nodes``."""
         lines = []
-        for node in self._nodes:
+        for node in nodes:
             try:
-                boot, _, traces = self._site.on_node(node, f"{_BOOT_ID}; {_TRACES}", timeout_s=4).partition("\n")
+                traces = self._site.on_node(node, _TRACES, timeout_s=5).splitlines()
             except (RuntimeError, subprocess.TimeoutExpired):
-                lines += [] if boots else [f"{node} does not answer"]
-                continue
-            if boots is None or boots[node].strip() == boot:
-                changes = difflib.ndiff(self._before[node].splitlines(), traces.splitlines())
-                lines += [f"{node}: {line[2:]}" for line in changes if line.startswith("+")]
+                traces = ["it does not answer"]
+            lines += [f"{node}: {line}" for line in traces if line not in self._before[node].splitlines()]
         return "; ".join(lines)
 
     def _readiness_problem(self) -> str:
