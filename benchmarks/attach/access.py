@@ -17,7 +17,7 @@ from pathlib import Path
 from tempfile import TemporaryDirectory
 
 from benchmarks.attach.cases import GOOD, ISCSI
-from benchmarks.attach.site import FENCELINE, Site, run, running_site
+from benchmarks.attach.site import FENCELINE, Site, running_site
 from fenceline.attach import audit
 from fenceline.attach.agent import FOLDER
 
@@ -70,7 +70,10 @@ def main() -> int:
     """Run the benchmark."""
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("--release", default="trixie", help="the nodes' Debian release (default: trixie)")
-    overrides = {"guest": {"release": parser.parse_args().release, "packages": ["sudo"]}}
+    overrides = {
+        "guest": {"release": parser.parse_args().release, "packages": ["sudo"]},
+        "nodes": {_JUMP_HOST: {"networks": ["service", "storage", "management"]}},
+    }
     with TemporaryDirectory() as folder, running_site(Path(folder, "access"), ISCSI, overrides) as site:
         for node in site.topology.nodes:
             site.on_node(node, _ADD_USER)
@@ -83,8 +86,8 @@ def main() -> int:
             site.on_node(_NODE, cause.replace("JUMP", jump_address))
             results.append(is_refused(site, failure, words))
             site.on_node(_NODE, remedy)
-        run(*site.live_command("hang", GOOD["iscsi-hang"].steps), cwd=site.project)
-        print("--- a live scenario passes")
+        command = site.live_command("hang", GOOD["iscsi-hang"].steps)
+        results.append(subprocess.run(command, cwd=site.project, timeout=600, check=False).returncode == 0)
     return int(not all(results))
 
 

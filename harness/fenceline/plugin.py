@@ -589,7 +589,8 @@ def _prepare_attached_cluster(request: pytest.FixtureRequest, scenario: Scenario
             pytest.skip("a dry run: add --live to inject the faults")
         pool.prepare()
     except (FencelineError, TopologyError) as error:
-        pytest.exit(f"fenceline: {error}", pytest.ExitCode.INTERRUPTED)
+        request.session.shouldfail = f"fenceline: {error}"
+        pytest.skip("the cluster is not ready")
 
 
 def _check_fault_requirements(config: pytest.Config, scenario: Scenario) -> None:

@@ -193,5 +193,6 @@ def _explain(destination: str, error: Exception, proxy_error: str, pinned_key: s
             f"{destination} refuses the login: add your key to its authorized_keys, and load a key that has a "
             "passphrase with ssh-add"
         )
-    cause = proxy_error or getattr(error, "strerror", None) or str(error) or "the connection was closed"
+    # paramiko's own texts, such as "No existing session", would not help.
+    cause = proxy_error or getattr(error, "strerror", None) or "no SSH server answered"
     return f"{destination} is unreachable ({one_line(cause)}): check that `ssh {destination}` works"
