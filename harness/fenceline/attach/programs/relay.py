@@ -15,7 +15,8 @@ import sys
 import threading
 import time
 
-IDLE_TIMEOUT_S = 30
+#: Once the controller polls, this long without a poll means that it has lost its network.
+IDLE_TIMEOUT_S = 25
 MAX_READ_BYTES = 1 << 20
 PROBE_TIMEOUT_S = 1.0
 #: A frozen node still needs these processes to accept a login and to be thawed.
@@ -145,10 +146,10 @@ def main():
     os.environ.update(LC_ALL="C", PYTHON=sys.executable, PATH=os.environ["PATH"] + ":/usr/local/sbin:/usr/sbin:/sbin")
     boot = read_text("/proc/sys/kernel/random/boot_id").strip()
     print(json.dumps({"id": 0, "boot": boot, "python": sys.executable, "ssh": sys.argv[-1]}), flush=True)
-    signal.alarm(IDLE_TIMEOUT_S)  # ends this process if the controller has lost its network
     for line in sys.stdin:
-        signal.alarm(IDLE_TIMEOUT_S)
         request = json.loads(line)
+        if request["operation"] == "poll":
+            signal.alarm(IDLE_TIMEOUT_S)  # the signal ends this process
         if request["operation"] == "run":
             threading.Thread(target=answer, args=(request,)).start()
         else:
