@@ -77,3 +77,8 @@ def test_debs_are_relative_to_the_topology_file(tmp_path):
 def test_invalid_values_are_reported_with_their_field(guest, words):
     with pytest.raises(TopologyError, match=words):
         changed(guest=guest)
+
+
+def test_a_guest_with_its_own_image_can_be_saved_and_loaded():
+    guest = Guest(image="own.qcow2")
+    assert Guest.model_validate(guest.model_dump()) == guest

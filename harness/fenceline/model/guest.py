@@ -58,9 +58,15 @@ class Guest(Strict):
         return self
 
     @model_serializer(mode="wrap")
-    def _omit_unset_image(self, serialize: SerializerFunctionWrapHandler) -> dict[str, Any]:
-        """Omit an unset ``image``, so that the topology hashes in older chaos schedules still match."""
-        return {name: value for name, value in serialize(self).items() if name != "image" or value is not None}
+    def _omit_unused_fields(self, serialize: SerializerFunctionWrapHandler) -> dict[str, Any]:
+        """Omit what an ``image`` excludes, so that the result can be loaded again.
+
+        An unset ``image`` is omitted too, so that the topology hashes in older chaos schedules still match.
+        """
+        values = serialize(self).items()
+        if self.image:
+            return {name: value for name, value in values if name in ("image", "debs")}
+        return {name: value for name, value in values if name != "image"}
 
     def merged_over(self, base: Guest) -> Guest:
         """Return this guest merged over ``base``: its release wins if it is set, and the other fields are combined.
