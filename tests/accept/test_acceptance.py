@@ -167,7 +167,7 @@ def test_only_failed_scenarios_are_repeated_and_only_the_copy_is_changed(project
     base, calls = project / "reports" / "a", []
     failed_run(base, "The active node loses power")
     run_folder(base, "The active node hangs")
-    monkeypatch.setattr(acceptance, "_run_pytest", lambda folder, tests, *_: calls.append((folder, tests)))
+    monkeypatch.setattr(acceptance, "run_pytest", lambda folder, tests, *_: calls.append((folder, tests)))
     acceptance.retry_with_changes(project, base, [], TOOLS)
     assert calls == [(base / "changed", ["features/acceptance.feature::test_the_active_node_loses_power"])]
     assert "cli-ban" not in (base / "changed/adopted/cib.xml").read_text()
@@ -188,7 +188,7 @@ def test_accept_stops_if_the_cluster_does_not_come_up(project, monkeypatch, caps
         return 1
 
     monkeypatch.chdir(project)
-    monkeypatch.setattr(acceptance, "_run_pytest", failed_start)
+    monkeypatch.setattr(acceptance, "run_pytest", failed_start)
     assert main(["accept", "--driver=virtual"]) == 2
     assert "web does not start: one apache: web: no such file: /etc/web.conf" in capsys.readouterr().err
 

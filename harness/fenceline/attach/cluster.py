@@ -8,6 +8,7 @@ from pathlib import Path
 from types import SimpleNamespace
 from typing import Any, cast
 
+from fenceline.attach import DRIVER
 from fenceline.attach.agent import agent_config
 from fenceline.attach.audit import AuditLog
 from fenceline.attach.cleanup import NodeJournal, abort_marker
@@ -16,7 +17,7 @@ from fenceline.attach.machine import AttachedMachine
 from fenceline.attach.power import PowerSwitch
 from fenceline.attach.probes import ControllerNetwork, LiveClient, RemoteClient
 from fenceline.attach.relay import RelaySession
-from fenceline.attach.settings import DRIVER, AttachError, AttachSettings
+from fenceline.attach.settings import AttachError, AttachSettings
 from fenceline.attach.stop import LiveLog
 from fenceline.attach.watch import MAX_SILENCE_S
 from fenceline.cluster.agents import Agents

@@ -13,8 +13,6 @@ from fenceline.model.strict import Name, SingleLine, Strict
 from fenceline.model.units import Duration
 
 FILE = "attach.yaml"
-#: The value of ``--driver`` for the cluster in that file.
-DRIVER = "attach"
 #: In a probe's URL, this stands for each node's own address.
 EACH_NODE = "each-node"
 

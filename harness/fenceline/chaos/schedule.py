@@ -146,7 +146,7 @@ def topology_key(topology: Topology) -> str:
     raw = with_former_keys(json.loads(topology.model_dump_json()), TOPOLOGY_KEYS)
     resources = [resource for service in raw["services"].values() for resource in service["group"]]
     newer_fields: list[tuple[Iterable[dict[str, Any]], dict[str, Any]]] = [
-        ([raw], {"side_by_side": None}),
+        ([raw], {"side_by_side": None, "attached": False}),
         ([raw["stack"]], {"corosync": {}, "promoted_clones": {}, "avoids": {}, "cloned_ports": []}),
         ([raw["storage"].get("iscsi") or {}], {"multipath": None}),
         (raw["networks"].values(), {"subnet6": None, "bond": None}),

@@ -7,10 +7,10 @@ from collections.abc import Callable, Sequence
 from pathlib import Path
 from typing import Any
 
-from fenceline.attach import audit
+from fenceline.attach import DRIVER, audit
 from fenceline.attach.cluster import AttachedCluster
 from fenceline.attach.live_topology import live_topology
-from fenceline.attach.settings import DRIVER, AttachError, load_settings
+from fenceline.attach.settings import AttachError, load_settings
 from fenceline.attach.stop import LiveLog
 from fenceline.attach.supervision import Supervision, abort_probe_problem
 from fenceline.cluster.cluster import Cluster

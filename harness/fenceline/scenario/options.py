@@ -10,7 +10,7 @@ from typing import Any, get_args
 
 import pytest
 
-from fenceline.attach.settings import DRIVER as ATTACH
+from fenceline.attach import DRIVER as ATTACH
 from fenceline.core import trust
 from fenceline.core.project import TOPOLOGIES, TOPOLOGIES_INI, Project, current_project
 from fenceline.machines import drivers

@@ -109,7 +109,7 @@ def accept(args: argparse.Namespace) -> int:
 
 
 def _check_live_options(args: argparse.Namespace) -> None:
-    from fenceline.attach.settings import DRIVER
+    from fenceline.attach import DRIVER
 
     if args.driver == DRIVER:
         raise FencelineError(f"use --live instead of --driver={DRIVER}")

@@ -9,7 +9,8 @@ from pathlib import Path
 
 import pytest
 
-from fenceline.attach.settings import DRIVER, AttachError, load_settings
+from fenceline.attach import DRIVER
+from fenceline.attach.settings import AttachError, load_settings
 from fenceline.config.adopt.acceptance import (
     FEATURE,
     LIVE,
