@@ -46,7 +46,8 @@ _MAX_LIFE_S = 14.0
 _CLEAN_S, _START_TIMEOUT_S, _RECOVERY_TIMEOUT_S = 30.0, 60.0, 120.0
 #: Prints what a run might leave behind.
 _TRACES = r"""
-find /etc /run /tmp /var/tmp /root /var/lib -maxdepth 4 -name '*fenceline[-_]*' ! -path '/run/systemd/*' | sort
+find /etc /run /tmp /var/tmp /root /var/lib -maxdepth 4 -name '*fenceline[-_]*' ! -path '/run/systemd/*' |
+    grep -v ledger | sort  # the ledger is the cluster's own application, and may move
 nft list ruleset; tc qdisc show | grep -E 'netem|blackhole'; grep ocf /proc/mounts
 ps -eo state=,args= | grep -E '^T|[a]gent\.pyz|[j]son\.loads|[f]enceline-attach'
 cibadmin --query 2>/dev/null | grep -E 'id="cli-|name="(standby|maintenance[a-z-]*)" value="(on|true)"'; true
