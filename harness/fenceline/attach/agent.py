@@ -29,6 +29,8 @@ UNIT = "fenceline-attach.service"
 #: The first folder survives a reboot, and the second does not.
 FOLDER, VOLATILE_FOLDER = "/var/lib/fenceline-attach", "/run/fenceline-attach"
 LEASE_FILE = f"{VOLATILE_FOLDER}/lease"
+#: Ends the lease at once. ``programs/recorder.py`` has the same suffix.
+_RELEASED_FILE = f"{LEASE_FILE}.returned"
 #: A node is clean within 30 s after the controller is gone. That leaves 15 s for the undo scripts.
 LEASE_S = 15
 #: The agent starts before the network and sshd do.
@@ -42,7 +44,7 @@ _INSTALL_TIMEOUT_S, _UNDO_TIMEOUT_S, _REMOVE_TIMEOUT_S = 90.0, 60.0, 400.0
 #: it keeps failing, the folder stays, and with it the lock.
 _REMOVE_SCRIPT = f"""\
 pkill -P $$
-touch {LEASE_FILE}.returned 2>/dev/null
+touch {_RELEASED_FILE} 2>/dev/null
 undo() {{ for script in $(ls -t $1/undo 2>/dev/null); do timeout 20 bash $1/undo/$script && rm $1/undo/$script; done; }}
 undo {VOLATILE_FOLDER}
 rm -rf {VOLATILE_FOLDER}
@@ -149,8 +151,8 @@ class NodeAgent:
         """Undo all faults on the node and remove the agent, unless it belongs to another run."""
         self._session.run(
             f'case "$(cat {FOLDER}/owner 2>/dev/null)" in "{self._identity} "* | "") ;; *) exit 0 ;; esac\n'
-            f"touch {LEASE_FILE}.returned 2>/dev/null\n"
-            f"while systemctl is-active --quiet {UNIT}; do touch {LEASE_FILE}.returned 2>/dev/null; sleep 0.3; done\n"
+            f"touch {_RELEASED_FILE} 2>/dev/null\n"
+            f"while systemctl is-active --quiet {UNIT}; do touch {_RELEASED_FILE} 2>/dev/null; sleep 0.3; done\n"
             f"if [ -s {FOLDER}/remove ]; then bash {FOLDER}/remove; else rm -rf {FOLDER} {VOLATILE_FOLDER}; fi\n"
             f"[ ! -e {FOLDER} ]",
             _REMOVE_TIMEOUT_S,
@@ -163,7 +165,7 @@ class NodeAgent:
         """
         path = f"{FOLDER if survives_reboot else VOLATILE_FOLDER}/undo/{name}"
         sync = f" && sync {path} {FOLDER}/undo" if survives_reboot else ""
-        self._session.run(f"[ -e {LEASE_FILE} ] && [ ! -e {LEASE_FILE}.returned ] && cat >{path}{sync}", text=script)
+        self._session.run(f"[ -e {LEASE_FILE} ] && [ ! -e {_RELEASED_FILE} ] && cat >{path}{sync}", text=script)
 
     def undo(self, name: str) -> None:
         """Run the held script ``name`` now, unless a reboot has made it unnecessary."""

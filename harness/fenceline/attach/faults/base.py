@@ -68,7 +68,7 @@ class LiveFault:
 
 
 class MayGoUnnoticed(LiveFault):
-    """A fault that the cluster should repair. If it has no monitor for that, healing makes it look."""
+    """A fault that the cluster should repair. If no monitor has noticed it, healing triggers a probe."""
 
     node: str
     service: str

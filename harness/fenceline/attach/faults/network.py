@@ -26,7 +26,7 @@ _COUNT_TIMEOUT_S = 10.0
 _MAX_PINGS, _PING_INTERVAL_S = 1000, 0.01
 
 
-def whole_devices(settings: AttachSettings, node: str, networks: Collection[str]) -> list[str]:
+def dedicated_devices(settings: AttachSettings, node: str, networks: Collection[str]) -> list[str]:
     """Return the interfaces of ``node`` that carry some of ``networks``, and no other network."""
     interfaces = settings.nodes[node].networks
     used_by_others = {interface.device for name, interface in interfaces.items() if name not in networks}
@@ -35,7 +35,7 @@ def whole_devices(settings: AttachSettings, node: str, networks: Collection[str]
 
 def rules_for(settings: AttachSettings, node: str, networks: Collection[str], template: Rule) -> list[Rule]:
     """Return ``template`` for the traffic of ``networks`` on ``node``: whole interfaces, or a part of a shared one."""
-    whole = whole_devices(settings, node, networks)
+    whole = dedicated_devices(settings, node, networks)
     return [replace(template, device=device) for device in whole] + [
         rule
         for network, interface in settings.nodes[node].networks.items()
@@ -149,9 +149,9 @@ def _subject(rule: Rule) -> str:
     return " ".join(filter(None, (rule.device or "every interface", protocol, rule.local, rule.peer)))
 
 
-def _is_whole(cluster: LiveCluster, node: str, network: str, networks: Collection[str]) -> bool:
+def _has_dedicated_device(cluster: LiveCluster, node: str, network: str, networks: Collection[str]) -> bool:
     interface = cluster.settings.nodes[node].networks.get(network) if node in cluster.nodes else None
-    return interface is not None and interface.device in whole_devices(cluster.settings, node, networks)
+    return interface is not None and interface.device in dedicated_devices(cluster.settings, node, networks)
 
 
 class _OnOneNode(_Drops):
@@ -164,7 +164,7 @@ class _OnOneNode(_Drops):
     def probed_links(self, cluster: LiveCluster) -> Iterator[tuple[str, str, str]]:
         peers = getattr(self, "peers", ("*",))
         for network in self.networks:
-            if _is_whole(cluster, self.node, network, self.networks):
+            if _has_dedicated_device(cluster, self.node, network, self.networks):
                 others = (other for other in cluster.nodes if other != self.node and {"*", other} & set(peers))
                 yield from ((network, other, self.node) for other in others)
 
@@ -175,7 +175,7 @@ class NetworkCut(_OnOneNode, cables.NetworkCut):
         return [rule for way in _DIRECTIONS for rule in rules_for(cluster.settings, node, self.networks, Rule(way))]
 
     def apply(self, cluster: LiveCluster) -> None:
-        devices = whole_devices(cluster.settings, self.node, self.networks)
+        devices = dedicated_devices(cluster.settings, self.node, self.networks)
         cluster.nodes[self.node].add_rules(self.key, self.rules(cluster, self.node), self.networks, devices)
 
 
@@ -286,7 +286,9 @@ class _LostLinks(_Drops):
 
     def probed_links(self, cluster: LiveCluster) -> Iterator[tuple[str, str, str]]:
         for sender, receiver in sorted(cast(Any, self).links(cluster.topology)):
-            whole = (network for network in self.networks if _is_whole(cluster, receiver, network, self.networks))
+            whole = (
+                network for network in self.networks if _has_dedicated_device(cluster, receiver, network, self.networks)
+            )
             yield from ((network, sender, receiver) for network in whole)
 
 
@@ -320,7 +322,7 @@ class _OnEveryMember(_Drops):
 
     def probed_links(self, cluster: LiveCluster) -> Iterator[tuple[str, str, str]]:
         first, *others = cluster.nodes
-        whole = (other for other in others if _is_whole(cluster, other, self.network, [self.network]))
+        whole = (other for other in others if _has_dedicated_device(cluster, other, self.network, [self.network]))
         return ((self.network, first, other) for other in whole)
 
 
@@ -391,7 +393,7 @@ class _Netem(LiveFault):
 
     def refusal(self, cluster: LiveCluster) -> str | None:
         is_management = cluster.topology.networks[self.network].role == "management"
-        if is_management or not _is_whole(cluster, self.node, self.network, [self.network]):
+        if is_management or not _has_dedicated_device(cluster, self.node, self.network, [self.network]):
             return f"the network {self.network} has no interface of its own on {self.node}, apart from SSH"
         return None
 

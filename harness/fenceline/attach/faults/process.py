@@ -16,7 +16,6 @@ from fenceline.faults.process import hang, kill, resource_agent
 #: An overload starves the agent too. It must end well within the lease.
 _MAX_OVERLOAD_S = LEASE_S / 2
 _MIN_WRITTEN_KIB = 8192
-_RT_LIMIT = "/proc/sys/kernel/sched_rt_runtime_us"
 
 
 class _OfDaemon(LiveFault):
@@ -168,8 +167,8 @@ class CpuOverload(_Load, kill.CpuOverload):
         cluster.nodes[self.node].watch.may_stall_until_s = cluster.clock.now() + self.seconds + 1
         loops = f"for i in $(seq $(nproc)); do while ((SECONDS < {self.seconds:.0f})); do :; done & done; wait"
         return (
-            f"limit=$(cat {_RT_LIMIT}); sleep 0.3; echo -1 >{_RT_LIMIT}; chrt -f 99 bash -c {shlex.quote(loops)}; "
-            f"echo $limit >{_RT_LIMIT}"
+            f"limit=$(cat {kill.RT_LIMIT}); sleep 0.3; echo -1 >{kill.RT_LIMIT}; "
+            f"chrt -f 99 bash -c {shlex.quote(loops)}; echo $limit >{kill.RT_LIMIT}"
         )
 
     def undo_scripts(self, cluster: LiveCluster) -> dict[str, str]:

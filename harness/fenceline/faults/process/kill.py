@@ -32,7 +32,7 @@ FAMILY = ("Process and CPU", "inside the guest", "the fault ends by itself, or t
 
 # Limits the CPU time of real-time tasks (95 % by default; -1 means no limit). Some kernels lack this file, or do not
 # allow writing to it.
-_RT_LIMIT = "/proc/sys/kernel/sched_rt_runtime_us"
+RT_LIMIT = "/proc/sys/kernel/sched_rt_runtime_us"
 _CHILD_EXIT_TIMEOUT_S = 3.0  # time that the children of a killed process may take to exit
 
 
@@ -60,7 +60,7 @@ class CpuOverload(TimeLimited, MachineFault):
     def inject(self, cluster: ClusterHandle) -> None:
         # Delay the start briefly, so that this command can still return.
         cluster.session(self.node).run(
-            f"[ ! -w {_RT_LIMIT} ] || echo -1 > {_RT_LIMIT}; "
+            f"[ ! -w {RT_LIMIT} ] || echo -1 > {RT_LIMIT}; "
             f"(sleep 0.3; exec chrt -f 99 stress-ng --cpu $(nproc) --cpu-method loop --timeout {self.seconds:.0f}s "
             "--quiet) </dev/null >/dev/null 2>&1 &",
             within=10,
@@ -80,7 +80,7 @@ class CpuOverload(TimeLimited, MachineFault):
             wait_for_tick(cluster, self.node, self.seconds + 30)
             cluster.session(self.node).run(
                 # Restore the kernel's default: real-time tasks get 950 ms of every second.
-                f'[ "$(cat {_RT_LIMIT} 2>/dev/null)" != -1 ] || echo 950000 > {_RT_LIMIT}',
+                f'[ "$(cat {RT_LIMIT} 2>/dev/null)" != -1 ] || echo 950000 > {RT_LIMIT}',
                 within=30,
             )
 
