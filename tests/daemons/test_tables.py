@@ -29,6 +29,8 @@ def rootfs(tmp_path):
     with (tree / "ib_logfile0").open("wb") as log:
         log.write(b"head")
         log.truncate(8 << 20)
+    for path in (tree, *tree.iterdir()):
+        os.chown(path, 100, 101)
     image = tmp_path / "rootfs.ext4"
     with image.open("wb") as raw:
         raw.truncate(32 << 20)
@@ -49,7 +51,6 @@ def test_tables_keep_their_owner(mysql, rootfs, tmp_path):
     tables.extract(rootfs, folder)
     log = tables.data_path(folder) / "ib_logfile0"
     assert log.stat().st_size == 8 << 20 and log.stat().st_blocks < 1000
-    os.chown(tables.data_path(folder) / "ibdata1", 100, 101)
     disk = iscsi.make_disks(mysql, folder)[0]
     shown = subprocess.run(
         ["debugfs", "-R", "stat /mysql/ibdata1", str(disk)], capture_output=True, text=True, check=True

@@ -102,5 +102,5 @@ def test_the_modules_of_the_real_image(driver):
 
 
 def test_unreadable_image_has_unknown_modules(tmp_path, monkeypatch):
-    monkeypatch.setattr(requirements, "_debugfs", lambda image, command: "")
+    monkeypatch.setattr(requirements.debugfs, "read_file", lambda image, path: "")
     assert guest_modules.__wrapped__(find_image(), "uml") is None

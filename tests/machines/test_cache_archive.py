@@ -56,15 +56,25 @@ def target(archive, tmp_path, monkeypatch):
     return tmp_path / "target"
 
 
-def rewrite(archive, change):
+def rewrite(archive, change, compression=zipfile.ZIP_DEFLATED):
     """Apply ``change`` to {name: content} of ``archive``, in which the manifest is a dictionary."""
     with zipfile.ZipFile(archive) as zipped:
         members = {name: zipped.read(name) for name in zipped.namelist()}
     members[MANIFEST] = json.loads(members[MANIFEST])
     change(members)
-    with zipfile.ZipFile(archive, "w") as zipped:
+    with zipfile.ZipFile(archive, "w", compression) as zipped:
         for name, content in members.items():
             zipped.writestr(name, json.dumps(content) if name == MANIFEST else content)
+
+
+def plant(archive, entry, name, content=b"x"):
+    """Add a file with a correct checksum to ``archive``."""
+
+    def change(members):
+        members[MANIFEST]["entries"].setdefault(entry, {})[name] = hashlib.sha256(content).hexdigest()
+        members[f"{entry}/{name}"] = content
+
+    rewrite(archive, change)
 
 
 def refusal(archive, capsys):
@@ -114,6 +124,8 @@ def test_a_complete_entry_is_kept_and_a_truncated_one_is_replaced(archive, targe
         (lambda members: members.pop(f"images/{recipe_key()}/vmlinuz"), "vmlinuz cannot be read"),
         (lambda members: members.pop(MANIFEST), "has no valid manifest.json"),
         (lambda members: members[MANIFEST]["recipes"].update(kernel="other"), "install the same version"),
+        (lambda members: members.update({"images/lock": b""}), "images/lock does not belong"),
+        (lambda members: members[MANIFEST]["entries"].update({"images/lock": {}}), "images/lock does not belong"),
     ],
 )
 def test_an_unusable_archive_adds_nothing(archive, target, capsys, change, message):
@@ -139,13 +151,7 @@ def test_a_truncated_or_missing_archive_is_refused(archive, target, capsys):
     ],
 )
 def test_no_file_is_written_outside_its_entry(archive, target, tmp_path, capsys, entry, name):
-    name = name.format(tmp=tmp_path)
-
-    def plant(members):
-        members[MANIFEST]["entries"] = {entry: {name: hashlib.sha256(b"x").hexdigest()}}
-        members[f"{entry}/{name}"] = b"x"
-
-    rewrite(archive, plant)
+    plant(archive, entry, name.format(tmp=tmp_path))
     assert "has no valid manifest.json" in refusal(archive, capsys)
     assert not list(tmp_path.rglob("marker"))
 
@@ -156,3 +162,47 @@ def test_setuid_and_write_permissions_of_others_are_dropped(source, tmp_path, mo
     monkeypatch.setenv("FENCELINE_CACHE", str(tmp_path / "target"))
     main(["cache", "import", str(tmp_path / "cache.zip")])
     assert stat.S_IMODE(kernel_build.find_kernel().binary.stat().st_mode) == 0o755
+
+
+@pytest.mark.parametrize(
+    ("entry", "name"),
+    [
+        ("images/lock", "image.json"),
+        ("kernels/lock", "linux"),
+        ("kernels/7.2-0123456789abcdef", "linux"),
+        ("images/{key}.log", "image.json"),
+        ("images/{key}", "lock/x"),
+        ("images/{key}", "layer.tar"),
+        ("images/{key}", "programs/usr/bin/sh"),
+    ],
+)
+def test_only_what_an_export_writes_is_accepted(archive, target, capsys, entry, name):
+    plant(archive, entry.format(key=recipe_key()), name)
+    assert "does not belong" in refusal(archive, capsys)
+    assert not target.exists()
+
+
+@pytest.mark.parametrize("metadata", [b"[]", b'{"key": "../other", "sizes": {}}'])
+def test_an_entry_that_is_not_the_named_image_is_not_added(archive, target, capsys, metadata):
+    plant(archive, f"images/{recipe_key()}", "image.json", metadata)
+    assert "is incomplete" in refusal(archive, capsys)
+    assert files_in(target) == {}
+
+
+def test_a_decompression_bomb_is_refused(archive, target, capsys):
+    plant(archive, f"images/{recipe_key()}", "uml/bomb", b"x" * 2**24)
+    assert "too large" in refusal(archive, capsys)
+    assert files_in(target) == {}
+
+
+def test_an_entry_larger_than_any_image_is_refused_before_unpacking(archive, target, capsys):
+    with zipfile.ZipFile(archive, "a") as zipped:
+        zipped.filelist[0].file_size = 2**40
+        zipped.comment = b"makes zipfile write the directory again"
+    assert "too large" in refusal(archive, capsys)
+    assert not target.exists()
+
+
+def test_a_compression_that_zipfile_cannot_bound_is_refused(archive, target, capsys):
+    rewrite(archive, lambda _: None, zipfile.ZIP_BZIP2)
+    assert "cache export" in refusal(archive, capsys)

@@ -38,7 +38,7 @@ def cache(tmp_path, monkeypatch) -> Path:
 def finished(cache: Path, key: str) -> Path:
     folder = cache / "images" / key
     folder.mkdir(parents=True)
-    facts = {"key": key, "uml_kernel_version": "7.2.7", "uml_is_seccomp": True}
+    facts = {"key": key, "uml_kernel_version": "7.2.7", "uml_is_seccomp": True, "layer": {rootfs.LAYER: 5}}
     (folder / "image.json").write_text(json.dumps(facts))
     return folder
 
@@ -124,7 +124,7 @@ def test_a_resource_that_names_no_packages_gets_all_groups():
 def test_a_build_starts_from_the_largest_layer_and_earlier_topologies_keep_their_image(cache):
     def build(guest, groups):
         plan = guest_image._plan(guest, groups)
-        (finished(cache, plan.key) / rootfs.LAYER).touch()
+        (finished(cache, plan.key) / rootfs.LAYER).write_text("layer")
         return plan
 
     first = build(Guest(), {"pacemaker"})
@@ -137,6 +137,14 @@ def test_a_build_starts_from_the_largest_layer_and_earlier_topologies_keep_their
     assert find_image(groups={"pacemaker"}).key == first.key
     for other in (Guest(release="trixie"), Guest(sources=("deb http://mirror.example/debian bookworm main",))):
         assert guest_image._plan(other, ()).base is None
+
+
+def test_a_build_does_not_start_from_a_truncated_layer(cache):
+    key = guest_image.required_key(Guest(), {"pacemaker"})
+    (finished(cache, key) / rootfs.LAYER).write_text("lay")
+    plan = guest_image._plan(Guest(), {"mariadb"})
+    assert plan.base is None and plan.groups == {"pacemaker", "mariadb"}
+    assert find_image(groups={"pacemaker"}).key == key
 
 
 def test_a_bad_package_line_is_named():

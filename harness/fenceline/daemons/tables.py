@@ -11,6 +11,7 @@ from pathlib import Path
 from fenceline.core.errors import HostError
 from fenceline.core.paths import confined
 from fenceline.daemons.mariadb import DATA, MariaDB
+from fenceline.machines.image import debugfs
 from fenceline.model.topology import Topology
 
 _SOURCE = "/var/lib/mysql"
@@ -34,26 +35,19 @@ def data_path(folder: Path) -> Path:
 
 
 def extract(rootfs: Path, folder: Path) -> None:
-    """Copy the data directory, with its ownership, from the image ``rootfs`` to ``data_path(folder)``.
+    """Copy the data directory, with its owner, from the image ``rootfs`` to ``data_path(folder)``.
 
     Raises:
         HostError: If the image has no such data directory.
         UnsafePathError: If the files are symbolic links in the image, which would point to host files here.
     """
     target = data_path(folder)
-    target.parent.mkdir()
-    result = subprocess.run(
-        ["debugfs", "-R", f"rdump {_SOURCE} {target.parent}", str(rootfs)],
-        capture_output=True,
-        text=True,
-        check=False,
-        timeout=120,
-    )
+    errors = debugfs.extract(rootfs, [_SOURCE], target.parent, debugfs.list_folder(rootfs, _SOURCE).get("."))
     missing = [name for name in _REQUIRED_FILES if not confined(target.parent, f"{DATA}/{name}").exists()]
-    if result.returncode or missing:
+    if errors or missing:
         raise HostError(
             f"the guest image {rootfs} has no MariaDB tables in {_SOURCE} ({', '.join(missing)}): "
-            f"{result.stderr.strip().rpartition(chr(10))[2]}; rebuild it with: fenceline image build"
+            f"{''.join(errors[-1:])}; rebuild it with: fenceline image build"
         )
     # The log file has 96 MiB of mostly zeros, which debugfs writes out in full.
     subprocess.run(

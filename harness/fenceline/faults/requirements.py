@@ -15,13 +15,14 @@ its absence when it is injected.
 from __future__ import annotations
 
 import functools
-import subprocess
 from collections.abc import Callable, Iterable
 from dataclasses import dataclass
 
+from fenceline.core.errors import HostError
 from fenceline.faults.base import FAULTS
 from fenceline.faults.compatibility import environment_needs
 from fenceline.machines.doctor.host_info import HostInfo
+from fenceline.machines.image import debugfs
 from fenceline.machines.image.guest_image import GuestImage
 
 #: The Debian package that provides each program.
@@ -94,31 +95,19 @@ def local_environment(driver: str, uri: str | None = None, host: HostInfo | None
 @functools.cache
 def guest_modules(image: GuestImage, driver: str) -> frozenset[str] | None:
     """Return the built-in and loadable modules of the kernel that a driver boots, or None if they cannot be read."""
-    # Each line of `ls -p` is /inode/mode/uid/gid/name/size/.
-    entries = [line.split("/") for line in _debugfs(image, "ls -p /usr/lib/modules").splitlines()]
-    versions = [entry[5] for entry in entries if len(entry) >= 7 and not entry[5].startswith(".")]
     from fenceline.machines.drivers import DRIVERS
 
     version = DRIVERS.find(driver).kernel(image)
-    if version not in versions:
+    paths = [f"/usr/lib/modules/{version}/{name}" for name in ("modules.dep", "modules.builtin")]
+    try:
+        text = "".join(debugfs.read_file(image.rootfs, path) for path in paths)
+    except HostError:
         return None
-    text = "".join(
-        _debugfs(image, f"cat /usr/lib/modules/{version}/{name}") for name in ("modules.dep", "modules.builtin")
-    )
     # Each line starts with a path such as kernel/drivers/md/dm-flakey.ko. Names are valid with either "-" or "_".
     modules = {
         line.split(":")[0].rpartition("/")[2].partition(".ko")[0].replace("_", "-") for line in text.splitlines()
     }
     return frozenset(modules | {name.replace("-", "_") for name in modules}) if text else None
-
-
-def _debugfs(image: GuestImage, command: str) -> str:
-    try:
-        return subprocess.run(
-            ["debugfs", "-R", command, str(image.rootfs)], capture_output=True, text=True, timeout=20, check=False
-        ).stdout
-    except OSError:
-        return ""
 
 
 def unmet_requirements(names: Iterable[str], environment: Environment) -> list[str]:

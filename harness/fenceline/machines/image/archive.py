@@ -13,6 +13,7 @@ import tempfile
 import zipfile
 import zlib
 from collections.abc import Callable, Iterable, Mapping
+from dataclasses import dataclass
 from pathlib import Path
 from typing import IO, Annotated
 
@@ -29,13 +30,16 @@ from fenceline.machines.image.guest_image import (
     recipe_key,
     remove_tree,
 )
-from fenceline.machines.image.rootfs import OUTPUTS
+from fenceline.machines.image.rootfs import OUTPUTS, ROOTFS_SIZE
 from fenceline.machines.image.store import using_image
 from fenceline.machines.kinds import BootsOwnKernel, kernel_compiler, kinds_with
 
 MANIFEST = "manifest.json"
 _CHUNK_BYTES = 2**16  # a chunk of zeros becomes a hole in the unpacked file
 _MAX_MANIFEST_BYTES = 2**20
+_MAX_ENTRY_BYTES = ROOTFS_SIZE + 2**29  # the kernels beside a root file system have less than 100 MiB
+_MAX_EXPANSION = 30  # bytes on disk for each byte of the archive; a real image has about 3
+_IMAGE_FILES = (*OUTPUTS, "image.json")
 _NAME = r"\w[\w.+~:-]*"  # cannot be "..", and covers Debian's version numbers
 _Entry = Annotated[str, StringConstraints(pattern=re.compile(rf"\A(images|kernels)/{_NAME}\Z", re.ASCII))]
 _File = Annotated[str, StringConstraints(pattern=re.compile(rf"\A{_NAME}(/{_NAME}){{0,4}}\Z", re.ASCII))]
@@ -101,7 +105,7 @@ def export_cache(archive: Path, images: Iterable[GuestImage], progress: Callable
 def _built_files(image: GuestImage) -> list[Path]:
     """Return the files that the build of ``image`` made. Others in its folder are derived from these on first use."""
     kernels = [path for driver in kinds_with(BootsOwnKernel) for path in (image.folder / driver).rglob("*")]
-    return [*(image.folder / name for name in (*OUTPUTS, "image.json")), *kernels]
+    return [*(image.folder / name for name in _IMAGE_FILES), *kernels]
 
 
 def import_cache(archive: Path, progress: Callable[[str], None]) -> dict[str, bool]:
@@ -124,7 +128,9 @@ def import_cache(archive: Path, progress: Callable[[str], None]) -> dict[str, bo
     try:
         with zipped:
             manifest = _read_manifest(archive, zipped)
-            return {entry: _add_entry(zipped, entry, files, progress) for entry, files in manifest.entries.items()}
+            _check_contents(zipped, manifest)
+            unpacker = _Unpacker(zipped, _MAX_EXPANSION * archive.stat().st_size + 2**20)
+            return {entry: _add_entry(unpacker, entry, files, progress) for entry, files in manifest.entries.items()}
     except (zipfile.BadZipFile, zlib.error, EOFError, NotImplementedError) as error:
         raise ArchiveError(f"{archive} is damaged: {error}; copy or export it again") from error
     except OSError as error:
@@ -147,8 +153,33 @@ def _read_manifest(archive: Path, zipped: zipfile.ZipFile) -> Manifest:
     return manifest
 
 
+def _check_contents(zipped: zipfile.ZipFile, manifest: Manifest) -> None:
+    """Raise BadZipFile if the archive has a name or a size that ``export_cache`` would not write."""
+    sizes = {member.filename: member.file_size for member in zipped.infolist()}  # zipfile reads no more than these
+    expected = {MANIFEST}
+    for entry, files in manifest.entries.items():
+        if not re.fullmatch(rf"images/[0-9a-f]{{16}}|kernels/\d.*{re.escape(manifest.recipes['kernel'])}", entry):
+            raise zipfile.BadZipFile(f"{entry} does not belong in a cache")
+        members = {f"{entry}/{name}" for name in files if _is_built_file(entry, name)}
+        if sum(sizes.get(member, 0) for member in members) > _MAX_ENTRY_BYTES:
+            raise zipfile.BadZipFile(f"{entry} is too large: the limit is {_MAX_ENTRY_BYTES / 2**30:g} GiB")
+        expected |= members
+    if unexpected := sizes.keys() - expected:
+        raise zipfile.BadZipFile(f"{min(unexpected)} does not belong in a cache")
+
+
+def _is_built_file(entry: str, name: str) -> bool:
+    subfolder, is_nested, _ = name.partition("/")
+    if entry.startswith("kernels/"):
+        return not is_nested
+    return subfolder in kinds_with(BootsOwnKernel) if is_nested else name in _IMAGE_FILES
+
+
 def _open_member(zipped: zipfile.ZipFile, name: str) -> IO[bytes]:
     try:
+        # zipfile expands a block of bzip2 or LZMA in memory at once, whatever its size.
+        if zipped.getinfo(name).compress_type not in (zipfile.ZIP_STORED, zipfile.ZIP_DEFLATED):
+            raise zipfile.BadZipFile(f"{name} has an unsupported compression")
         return zipped.open(name)
     except (KeyError, RuntimeError) as error:  # it is missing, or encrypted
         raise zipfile.BadZipFile(f"{name} cannot be read") from error
@@ -156,11 +187,12 @@ def _open_member(zipped: zipfile.ZipFile, name: str) -> IO[bytes]:
 
 def _is_cached(folder: Path) -> bool:
     if folder.parent.name == "images":
-        return load_image(folder) is not None
+        image = load_image(folder)
+        return image is not None and image.key == folder.name and all((folder / name).exists() for name in OUTPUTS)
     return kernel_compiler().compiled_kernel() is not None
 
 
-def _add_entry(zipped: zipfile.ZipFile, entry: str, files: Mapping[str, str], progress: Callable[[str], None]) -> bool:
+def _add_entry(unpacker: _Unpacker, entry: str, files: Mapping[str, str], progress: Callable[[str], None]) -> bool:
     """Unpack one folder of the cache and return True, or return False if the cache has it already."""
     folder = cache_dir() / entry
     folder.parent.mkdir(parents=True, exist_ok=True)
@@ -173,30 +205,42 @@ def _add_entry(zipped: zipfile.ZipFile, entry: str, files: Mapping[str, str], pr
         draft = Path(tempfile.mkdtemp(prefix=DRAFT_PREFIX, dir=folder.parent))
         try:
             for name, checksum in files.items():
-                _unpack_file(zipped, f"{entry}/{name}", draft / name, checksum)
+                unpacker.unpack(f"{entry}/{name}", draft / name, checksum)
             for subfolder in filter(Path.is_dir, (draft, *draft.rglob("*"))):
                 subfolder.chmod(0o755)  # regardless of the umask: the machines run as another user
             remove_tree(folder)  # an incomplete copy
             draft.rename(folder)
+            if not _is_cached(folder):
+                remove_tree(folder)
+                raise zipfile.BadZipFile(f"{entry} is incomplete")
         finally:
             remove_tree(draft)
     return True
 
 
-def _unpack_file(zipped: zipfile.ZipFile, member: str, path: Path, checksum: str) -> None:
-    """Write ``member`` to ``path`` as a sparse regular file, whatever type the archive gives it."""
-    digest, zeros = hashlib.sha256(), bytes(_CHUNK_BYTES)
-    path.parent.mkdir(parents=True, exist_ok=True)
-    with _open_member(zipped, member) as source, path.open("xb") as target:
-        while chunk := source.read(_CHUNK_BYTES):
-            digest.update(chunk)
-            if chunk == zeros:
-                target.seek(len(chunk), os.SEEK_CUR)
-            else:
-                target.write(chunk)
-        target.truncate()
-        os.fsync(target.fileno())
-    if digest.hexdigest() != checksum:
-        raise zipfile.BadZipFile(f"the checksum of {member} is wrong")
-    mode = zipped.getinfo(member).external_attr >> 16  # zip keeps the Unix mode in the upper half
-    path.chmod(0o444 | mode & 0o311)  # never setuid, and never writable by others
+@dataclass
+class _Unpacker:
+    """Writes the files of an archive, which together may take ``remaining_bytes`` on disk."""
+
+    zipped: zipfile.ZipFile
+    remaining_bytes: int
+
+    def unpack(self, member: str, path: Path, checksum: str) -> None:
+        """Write ``member`` to ``path`` as a sparse regular file, whatever type the archive gives it."""
+        digest, zeros = hashlib.sha256(), bytes(_CHUNK_BYTES)
+        path.parent.mkdir(parents=True, exist_ok=True)
+        with _open_member(self.zipped, member) as source, path.open("xb") as target:
+            while chunk := source.read(_CHUNK_BYTES):
+                digest.update(chunk)
+                if chunk == zeros:
+                    target.seek(len(chunk), os.SEEK_CUR)
+                else:
+                    self.remaining_bytes -= target.write(chunk)
+                if self.remaining_bytes < 0:
+                    raise zipfile.BadZipFile(f"{member} is too large: over {_MAX_EXPANSION} times the archive's size")
+            target.truncate()
+            os.fsync(target.fileno())
+        if digest.hexdigest() != checksum:
+            raise zipfile.BadZipFile(f"the checksum of {member} is wrong")
+        mode = self.zipped.getinfo(member).external_attr >> 16  # zip keeps the Unix mode in the upper half
+        path.chmod(0o444 | mode & 0o311)  # never setuid, and never writable by others

@@ -18,7 +18,6 @@ import json
 import os
 import re
 import shutil
-import subprocess
 import tempfile
 from collections.abc import Callable, Collection, Iterator, Mapping
 from concurrent.futures import ThreadPoolExecutor
@@ -30,10 +29,11 @@ from fenceline.core import lock
 from fenceline.core.cache import file_sizes, has_sizes, is_truncated
 from fenceline.core.clock import HOST_CLOCK
 from fenceline.core.errors import HostError
-from fenceline.core.paths import remove_folder
+from fenceline.core.paths import confined, remove_folder
 from fenceline.core.places import cache_dir, documentation, search_path
 from fenceline.host import rootless
 from fenceline.host.sandbox import require_sandbox
+from fenceline.machines.image import debugfs
 from fenceline.machines.image.apt import debian_source, read_host_sources
 from fenceline.machines.image.rootfs import (
     LAYER,
@@ -196,9 +196,12 @@ def _plan(guest: Guest, groups: Collection[str] | None) -> _Plan:
     # A guest's own sources may have other versions of the packages in a layer.
     candidates = {} if guest.sources else _keys(Guest(release=guest.release), ())
     for cached_groups, key in reversed(candidates.items()):
-        if (_image_folder(key) / LAYER).is_file() and load_image(_image_folder(key)):
-            wanted, base = wanted | cached_groups, _image_folder(key) / LAYER
-            break
+        if (_image_folder(key) / LAYER).is_file() and (image := load_image(_image_folder(key))):
+            wanted |= cached_groups
+            # The image stays valid without its layer, which only makes later builds faster.
+            if (sizes := image.facts.get("layer")) and has_sizes(image.folder, sizes):
+                base = image.folder / LAYER
+                break
     return _Plan(_keys(guest, wanted)[wanted], wanted, base)
 
 
@@ -235,7 +238,7 @@ def unpacked_programs(image: GuestImage) -> Path:
     The first call unpacks it into the image's folder (some seconds, 750 MiB).
 
     Raises:
-        ImageError: If the image cannot be unpacked.
+        FencelineError: If the image cannot be unpacked.
         OSError: If the image's folder cannot be written.
     """
     folder = image.folder / "programs"
@@ -245,22 +248,10 @@ def unpacked_programs(image: GuestImage) -> Path:
         if not folder.is_dir():
             draft = image.folder / f"{DRAFT_PREFIX}programs"
             remove_tree(draft)
-            draft.mkdir()
-            result = subprocess.run(
-                ["debugfs", "-R", "rdump /usr /etc /bin /sbin /lib /lib64 .", str(image.rootfs)],
-                cwd=draft,
-                env={"PATH": search_path()},
-                stdin=subprocess.DEVNULL,
-                capture_output=True,
-                text=True,
-                check=False,
-            )
-            # debugfs always exits with 0. An ordinary user cannot keep the owners, and does not need them.
-            errors = [line for line in result.stderr.splitlines()[1:] if "changing ownership" not in line]
-            if errors:
+            if errors := debugfs.extract(image.rootfs, ("/usr", "/etc", "/bin", "/sbin", "/lib", "/lib64"), draft):
                 remove_tree(draft)
                 raise ImageError(f"can't unpack the guest image {image.rootfs}: {errors[0]}")
-            remove_tree(draft / "usr/lib/modules")
+            remove_tree(confined(draft, "usr/lib/modules"))
             draft.rename(folder)
     return folder
 
@@ -404,6 +395,7 @@ def _build(plan: _Plan, guest: Guest, store: Path, progress: Callable[[str], Non
             "groups": sorted(plan.groups),
             **{name: fact for kernel in kernels for name, fact in kernel.facts.items()},
             "sizes": file_sizes(result_folder, OUTPUTS),
+            "layer": file_sizes(result_folder, [LAYER]) if (result_folder / LAYER).exists() else None,
             "build_seconds": round(HOST_CLOCK.now() - start_s, 1),
         }
         (result_folder / "image.json").write_text(json.dumps(facts, indent=2) + "\n")
