@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import sys
 import threading
 import time
 
@@ -149,3 +150,41 @@ def test_the_same_threads_give_the_same_trace():
         return seen
 
     assert trace() == trace()
+
+
+def interrupt_a_wait(point: int, outcomes: list[str]) -> None:
+    """Raise KeyboardInterrupt at the ``point``-th place in the clock at which Python could run a signal handler."""
+    clock, places = VirtualClock(), []
+    stop = Flag(clock)
+
+    def observe():
+        while not stop.wait(1):
+            pass
+
+    def interrupt(frame, event, _):
+        if event in ("call", "c_return") and frame.f_globals["__name__"] == VirtualClock.__module__:
+            places.append(event)
+            if len(places) == point:
+                raise KeyboardInterrupt
+
+    observer = clock.thread(observe, "observer")
+    try:
+        sys.setprofile(interrupt)
+        for _ in range(10):
+            stop.wait(1.5)
+    except KeyboardInterrupt:
+        outcomes.append("interrupted")
+    sys.setprofile(None)
+    stop.set()
+    observer.join(60)
+    outcomes.append("stuck" if observer.is_alive() else "taken down")
+    clock.end()
+
+
+def test_ctrl_c_at_any_point_of_a_wait_lets_the_teardown_run():
+    for point in range(1, 100):
+        outcomes = []
+        main = threading.Thread(target=interrupt_a_wait, args=(point, outcomes), daemon=True)
+        main.start()
+        main.join(WAIT_TIMEOUT_S)
+        assert outcomes == ["interrupted", "taken down"], point

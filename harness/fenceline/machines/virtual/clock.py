@@ -38,7 +38,7 @@ class _Waiter:
     def __init__(self, clock: VirtualClock, name: str) -> None:
         self.name = name
         self._clock = clock
-        # The thread blocks on this queue until it may run. threading.Semaphore would be slow Python code.
+        # Wakes the thread, which then checks whether it may run. threading.Semaphore would be slow Python code.
         self.go: queue.SimpleQueue[None] = queue.SimpleQueue()
         self.wait_number = 0  # changes with each wait, so that the timeout of an earlier wait is ignored
         self.is_waiting = False
@@ -61,7 +61,6 @@ class _Thread(threading.Thread):
         self._has_ended = False
 
     def run(self) -> None:
-        self._waiter.go.get()
         try:
             self._clock.enter(self._waiter)
             self._work()
@@ -122,6 +121,7 @@ class VirtualClock:
         self._ready: deque[_Waiter] = deque()
         self._local = threading.local()
         self._main = _Waiter(self, "main")
+        self._running = self._main  # only the running thread changes this
         self._failure: BaseException | None = None
         self._has_ended = False
         self._waiters: list[_Waiter] = [self._main]
@@ -156,8 +156,8 @@ class VirtualClock:
         # notify() calls release() on the entries of this queue, in order.
         waiters = changed._waiters  # type: ignore[attr-defined]
         waiters.append(waiter)
-        changed.release()
         try:
+            changed.release()
             self._wait(None if seconds is None else _ceil_ns(seconds))
         finally:
             changed.acquire()
@@ -211,9 +211,9 @@ class VirtualClock:
         return getattr(self._local, "waiter", None) is not None
 
     def enter(self, waiter: _Waiter) -> None:
-        """Register the calling thread as the owner of ``waiter``, and as running."""
+        """Register the calling thread as the owner of ``waiter``, and block until it may run."""
         self._local.waiter = waiter
-        waiter.is_waiting = False
+        self._block_until_scheduled(waiter)
         if self._has_ended:
             raise SimulationEnded("the simulation has ended")
 
@@ -222,7 +222,7 @@ class VirtualClock:
         self._waiters.remove(self._local.waiter)
         self._local.waiter = None
         if not self._has_ended:
-            self._next_ready().go.put(None)
+            self._schedule_next()
 
     def make_ready(self, waiter: _Waiter) -> None:
         """Queue ``waiter`` to run after the threads that are already ready."""
@@ -237,7 +237,7 @@ class VirtualClock:
         if self._cpus:
             os.sched_setaffinity(0, self._cpus)
         self.calendar.close()
-        for waiter in self._waiters:
+        for waiter in list(self._waiters):  # each removes itself when it wakes
             if waiter is not self._main:
                 waiter.go.put(None)
 
@@ -250,14 +250,17 @@ class VirtualClock:
         waiter.is_waiting = True
         waiter.wait_number += 1
         number = waiter.wait_number
-        if delay is not None:
-            self.calendar.after(delay, lambda: self.make_ready(waiter) if number == waiter.wait_number else None)
-        next_waiter = self._next_ready()
-        if next_waiter is not waiter:
-            next_waiter.go.put(None)
+        try:
+            if delay is not None:
+                self.calendar.after(delay, lambda: self.make_ready(waiter) if number == waiter.wait_number else None)
+            self._schedule_next()
             self._block_until_scheduled(waiter)
-        waiter.is_waiting = False
-        waiter.wait_number += 1
+        except BaseException:
+            # Ctrl-C may come before, during or after a handover. Complete it, and go on when the running thread waits.
+            self._ready.append(waiter)
+            self._running.go.put(None)
+            self._block_until_scheduled(waiter)
+            raise
         if self._has_ended:
             raise SimulationEnded("the simulation has ended")
         if waiter is self._main and self._failure is not None:
@@ -265,31 +268,30 @@ class VirtualClock:
             raise failure
 
     def _block_until_scheduled(self, waiter: _Waiter) -> None:
-        try:
-            waiter.go.get()
-            while waiter is self._main and self._main_thread_call is not None:
+        while self._running is not waiter and not self._has_ended:
+            if waiter is self._main and self._main_thread_call is not None:
                 action, self._main_thread_call = self._main_thread_call, None
                 try:
                     action()
                 finally:
                     self._main_thread_call_done.release()
-                waiter.go.get()
-        except BaseException:  # Ctrl-C in the main thread: it continues once the running thread waits
-            if waiter not in self._ready:
-                self._ready.append(waiter)
             waiter.go.get()
-            waiter.is_waiting = False
-            raise
+        while waiter in self._ready:  # twice after Ctrl-C
+            self._ready.remove(waiter)
+        waiter.is_waiting = False
+        waiter.wait_number += 1
 
-    def _next_ready(self) -> _Waiter:
-        """Return the next ready thread, and step the calendar until there is one."""
+    def _schedule_next(self) -> None:
+        """Let the next ready thread run, and step the calendar until there is one."""
         while not self._ready:
             try:
                 if not self.calendar.step():
                     raise MachineError("deadlock in the simulation: all threads wait, and nothing is due any more")
             except BaseException as error:
                 self._fail(error)
-        return self._ready.popleft()
+        self._running = next_waiter = self._ready[0]
+        if next_waiter is not self._local.waiter:
+            next_waiter.go.put(None)
 
     def _fail(self, error: BaseException) -> None:
         for machine in list(self.calendar.machines.values()):
