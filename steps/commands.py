@@ -23,6 +23,7 @@ from fenceline.steps.patterns import given, phrase, then, then_now_or_within, wh
 
 COMMAND, PATTERN = r'"(?P<command>.+)"', r'"(?P<pattern>.+)"'
 _COMMAND_TIMEOUT_S = 120.0
+_DROPPED = r"\[fenceline: \d+ lines dropped\]"
 
 
 def _run(context: ScenarioContext, node: str, command: str) -> Result:
@@ -116,8 +117,15 @@ def _matching_line(context: ScenarioContext, node: str | None, pattern: str) -> 
     log, regex = context.run.log, re.compile(pattern)
     assert log.node_logs is not None  # the run has begun
     ready_ns = next(event.t_ns for event in log.events() if event.kind == "ready")
-    lines = (line for line in log.node_logs.lines.events() if node in (None, line.node) and line.t_ns >= ready_ns)
-    return next((line for line in lines if any(map(regex.search, _forms(line)))), None)
+    lines = log.node_logs.lines.events() + (log.node_logs.drop_notes() if pattern == _DROPPED else [])
+    recent = (line for line in lines if node in (None, line.node) and line.t_ns >= ready_ns)
+    return next((line for line in recent if any(map(regex.search, _forms(line)))), None)
+
+
+def _require_all_lines(context: ScenarioContext, node: str | None) -> None:
+    """Raise ``Undecided`` if lines were dropped, because the absence of a line then proves nothing."""
+    if dropped := _matching_line(context, node, _DROPPED):
+        raise Undecided(f"{dropped.node} logged too much, and not all lines were kept")
 
 
 def _forms(line: Event) -> list[str]:
@@ -149,7 +157,11 @@ def log_contains(context: ScenarioContext, pattern: str, node: str | None = None
         return  # it came in time, even if this step comes later
     if seconds is None:
         _wait_for_lines(context, name)
-    _expect(context, seconds, what, lambda: "" if _matching_line(context, name, pattern) else "there is none")
+    try:
+        _expect(context, seconds, what, lambda: "" if _matching_line(context, name, pattern) else "there is none")
+    except DeadlineMissed:
+        _require_all_lines(context, name)
+        raise
 
 
 @then(phrase(f"the log of <node> does not contain {PATTERN}"))
@@ -160,8 +172,7 @@ def log_does_not_contain(context: ScenarioContext, pattern: str, node: str | Non
     silent = _wait_for_lines(context, name)
     if line := _matching_line(context, name, pattern):
         raise AssertionError(f"{line.node} logged: {line.source}: {line.data['line']}")
-    if dropped := _matching_line(context, name, r"\[fenceline: \d+ lines dropped\]"):
-        raise Undecided(f"{dropped.node} logged too much, and not all lines were kept")
+    _require_all_lines(context, name)
     if silent:
         raise Undecided(f"the agent of {silent[0]} does not report, so its log may be incomplete")
 

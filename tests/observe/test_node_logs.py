@@ -233,3 +233,43 @@ def test_the_agent_cuts_a_flood_into_small_reports_and_says_what_it_dropped(tmp_
     reports = reports_of(stream)
     assert reports[-1][1]["text"].endswith("[fenceline: 200 lines dropped]")
     assert max(len(json.dumps(data)) for _, data in reports) < 2 * agent.LOG_CHUNK_BYTES
+
+
+FENCING = "Requesting peer fencing (reboot) targeting rs-01"
+
+
+@pytest.mark.parametrize("noise", ["x", controld("x")])
+def test_a_flood_is_cut_short_and_displaces_neither_the_fencing_nor_other_nodes(node_logs, tmp_path, noise):
+    node_logs.add_lines("rs-02", report(*[noise] * 21_000, controld(FENCING)), ARRIVED_NS)
+    node_logs.add_lines("rs-01", report(noise), ARRIVED_NS)
+    node_logs.add_lines("rs-02", report(f"{noise} again"), ARRIVED_NS + SECOND)
+    node_logs.close()
+    lines = [(line.node, line.data["line"]) for line in load_node_logs(tmp_path)]
+    assert len(lines) == 20_004
+    assert {("rs-02", FENCING), ("rs-01", "x"), ("rs-02", "x again")} < set(lines)
+    assert any("1000 lines dropped" in text and pacemaker.PACEMAKER_LOG in text for _, text in lines)
+
+
+def test_a_flood_of_decisions_does_not_fill_the_event_log(node_logs, events):
+    node_logs.add_lines("rs-02", report(*[controld(FENCING)] * 21_000), ARRIVED_NS)
+    assert len(events.events()) == 20_000
+
+
+def test_a_flood_in_one_file_leaves_the_agents_budget_for_the_others(tmp_path):
+    noisy, quiet = tmp_path / "noisy", tmp_path / "quiet"
+    stream = agent.LogStream({"files": [str(noisy), str(quiet)]})
+    noisy.write_text("123456789\n" * 200_000)
+    stream.read()
+    quiet.write_text(FENCING + "\n")
+    stream.read()
+    assert stream.pending[-1][1]["text"] == FENCING
+
+
+def test_the_agent_reports_the_lines_that_it_dropped_while_the_host_did_not_read(tmp_path):
+    stream = agent.LogStream({"files": [str(tmp_path / "log")]})
+    stream.pending.extend([None] * 10_000)
+    (tmp_path / "log").write_text("a\nb\n")
+    stream.read()
+    stream.pending.clear()
+    stream.read()
+    assert stream.take()[1]["text"] == "[fenceline: 2 lines dropped]"

@@ -133,6 +133,14 @@ def test_a_log_does_not_contain(context, log_line):
         commands.log_does_not_contain(context, "token lost", A)
 
 
+@pytest.mark.parametrize("step", [commands.log_contains, commands.log_does_not_contain])
+def test_a_line_that_the_host_may_have_dropped_decides_nothing(context, log_line, step):
+    report = {"file": "/dev/kmsg", "text": "x\n" * 20_000 + "too many", "clock_s": 0, "age_s": (0, 0)}
+    context.run.log.node_logs.add_lines("rs-01", report, context.clock.now_ns())
+    with pytest.raises(Undecided, match="not all lines were kept"):
+        step(context, "too many", A)
+
+
 def test_the_log_of_a_silent_node_proves_nothing(context, tmp_path, emit):
     context.run.log.node_logs = NodeLogs(tmp_path, context.cluster.topology.stack.log_format, context.run.log)
     emit(None, "ready", service="web")

@@ -50,7 +50,7 @@ PORT_POLL_S = 0.100
 KERNEL_LOG = "/dev/kmsg"
 LOG_SIZES_FILE = "/run/fenceline-log-sizes"  # the output of `wc -c` for the log files, at the start of this boot
 LOG_PAUSE_S = 0.020  # between two reads of the logs, so that a burst of lines does not wake the agent for each
-LOG_BYTES_PER_S, LOG_BURST_BYTES = 64 * 1024, 1024 * 1024  # lines beyond these limits are dropped
+LOG_BYTES_PER_S, LOG_BURST_BYTES = 64 * 1024, 1024 * 1024  # for each log; lines beyond these limits are dropped
 LOG_CHUNK_BYTES = 1500  # an observation waits on the serial line for one such piece at most
 IN_MODIFY, IN_CLOSE_WRITE = 0x2, 0x8  # sys/inotify.h
 LOG_LINE_LENGTH = 500  # characters
@@ -322,7 +322,10 @@ class LogStream:
         if config.get("kernel"):
             self._tails.append(KernelTail(from_boot=sizes is not None))
             self.fds.append(self._tails[-1].fd)
-        self._read_at, self._budget = 0.0, LOG_BURST_BYTES
+        self._read_at = 0.0
+        # Bytes for each log, so that a flood in one does not silence the others. None stands for the saved files.
+        self._budgets = dict.fromkeys([None, *self._tails], LOG_BURST_BYTES)
+        self.unreported_drops = {}  # {log: number of lines}
 
     def watch_new_folders(self):
         """Watch the folders that did not exist before. Return whether there were any."""
@@ -337,10 +340,12 @@ class LogStream:
     def read(self):
         """Queue everything new."""
         now, since = time.monotonic(), self._read_at
-        self._read_at, self._budget = now, min(LOG_BURST_BYTES, self._budget + (now - since) * LOG_BYTES_PER_S)
+        self._read_at = now
+        for key, budget in self._budgets.items():
+            self._budgets[key] = min(LOG_BURST_BYTES, budget + (now - since) * LOG_BYTES_PER_S)
         written = self._written_files()
         for tail in self._tails:
-            lines = self._within_budget([line for line in tail.read() if line and not self._omitted.search(line)])
+            lines = self._within_budget(tail, [line for line in tail.read() if line and not self._omitted.search(line)])
             chunk, size = [], 0
             for number, line in enumerate(lines, 1):
                 chunk.append(line)
@@ -352,14 +357,17 @@ class LogStream:
             with contextlib.suppress(OSError), open(path, "rb") as file:
                 self._queue_file(os.path.basename(path), file.read(LOG_BURST_BYTES))
 
-    def _within_budget(self, lines):
-        if len(self.pending) * LOG_CHUNK_BYTES > 4 * LOG_BURST_BYTES:  # the host does not read
+    def _within_budget(self, tail, lines):
+        kept, total = [], len(lines) + self.unreported_drops.pop(tail, 0)
+        if total and len(self.pending) * LOG_CHUNK_BYTES > 4 * LOG_BURST_BYTES:  # the host does not read
+            self.unreported_drops[tail] = total
             return []
-        for number, line in enumerate(lines):
-            if len(line) > self._budget:
-                return [*lines[:number], f"[fenceline: {len(lines) - number} lines dropped]"]
-            self._budget -= len(line)
-        return lines
+        for line in lines:
+            if len(line) > self._budgets[tail]:
+                break
+            self._budgets[tail] -= len(line)
+            kept.append(line)
+        return kept if len(kept) == total else [*kept, f"[fenceline: {total - len(kept)} lines dropped]"]
 
     def _written_files(self):
         try:
@@ -376,9 +384,9 @@ class LogStream:
         return paths
 
     def _queue_file(self, name, content):
-        if len(content) > self._budget or len(self.pending) * LOG_CHUNK_BYTES > 4 * LOG_BURST_BYTES:
+        if len(content) > self._budgets[None] or len(self.pending) * LOG_CHUNK_BYTES > 4 * LOG_BURST_BYTES:
             return
-        self._budget -= len(content)
+        self._budgets[None] -= len(content)
         for offset in range(0, len(content), LOG_CHUNK_BYTES):
             text = binascii.b2a_base64(content[offset : offset + LOG_CHUNK_BYTES], newline=False).decode()
             self.pending.append(("file.part", {"name": name, "offset": offset, "content": text}, None))
@@ -530,7 +538,7 @@ class Agent:
                 next_ports = now + PORT_POLL_S
             if now >= next_tick:
                 self.out.put("tick", {})
-                if self.logs.watch_new_folders():
+                if self.logs.watch_new_folders() or self.logs.unreported_drops:
                     self.check_logs()
                 self.check_lines()
                 self.check_drbd()

@@ -5,6 +5,7 @@ from __future__ import annotations
 import re
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, field
+from functools import cached_property
 from pathlib import Path
 
 #: The levels of a line, most severe first.
@@ -67,10 +68,14 @@ class LogFormat:
         source = groups.get("source") or Path(file).stem
         return ParsedLine(source, level, message, _time_of_day_s(line), groups.get("level") or "")
 
+    @cached_property
+    def _compiled_decisions(self) -> list[tuple[str, re.Pattern[str]]]:
+        return [(kind, re.compile(pattern)) for kind, pattern in self.decisions]
+
     def decisions_in(self, message: str) -> Iterator[tuple[str, dict[str, str]]]:
         """Yield (event kind, data) for each decision that ``message`` reports."""
-        for kind, pattern in self.decisions:
-            if match := re.match(pattern, message):
+        for kind, pattern in self._compiled_decisions:
+            if match := pattern.match(message):
                 yield kind, {key: " ".join(value.split()) for key, value in match.groupdict().items() if value}
 
 

@@ -8,6 +8,7 @@ import gzip
 import re
 import threading
 from collections import defaultdict
+from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
@@ -25,6 +26,33 @@ _MAX_LINE_LENGTH = 1000
 _DAY_S = 86_400
 #: The error bound of a line's time: the delay of the serial line, and a guest clock that advances in steps of 10 ms.
 _LATE_NS = 30_000_000
+#: The lines of one stream that are kept at once, and then for each second.
+_BURST_LINES, _LINES_PER_S = 20_000, 20
+
+
+@dataclass
+class _Stream:
+    """A token bucket for the lines of one level, or the decisions, in one file of one node.
+
+    Each stream has its own, so that a flood does not displace the lines that explain a failover.
+    """
+
+    filled_ns: int
+    tokens: float = _BURST_LINES
+    dropped: int = 0
+    first_drop_ns: int = 0
+    last_drop_ns: int = 0
+
+    def admit(self, now_ns: int) -> bool:
+        """Count a line that arrived at ``now_ns``, and return whether it is kept."""
+        self.tokens = min(_BURST_LINES, self.tokens + (now_ns - self.filled_ns) * _LINES_PER_S / SECOND)
+        self.filled_ns = now_ns
+        if self.tokens >= 1:
+            self.tokens -= 1
+            return True
+        self.dropped += 1
+        self.first_drop_ns, self.last_drop_ns = self.first_drop_ns or now_ns, now_ns
+        return False
 
 
 class NodeLogs:
@@ -44,6 +72,7 @@ class NodeLogs:
         self._is_closed = False
         self._begun: dict[tuple[str, str], list[Event]] = defaultdict(list)  # by (node, kind without its stage)
         self._last_ns: dict[tuple[str, str], int] = {}  # by (node, file)
+        self._streams: dict[tuple[str, str, str], _Stream] = {}  # by (node, file, level or "decision")
         self._files: list[tuple[str, str, bytearray]] = []  # (node, name, content)
         self._files_bytes = 0
 
@@ -68,12 +97,28 @@ class NodeLogs:
             t_ns = arrived_ns - round(min(max(age_s, min_age_s), max_age_s) * SECOND)
             # The error of the conversion differs between reports, and must not reorder the lines of a file.
             t_ns = self._last_ns[node, file] = max(t_ns, self._last_ns.get((node, file), t_ns))
+            category = "decision" if any(self._format.decisions_in(line.message)) else line.level
             with self._lock:
                 if self._is_closed:
                     return
+                if not self._streams.setdefault((node, file, category), _Stream(arrived_ns)).admit(arrived_ns):
+                    continue
                 tag = {} if line.tag in ("", line.level) else {"tag": line.tag}
                 self.lines.record(line.source, node, "log", {"level": line.level, "line": line.message} | tag, t_ns)
-            self._record_decisions(node, line.source, line.message, t_ns)
+            if category == "decision":
+                self._record_decisions(node, line.source, line.message, t_ns)
+
+    def drop_notes(self) -> list[Event]:
+        """Return a line for each stream that has exceeded its limit, at the time of its latest dropped line."""
+        notes = []
+        with self._lock:
+            for (node, file, category), stream in self._streams.items():
+                if stream.dropped:
+                    seconds = (stream.last_drop_ns - stream.first_drop_ns) / SECOND
+                    text = f"[fenceline: {stream.dropped} lines dropped] too many {category} lines in {file}"
+                    data = {"level": "warning", "line": f"{text} during the last {seconds:.1f} s"}
+                    notes.append(Event(stream.last_drop_ns, "fenceline", node, "log", data))
+        return notes
 
     def _record_decisions(self, node: str, source: str, message: str, t_ns: int) -> None:
         for kind, groups in self._format.decisions_in(message):
@@ -124,6 +169,8 @@ class NodeLogs:
             if self._is_closed:
                 return
             self._is_closed = True
+        for note in self.drop_notes():
+            self.lines.emit(note)
         self.lines.close()
         with contextlib.suppress(OSError):
             replace_file(self._folder / FILE, gzip.compress((self._folder / OPEN_FILE).read_bytes(), 6, mtime=0))
