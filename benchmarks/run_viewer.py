@@ -10,6 +10,7 @@ from __future__ import annotations
 
 import argparse
 import gzip
+import json
 import shutil
 import statistics
 import tempfile
@@ -23,6 +24,7 @@ from fenceline.core.clock import SECOND
 from fenceline.judge import load_run
 from fenceline.model.event import Event
 from fenceline.model.node_logs import FILE, load_node_logs
+from fenceline.model.run_folder import run_hashes
 from fenceline.report.run_page import write_run_page
 
 
@@ -56,6 +58,7 @@ def main() -> None:
         folder = Path(scratch)
         shutil.copy(options.run / "topology.yaml", folder)
         (folder / "events.jsonl").write_text(repeated(load_run(options.run)[0], options.events, options.minutes))
+        (folder / "run.json").write_text(json.dumps({"sha256": run_hashes(folder)}))
         lines = repeated(load_node_logs(options.run), options.events, options.minutes)
         (folder / FILE).write_bytes(gzip.compress(lines.encode()))
         start_s = time.monotonic()

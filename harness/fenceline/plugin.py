@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import functools
+import os
 import random
 import re
 import signal
@@ -16,6 +17,7 @@ from typing import TYPE_CHECKING, Any
 import pytest
 from _pytest.runner import runtestprotocol
 
+from fenceline.attach import EXPERIMENTAL
 from fenceline.core import trust
 from fenceline.core.aliases import TAGS
 from fenceline.core.disk_space import (
@@ -27,6 +29,8 @@ from fenceline.core.disk_space import (
     require_space,
 )
 from fenceline.core.errors import ClusterSilent, FencelineError, Undecided
+from fenceline.core.lock import mark_in_use
+from fenceline.core.project import KEEP_DAYS_INI
 from fenceline.model.verdict import Verdict
 from fenceline.scenario.feature_file import FeatureFile, collect, group_by_cluster
 from fenceline.scenario.gates import Gate, GateChecker, gates_of, option_gates
@@ -172,6 +176,22 @@ def _configure_remote_runs(config: pytest.Config) -> None:
 def _runs_dir(config: pytest.Config) -> Path:
     """Return the parent of the run folders."""
     return Path(option(config, "runs-dir") or project_of(config).runs)
+
+
+def pytest_sessionstart(session: pytest.Session) -> None:
+    """Warn of a live run, and delete the project's expired runs."""
+    config = session.config
+    if option(config, "live"):
+        TerminalWriter(config)(EXPERIMENTAL)
+    # A replay has a runs folder of its own, and must not lose the run that it replays.
+    keeps_all = option(config, "runs-dir") or config.option.collectonly or hasattr(config, "workerinput")
+    try:
+        if not keeps_all and config.getini(KEEP_DAYS_INI):
+            from fenceline.report.retention import delete_expired
+
+            delete_expired(project_of(config), TerminalWriter(config))
+    except (FencelineError, TypeError) as error:  # pytest raises TypeError for a TOML value that is not a string
+        raise pytest.UsageError(f"fenceline: {error}") from None
 
 
 def pytest_report_header(config: pytest.Config) -> str:
@@ -386,6 +406,7 @@ def fenceline_context(request: pytest.FixtureRequest, fenceline_pool: ClusterPoo
     with reporting_full_disk(_runs_dir(config)):
         require_space(_runs_dir(config))
         run = Run(Run.new_folder(_runs_dir(config), title), info, fenceline_pool.log)
+    request.addfinalizer(functools.partial(os.close, mark_in_use(run.folder)))
     context = ScenarioContext(run, fenceline_pool, project_of(config).topologies, option(config, "release"))
     request.node.stash[_CONTEXT] = context
     request.node.stash[FAILURE_TEXT] = ""  # the reruns of a sweep share the item

@@ -11,6 +11,7 @@ from pathlib import Path
 
 from fenceline.judge.verdict import judge, load_run
 from fenceline.model.event import Event
+from fenceline.model.run_folder import check_hashes, run_hashes
 from fenceline.model.topology import Topology
 from fenceline.model.verdict import Verdict
 from tests.corpus import DATA
@@ -30,15 +31,19 @@ def archives() -> dict[str, Path]:
 
 def pack(run_folder: Path, group: str) -> Path:
     """Add the run in ``run_folder`` to the folder ``group`` of the corpus, and return its archive."""
-    files = {name: (run_folder / name).read_text() for name in _FILES}
+    check_hashes(run_folder)
+    files = {
+        name: (run_folder / name).read_text().replace(str(Path.cwd()), ".").replace(str(run_folder.parent), "runs")
+        for name in _FILES
+    }
     facts = {key: value for key, value in json.loads(files["run.json"]).items() if key in _FACTS}
+    facts["sha256"] = {name: hashlib.sha256(files[name].encode()).hexdigest() for name in run_hashes(run_folder)}
     files["run.json"] = json.dumps(facts)
     title = f"seed {facts['seed']}" if group == "chaos" else facts["scenario"]
     stem = re.sub(r"[^a-z0-9]+", "-", f"{facts['topology']} {title}".lower())[:90].strip("-")
     path = RUNS / group / f"{stem}-{timing_hash(files['events.jsonl'])[:6]}.json.xz"
     path.parent.mkdir(parents=True, exist_ok=True)
-    text = json.dumps(files).replace(str(Path.cwd()), ".").replace(str(run_folder.parent), "runs")
-    path.write_bytes(lzma.compress(text.encode()))
+    path.write_bytes(lzma.compress(json.dumps(files).encode()))
     return path
 
 

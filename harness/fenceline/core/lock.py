@@ -2,7 +2,10 @@
 
 from __future__ import annotations
 
+import contextlib
 import fcntl
+import os
+from pathlib import Path
 
 
 def try_lock(fd: int) -> bool:
@@ -12,3 +15,15 @@ def try_lock(fd: int) -> bool:
     except BlockingIOError:
         return False
     return True
+
+
+def mark_in_use(folder: Path) -> int:
+    """Take a shared lock on ``folder``, which keeps it from expiring. Closing the returned descriptor releases it.
+
+    Raises:
+        OSError: If the folder cannot be opened.
+    """
+    fd = os.open(folder, os.O_RDONLY | os.O_DIRECTORY)
+    with contextlib.suppress(OSError):  # on a file system without locks, nothing expires
+        fcntl.flock(fd, fcntl.LOCK_SH | fcntl.LOCK_NB)
+    return fd

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import configparser
+import re
 import shlex
 import tomllib
 from collections.abc import Iterable
@@ -13,6 +14,8 @@ from fenceline.core.errors import FencelineError
 
 #: pytest's ini option that names the folders of a project's own topologies, and its default.
 TOPOLOGIES_INI, TOPOLOGIES = "fenceline_topologies", "topologies"
+#: pytest's ini option for the days after which runs and campaigns are deleted.
+KEEP_DAYS_INI = "fenceline_keep_days"
 #: A folder that contains any of these is a project. The nearest such folder wins.
 _PROJECT_MARKERS = ("pytest.ini", "pyproject.toml", "features")
 
@@ -43,6 +46,20 @@ class Project:
         """The default parent of the output folders of chaos commands."""
         return self.root / "reports" / "chaos"
 
+    def keep_days(self) -> int | None:
+        """Return the days after which runs and campaigns are deleted, or None if all are kept.
+
+        Raises:
+            ProjectError: If the setting cannot be read, or is not a positive number.
+        """
+        text = " ".join(ini_words(self.root, KEEP_DAYS_INI))
+        if text and not re.fullmatch("[1-9][0-9]{0,5}", text):
+            raise ProjectError(
+                f"{self.root}: the pytest setting {KEEP_DAYS_INI} is {text!r}: give a number of days, such as 7, "
+                "or remove it to keep all runs"
+            )
+        return int(text) if text else None
+
     def check_outside(self, run_folder: Path) -> None:
         """Make sure that a saved run's folder was not taken for the project.
 
@@ -68,7 +85,7 @@ def current_project(start: Path | None = None) -> Project:
     """
     start = (start or Path.cwd()).absolute()
     root = enclosing_project(start) or start
-    return Project.of(root, ini_paths(root, TOPOLOGIES_INI))
+    return Project.of(root, ini_words(root, TOPOLOGIES_INI))
 
 
 def enclosing_project(start: Path) -> Path | None:
@@ -79,8 +96,8 @@ def enclosing_project(start: Path) -> Path | None:
     )
 
 
-def ini_paths(root: Path, option: str) -> list[str]:
-    """Return the paths that pytest's ini ``option`` lists in the pytest.ini of ``root``, or else its pyproject.toml.
+def ini_words(root: Path, option: str) -> list[str]:
+    """Return the words that pytest's ini ``option`` lists in the pytest.ini of ``root``, or else its pyproject.toml.
 
     Raises:
         ProjectError: If the file cannot be read.
@@ -94,9 +111,9 @@ def ini_paths(root: Path, option: str) -> list[str]:
         if toml.is_file():
             settings = tomllib.loads(toml.read_text()).get("tool", {}).get("pytest", {})
             paths = settings.get("ini_options", settings).get(option, [])
-            return shlex.split(paths) if isinstance(paths, str) else list(map(str, paths))
+            return list(map(str, paths)) if isinstance(paths, list) else shlex.split(str(paths))
     except OSError as error:
         raise ProjectError(f"{error.filename}: {error.strerror}") from error
-    except (configparser.Error, tomllib.TOMLDecodeError, UnicodeDecodeError) as error:
+    except (configparser.Error, ValueError) as error:
         raise ProjectError(f"{ini if ini.is_file() else toml}: {error}".replace("\n", " ")) from error
     return []

@@ -19,7 +19,13 @@ from fenceline.judge.timeline.outages import certain_outages, outages
 from fenceline.judge.timeline.requests import degraded_periods
 from fenceline.model.event import Event
 from fenceline.model.load import load_run_topology
-from fenceline.model.run_folder import MAX_EVENT_LOG_BYTES, read_run_file, reporting_bad_events
+from fenceline.model.run_folder import (
+    MAX_EVENT_LOG_BYTES,
+    AlteredRunError,
+    check_hashes,
+    read_run_file,
+    reporting_bad_events,
+)
 from fenceline.model.topology import Topology
 from fenceline.model.verdict import CheckResult, Judgement, Verdict
 
@@ -115,11 +121,13 @@ def load_run(folder: Path | str) -> tuple[list[Event], Topology]:
     An incomplete last line is skipped: the harness died while writing it.
 
     Raises:
+        AlteredRunError: If a file does not match its hash.
         OSError: If events.jsonl is missing, too large, or a link that leads out of the folder.
         ValueError: If any other line is not an event, or a fault has no recorded impact.
         fenceline.model.load.TopologyError: If the topology is missing or invalid.
     """
     folder = Path(folder)
+    check_hashes(folder)
     topology = load_run_topology(folder)
     text = read_run_file(folder, "events.jsonl", MAX_EVENT_LOG_BYTES)
     lines = text.split(b"\n")
@@ -151,7 +159,13 @@ def _lacks_impact(events: list[Event]) -> bool:
 
 
 def judge_folder(folder: Path | str) -> Judgement:
-    """Judge the saved run in ``folder``. Raise the errors of ``load_run`` and ``reporting_bad_events``."""
-    events, topology = load_run(folder)
+    """Judge the saved run in ``folder``. A run that was altered is BROKEN, whatever its log shows.
+
+    Raise the other errors of ``load_run``, and those of ``reporting_bad_events``.
+    """
+    try:
+        events, topology = load_run(folder)
+    except AlteredRunError as error:
+        return Judgement(Verdict.BROKEN, (CheckResult("evidence", Verdict.BROKEN, error.reason),))
     with reporting_bad_events(folder):
         return judge(events, topology)

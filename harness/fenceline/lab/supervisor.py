@@ -22,6 +22,7 @@ from types import FrameType
 from typing import Any
 
 from fenceline.core.errors import ClusterError, FaultError, FencelineError, MachineError
+from fenceline.core.lock import mark_in_use
 from fenceline.core.wait import Deadline
 from fenceline.judge import judgement_to_json
 from fenceline.lab.control import ClusterInfo, NameLock
@@ -130,6 +131,7 @@ class Supervisor:
 
     def _bring_up(self) -> None:
         self.log.clock = make_clock(self.spec.driver, self.spec.uri, time_scale=self.spec.time_scale)
+        mark_in_use(self.run.folder)  # until the supervisor exits
         self.run.begin(self.topology, {"python": sys.version.split()[0]})
         try:
             self._cluster = self._make_cluster(

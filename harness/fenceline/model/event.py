@@ -108,7 +108,7 @@ chaos.hit          scenario  {number, fault, when, state, doing, roles: {node: r
 chaos.skipped      scenario  {number, fault, reason}: the action was not injected, because it had nothing to act on
 chaos.end          scenario  {course: [state, ...]}: all actions of the schedule have been injected and healed.
                              ``course`` lists the states that the cluster went through, such as "taking over"
-scenario.end       scenario  {}
+scenario.end       scenario  {hashed: true}: run.json has the hashes of this log and of the topology
 broken             scenario  {reason}: the harness or its host failed
 =================  ========  ===============================================================================
 

@@ -6,9 +6,10 @@ The folder may be somebody else's, so no symbolic link in it is followed out of 
 from __future__ import annotations
 
 import errno
+import hashlib
 import re
 from collections.abc import Iterator
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from pathlib import Path
 from typing import Any
 
@@ -19,6 +20,20 @@ from fenceline.core.paths import UnsafePathError, confined
 from fenceline.model.documents import MAX_DOCUMENT_BYTES, errors_text, parse_json, regular_file
 
 MAX_EVENT_LOG_BYTES = 2 * 2**30
+#: The data of the event ``scenario.end``. It shows that run.json had hashes, which the runs of version 0.2 lack.
+HASHED = {"hashed": True}
+_HASHED_TEXT = re.compile(rb'"hashed":\s*true')
+_HASHED_FILES = ("events.jsonl", "topology.yaml")
+
+
+class AlteredRunError(FencelineError, ValueError):
+    """The log or the topology of a saved run does not match its hash. The run's verdict is BROKEN, for ``reason``."""
+
+    status = 2
+
+    def __init__(self, problem: str) -> None:
+        self.reason = f"{problem}: restore the original file, or run the scenario again"
+        super().__init__(f"BROKEN: {self.reason}")
 
 
 class BadEventError(FencelineError, ValueError):
@@ -53,6 +68,7 @@ class _Facts(BaseModel):
     repeated: bool = False  # whether the test id ends with the number of the repetition
     point_ns: int = 0  # when this run performed the action of a step "at every moment between ..."
     versions: dict[str, str | None] | None = None
+    sha256: dict[str, str] = {}  # see ``run_hashes``
     given: _TopologyReference | None = None  # the topology and the overrides that the scenario named
 
 
@@ -88,6 +104,8 @@ def reporting_bad_events(folder: Path | str) -> Iterator[None]:
     """
     try:
         yield
+    except AlteredRunError:
+        raise
     except (LookupError, TypeError, ValueError, AttributeError, ArithmeticError) as error:
         raise BadEventError(
             f"{Path(folder) / 'events.jsonl'}: an event's data does not fit its kind "
@@ -109,6 +127,44 @@ def read_run_facts(folder: Path) -> dict[str, Any]:
     except ValidationError as error:
         raise ValueError(errors_text(str(folder / "run.json"), error)) from error
     return facts
+
+
+def run_hashes(folder: Path) -> dict[str, str]:
+    """Return {file name: SHA-256} for the files in ``folder`` that the judge reads.
+
+    Missing files are left out: a campaign removes the logs of the episodes that passed.
+
+    Raises:
+        OSError: See ``read_run_file``.
+    """
+    hashes = {}
+    for name in _HASHED_FILES:
+        with suppress(FileNotFoundError), regular_file(run_file(folder, name), MAX_EVENT_LOG_BYTES).open("rb") as file:
+            hashes[name] = hashlib.file_digest(file, "sha256").hexdigest()
+    return hashes
+
+
+def check_hashes(folder: Path) -> None:
+    """Compare the log and the topology in ``folder`` with the hashes that the run saved when it ended.
+
+    A run that is still going on or was killed has none. It cannot pass, because its log has no end.
+
+    Raises:
+        AlteredRunError: If a file was changed, or the hashes were removed.
+        OSError: If one of the two files is there, but cannot be read.
+    """
+    try:
+        saved = read_run_facts(folder).get("sha256")
+    except (OSError, ValueError):
+        saved = None
+    if saved is None:
+        with suppress(FileNotFoundError):
+            if _HASHED_TEXT.search(read_run_file(folder, "events.jsonl", MAX_EVENT_LOG_BYTES)):
+                raise AlteredRunError(f"{folder / 'run.json'} is missing or damaged, or has lost its hashes (sha256)")
+        return
+    for name, actual in run_hashes(folder).items():
+        if saved.get(name) != actual:
+            raise AlteredRunError(f"{folder / name} was changed, and does not match its hash in run.json")
 
 
 def without_repetition(test_id: str) -> str:

@@ -12,12 +12,19 @@ from fenceline.chaos.local_runner import episode_runner
 from fenceline.chaos.schedule import SCHEDULE_FILE, check_topology_path, load_schedule
 from fenceline.core.errors import FencelineError
 from fenceline.core.places import shipped
-from fenceline.core.project import Project, ini_paths
+from fenceline.core.project import Project, ini_words
 from fenceline.core.trust import ALLOW_EXECUTABLE
 from fenceline.machines.drivers import DRIVERS, is_repeatable, repeatable_driver
 from fenceline.model.host_access import image_paths, is_inside, named_folders
 from fenceline.model.load import check_executable, check_paths, load_run_topology
-from fenceline.model.run_folder import MAX_EVENT_LOG_BYTES, read_run_facts, read_run_file, run_file
+from fenceline.model.run_folder import (
+    MAX_EVENT_LOG_BYTES,
+    AlteredRunError,
+    check_hashes,
+    read_run_facts,
+    read_run_file,
+    run_file,
+)
 from fenceline.report.explanation.commands import pytest_options
 from fenceline.scenario.options import FEATURES_INI
 from fenceline.scenario.run import software_fingerprint
@@ -47,11 +54,15 @@ def load_saved(folder: Path) -> SavedRun:
     """Load the run in ``folder``.
 
     Raises:
+        AlteredRunError: If it does not match its hashes.
         NotReplayableError: If it is not a reproducible run in virtual time.
     """
     try:
+        check_hashes(folder)
         facts = read_run_facts(folder)
         lines = tuple(read_run_file(folder, "events.jsonl", MAX_EVENT_LOG_BYTES).decode().splitlines())
+    except AlteredRunError:
+        raise
     except (OSError, ValueError) as error:
         raise NotReplayableError(f"{folder}: no saved run: {getattr(error, 'strerror', None) or error}") from error
     saved = SavedRun(folder, facts, lines)
@@ -159,7 +170,7 @@ def _trusted_feature(file: str, project: Project, folder: Path) -> Path:
             "project that it belongs to"
         )
     path = Path(os.path.abspath(path))
-    feature_folders = [project.root / name for name in ("features", *ini_paths(project.root, FEATURES_INI))]
+    feature_folders = [project.root / name for name in ("features", *ini_words(project.root, FEATURES_INI))]
     is_project_feature = any(
         path.is_relative_to(os.path.abspath(known)) for known in (*feature_folders, shipped("features"))
     )

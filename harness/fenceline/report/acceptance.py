@@ -14,7 +14,7 @@ from typing import Any
 
 from fenceline.judge import judge, load_run
 from fenceline.model.load import TopologyError
-from fenceline.model.run_folder import read_run_facts, reporting_bad_events
+from fenceline.model.run_folder import AlteredRunError, read_run_facts, reporting_bad_events
 from fenceline.model.verdict import Verdict, time_scale_text
 from fenceline.report.pages import render
 from fenceline.report.tables import worst_failover
@@ -102,14 +102,16 @@ def read_row(folder: Path, diagnostics: dict[str, list[dict[str, Any]]]) -> Row 
     ``diagnostics`` holds, by scenario name, the diagnostics that the scenario demonstrates.
     """
     try:
-        events, topology = load_run(folder)
         info = read_run_facts(folder)
+        name = str(info.get("scenario", folder.name))
+        events, topology = load_run(folder)
         with reporting_bad_events(folder):
             judgement = judge(events, topology)
             picture = "" if judgement.verdict is Verdict.PASS else timeline_svg(events, topology, judgement)
+    except AlteredRunError as error:
+        return Row(name, Verdict.BROKEN, error.reason, folder=str(folder))
     except (OSError, ValueError, TopologyError):
         return None
-    name = str(info.get("scenario", folder.name))
     worst = worst_failover(judgement)
     redundancy = judgement.figures.get("redundancy") or {}
     return Row(

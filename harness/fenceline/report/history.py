@@ -19,7 +19,7 @@ import yaml
 
 from fenceline.core.aliases import TOPOLOGY_KEYS, with_former_keys
 from fenceline.model.documents import parse_json, parse_yaml
-from fenceline.model.run_folder import read_run_facts, read_run_file, without_repetition
+from fenceline.model.run_folder import AlteredRunError, check_hashes, read_run_facts, read_run_file, without_repetition
 from fenceline.model.units import parse_duration
 from fenceline.model.verdict import Verdict, time_scale_text
 
@@ -163,7 +163,7 @@ def record_run(db: sqlite3.Connection, folder: Path | str) -> bool:
     folder = Path(folder).resolve()
     try:
         info = read_run_facts(folder)
-        verdict = parse_json(read_run_file(folder, "verdict.json"))
+        verdict = _checked_verdict(folder)
         topology = read_run_file(folder, "topology.yaml")
         figures = verdict["figures"]
         row = (
@@ -207,6 +207,17 @@ def record_run(db: sqlite3.Connection, folder: Path | str) -> bool:
     if outages and (budget := _budget_s(topology, max(outages, key=lambda outage: outage[2])[1])):
         db.execute("INSERT INTO budget VALUES (?, ?)", (inserted.lastrowid, budget))
     return not replaced
+
+
+def _checked_verdict(folder: Path) -> Any:
+    """Return the content of a run's verdict.json. A run that was altered is BROKEN, and has no outages."""
+    verdict = parse_json(read_run_file(folder, "verdict.json"))
+    try:
+        check_hashes(folder)
+    except AlteredRunError as error:
+        figures = dict.fromkeys(verdict["figures"], 0)
+        return {"verdict": Verdict.BROKEN, "reason": error.reason, "outages": [], "figures": figures}
+    return verdict
 
 
 def _budget_s(topology: bytes, service: str) -> float | None:

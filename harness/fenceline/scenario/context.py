@@ -172,9 +172,7 @@ class ScenarioContext:
 
     def _interrupted(self, error: KeyboardInterrupt) -> None:
         """End the run at once, without a verdict. Collecting the logs of a large cluster would take a minute."""
-        self.run.broken(error)
-        self.run.log.seal()
-        self.run.close_node_logs()
+        self.run.abandon(error)
         self.progress(f"interrupted and not judged; the partial log is in {self.run.folder}")
         self._cluster = None
         self.pool.close()

@@ -12,7 +12,7 @@ import pytest
 
 from fenceline.attach import DRIVER as ATTACH
 from fenceline.core import trust
-from fenceline.core.project import TOPOLOGIES, TOPOLOGIES_INI, Project, current_project
+from fenceline.core.project import KEEP_DAYS_INI, TOPOLOGIES, TOPOLOGIES_INI, Project, current_project
 from fenceline.machines import drivers
 from fenceline.model.release import Release
 
@@ -28,7 +28,7 @@ _OPTIONS: dict[str, dict[str, Any]] = {
     },
     "live": {
         "action": "store_true",
-        "help": f"with the driver {ATTACH}: really inject the faults; otherwise only print what would be done",
+        "help": f"experimental; with the driver {ATTACH}: really inject the faults, instead of printing them",
     },
     "exclude": {
         "action": "append",
@@ -118,6 +118,7 @@ def add_options(parser: pytest.Parser) -> None:
         group.addoption(_PREFIX + name, **settings)
     trust.add_options(group.addoption, _PREFIX.removeprefix("--"))
     parser.addini(TOPOLOGIES_INI, f"folders of the project's own topologies (default: {TOPOLOGIES})", type="paths")
+    parser.addini(KEEP_DAYS_INI, "delete runs and campaigns after this many days, except the latest failures")
     parser.addini(
         FEATURES_INI,
         "folders in which every feature file is a Fenceline feature; elsewhere a file needs at least one Fenceline "

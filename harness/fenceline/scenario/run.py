@@ -6,6 +6,7 @@ The folder holds everything needed to judge and inspect the run: ``run.json`` (s
 
 from __future__ import annotations
 
+import contextlib
 import json
 import platform
 import re
@@ -24,6 +25,7 @@ from fenceline.machines.drivers import DRIVERS
 from fenceline.machines.image.guest_image import find_any_image, required_key
 from fenceline.model.event import trace_hash
 from fenceline.model.load import dump_topology
+from fenceline.model.run_folder import HASHED, run_hashes
 from fenceline.model.topology import Topology
 from fenceline.model.verdict import CheckResult, Judgement, Verdict
 from fenceline.observe.log import EventLog
@@ -82,6 +84,7 @@ class Run:
         #: How often a guest computed for so long that the host's real time may have been added to its virtual time.
         #: Such a run may not be reproducible.
         self.bursts = 0
+        self._topology_hash = ""  # taken at the start, so that a change during the run shows too
 
     @staticmethod
     def new_folder(base: Path, scenario: str) -> Path:
@@ -106,6 +109,7 @@ class Run:
         self.close_node_logs()
         self.log.node_logs = NodeLogs(self.folder, topology.stack.log_format, self.log)
         replace_file(self.folder / "topology.yaml", dump_topology(topology))
+        self._topology_hash = run_hashes(self.folder)["topology.yaml"]
         # write this now, so that a cluster that never comes up can be reproduced too
         fingerprint = software_fingerprint(self.info.driver, topology) if self.log.clock.is_repeatable else {}
         replace_file(
@@ -195,6 +199,17 @@ class Run:
         if node_logs is not None:
             node_logs.close()
 
+    def abandon(self, error: BaseException) -> None:
+        """Record ``error``, and close the logs without judging them."""
+        self.broken(error)
+        self.log.seal()
+        self.close_node_logs()
+        with contextlib.suppress(OSError):  # the cluster must still be taken down
+            self._save_hashes()
+
+    def _save_hashes(self) -> None:
+        self.note(sha256=run_hashes(self.folder) | {"topology.yaml": self._topology_hash})
+
     def end(self) -> Judgement:
         """Close the scenario, judge the whole log and save the verdict.
 
@@ -202,7 +217,7 @@ class Run:
         """
         if is_full(self.folder):  # consoles and captures lose data without an error
             self.broken(DiskFullError(self.folder))
-        self.log.record("scenario", None, "scenario.end", {})
+        self.log.record("scenario", None, "scenario.end", HASHED)
         assert self.topology is not None
         with uninterrupted():
             events = self.log.seal()
@@ -211,6 +226,7 @@ class Run:
             if (failure := self.log.write_failure) is not None:
                 judgement = _without_evidence(judgement, failure)
             try:
+                self._save_hashes()
                 if self.log.clock.is_repeatable:
                     self.bursts = sum(event.kind == "burst" for event in events)
                     # two runs are identical if their hashes of the events (course) and of the traffic are equal

@@ -21,10 +21,11 @@ from typing import TYPE_CHECKING
 from fenceline.cli.arguments.base import LATEST
 from fenceline.cli.commands.cluster import interrupt_on_termination, log_progress
 from fenceline.cli.commands.formatting import print_json
-from fenceline.cli.commands.runs import latest_run
+from fenceline.cli.commands.runs import latest_run, reading_run
 from fenceline.core.clock import HOST_CLOCK
 from fenceline.core.disk_space import DiskFullError, reporting_full_disk
 from fenceline.core.errors import FencelineError, HostError
+from fenceline.core.lock import mark_in_use
 from fenceline.core.project import Project, current_project
 
 if TYPE_CHECKING:
@@ -58,6 +59,7 @@ def output_folder(project: Project, chosen: str | None, name: str) -> Path:
         folder = project.campaigns / f"{datetime.now(UTC).strftime('%Y%m%dT%H%M%S')}-{name}"
     try:
         folder.mkdir(parents=True, exist_ok=True)
+        mark_in_use(folder)  # until the command exits
     except OSError as error:
         raise HostError(f"{folder}: {error.strerror}; name another folder with --output") from error
     return folder
@@ -106,6 +108,7 @@ def run(args: argparse.Namespace) -> int:
     from fenceline.chaos.soak import Soak
     from fenceline.model.load import load_topology, name_for_schedules
     from fenceline.report.history import NAME
+    from fenceline.report.retention import delete_expired
 
     project = current_project()
     topology = load_topology(args.topology, project.topologies)
@@ -129,6 +132,7 @@ def run(args: argparse.Namespace) -> int:
         print(dump_schedule(first), end="")
         return 0
     folder, history = output_folder(project, args.output, topology.name), project.runs.parent / NAME
+    delete_expired(project, log_progress)
     soak = Soak(folder / "soak.csv") if args.keep else None
     guide = None
     if args.guided:
@@ -239,13 +243,14 @@ def load_schedule_or_run(name: str) -> Schedule:
 
     Raises:
         ScheduleError: If it is neither.
+        AlteredRunError: If the run does not match its hashes.
         ChaosError: If it is a feature file.
         ProjectError: If the current folder is that run folder, outside any project.
         TopologyError: If its topology is missing, or lies outside the folders that the user named.
     """
     from fenceline.chaos.run_to_schedule import schedule_of_run
     from fenceline.chaos.schedule import SCHEDULE_FILE, check_topology_path, load_schedule
-    from fenceline.model.run_folder import run_file
+    from fenceline.model.run_folder import check_hashes, run_file
 
     project = current_project()
     path = latest_run(project.runs) if name == LATEST else Path(name)
@@ -254,6 +259,8 @@ def load_schedule_or_run(name: str) -> Schedule:
     file = run_file(path, SCHEDULE_FILE) if path.is_dir() else path
     if (file.parent / "events.jsonl").exists():
         project.check_outside(file.parent)
+        with reading_run(file.parent):
+            check_hashes(file.parent)
     is_saved = file == path or file.is_file()
     schedule = load_schedule(file) if is_saved else schedule_of_run(path)
     check_topology_path(schedule, file, project.topologies)

@@ -43,6 +43,7 @@ def nightly(args: argparse.Namespace) -> int:
     from fenceline.chaos.workers.pool import WorkerPool
     from fenceline.chaos.workers.process import worker_command
     from fenceline.report.history import NAME
+    from fenceline.report.retention import delete_expired
 
     project, plan = current_project(), load_plan(args.plan)
     baseline = project_baseline(project, args.baseline)
@@ -51,6 +52,7 @@ def nightly(args: argparse.Namespace) -> int:
     if args.seed is not None:
         plan = plan.model_copy(update={"seed": args.seed})
     folder = output_folder(project, args.output, Path(args.plan).stem)
+    delete_expired(project, log_progress)
     require_space(folder)
     history = project.runs.parent / NAME
     generator_for = _generators(plan, project)

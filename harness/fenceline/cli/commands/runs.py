@@ -13,7 +13,7 @@ from fenceline.cli.commands.cluster import log_progress, runs_dir
 from fenceline.cli.commands.formatting import judgement_text, print_json
 from fenceline.core.errors import FencelineError
 from fenceline.core.project import current_project
-from fenceline.model.run_folder import reporting_bad_events
+from fenceline.model.run_folder import AlteredRunError, reporting_bad_events
 
 #: The exit status of ``judge`` for each verdict. BROKEN shares 2 with usage errors: neither says anything about the
 #: cluster.
@@ -67,6 +67,8 @@ def reading_run(folder: Path) -> Iterator[None]:
     with reporting_bad_events(folder):
         try:
             yield
+        except AlteredRunError:
+            raise
         except ValueError as error:
             raise NoRunError(f"not an event log: {error}") from error
         except OSError as error:
@@ -111,7 +113,7 @@ def _warn_if_verdict_changed(folder: Path, verdict: str) -> None:
     except (OSError, ValueError, KeyError, TypeError):
         return
     if saved != verdict and isinstance(saved, str) and saved in EXIT:
-        log_progress(f"the saved verdict was {saved}: the judge has changed since, or the run continued")
+        log_progress(f"the saved verdict was {saved}: the judge or the run's files have changed since")
 
 
 def topology_check(args: argparse.Namespace) -> int:

@@ -63,6 +63,8 @@ testpaths = features
 norecursedirs = .* config adopted reports
 fenceline_features = features
 fenceline_topologies = topologies
+# Older runs and campaigns are deleted. The history and the latest failures stay.
+fenceline_keep_days = 7
 markers =
     acceptance: what the adopted cluster must survive
 """

@@ -1,0 +1,83 @@
+"""Deletes a project's old runs and campaigns. The history and the latest failures stay."""
+
+from __future__ import annotations
+
+import contextlib
+import os
+import re
+import shutil
+from collections.abc import Callable, Iterator
+from pathlib import Path
+
+from fenceline.core.clock import HOST_CLOCK
+from fenceline.core.interrupts import uninterrupted
+from fenceline.core.lock import try_lock
+from fenceline.core.project import KEEP_DAYS_INI, Project
+from fenceline.model.documents import parse_json
+from fenceline.model.run_folder import read_run_facts, read_run_file, without_repetition
+from fenceline.model.verdict import Verdict
+
+#: The name of a run's or a campaign's folder: its start time and its title.
+_GENERATED_NAME = re.compile(r"\d{8}T\d{6}(\.\d{3})?-[\w-]*")
+_DAY_S = 86_400
+
+
+def delete_expired(project: Project, progress: Callable[[str], object]) -> None:
+    """Delete the runs and campaigns of ``project`` in which nothing has changed for its ``keep_days``.
+
+    A folder stays if it is in use (``core.lock.mark_in_use``), or has the latest run of a test with a verdict other
+    than PASS. A folder that cannot be deleted is reported to ``progress``.
+
+    Raises:
+        ProjectError: If the setting is invalid.
+    """
+    if (days := project.keep_days()) is None:
+        return
+    limit_s, deleted = HOST_CLOCK.time_of_day() - days * _DAY_S, 0
+    for base in (project.runs, project.campaigns):
+        later_failures: set[tuple[str, ...]] = set()
+        for folder in sorted(base.glob("*"), reverse=True):
+            try:
+                runs = _runs_in(folder)
+                failures = set(_failures(folder, runs))
+                if runs and failures <= later_failures:
+                    deleted += _delete_if_idle(folder, limit_s)
+                later_failures |= failures
+            except FileNotFoundError:  # another process is changing or deleting it
+                continue
+            except OSError as error:
+                progress(f"{folder} was not deleted: {error}")
+    if deleted:
+        progress(f"deleted {deleted} runs and campaigns that were older than {days} days ({KEEP_DAYS_INI})")
+
+
+def _runs_in(folder: Path) -> list[Path]:
+    """Return the runs in or below ``folder``, or none unless Fenceline made that folder for this user."""
+    if not _GENERATED_NAME.fullmatch(folder.name) or folder.is_symlink() or folder.stat().st_uid != os.geteuid():
+        return []
+    return [path.parent for path in folder.rglob("run.json") if path.with_name("topology.yaml").exists()]
+
+
+def _failures(folder: Path, runs: list[Path]) -> Iterator[tuple[str, ...]]:
+    """Yield (test or campaign, topology, verdict) for each of the ``runs`` in ``folder`` that did not pass."""
+    for run in runs:
+        with contextlib.suppress(FileNotFoundError, ValueError, LookupError, TypeError):  # it was never judged
+            if (verdict := parse_json(read_run_file(run, "verdict.json"))["verdict"]) != Verdict.PASS:
+                facts = read_run_facts(run)
+                test = without_repetition(facts["origin"]) if facts.get("repeated") else facts["origin"]
+                yield test if run == folder else folder.name.partition("-")[2], facts["topology"], str(verdict)
+
+
+def _delete_if_idle(folder: Path, limit_s: float) -> bool:
+    """Delete ``folder`` unless it is in use or has changed after the Unix time ``limit_s``. Return whether it went."""
+    if folder.stat().st_mtime > limit_s or any(path.lstat().st_mtime > limit_s for path in folder.rglob("*")):
+        return False
+    fd = os.open(folder, os.O_RDONLY | os.O_DIRECTORY)
+    try:
+        if not try_lock(fd):
+            return False
+        with uninterrupted():  # the rest of a folder would not be recognised again
+            shutil.rmtree(folder)
+        return True
+    finally:
+        os.close(fd)

@@ -1,0 +1,87 @@
+"""Old runs and campaigns are deleted, and nothing else is."""
+
+from __future__ import annotations
+
+import json
+import os
+import subprocess
+import sys
+from pathlib import Path
+
+import pytest
+
+from fenceline.cli import main
+from fenceline.cli.commands.chaos import output_folder
+from fenceline.core.project import Project, ProjectError
+from fenceline.report.retention import delete_expired
+
+
+@pytest.fixture
+def project(tmp_path) -> Project:
+    assert main(["init", str(tmp_path)]) == 0
+    return Project.of(tmp_path)
+
+
+def old_folder(base: Path, day: int, verdict: str | None = "PASS", name: str = "a", inner: str = "") -> Path:
+    """Create a folder with a run in its subfolder ``inner``, last changed long ago."""
+    folder = base / f"202001{day:02d}T000000-{name}"
+    (folder / inner).mkdir(parents=True)
+    (folder / inner / "run.json").write_text(json.dumps({"origin": name, "topology": "web"}))
+    (folder / inner / "topology.yaml").touch()
+    if verdict:
+        (folder / inner / "verdict.json").write_text(json.dumps({"verdict": verdict}))
+    for path in (folder, *folder.rglob("*")):
+        os.utime(path, (0, 0))
+    return folder
+
+
+@pytest.mark.parametrize(("kind", "inner"), [("runs", ""), ("campaigns", "episodes/00000/run")])
+def test_only_recent_folders_and_the_latest_failures_stay(project, kind, inner):
+    base = getattr(project, kind)
+    verdicts = ["FAIL", "FAIL", "BROKEN", None, "PASS", "PASS"]
+    folders = [old_folder(base, day, verdict, inner=inner) for day, verdict in enumerate(verdicts, 2)]
+    other_test = old_folder(base, 1, "FAIL", "b", inner)
+    (folders[5] / inner / "run.json").touch()
+    (base.parent / "history.sqlite").write_text("history")
+    delete_expired(project, print)
+    assert set(base.iterdir()) == {other_test, folders[1], folders[2], folders[5]}
+    assert (base.parent / "history.sqlite").read_text() == "history"
+
+
+def test_foreign_folders_and_the_targets_of_links_stay(project):
+    outside = old_folder(project.root / "elsewhere", 1)
+    renamed = old_folder(project.runs, 2).rename(project.runs / "keep-this")
+    no_run, link, expired = project.runs / "20200103T000000-a", project.runs / outside.name, old_folder(project.runs, 4)
+    no_run.mkdir()
+    link.symlink_to(outside)
+    (expired / "link").symlink_to(outside)
+    for path in (no_run, link, expired / "link", expired):
+        os.utime(path, (0, 0), follow_symlinks=False)
+    delete_expired(project, print)
+    assert set(project.runs.iterdir()) == {renamed, no_run, link} and (outside / "run.json").exists()
+
+
+def test_a_campaign_that_is_resumed_stays(project):
+    folder = output_folder(project, str(old_folder(project.campaigns, 1)), "a")
+    delete_expired(project, print)
+    assert folder.exists()
+
+
+def test_nothing_is_deleted_without_the_setting(tmp_path):
+    folder = old_folder(Project.of(tmp_path).runs, 1)
+    delete_expired(Project.of(tmp_path), print)
+    assert folder.exists()
+
+
+@pytest.mark.parametrize("value", ["0", "-1", "0.5", '"7 days"', "true"])
+def test_a_bad_setting_is_refused(tmp_path, value):
+    (tmp_path / "pyproject.toml").write_text(f"[tool.pytest.ini_options]\nfenceline_keep_days = {value}\n")
+    with pytest.raises(ProjectError, match="fenceline_keep_days .* give a number of days"):
+        delete_expired(Project.of(tmp_path), print)
+
+
+@pytest.mark.parametrize(("option", "stays"), [("-q", False), ("--runs-dir=other", True)])
+def test_pytest_applies_the_setting_of_a_generated_project(project, option, stays):
+    folder = old_folder(project.runs, 1)
+    done = subprocess.run([sys.executable, "-m", "pytest", "topologies", option], cwd=project.root, timeout=600)
+    assert done.returncode == pytest.ExitCode.NO_TESTS_COLLECTED and folder.exists() == stays
