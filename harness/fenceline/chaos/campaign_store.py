@@ -20,7 +20,10 @@ from fenceline.chaos.plan import CampaignPlan
 from fenceline.chaos.schedule import check_topology_path, parse_schedule
 from fenceline.core.disk_space import reporting_full_disk
 from fenceline.core.errors import FencelineError
-from fenceline.core.paths import confined
+from fenceline.core.paths import (
+    confined,
+    database_file,
+)
 from fenceline.model.documents import parse_yaml
 from fenceline.report.allure_html import RESULTS
 
@@ -77,7 +80,7 @@ class CampaignStore:
     """
 
     def __init__(self, folder: Path, plan: CampaignPlan) -> None:
-        self.path = confined(folder, STORE_FILE)
+        self.path = database_file(folder / STORE_FILE)
         confined(folder, RESULTS)
         episodes = confined(folder, EPISODES)
         for path in (*episodes.glob("*"), *episodes.glob("*/*")):

@@ -12,6 +12,9 @@ from pathlib import Path
 from typing import Any
 
 from fenceline.core.errors import FencelineError, UnreadableOutput
+from fenceline.core.paths import (
+    replace_file,
+)
 from fenceline.report.trend import MIN_SAMPLES, Sample, trend
 
 _ALPHA = 0.05
@@ -44,7 +47,7 @@ class Soak:
     _start_s: float | None = None
 
     def __post_init__(self) -> None:
-        self.path.write_text("hours,what,value,block\n")
+        replace_file(self.path, "hours,what,value,block\n")
 
     def hours(self, now_s: float) -> float:
         """Return the hours since the first call. ``now_s`` is the time on the cluster's clock."""

@@ -11,6 +11,9 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from fenceline.core.errors import FencelineError
+from fenceline.core.paths import (
+    real_path,
+)
 
 #: pytest's ini option that names the folders of a project's own topologies, and its default.
 TOPOLOGIES_INI, TOPOLOGIES = "fenceline_topologies", "topologies"
@@ -68,7 +71,7 @@ class Project:
         Raises:
             ProjectError: If the project's root is ``run_folder`` or lies inside it.
         """
-        if self.root.resolve().is_relative_to(run_folder.resolve()):
+        if real_path(self.root).is_relative_to(real_path(run_folder)):
             raise ProjectError(
                 f"{run_folder} is a run folder, not a project: change to your own project's folder and "
                 "name the run from there"

@@ -11,6 +11,10 @@ import tempfile
 from collections.abc import Iterable, Iterator, Sequence
 from pathlib import Path
 
+from fenceline.core.paths import (
+    UnusablePathError,
+    real_path,
+)
 from fenceline.core.project import TOPOLOGIES, enclosing_project
 from fenceline.core.trust import ALLOW_PATH
 from fenceline.model.apt_source import source_paths
@@ -75,25 +79,25 @@ def named_folders(folder: Path | None, project_folders: Sequence[Path] = ()) -> 
     """
     folders = [enclosing_project(start) for start in (Path.cwd(), *project_folders)]
     if folder is not None:
-        folder = _real(folder)
+        folder = real_path(folder)
         folders += [folder, folder.parent if folder.name == TOPOLOGIES else enclosing_project(folder)]
-    return [real for real in dict.fromkeys(_real(path) for path in folders if path) if not _is_shared(real)]
+    return [real for real in dict.fromkeys(real_path(path) for path in folders if path) if not _is_shared(real)]
 
 
 def _is_shared(folder: Path) -> bool:
-    if any(_real(wide).is_relative_to(folder) for wide in (os.path.expanduser("~"), tempfile.gettempdir())):
+    if any(real_path(wide).is_relative_to(folder) for wide in (os.path.expanduser("~"), tempfile.gettempdir())):
         return True
     return folder.is_dir() and bool(folder.stat().st_mode & stat.S_ISVTX)
 
 
-def _real(path: str | Path) -> Path:
-    return Path(os.path.realpath(path))
-
-
 def is_inside(path: str | Path, folders: Iterable[Path]) -> bool:
-    """Return whether ``path`` lies in one of ``folders`` once all symbolic links are resolved."""
-    real = _real(path)
-    return any(real.is_relative_to(_real(folder)) for folder in folders)
+    """Return whether ``path`` lies in one of ``folders`` once all symbolic links are resolved.
+
+    Raises:
+        UnusablePathError: If that cannot be determined.
+    """
+    real = real_path(path)
+    return any(real.is_relative_to(real_path(folder)) for folder in folders)
 
 
 def path_problem(path: str | Path, folders: Sequence[Path]) -> str | None:
@@ -106,7 +110,10 @@ def path_problem(path: str | Path, folders: Sequence[Path]) -> str | None:
     pending, visited = [Path(path)], set()
     while pending:
         entry = pending.pop()
-        real = _real(entry)
+        try:
+            real = real_path(entry)
+        except UnusablePathError as error:
+            return error.message
         if not is_inside(real, allowed):
             subject = f"{entry} is" if real == entry else f"{entry} leads to {real}, which is"
             return (

@@ -13,6 +13,10 @@ from pydantic import ValidationError
 
 from fenceline.core.aliases import TOPOLOGY_KEYS, with_current_keys
 from fenceline.core.errors import FencelineError
+from fenceline.core.paths import (
+    UnusablePathError,
+    real_path,
+)
 from fenceline.core.places import shipped
 from fenceline.core.trust import ALLOW_EXECUTABLE, ALLOW_PATH, NAMED_TOPOLOGIES
 from fenceline.model.declared_daemons import declare_folder
@@ -125,7 +129,7 @@ def _declare_daemons(path: Path, folders: Sequence[Path]) -> None:
 
     Nothing is registered for a shipped topology, or from outside ``folders`` and the paths of ``--allow-path``.
     """
-    daemons = path.absolute().parent.resolve().parent / "daemons"
+    daemons = real_path(path.absolute().parent).parent / "daemons"
     is_allowed = is_inside(daemons.parent, folders) or is_inside(daemons, ALLOW_PATH.paths)
     if path.parent == TOPOLOGY_DIR or not is_allowed:
         return
@@ -183,9 +187,9 @@ def check_executable(topology: Topology, source: Path, project_folders: Sequence
 def is_own_topology(path: Path, project_folders: Sequence[Path]) -> bool:
     """Return whether the file is shipped, is directly in one of the ``project_folders``, or was given on the
     command line."""
-    folder = path.absolute().parent.resolve()
+    folder = real_path(path.absolute().parent)
     return (
-        folder in [known.resolve() for known in (*project_folders, TOPOLOGY_DIR)]
+        folder in [real_path(known) for known in (*project_folders, TOPOLOGY_DIR)]
         or path.absolute() in NAMED_TOPOLOGIES.paths
     )
 
@@ -209,7 +213,13 @@ def _resolve_paths(raw: dict[str, Any], folder: Path) -> dict[str, Any]:
 
     def resolve(name: str) -> str:
         # validation reports a name with control characters
-        return os.path.realpath(folder / os.path.expanduser(name)) if name.isprintable() else name
+        if not name.isprintable():
+            return name
+        path = folder / os.path.expanduser(name)
+        try:
+            return str(real_path(path))
+        except UnusablePathError:  # ``check_paths`` refuses it, and names the field
+            return str(path)
 
     stack, nodes = raw.get("stack"), raw.get("nodes")
     if isinstance(stack, dict) and isinstance(stack.get("config"), str):

@@ -16,7 +16,11 @@ from typing import Any
 from pydantic import BaseModel, ConfigDict, Field, ValidationError
 
 from fenceline.core.errors import FencelineError
-from fenceline.core.paths import UnsafePathError, confined
+from fenceline.core.paths import (
+    UnsafePathError,
+    UnusablePathError,
+    confined,
+)
 from fenceline.model.documents import MAX_DOCUMENT_BYTES, errors_text, parse_json, regular_file
 
 MAX_EVENT_LOG_BYTES = 2 * 2**30
@@ -80,6 +84,8 @@ def run_file(folder: Path, name: str) -> Path:
     """
     try:
         return confined(folder, name)
+    except UnusablePathError:
+        raise
     except UnsafePathError as error:
         raise OSError(
             errno.ELOOP, "a symbolic link that leads out of the run folder: replace it with a copy", str(folder / name)

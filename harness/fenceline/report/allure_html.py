@@ -17,7 +17,11 @@ from pathlib import Path
 from urllib.parse import quote, unquote, urlsplit
 
 from fenceline.core.errors import FencelineError
-from fenceline.core.paths import confined
+from fenceline.core.paths import (
+    confined,
+    plain_file,
+    replace_file,
+)
 from fenceline.core.places import cache_dir
 from fenceline.report.allure_metadata import categories
 
@@ -65,7 +69,7 @@ def allure_html(results: Path, target: Path, trend: Path | None = None) -> Path:
     node = shutil.which("node")
     if node is None:
         raise NoAllure("no Allure report: Node is not installed (apt-get install nodejs npm)")
-    history = confined(target.absolute().parent, target.with_suffix(".history.jsonl").name)
+    history = plain_file(target.absolute().with_suffix(".history.jsonl"))
     program = _installed_program()
     with tempfile.TemporaryDirectory(prefix="fl-allure-") as scratch:
         linked = _copy_with_relative_links(results, Path(scratch) / RESULTS, target.absolute().parent)
@@ -95,7 +99,7 @@ def allure_html(results: Path, target: Path, trend: Path | None = None) -> Path:
         if trend is not None:
             link = _TREND_LINK.format(quote(os.path.relpath(trend, target.parent)))
             text = re.sub("<body[^>]*>", lambda body: body[0] + link, text, count=1)
-        target.write_text(text)
+        replace_file(target, text)
     return target
 
 

@@ -18,6 +18,9 @@ from typing import Any
 import yaml
 
 from fenceline.core.aliases import TOPOLOGY_KEYS, with_former_keys
+from fenceline.core.paths import (
+    database_file,
+)
 from fenceline.model.documents import parse_json, parse_yaml
 from fenceline.model.run_folder import AlteredRunError, check_hashes, read_run_facts, read_run_file, without_repetition
 from fenceline.model.units import parse_duration
@@ -135,8 +138,9 @@ def opened(path: Path | str) -> Iterator[sqlite3.Connection]:
 
     Raises:
         sqlite3.Error: If the file is not an SQLite database or cannot be written.
+        OSError: See ``database_file``.
     """
-    path = Path(path)
+    path = database_file(Path(path))
     path.parent.mkdir(parents=True, exist_ok=True)
     with closing(sqlite3.connect(path, timeout=30)) as db:
         db.execute("PRAGMA foreign_keys = ON")

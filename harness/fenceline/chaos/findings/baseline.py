@@ -14,7 +14,10 @@ from pydantic import AfterValidator, BeforeValidator, Field, ValidationError
 from fenceline.chaos.findings.finding import LATER, NO_FAULT, Finding, fault_name
 from fenceline.core.aliases import current_invariant
 from fenceline.core.errors import FencelineError
-from fenceline.core.paths import replace_file
+from fenceline.core.paths import (
+    plain_file,
+    replace_file,
+)
 from fenceline.faults import FAULTS
 from fenceline.judge.registry import INVARIANTS
 from fenceline.model.documents import errors_text, parse_yaml, regular_file
@@ -147,7 +150,7 @@ def add_entries(path: Path, entries: Iterable[Entry]) -> str:
     Raises:
         BaselineError: If the file is invalid or cannot be written. It is then unchanged.
     """
-    before, entries = _read(path) if path.exists() else "", list(entries)
+    before, entries = _read(path) if plain_file(path).exists() else "", list(entries)
     added = "\n".join(
         yaml.safe_dump([entry.model_dump(exclude_none=True)], sort_keys=False, allow_unicode=True, width=2**20)
         for entry in entries
@@ -164,7 +167,7 @@ def add_entries(path: Path, entries: Iterable[Entry]) -> str:
             "'[]' or '...'"
         )
     try:
-        replace_file(path.resolve(), after)
+        replace_file(path, after)
     except OSError as error:
         raise BaselineError(f"{path}: {error.strerror}; name another file with --baseline") from error
     return added

@@ -30,6 +30,10 @@ from fenceline.core.clock import HOST_CLOCK
 from fenceline.core.disk_space import DiskFullError, reporting_full_disk, require_space
 from fenceline.core.errors import FencelineError
 from fenceline.core.interrupts import uninterrupted
+from fenceline.core.paths import (
+    UnusablePathError,
+    real_path,
+)
 from fenceline.core.trust import PERMISSIONS
 from fenceline.core.wait import Deadline
 from fenceline.host.process import signal_child
@@ -209,7 +213,7 @@ def files_to_send(root: Path) -> Iterator[Path]:
     Left out are ``config/`` in ``root`` or in an adopted project, hidden files, keys, the output of earlier runs, and
     symbolic links to anything that is not sent itself.
     """
-    root = root.resolve()
+    root = real_path(root)
     candidates = []
     for folder, folders, files in os.walk(root):
         here = Path(folder)
@@ -218,7 +222,10 @@ def files_to_send(root: Path) -> Iterator[Path]:
             here / name for name in sorted(files) if name.endswith(_SENT_SUFFIXES) and not name.startswith(".")
         ]
     texts = {path for path in candidates if not path.is_symlink() and _is_text(path)}
-    yield from (path.relative_to(root) for path in candidates if Path(os.path.realpath(path)) in texts)
+    for path in candidates:
+        with contextlib.suppress(UnusablePathError):
+            if real_path(path) in texts:
+                yield path.relative_to(root)
 
 
 def _is_sent(folder: Path, root: Path) -> bool:

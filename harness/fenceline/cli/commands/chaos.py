@@ -26,6 +26,10 @@ from fenceline.core.clock import HOST_CLOCK
 from fenceline.core.disk_space import DiskFullError, reporting_full_disk
 from fenceline.core.errors import FencelineError, HostError
 from fenceline.core.lock import mark_in_use
+from fenceline.core.paths import (
+    replace_file,
+    write_output,
+)
 from fenceline.core.project import Project, current_project
 
 if TYPE_CHECKING:
@@ -317,7 +321,7 @@ def coverage(args: argparse.Namespace) -> int:
     print(coverage_text(counts, states, faults))
     picture = Path(args.output) if args.output else path.with_name("coverage.svg")
     try:
-        picture.write_text(coverage_svg(counts, states, faults))
+        write_output(picture, coverage_svg(counts, states, faults))
     except OSError as error:
         raise HostError(f"{picture}: {error.strerror}; name another file with --output") from error
     print(picture)
@@ -359,9 +363,9 @@ def shrink(args: argparse.Namespace) -> int:
     ]
     text = feature_text(FailingSchedule(result.schedule, result.invariant, str(result.after)), topology, notes)
     try:
-        (folder / SCHEDULE_FILE).write_text(dump_schedule(result.schedule))
+        replace_file(folder / SCHEDULE_FILE, dump_schedule(result.schedule))
         feature.parent.mkdir(parents=True, exist_ok=True)
-        feature.write_text(text)
+        write_output(feature, text)
     except OSError as error:
         raise HostError(f"{error.filename}: {error.strerror}; name another place with --output or --feature") from error
     print(

@@ -9,7 +9,10 @@ from pathlib import Path
 from fenceline.cli.commands.cluster import log_progress, runs_dir
 from fenceline.cli.commands.formatting import print_json
 from fenceline.core.errors import FencelineError
-from fenceline.core.paths import confined
+from fenceline.core.paths import (
+    confined,
+    write_output,
+)
 
 
 class NoHistoryError(FencelineError):
@@ -29,8 +32,7 @@ def report(args: argparse.Namespace) -> int:
     from fenceline.report.history_page import history_page
 
     base = runs_dir(args.runs_dir)
-    # The folder may come from somebody else, so a symlink in it must not redirect a write to outside it.
-    path = Path(args.history) if args.history else confined(base.parent, history.NAME)
+    path = Path(args.history) if args.history else base.parent / history.NAME
     target = Path(args.output) if args.output else confined(base.parent, "history.html")
     if not path.is_file() and not any(base.glob("*/verdict.json")):
         raise _no_runs(base)  # Check first, so that no empty history is created.
@@ -41,7 +43,7 @@ def report(args: argparse.Namespace) -> int:
         if not runs:
             raise _no_runs(base)
         target.parent.mkdir(parents=True, exist_ok=True)
-        target.write_text(history_page(runs, target.parent.resolve()))
+        write_output(target, history_page(runs, target.parent.resolve()))
     except sqlite3.Error as error:
         raise NoHistoryError(f"{path}: not a usable history: {error}") from error
     log_progress(f"{len(runs)} runs, {new_count} of them new in {path}")

@@ -11,6 +11,9 @@ from pathlib import Path
 from fenceline.cli.commands.cluster import log_progress
 from fenceline.core.distribution import DISTRIBUTION
 from fenceline.core.errors import FencelineError
+from fenceline.core.paths import (
+    confined,
+)
 from fenceline.core.places import documentation
 
 _TEMPLATES = Path(__file__).with_name("project")
@@ -48,7 +51,7 @@ def init(args: argparse.Namespace) -> int:
     if args.ci != "none":
         name, source = CI[args.ci]
         files |= {name: source, _PLAN: _PLAN, _BASELINE: _BASELINE}
-    existing = [name for name in files if (folder / name).exists() or (folder / name).is_symlink()]
+    existing = [name for name in files if (folder / name).is_symlink() or confined(folder, name).exists()]
     if _has_pytest_settings(folder / "pyproject.toml"):
         existing.append("pyproject.toml (pytest.ini would hide its pytest settings)")
     if existing:

@@ -12,6 +12,9 @@ from fenceline.cli.arguments.base import LATEST
 from fenceline.cli.commands.cluster import log_progress, runs_dir
 from fenceline.cli.commands.formatting import judgement_text, print_json
 from fenceline.core.errors import FencelineError
+from fenceline.core.paths import (
+    confined,
+)
 from fenceline.core.project import current_project
 from fenceline.model.run_folder import AlteredRunError, reporting_bad_events
 
@@ -84,7 +87,7 @@ def latest_run(base: Path) -> Path:
     logs = sorted(base.glob("*/events.jsonl"))
     if not logs:
         raise NoRunError(f"no runs in {base}: run pytest first, or name their folder with --runs-dir")
-    return logs[-1].parent
+    return confined(base, logs[-1].parent.name)
 
 
 def run_folder(name: str, base: Path) -> Path:

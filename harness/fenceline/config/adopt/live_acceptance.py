@@ -21,6 +21,9 @@ from fenceline.config.adopt.acceptance import (
     read_rows,
     run_pytest,
 )
+from fenceline.core.paths import (
+    replace_file,
+)
 from fenceline.model.verdict import Verdict
 from fenceline.scenario.live_plan import note_skipped
 
@@ -52,7 +55,7 @@ def run_live(project: Path, options: Sequence[str], include_failed: bool) -> Pat
     for title in failed:
         note_skipped(folder / LIVE, title, _FAILED_IN_REHEARSAL)
     if rehearsal:
-        (folder / REHEARSAL).write_text(os.path.basename(rehearsal) + "\n")
+        replace_file(folder / REHEARSAL, os.path.basename(rehearsal) + "\n")
     return folder
 
 
