@@ -35,10 +35,19 @@ from fenceline.model.verdict import Verdict
 from fenceline.scenario.feature_file import FeatureFile, collect, group_by_cluster
 from fenceline.scenario.gates import Gate, GateChecker, gates_of, option_gates
 from fenceline.scenario.names import CONTEXT_FIXTURE, GATE, REPEAT, REPEAT_TAG
-from fenceline.scenario.options import ATTACH, add_options, add_short_options, option, option_arguments, project_of
+from fenceline.scenario.options import (
+    ATTACH,
+    FEATURES_INI,
+    add_options,
+    add_short_options,
+    option,
+    option_arguments,
+    project_of,
+)
 from fenceline.scenario.result_output import (
     FAILURE_TEXT,
     TerminalWriter,
+    escape_terminal_output,
     failover_times,
     record_in_history,
     report_result,
@@ -199,7 +208,10 @@ def pytest_report_header(config: pytest.Config) -> str:
 
 
 def pytest_collect_file(file_path: Path, parent: pytest.Collector) -> FeatureFile | None:
-    return collect(file_path, parent) if file_path.suffix == ".feature" else None
+    feature = collect(file_path, parent) if file_path.suffix == ".feature" else None
+    if feature is not None:
+        escape_terminal_output(parent.config)
+    return feature
 
 
 def pytest_generate_tests(metafunc: pytest.Metafunc) -> None:
@@ -308,6 +320,8 @@ def _enter_user_namespace(config: pytest.Config) -> None:
 @pytest.hookimpl(optionalhook=True)
 def pytest_xdist_node_collection_finished(node: Any, ids: list[str]) -> None:
     """Make the xdist controller, which collects nothing itself, wait for its workers to clean up."""
+    if node.config.getini(FEATURES_INI):  # a feature that cannot be collected has no id
+        escape_terminal_output(node.config)
     if any(".feature::" in test_id for test_id in ids):
         _end_on_sigterm(node.config)
         node.nodemanager.EXIT_TIMEOUT = _WORKER_EXIT_TIMEOUT_S

@@ -230,7 +230,9 @@ def test_adopt_prints_diagnostics_and_the_path_of_adoption_md(tmp_path, monkeypa
         (tmp_path / name).write_text(text)
     assert main(["adopt", "crm.txt", "corosync.conf"]) == 0
     out = capsys.readouterr().out
-    assert "crm.txt:19: error: cli-ban-g-on-two was left" in out and "1 error," in out and "pair/adoption.md" in out
+    assert (
+        "crm.txt:19: error: cli-ban-g-on-two was left" in out and "1 error," in out and ".fenceline/adoption.md" in out
+    )
     assert "failover budget: token 3 s + consensus 3.6 s" in out
     assert main(["adopt", "crm.txt", "corosync.conf"]) == 1
     assert "pair already exists" in capsys.readouterr().err
@@ -269,7 +271,7 @@ def test_a_pdf_needs_a_browser_that_prints(project, monkeypatch, tmp_path):
 
 
 def test_masking_leaves_generated_text_intact(project):
-    text = (project / "adoption.md").read_text()
+    text = (project / "config/.fenceline/adoption.md").read_text()
     assert "with the test cluster's user and password" in text
 
 

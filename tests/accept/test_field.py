@@ -7,6 +7,7 @@
 - ``refused``: phrases in the error message, if adoption must fail.
 """
 
+import re
 from pathlib import Path
 
 import pytest
@@ -86,15 +87,15 @@ def test_every_line_has_a_disposition_and_no_secret_leaks(folder):
     for file in adopted.config.files:
         lines = [number for number, text in enumerate(file.source.text.splitlines(), 1) if text.strip()]
         assert [number for number, *_ in adopted.dispositions.lines(file)] == lines
-    page = adopted.files["adoption.md"][0]
+    page = adopted.files["config/.fenceline/adoption.md"][0]
     assert all(f"### {file.name}" in page for file in adopted.config.files)
     assert all(text in page for _, text in adopted.dispositions.all("left out") if "..." not in text)
-    originals = [(path, text) for path, (text, _) in adopted.files.items() if path.startswith("config/")]
+    originals = [(path, text) for path, (text, _) in adopted.files.items() if re.match(r"config/[^.]", path)]
     hidden = {value for value in Secrets(originals).values if len(value) > 7}
     assert {
         (path, secret)
         for path, (text, _) in adopted.files.items()
-        if not path.startswith("config/")
+        if path not in dict(originals)
         for secret in hidden
         if secret in text
     } == set()

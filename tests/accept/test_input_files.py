@@ -261,6 +261,8 @@ def test_no_name_in_an_archive_leads_out_of_the_project(tmp_path):
             tar.addfile(member, io.BytesIO(text.encode()))
     project = make_project(read_input_files([str(tmp_path / "x.tar")]))
     assert sorted(name for name in project.files if name.startswith("config/")) == [
+        "config/.fenceline/adoption.json",
+        "config/.fenceline/adoption.md",
         "config/abs/corosync.conf",
         "config/up/crm.txt",
         "config/up/crm.txt-2",

@@ -103,7 +103,7 @@ def test_secret_inside_a_value_is_only_in_the_config_folder(cluster, old, new):
 @pytest.mark.parametrize("name", NAMES)
 def test_adoption_md_lists_every_input_line(name):
     project = adopted(name)
-    text = project.files["adoption.md"][0]
+    text = project.files["config/.fenceline/adoption.md"][0]
     for file in project.config.files:
         part = text.partition(f"### {file.name}\n")[2].partition("```\n\n")[0]
         for number, line in enumerate(file.source.text.splitlines(), 1):

@@ -9,7 +9,7 @@ import sys
 import pytest
 
 from fenceline.cli import main
-from fenceline.config.adopt.acceptance import write_report
+from fenceline.config.adopt.acceptance import create_report_folder, write_report
 from fenceline.config.source import tools
 from fenceline.core.masking import Secrets
 from tests.accept.clusters import CLEAN, COROSYNC, CRM
@@ -173,7 +173,7 @@ def test_no_secret_is_in_any_output_or_in_a_file_outside_config(kind, tmp_path, 
     texts = {
         str(path): path.read_text()
         for path in project.rglob("*")
-        if path.is_file() and not path.is_relative_to(project / "config")
+        if path.is_file() and (".fenceline" in path.parts or not path.is_relative_to(project / "config"))
     }
     texts |= {"output": "".join(capsys.readouterr()), "tools": json.dumps(recorder.files, indent=0)}
     assert [
@@ -316,3 +316,49 @@ def test_a_password_script_and_a_password_file_are_secrets(tmp_path):
         {"crm.txt": crm, "bmc.sh": f"#!/bin/sh\n# /opt/bmc.sh\necho {secret(1)}\n", "db": f"# /opt/db\n{secret(2)}\n"},
     )
     assert [MARK in path.read_text() for path in (project / "adopted/files/opt").iterdir()] == [False, False]
+
+
+#: Secrets in forms that masking does not recognise.
+UNRECOGNISED = {
+    "services": {
+        "crm.txt": CRM.replace("configfile=", f"knock={MARK} configfile=") + f"property no-quorum-polcy={MARK}\n",
+        "corosync.conf": COROSYNC.replace("version: 2", f"version: 2\n    knock: {MARK}"),
+        "haproxy.cfg": f"# /etc/haproxy/haproxy.cfg\nbackend b\n    tcp-check send AUTH\\ {MARK}\n",
+        "app.yaml": f"# /etc/app.yaml\nlogin: {{user: a, password: {MARK}}}\n",
+        "users.acl": f"# /etc/redis/users.acl\nuser a on >{MARK} ~* +@all\n",
+    },
+    "pcs": {"setup.sh": f"{CLEAN['gfs2']['setup.sh']}\nunlock {MARK}\npcs acl enable {MARK}\n"},
+    "keepalived": with_secret("keepalived", "advert_int 1", f'advert_int 1\nnotify "/bin/x {MARK}"\nknock {MARK}'),
+    "heartbeat": with_secret("heartbeat", "deadtime", f"respawn root /bin/x {MARK}\ndeadtime"),
+}
+
+
+@pytest.mark.parametrize("has_gitignore", [False, True])
+@pytest.mark.parametrize("kind", UNRECOGNISED)
+def test_an_unrecognised_secret_is_neither_committed_nor_readable_by_others(kind, has_gitignore, tmp_path):
+    subprocess.run(["git", "init", "-q", tmp_path / "out"], check=True)
+    if has_gitignore:
+        (tmp_path / "out/.gitignore").touch()
+    project = adopt(tmp_path, UNRECOGNISED[kind])
+    write_report(project, create_report_folder(project))
+    names = [path.relative_to(project) for path in project.rglob("*") if path.is_file() and MARK in path.read_text()]
+    assert [
+        name for name in names if all((project / part).stat().st_mode & 0o044 for part in (name, *name.parents))
+    ] == []
+    assert subprocess.run(["git", "grep", "--untracked", MARK], cwd=project, capture_output=True).stdout == b""
+    assert MARK in (project / "config/.fenceline/adoption.md").read_text()
+
+
+def test_an_imported_topology_quotes_no_input(tmp_path, capsys):
+    assert main(["import", write_input(tmp_path, UNRECOGNISED["keepalived"])]) == 0
+    output = capsys.readouterr()
+    assert MARK in output.err and MARK not in output.out
+
+
+def test_config_can_be_adopted_again_and_a_report_needs_no_config(tmp_path):
+    config = adopt(tmp_path, UNRECOGNISED["keepalived"]) / "config"
+    assert main(["adopt", str(config), "--into", str(tmp_path / "again")]) == 0
+    assert sorted(os.listdir(tmp_path / "again/config")) == sorted(os.listdir(config))
+    summary = write_report(config.parent, tmp_path / "report").summary
+    config.rename(tmp_path / "elsewhere")
+    assert write_report(config.parent, tmp_path / "report").summary == summary

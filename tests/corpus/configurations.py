@@ -49,6 +49,8 @@ def converted(fixture: Path) -> tuple[list[str], dict[str, str]]:
             for path in sorted(Path("project").rglob("*"))
             if path.is_file() and not path.is_relative_to("project/config")
         }
+        # The private reports have everything that the public ones of the same name do.
+        outputs |= {f"project/{path.name}": path.read_text() for path in Path("project/config/.fenceline").glob("*")}
         return _diagnostics(names), outputs
 
 

@@ -92,7 +92,7 @@ def test_the_command_prints_a_topology_with_its_notes(tmp_path, capsys):
     assert main(["import", str(DATA / "r2-haresources"), str(DATA / "r2-ha.cf"), "--name", "r2"]) == 0
     out = capsys.readouterr()
     assert "name: r2\n" in out.out
-    assert f"#  - {DATA / 'r2-ha.cf'}:12: ping 192.168.60.1" in out.out
+    assert f"{DATA / 'r2-ha.cf'}:12: ping 192.168.60.1" in out.err
     assert f"{DATA / 'r2-ha.cf'}:12: ping" in out.err
     path = tmp_path / "r2.yaml"
     path.write_text(out.out)

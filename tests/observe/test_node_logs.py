@@ -8,6 +8,7 @@ import json
 
 import pytest
 
+from fenceline.attach.audit import AuditLog
 from fenceline.core.clock import SECOND
 from fenceline.guest import agent
 from fenceline.judge import judge
@@ -273,3 +274,17 @@ def test_the_agent_reports_the_lines_that_it_dropped_while_the_host_did_not_read
     stream.pending.clear()
     stream.read()
     assert stream.take()[1]["text"] == "[fenceline: 2 lines dropped]"
+
+
+def test_known_secrets_are_masked_in_lines_and_decisions(node_logs, events, tmp_path):
+    (tmp_path / "config").mkdir()
+    (tmp_path / "config/cib.xml").write_text('<nvpair name="password" value="Zq7x&amp;001"/>')
+    audit = AuditLog(None)
+    events.mask = audit.masked
+    audit.add_secrets_in(tmp_path / "config")
+    audit.add_secret("Zq7x002")
+    failure = "Result of start operation for db on rs-02: error ("
+    lines = controld(f"{failure}Zq7x&001)"), controld("login Zq7x002 passwd=Zq7x003")
+    node_logs.add_lines("rs-02", report(*lines), ARRIVED_NS)
+    saved = [event.data["line"] for event in (*node_logs.lines.events(), *events.events())]
+    assert saved == [f"{failure}...)", "login ... passwd=...", f"{failure}...)"]

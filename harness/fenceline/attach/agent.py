@@ -20,7 +20,7 @@ from typing import Any
 
 from fenceline.attach.relay import RelaySession
 from fenceline.attach.settings import AttachError
-from fenceline.core.masking import one_line
+from fenceline.core.terminal import one_line
 from fenceline.guest import common_setup
 from fenceline.model.storage import storage_kinds_in
 from fenceline.model.topology import Topology

@@ -9,7 +9,8 @@ from datetime import UTC, datetime
 from pathlib import Path
 
 from fenceline.core.errors import HostError
-from fenceline.core.masking import mask
+from fenceline.core.masking import Secrets, mask
+from fenceline.core.project import ADOPTION_FOLDER
 
 #: The log's path in a project.
 FILE = "reports/audit.log"
@@ -30,6 +31,12 @@ class AuditLog:
         """Mask ``value`` from now on, wherever it appears."""
         if value and value not in self._secrets:
             self._secrets = sorted([*self._secrets, value], key=len, reverse=True)
+
+    def add_secrets_in(self, folder: Path) -> None:
+        """Mask the secrets of the configuration files below ``folder``, which need not exist."""
+        files = [path for path in sorted(folder.rglob("*")) if path.is_file() and ADOPTION_FOLDER not in path.parts]
+        for value in Secrets((path.name, path.read_text(errors="replace")) for path in files).distinctive:
+            self.add_secret(value)
 
     def masked(self, text: str) -> str:
         """Return ``text`` without secrets."""

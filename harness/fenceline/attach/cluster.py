@@ -24,8 +24,8 @@ from fenceline.cluster.agents import Agents
 from fenceline.cluster.cluster import Cluster
 from fenceline.cluster.health import health_problems, state_problems
 from fenceline.core.errors import ClusterError, FencelineError, Timeout
-from fenceline.core.masking import one_line
 from fenceline.core.progress import Progress
+from fenceline.core.terminal import one_line
 from fenceline.core.wait import poll_until
 from fenceline.faults.background import stop_workers
 from fenceline.journal.journal import open_journal
@@ -88,6 +88,7 @@ class AttachedCluster(Cluster):
         self.client = LiveClient(topology, settings, log, self._loop)
         self._has_agents, self._next_report_s = False, 0.0
         log.wait_for_evidence = self._wait_for_evidence
+        log.mask = audit.masked
 
     def connect(self) -> None:
         """Log in to every machine.

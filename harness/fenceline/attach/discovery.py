@@ -13,8 +13,8 @@ from functools import cached_property
 from fenceline.attach.audit import AuditLog
 from fenceline.attach.relay import RelaySession
 from fenceline.attach.settings import HOST_NAME_PATTERN, AttachError, Interface
-from fenceline.core.masking import one_line
 from fenceline.core.progress import Progress
+from fenceline.core.terminal import one_line
 
 CIB, KEEPALIVED_CONF, DRBD_CONF, COROSYNC_CONF = "cib.xml", "keepalived.conf", "drbd.conf", "corosync.conf"
 _SBD_SETTINGS = "cat /etc/sysconfig/sbd /etc/default/sbd 2>/dev/null"

@@ -17,7 +17,7 @@ from fenceline.attach.spool import SpoolReader
 from fenceline.attach.stop import LiveLog
 from fenceline.attach.watch import NodeWatch
 from fenceline.core.errors import FaultError, FencelineError, MachineError, Timeout
-from fenceline.core.masking import one_line
+from fenceline.core.terminal import one_line
 from fenceline.core.wait import poll_until
 from fenceline.machines.protocol import Power
 from fenceline.observe.guests import GuestObserver

@@ -11,8 +11,9 @@ from fenceline.attach.audit import AuditLog
 from fenceline.attach.relay import RelaySession
 from fenceline.attach.settings import FILE, AttachError, PowerAgent
 from fenceline.core.errors import FencelineError, MachineError
-from fenceline.core.masking import is_secret, one_line
+from fenceline.core.masking import is_secret
 from fenceline.core.places import search_path
+from fenceline.core.terminal import one_line
 from fenceline.stacks.attached import FenceDevice
 
 _TIMEOUT_S = 120.0

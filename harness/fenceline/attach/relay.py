@@ -18,7 +18,7 @@ from fenceline.attach.settings import AttachError
 from fenceline.attach.ssh import Connection
 from fenceline.core.clock import HOST_CLOCK, Clock, Flag
 from fenceline.core.errors import MachineError, Timeout
-from fenceline.core.masking import one_line
+from fenceline.core.terminal import one_line
 from fenceline.guest.ssh import Result, wait_until_reachable
 from fenceline.model.documents import parse_json
 

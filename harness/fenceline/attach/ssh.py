@@ -21,7 +21,7 @@ import paramiko
 
 from fenceline.attach.settings import FILE, AttachError
 from fenceline.core.errors import HostError
-from fenceline.core.masking import one_line
+from fenceline.core.terminal import one_line
 from fenceline.host.process import signal_group
 
 #: Names a file to use instead of ~/.ssh/config. ``fenceline exec`` sets it.

@@ -20,10 +20,7 @@ from fenceline.chaos.plan import CampaignPlan
 from fenceline.chaos.schedule import check_topology_path, parse_schedule
 from fenceline.core.disk_space import reporting_full_disk
 from fenceline.core.errors import FencelineError
-from fenceline.core.paths import (
-    confined,
-    database_file,
-)
+from fenceline.core.paths import confined, database_file
 from fenceline.model.documents import parse_yaml
 from fenceline.report.allure_html import RESULTS
 

@@ -10,8 +10,8 @@ from pydantic import TypeAdapter, ValidationError
 
 from fenceline.chaos.findings.finding import Violation
 from fenceline.core.aliases import current_invariant
+from fenceline.core.terminal import printable
 from fenceline.model.verdict import Verdict
-from fenceline.report.untrusted import printable
 
 #: Limits for the outcome of an untrusted worker.
 _MAX_JSON_BYTES = 2**20

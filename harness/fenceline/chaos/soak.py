@@ -12,9 +12,7 @@ from pathlib import Path
 from typing import Any
 
 from fenceline.core.errors import FencelineError, UnreadableOutput
-from fenceline.core.paths import (
-    replace_file,
-)
+from fenceline.core.paths import replace_file
 from fenceline.report.trend import MIN_SAMPLES, Sample, trend
 
 _ALPHA = 0.05

@@ -16,6 +16,7 @@ from fenceline.cli.arguments.base import Commands, GroupedHelp, Parser
 from fenceline.core import trust
 from fenceline.core.distribution import DISTRIBUTION
 from fenceline.core.errors import FencelineError
+from fenceline.core.terminal import printable_output
 
 _EPILOG = """\
 exit status: 0 success; 1 failure; 2 wrong usage, or a bad topology or run folder; 130 interrupted.
@@ -63,6 +64,7 @@ def make_parser() -> argparse.ArgumentParser:
     return parser
 
 
+@printable_output()
 def main(argv: Sequence[str] | None = None) -> int:
     """Run ``fenceline`` with ``argv``, and return its exit status. A traceback is shown only with FENCELINE_DEBUG."""
     args = argparse.Namespace()

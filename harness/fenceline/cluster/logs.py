@@ -8,7 +8,6 @@ from pathlib import Path
 from typing import Any
 
 from fenceline.core.errors import FencelineError
-from fenceline.core.masking import mask
 from fenceline.core.paths import create_file
 from fenceline.observe.node_logs import CLUSTER_FOLDER
 
@@ -41,7 +40,7 @@ class GuestLogs:
         for node in [node for node in cluster.topology.cluster_nodes if cluster.is_running(node)][:_MAX_DUMP_ATTEMPTS]:
             with contextlib.suppress(FencelineError, OSError):
                 text = cluster.stack.command(command, node, within=_DUMP_TIMEOUT_S)
-                text = mask(text) if cluster.topology.attached else text
+                text = cluster.log.mask(text)
                 create_file(folder, f"{CLUSTER_FOLDER}/{name.stem}-{moment}{name.suffix}", text)
                 if cluster.log.node_logs is not None:
                     cluster.log.node_logs.add_dump(node, text)

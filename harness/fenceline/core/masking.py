@@ -15,6 +15,7 @@ from datetime import datetime
 from pathlib import PurePosixPath
 
 from fenceline.core.errors import FencelineError
+from fenceline.core.terminal import printable
 
 #: (start, end) of a secret in a text.
 Span = tuple[int, int]
@@ -234,7 +235,7 @@ def mask(text: str) -> str:
         if not _is_reference(text[start:end])
     ]
     text = _replace(text, dict.fromkeys(spans, "..."))
-    return "\n".join(map(one_line, _SUBSTITUTE.sub("...", text).split("\n")))
+    return printable(_SUBSTITUTE.sub("...", text))
 
 
 @contextmanager
@@ -245,13 +246,6 @@ def masked_errors() -> Iterator[None]:
     except FencelineError as error:
         error.message, error.detail = mask(error.message), mask(error.detail)
         raise
-
-
-def one_line(text: str) -> str:
-    """Return ``text`` with line breaks and other control characters escaped, so that it stays on one line."""
-    if text.isprintable():
-        return text
-    return "".join(char if char.isprintable() or char == "\t" else ascii(char)[1:-1] for char in text)
 
 
 class Secrets:
@@ -282,10 +276,11 @@ class Secrets:
             for spelling in (value, html.unescape(value), html.escape(value))
             if spelling not in self._identifiers
         }
-        distinctive = {value for value in spellings if not _ORDINARY.fullmatch(value)}
-        self._anywhere = _any_of(distinctive, r"(?:(?<![A-Za-z0-9])|(?<=-[A-Za-z]))", r"(?![A-Za-z0-9])")
+        #: The spellings of the secrets that cannot be keywords or names.
+        self.distinctive = {value for value in spellings if not _ORDINARY.fullmatch(value)}
+        self._anywhere = _any_of(self.distinctive, r"(?:(?<![A-Za-z0-9])|(?<=-[A-Za-z]))", r"(?![A-Za-z0-9])")
         self._in_comments = _any_of(
-            {value for value in spellings - distinctive if len(value) > 3}, r"(?<![\w/.-])", r"(?![\w/-])"
+            {value for value in spellings - self.distinctive if len(value) > 3}, r"(?<![\w/.-])", r"(?![\w/-])"
         )
 
     def substitute(self, text: str) -> str:

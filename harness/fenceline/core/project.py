@@ -11,9 +11,7 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from fenceline.core.errors import FencelineError
-from fenceline.core.paths import (
-    real_path,
-)
+from fenceline.core.paths import real_path
 
 #: pytest's ini option that names the folders of a project's own topologies, and its default.
 TOPOLOGIES_INI, TOPOLOGIES = "fenceline_topologies", "topologies"
@@ -21,6 +19,8 @@ TOPOLOGIES_INI, TOPOLOGIES = "fenceline_topologies", "topologies"
 KEEP_DAYS_INI = "fenceline_keep_days"
 #: A folder that contains any of these is a project. The nearest such folder wins.
 _PROJECT_MARKERS = ("pytest.ini", "pyproject.toml", "features")
+#: An adopted project's private folder for the input files, and its subfolder for the reports that quote them.
+CONFIG_FOLDER, ADOPTION_FOLDER = "config", ".fenceline"
 
 
 class ProjectError(FencelineError):

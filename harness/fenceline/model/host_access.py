@@ -11,10 +11,7 @@ import tempfile
 from collections.abc import Iterable, Iterator, Sequence
 from pathlib import Path
 
-from fenceline.core.paths import (
-    UnusablePathError,
-    real_path,
-)
+from fenceline.core.paths import UnusablePathError, real_path
 from fenceline.core.project import TOPOLOGIES, enclosing_project
 from fenceline.core.trust import ALLOW_PATH
 from fenceline.model.apt_source import source_paths

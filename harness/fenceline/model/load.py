@@ -13,10 +13,7 @@ from pydantic import ValidationError
 
 from fenceline.core.aliases import TOPOLOGY_KEYS, with_current_keys
 from fenceline.core.errors import FencelineError
-from fenceline.core.paths import (
-    UnusablePathError,
-    real_path,
-)
+from fenceline.core.paths import UnusablePathError, real_path
 from fenceline.core.places import shipped
 from fenceline.core.trust import ALLOW_EXECUTABLE, ALLOW_PATH, NAMED_TOPOLOGIES
 from fenceline.model.declared_daemons import declare_folder

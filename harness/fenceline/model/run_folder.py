@@ -16,11 +16,7 @@ from typing import Any
 from pydantic import BaseModel, ConfigDict, Field, ValidationError
 
 from fenceline.core.errors import FencelineError
-from fenceline.core.paths import (
-    UnsafePathError,
-    UnusablePathError,
-    confined,
-)
+from fenceline.core.paths import UnsafePathError, UnusablePathError, confined
 from fenceline.model.documents import MAX_DOCUMENT_BYTES, errors_text, parse_json, regular_file
 
 MAX_EVENT_LOG_BYTES = 2 * 2**30

@@ -54,6 +54,8 @@ class EventLog:
         self.path: Path | None = None
         #: Where the nodes' own logs go during this segment. They are discarded while this is None.
         self.node_logs: NodeLogSink | None = None
+        #: Removes secrets from the text of a node. Only an attached cluster has real ones.
+        self.mask: Callable[[str], str] = lambda text: text
         self._changed = threading.Condition()
         self._events: list[Event] = []
         self._segment = 0

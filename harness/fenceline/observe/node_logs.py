@@ -8,7 +8,7 @@ import gzip
 import re
 import threading
 from collections import defaultdict
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Any
 
@@ -91,6 +91,7 @@ class NodeLogs:
         min_age_s, max_age_s = (min(max(float(age), 0.0), _DAY_S) for age in report["age_s"])
         for text in str(report["text"]).split("\n"):
             line = self._format.parse(file, text[:_MAX_LINE_LENGTH])
+            line = replace(line, message=self._events.mask(line.message))
             age_s = 0.0 if line.clock_s is None else clock_s - line.clock_s
             if file != KERNEL_LOG:
                 age_s = (age_s + _DAY_S / 2) % _DAY_S - _DAY_S / 2  # across midnight

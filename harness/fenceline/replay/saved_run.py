@@ -217,6 +217,7 @@ def _run_scenario(saved: SavedRun, project: Project, scratch: Path, watch: Calla
             f"{feature}::{test}",
             "-qq",  # without the closing "no tests ran" of a replay that the user ended
             "-s",
+            "--color=no",  # the command escapes control characters
             "--disable-warnings",
             "-p",
             "no:cacheprovider",

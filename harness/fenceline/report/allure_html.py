@@ -17,11 +17,7 @@ from pathlib import Path
 from urllib.parse import quote, unquote, urlsplit
 
 from fenceline.core.errors import FencelineError
-from fenceline.core.paths import (
-    confined,
-    plain_file,
-    replace_file,
-)
+from fenceline.core.paths import confined, plain_file, replace_file
 from fenceline.core.places import cache_dir
 from fenceline.report.allure_metadata import categories
 

@@ -18,9 +18,7 @@ from typing import Any
 import yaml
 
 from fenceline.core.aliases import TOPOLOGY_KEYS, with_former_keys
-from fenceline.core.paths import (
-    database_file,
-)
+from fenceline.core.paths import database_file
 from fenceline.model.documents import parse_json, parse_yaml
 from fenceline.model.run_folder import AlteredRunError, check_hashes, read_run_facts, read_run_file, without_repetition
 from fenceline.model.units import parse_duration

@@ -5,7 +5,7 @@ from __future__ import annotations
 import re
 from pathlib import Path
 
-from fenceline.core.masking import one_line
+from fenceline.core.terminal import one_line
 from fenceline.judge import judge, load_run
 from fenceline.model.event import Event
 from fenceline.model.node_logs import load_node_logs

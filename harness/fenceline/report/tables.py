@@ -9,6 +9,7 @@ import math
 import textwrap
 from collections import Counter, defaultdict
 
+from fenceline.core.terminal import printable
 from fenceline.model.verdict import (
     VIOLATED_AS_EXPECTED,
     CheckResult,
@@ -82,7 +83,9 @@ def recovery_point_texts(judgement: Judgement) -> list[str]:
         rto = f"{max((outage.seconds for outage in outages), default=0.0):.2f} s"
         rto = f"more than {rto}" if any(outage.end_ns is None for outage in outages) else rto
         scale = time_scale_text(judgement.figures.get("time_scale", 1))
-        texts.append(one_line(f"{service}: RTO {rto}, RPO {point['writes']} writes in {point['seconds']:.2f} s{scale}"))
+        texts.append(
+            unwrapped(f"{service}: RTO {rto}, RPO {point['writes']} writes in {point['seconds']:.2f} s{scale}")
+        )
     return texts
 
 
@@ -149,7 +152,7 @@ def exemption_rows(judgement: Judgement) -> list[tuple[str, str, str, str, str]]
 def exemptions_text(judgement: Judgement) -> str:
     """Return one line for each exemption that a check used."""
     return "\n".join(
-        one_line(f'exempt from "{check}" for {seconds} s: {scope}, {name}' + (f": {detail}" if detail else ""))
+        unwrapped(f'exempt from "{check}" for {seconds} s: {scope}, {name}' + (f": {detail}" if detail else ""))
         for name, check, scope, seconds, detail in exemption_rows(judgement)
     )
 
@@ -193,14 +196,14 @@ def outages_text(judgement: Judgement, limit: int = 4) -> str:
         return "\n".join([headline(judgement), *_longest_routed(judgement, limit), *recovery_point_texts(judgement)])
     outages = [gap for gap in judgement.outages if not any(period.includes(gap) for period in judgement.degraded)]
     longest = sorted(outages, key=lambda outage: -outage.seconds)[:limit]
-    lines = [one_line(str(period)) for period in judgement.degraded[:limit]]
+    lines = [unwrapped(str(period)) for period in judgement.degraded[:limit]]
     for outage in (outage for outage in outages if outage in longest):
         parts = [
-            f"{one_line(phase.name)} {seconds:.2f}"
+            f"{unwrapped(phase.name)} {seconds:.2f}"
             for phase, seconds in zip(outage.phases, shown_seconds(outage), strict=True)
             if seconds
         ]
-        lines.append(one_line(outage_text(outage)) + (f": {' + '.join(parts)}" if parts else ""))
+        lines.append(unwrapped(outage_text(outage)) + (f": {' + '.join(parts)}" if parts else ""))
     if len(outages) > limit:
         lines.append(f"and {len(outages) - limit} shorter")
     return "\n".join([*lines, *_longest_routed(judgement, limit), *recovery_point_texts(judgement)])
@@ -211,18 +214,18 @@ def _longest_routed(judgement: Judgement, limit: int) -> list[str]:
     lengths = [routed["seconds"] for routed in judgement.figures.get("routed_outages", ())]
     shown = sorted(sorted(range(len(texts)), key=lambda index: -lengths[index])[:limit])
     more = [f"and {len(texts) - limit} shorter for clients behind a router"] if len(texts) > limit else []
-    return [one_line(texts[index]) for index in shown] + more
+    return [unwrapped(texts[index]) for index in shown] + more
 
 
 def results_table_text(judgement: Judgement) -> str:
     """Return a table of the violated and undecided checks, wrapped to ``TEXT_WIDTH``, and one line for all others."""
     violated = violations(judgement)
     shown = violated + [result for result in judgement.results if not result.found_nothing and result not in violated]
-    width = max([0, *(len(one_line(result.check)) for result in shown)])
+    width = max([0, *(len(unwrapped(result.check)) for result in shown)])
     lines = []
     for result in shown:
-        head = f"  {result.verdict:<8} {one_line(result.check):<{width}}  "
-        reason = textwrap.wrap(one_line(result.reason), max(30, TEXT_WIDTH - len(head))) or [""]
+        head = f"  {result.verdict:<8} {unwrapped(result.check):<{width}}  "
+        reason = textwrap.wrap(unwrapped(result.reason), max(30, TEXT_WIDTH - len(head))) or [""]
         lines += [(head + reason[0]).rstrip(), *(" " * len(head) + line for line in reason[1:])]
     counts = Counter(result.verdict for result in judgement.results if result not in shown)
     if counts:
@@ -230,6 +233,6 @@ def results_table_text(judgement: Judgement) -> str:
     return "\n".join(lines or ["  no check was made"])
 
 
-def one_line(text: str) -> str:
-    """Return ``text`` on one line and without control characters, so that log text cannot move the cursor."""
-    return "".join(char if char.isprintable() else "\ufffd" for char in " ".join(text.split()))
+def unwrapped(text: str) -> str:
+    """Return ``printable(text)`` with one space for each run of white space."""
+    return printable(" ".join(text.split()))

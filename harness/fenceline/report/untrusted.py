@@ -27,11 +27,6 @@ _ALLURE_ATTACHMENT = re.compile(r"[\w-]+-attachment\.\w+")
 _PASSIVE_TYPES = {"application/json": "json", "application/yaml": "yaml", "text/csv": "csv", "image/png": "png"}
 
 
-def printable(text: str) -> str:
-    """Return ``text`` with control characters, except newline and tab, replaced."""
-    return "".join(char if char.isprintable() or char in "\n\t" else "\ufffd" for char in text)
-
-
 def safe_svg(path: Path, id_prefix: str = "") -> str:
     """Return the picture in ``path``, rebuilt from its shapes and text alone; "" if it is missing or is no SVG.
 

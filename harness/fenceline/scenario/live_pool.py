@@ -17,7 +17,7 @@ from fenceline.cluster.cluster import Cluster
 from fenceline.core.errors import FencelineError, RunStopped
 from fenceline.core.paths import confined
 from fenceline.core.progress import Progress
-from fenceline.core.project import Project
+from fenceline.core.project import CONFIG_FOLDER, Project
 from fenceline.judge.registry import INVARIANTS
 from fenceline.model.load import load_topology
 from fenceline.model.topology import Topology
@@ -66,6 +66,7 @@ class LivePool(ClusterPool):
     def _connected(self) -> AttachedCluster:
         if self._attached is None:
             log = audit.AuditLog(confined(self._project.root, audit.FILE))
+            log.add_secrets_in(self._project.root / CONFIG_FOLDER)
             self._attached = AttachedCluster(self._topology, self._settings, self.log, log, self.progress)
             with self.progress.step(f"{self._settings.cluster}: connecting, and checking health and fence devices"):
                 self._attached.connect()

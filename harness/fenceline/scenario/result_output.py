@@ -14,6 +14,7 @@ from typing import TYPE_CHECKING, cast
 import pytest
 
 from fenceline.core.errors import FencelineError, RunStopped
+from fenceline.core.terminal import printable, printable_stream
 from fenceline.model.verdict import Judgement, Verdict, time_scale_text
 from fenceline.scenario.names import example_row
 from fenceline.scenario.options import option
@@ -40,6 +41,7 @@ class TerminalWriter:
         self._config = None if worker or self._newline_first else config
 
     def __call__(self, line: str) -> None:
+        line = printable(line)
         with self._capture.global_and_fixture_disabled():
             writer = self._config and self._config.get_terminal_writer()  # not available yet while pytest starts
             if writer and writer.width_of_current_line:  # pytest has printed a file name or a dot
@@ -47,6 +49,13 @@ class TerminalWriter:
                 writer.flush()
             sys.stderr.write(f"\n{self._prefix}{line}" if self._newline_first else f"{self._prefix}{line}\n")
             sys.stderr.flush()
+
+
+def escape_terminal_output(config: pytest.Config) -> None:
+    """Make pytest escape control characters in all that it prints from now on. On a terminal, colours stay."""
+    if config.pluginmanager.has_plugin("terminalreporter"):
+        writer = config.get_terminal_writer()  # pytest has no hook for its output
+        writer._file = printable_stream(writer._file, writer.hasmarkup or writer._file.isatty())
 
 
 def reraise_interrupt(error: BaseException) -> None:
@@ -67,11 +76,11 @@ def report_result(item: pytest.Function, context: ScenarioContext, judgement: Ju
     from fenceline.report.explanation.terminal import failure_text
     from fenceline.report.run_page import write_run_files
     from fenceline.report.run_record import load_run_record
-    from fenceline.report.tables import closing_text, exemptions_text, one_line, outages_text
+    from fenceline.report.tables import closing_text, exemptions_text, outages_text, unwrapped
 
     folder = context.run.folder
     details = () if failed else (outages_text(judgement), exemptions_text(judgement), closing_text(judgement))
-    lines = [one_line(f"verdict {judgement.verdict}: {judgement.reason}"), *details, f"run folder: {folder}"]
+    lines = [unwrapped(f"verdict {judgement.verdict}: {judgement.reason}"), *details, f"run folder: {folder}"]
     text = "\n".join(filter(None, lines))
     if judgement.verdict is Verdict.PASS:
         item.add_report_section("call", "fenceline", text)
@@ -96,8 +105,6 @@ def show_failure_text(item: pytest.Item, report: pytest.TestReport, error: BaseE
 
     It replaces the traceback, unless ``error`` comes from somebody's own step or is a bug in Fenceline.
     """
-    from fenceline.report.untrusted import printable
-
     text = item.stash.get(FAILURE_TEXT, "")
     if not text:
         return

@@ -14,10 +14,7 @@ from pydantic import AfterValidator, BeforeValidator, Field, ValidationError
 from fenceline.chaos.findings.finding import LATER, NO_FAULT, Finding, fault_name
 from fenceline.core.aliases import current_invariant
 from fenceline.core.errors import FencelineError
-from fenceline.core.paths import (
-    plain_file,
-    replace_file,
-)
+from fenceline.core.paths import plain_file, replace_file
 from fenceline.faults import FAULTS
 from fenceline.judge.registry import INVARIANTS
 from fenceline.model.documents import errors_text, parse_yaml, regular_file

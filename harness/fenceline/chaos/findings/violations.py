@@ -13,6 +13,7 @@ from operator import attrgetter
 from fenceline.chaos.findings.finding import EARLIER, LATER, UNCONFIRMED, Violation
 from fenceline.chaos.states import StateTracker
 from fenceline.core.clock import SECOND
+from fenceline.core.terminal import printable
 from fenceline.judge.registry import INVARIANTS
 from fenceline.judge.timeline.fault_records import FaultRecord, fault_records
 from fenceline.judge.timeline.history import History
@@ -20,7 +21,6 @@ from fenceline.judge.timeline.intervals import to_ns
 from fenceline.model.event import Event
 from fenceline.model.topology import Topology
 from fenceline.model.verdict import CheckResult, Judgement, Verdict
-from fenceline.report.untrusted import printable
 
 #: The symptom of whatever else goes wrong in a cluster that has run a service twice or has lost data.
 AFTERMATH = "after a safety violation"

@@ -16,6 +16,7 @@ from functools import cached_property
 from fenceline.chaos.campaign_store import Episode, episodes_by_finding
 from fenceline.chaos.findings.baseline import Baseline
 from fenceline.chaos.findings.finding import Finding, cause_text, fault_name
+from fenceline.core.terminal import printable
 from fenceline.model.documents import parse_yaml
 from fenceline.model.verdict import Verdict
 
@@ -223,7 +224,7 @@ def junit(summary: CampaignSummary) -> str:
         if status in tags:
             details = [f"run folder: {episode.outcome.folder}"] if episode.outcome else []
             details += [finding.text for finding in summary.findings_of(episode)]
-            ET.SubElement(case, tags[status], message=_printable(message)).text = _printable("\n".join(details))
+            ET.SubElement(case, tags[status], message=printable(message)).text = printable("\n".join(details))
     if summary.inconclusive_reason:
         case = ET.SubElement(suite, "testcase", classname="chaos", name=CONCLUSIVE_TEST)
         ET.SubElement(case, "error", message=summary.inconclusive_reason)
@@ -231,8 +232,3 @@ def junit(summary: CampaignSummary) -> str:
         suite.set(attribute, str(len(suite.findall(path))))
     ET.indent(suite)
     return ET.tostring(suite, encoding="unicode", xml_declaration=True) + "\n"
-
-
-def _printable(text: str) -> str:
-    """Return ``text`` without the characters that XML cannot hold."""
-    return "".join(char for char in text if char.isprintable() or char == "\n")

@@ -10,7 +10,8 @@ from fenceline.chaos.workers.archive import BadArchiveError, unpack
 from fenceline.chaos.workers.pool import Job, WorkerMessage
 from fenceline.core.disk_space import reporting_full_disk
 from fenceline.core.paths import replace_file
-from fenceline.report.untrusted import printable, safe_svg
+from fenceline.core.terminal import printable
+from fenceline.report.untrusted import safe_svg
 
 #: The ``origin`` of a job that runs scenarios, as opposed to an episode.
 PYTEST_ORIGIN = "pytest"

@@ -28,10 +28,10 @@ from fenceline.core.clock import HOST_CLOCK
 from fenceline.core.disk_space import DiskFullError
 from fenceline.core.errors import HostError
 from fenceline.core.interrupts import uninterrupted
+from fenceline.core.terminal import printable
 from fenceline.core.wait import Deadline
 from fenceline.journal.journal import open_journal
 from fenceline.provision.builder import run_folder
-from fenceline.report.untrusted import printable
 
 #: The dask resource of which each job takes one.
 CLUSTER_RESOURCE = "fenceline-cluster"

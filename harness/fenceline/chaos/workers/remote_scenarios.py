@@ -30,14 +30,13 @@ from fenceline.core.clock import HOST_CLOCK
 from fenceline.core.disk_space import DiskFullError, reporting_full_disk, require_space
 from fenceline.core.errors import FencelineError
 from fenceline.core.interrupts import uninterrupted
-from fenceline.core.paths import (
-    UnusablePathError,
-    real_path,
-)
+from fenceline.core.paths import UnusablePathError, real_path
+from fenceline.core.project import CONFIG_FOLDER
+from fenceline.core.terminal import printable
 from fenceline.core.trust import PERMISSIONS
 from fenceline.core.wait import Deadline
 from fenceline.host.process import signal_child
-from fenceline.report.untrusted import import_allure_results, printable
+from fenceline.report.untrusted import import_allure_results
 from fenceline.scenario.feature_file import FeatureFile
 from fenceline.scenario.result_output import OUTAGE_PROPERTY
 
@@ -53,7 +52,7 @@ _SKIPPED_FOLDERS = ("reports", "node_modules", "__pycache__", "build", "dist", "
 #: A folder with one of these files is a virtual environment, a run or a campaign.
 _SKIPPED_FOLDER_MARKS = ("pyvenv.cfg", "run.json", "campaign.sqlite")
 #: `fenceline adopt` keeps the source configuration, with its passwords, in this folder, beside one of these.
-_CONFIG, _ADOPTED_MARKS = "config", ("adopted", "adoption.json", "adoption.md")
+_ADOPTED_MARKS = ("adopted", "adoption.json", "adoption.md")
 _MAX_FILE_BYTES = 1 << 20
 
 
@@ -229,7 +228,7 @@ def files_to_send(root: Path) -> Iterator[Path]:
 
 
 def _is_sent(folder: Path, root: Path) -> bool:
-    if folder.name == _CONFIG:
+    if folder.name == CONFIG_FOLDER:
         return folder.parent != root and not any((folder.parent / mark).exists() for mark in _ADOPTED_MARKS)
     if folder.name.startswith(".") or folder.name in _SKIPPED_FOLDERS:
         return False

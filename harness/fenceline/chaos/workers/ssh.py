@@ -26,9 +26,9 @@ from fenceline.chaos.workers.pool import STOP_TIMEOUT_S, Job, WorkerMessage
 from fenceline.chaos.workers.remote_scenarios import run_scenario_job
 from fenceline.core.errors import HostError
 from fenceline.core.interrupts import uninterrupted
+from fenceline.core.terminal import printable
 from fenceline.core.trust import PERMISSIONS
 from fenceline.host.process import signal_child, signal_own_group
-from fenceline.report.untrusted import printable
 
 #: Given to ``fenceline worker`` in place of a Dask scheduler's address, this makes it read jobs from standard input.
 STDIN = "-"

@@ -43,7 +43,7 @@ def add_import(commands: Commands) -> None:
         "crm shell text (crm configure show) or a script of pcs commands, preferably with corosync.conf;\n"
         "cluster.conf of cman and rgmanager; drbd.conf or *.res, alone or with any of these.\n"
         "The topology goes to stdout. Everything that was changed or left out is listed with its file and line,\n"
-        "on stderr and as comments in the topology.",
+        "on stderr.",
     )
     importer.add_argument("files", nargs="+", metavar="FILE", help="configuration files of one cluster")
     importer.add_argument("--name", default="imported", help="the topology's name (default: imported)")

@@ -37,6 +37,10 @@ class Parser(argparse.ArgumentParser):
 
     _is_parsing = False
 
+    def __init__(self, *args, **kwargs):
+        super().__init__(*args, **kwargs)
+        self.color = False  # Python 3.14 colours the help, and ``main`` would escape that
+
     def add_argument(self, *args, **kwargs):
         action = super().add_argument(*args, **kwargs)
         for former, current in OPTIONS.items():

@@ -44,18 +44,21 @@ def adopt(args: argparse.Namespace) -> int:
 
 def print_adoption(project: Project, folder: Path, messages: Sequence[str] = ()) -> None:
     """Print ``messages``, and then the diagnostics and the budget of the ``project`` in ``folder``."""
+    from fenceline.config.adopt.adopted_project import PRIVATE_REPORTS
     from fenceline.config.lint.output import format_text
-    from fenceline.core.masking import mask, one_line
+    from fenceline.core.masking import mask
+    from fenceline.core.terminal import one_line
 
     lines = list(messages)
     diagnostics = [replace(entry, locations=tuple(map(one_line, entry.locations))) for entry in project.diagnostics]
     lines += [f"{location}: {message}" for location, message in project.tool_messages]
     lines += format_text(diagnostics, ()).splitlines()
     lines += [f"stubs replace {', '.join(project.stubs)}"] if project.stubs else []
+    page = folder / PRIVATE_REPORTS / "adoption.md"
     replaced, left_out = (len(project.dispositions.all(kind)) for kind in ("stood in", "left out"))
     lines += [
         f"{replaced} replaced, {left_out} left out, "
-        f"{len(project.questions)} question{'s' * (len(project.questions) != 1)}: {folder / 'adoption.md'}",
+        f"{len(project.questions)} question{'s' * (len(project.questions) != 1)}: {page}",
         f"failover budget: {project.budget.explanation()}",
     ]
     print(mask("\n".join(map(one_line, lines))))

@@ -26,10 +26,7 @@ from fenceline.core.clock import HOST_CLOCK
 from fenceline.core.disk_space import DiskFullError, reporting_full_disk
 from fenceline.core.errors import FencelineError, HostError
 from fenceline.core.lock import mark_in_use
-from fenceline.core.paths import (
-    replace_file,
-    write_output,
-)
+from fenceline.core.paths import replace_file, write_output
 from fenceline.core.project import Project, current_project
 
 if TYPE_CHECKING:

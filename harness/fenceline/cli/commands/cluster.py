@@ -14,6 +14,7 @@ from fenceline.cli.commands.formatting import judgement_text, status_text
 from fenceline.core.clock import HOST_CLOCK
 from fenceline.core.errors import ClusterError, HostError
 from fenceline.core.project import current_project
+from fenceline.core.terminal import FORMATTING
 from fenceline.lab import control
 
 _STEP_TIMEOUT_S = 7 * 86400.0  # In real time. The user can end the wait with Ctrl-C.
@@ -131,7 +132,7 @@ def console(args: argparse.Namespace) -> int:
 
 
 def _write(text: bytes) -> None:
-    sys.stdout.write(text.decode(errors="replace"))
+    sys.stdout.write(FORMATTING.sub("", text.decode(errors="replace")))
     sys.stdout.flush()
 
 

@@ -9,10 +9,7 @@ from pathlib import Path
 from fenceline.cli.commands.cluster import log_progress, runs_dir
 from fenceline.cli.commands.formatting import print_json
 from fenceline.core.errors import FencelineError
-from fenceline.core.paths import (
-    confined,
-    write_output,
-)
+from fenceline.core.paths import confined, write_output
 
 
 class NoHistoryError(FencelineError):

@@ -11,9 +11,7 @@ from pathlib import Path
 from fenceline.cli.commands.cluster import log_progress
 from fenceline.core.distribution import DISTRIBUTION
 from fenceline.core.errors import FencelineError
-from fenceline.core.paths import (
-    confined,
-)
+from fenceline.core.paths import confined
 from fenceline.core.places import documentation
 
 _TEMPLATES = Path(__file__).with_name("project")

@@ -20,7 +20,8 @@ from fenceline.config.source.input_files import InputFile, classify_unpacked, un
 from fenceline.config.source.source_config import IncompleteConfigError, SourceConfig, read_source_config
 from fenceline.core.aliases import LINT_RULES
 from fenceline.core.errors import FencelineError
-from fenceline.core.masking import mask, masked_errors, one_line
+from fenceline.core.masking import mask, masked_errors
+from fenceline.core.terminal import one_line
 
 
 def lint(args: argparse.Namespace) -> int:
@@ -40,13 +41,13 @@ def lint(args: argparse.Namespace) -> int:
         diagnostics = [
             replace(
                 diagnostic,
-                message=_printable(diagnostic.message),
-                shown_by=_printable(diagnostic.shown_by),
-                locations=tuple(_printable(_full_location(location, paths)) for location in diagnostic.locations),
+                message=_masked_line(diagnostic.message),
+                shown_by=_masked_line(diagnostic.shown_by),
+                locations=tuple(_masked_line(_full_location(location, paths)) for location in diagnostic.locations),
             )
             for diagnostic in diagnostics
         ]
-        warnings = [_printable(warning) for warning in warnings]
+        warnings = [_masked_line(warning) for warning in warnings]
     for warning in warnings:
         print(f"fenceline: warning: {warning}", file=sys.stderr)
     print(FORMATTERS[args.format](diagnostics, warnings))
@@ -99,5 +100,5 @@ def _full_location(location: str, paths: Sequence[str]) -> str:
     return f"{min(matches, key=len)}:{line}" if matches else location
 
 
-def _printable(text: str) -> str:
+def _masked_line(text: str) -> str:
     return mask(one_line(text))

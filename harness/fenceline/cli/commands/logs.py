@@ -16,7 +16,6 @@ def logs(args: argparse.Namespace) -> int:
     from fenceline.model.log_format import LEVELS
     from fenceline.report.merged_log import merged_log
     from fenceline.report.run_record import load_run_record
-    from fenceline.report.untrusted import printable
 
     folder = run_folder(args.run_folder, runs_dir(args.runs_dir))
     with reading_run(folder):
@@ -40,7 +39,7 @@ def logs(args: argparse.Namespace) -> int:
         width = max(map(len, nodes))
         for line in shown:
             text = " ".join(line.text.splitlines())
-            print(printable(f"{line.t_s:9.3f} {line.node:<{width}} {line.source:<20} {line.level:<7} {text}"))
+            print(f"{line.t_s:9.3f} {line.node:<{width}} {line.source:<20} {line.level:<7} {text}")
     if not shown:
         log_progress(f"none of the run's {len(lines)} lines matches")
     return 0 if shown else 1

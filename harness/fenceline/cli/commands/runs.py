@@ -12,9 +12,7 @@ from fenceline.cli.arguments.base import LATEST
 from fenceline.cli.commands.cluster import log_progress, runs_dir
 from fenceline.cli.commands.formatting import judgement_text, print_json
 from fenceline.core.errors import FencelineError
-from fenceline.core.paths import (
-    confined,
-)
+from fenceline.core.paths import confined
 from fenceline.core.project import current_project
 from fenceline.model.run_folder import AlteredRunError, reporting_bad_events
 
@@ -32,14 +30,13 @@ class NoRunError(FencelineError):
 def judge(args: argparse.Namespace) -> int:
     """Judge a saved run again, and print the result."""
     from fenceline.judge import judge_folder, judgement_to_json
-    from fenceline.report.untrusted import printable
 
     folder = run_folder(args.run_folder, runs_dir(args.runs_dir))
     with reading_run(folder):
         judgement = judge_folder(folder)
     with reporting_bad_events(folder):
         text = judgement_to_json(judgement)
-        print(text if args.json else printable(judgement_text(json.loads(text))))
+        print(text if args.json else judgement_text(json.loads(text)))
     _warn_if_verdict_changed(folder, str(judgement.verdict))
     return EXIT[judgement.verdict]
 

@@ -83,7 +83,10 @@ def _without_separator(command: list[str]) -> list[str]:
 
 def _run_on_console(info: control.ClusterInfo, node: str, command: str) -> int:
     result = control.request(info, "run", _COMMAND_TIMEOUT_S, node=node, command=command)
-    sys.stdout.write(result["out"])
+    if sys.stdout.isatty():
+        sys.stdout.write(result["out"])
+    else:  # a file or a pipe gets the data unchanged, as with ssh
+        sys.stdout.buffer.write(result["out"].encode(errors="replace"))
     sys.stderr.write(result["err"])
     return result["status"]
 

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import os
 import shutil
 import subprocess
 import sys
@@ -12,6 +13,7 @@ from datetime import UTC, datetime
 from pathlib import Path
 from typing import Any
 
+from fenceline.config.adopt.adopted_project import PRIVATE_REPORTS
 from fenceline.config.source.tool_readers import changed_cib
 from fenceline.config.source.tools import Tools
 from fenceline.core.errors import FencelineError
@@ -55,7 +57,7 @@ class Acceptance:
 
 
 def read_adoption(project: Path) -> dict[str, Any]:
-    """Return the contents of the project's adoption.json.
+    """Return the contents of the project's adoption.json: the private one, which a clone lacks, or the public one.
 
     ``diagnostics`` has the lint diagnostics in groups, and ``shows`` those that each scenario demonstrates.
     ``address_only`` and ``unprobed`` are the services of which clients probe only the address, or nothing.
@@ -63,7 +65,8 @@ def read_adoption(project: Path) -> dict[str, Any]:
     Raises:
         FencelineError: If ``project`` is not an adopted project.
     """
-    path = confined(project, ADOPTION_JSON)
+    private = f"{PRIVATE_REPORTS}/{ADOPTION_JSON}"
+    path = confined(project, private if os.path.exists(project / private) else ADOPTION_JSON)
     try:
         adoption = json.loads(path.read_text(encoding="utf-8"))
     except FileNotFoundError:
@@ -83,6 +86,7 @@ def create_report_folder(project: Path) -> Path:
     """Create and return the folder for the runs and the report of one acceptance run."""
     folder = confined(project, f"reports/acceptance-{datetime.now(UTC).strftime('%Y%m%dT%H%M%S')}")
     folder.mkdir(parents=True, exist_ok=True)
+    replace_file(folder / ".gitignore", "*\n")  # the report quotes the input
     return folder
 
 
@@ -192,7 +196,7 @@ def write_report(project: Path, folder: Path, expected: int | None = None) -> Ac
     else:
         rows, live = read_rows(folder, adoption), None
     retried = read_rows(folder / _CHANGED, adoption)
-    page = replace_file(folder / PAGE, acceptance_page(adoption, rows, retried, count, folder, live))
+    page = replace_file(folder / PAGE, acceptance_page(adoption, rows, retried, count, folder, live), 0o600)
     decided = bool(rows) and len(rows) >= count and all(row.verdict in (Verdict.PASS, Verdict.FAIL) for row in rows)
     return Acceptance(
         page,
@@ -236,6 +240,7 @@ def write_pdf(page: Path) -> Path:
             text=True,
             check=False,
             timeout=_PRINT_TIMEOUT_S,
+            umask=0o077,
         )
     except subprocess.TimeoutExpired as error:
         raise FencelineError(f"{browser} did not print {page} within {_PRINT_TIMEOUT_S:g} s") from error

@@ -9,7 +9,7 @@ from dataclasses import dataclass, replace
 
 from fenceline.config.lint.diagnostic import RULES, Diagnostic
 from fenceline.config.source.failover_budget import Budget
-from fenceline.core.masking import one_line
+from fenceline.core.terminal import one_line
 from fenceline.judge.timeline.resources import serves_clients
 from fenceline.model.fencing import SBD
 from fenceline.model.topology import Service, Topology

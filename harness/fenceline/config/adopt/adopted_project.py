@@ -5,19 +5,24 @@ from __future__ import annotations
 import contextlib
 import os
 import signal
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from pathlib import Path
 
 from fenceline.config.adopt.dispositions import Dispositions
-from fenceline.config.lint.diagnostic import Diagnostic
+from fenceline.config.lint.diagnostic import RULES, Diagnostic
 from fenceline.config.source.failover_budget import Budget
 from fenceline.config.source.source_config import SourceConfig
 from fenceline.core.errors import FencelineError
 from fenceline.core.paths import confined, create_file
+from fenceline.core.project import ADOPTION_FOLDER, CONFIG_FOLDER
 from fenceline.model.topology import Topology
 
-#: The folder for the input files. No other folder contains their secrets.
-CONFIG_FOLDER = "config"
+#: The folders that may have text of the input, and with it the secrets that masking misses. Only their owner can read
+#: them, and git ignores them.
+PRIVATE_FOLDERS = (CONFIG_FOLDER, "adopted")
+#: Where the versions of adoption.md and adoption.json are that quote the input.
+PRIVATE_REPORTS = f"{CONFIG_FOLDER}/{ADOPTION_FOLDER}"
+_WITHHELD = f"see {PRIVATE_REPORTS}/adoption.md"
 
 
 @dataclass
@@ -42,18 +47,32 @@ class Project:
     real_addresses: dict[str, str] = field(default_factory=dict)
     #: {member of a CIB: its machine in the topology}
     machines: dict[str, str] = field(default_factory=dict)
+    #: Whether reports about the project may show lines of the input.
+    quotes_input: bool = True
+
+    def without_input_text(self) -> Project:
+        """Return a copy for the reports that are committed. It has locations, but no message that may quote a line."""
+        return replace(
+            self,
+            diagnostics=[replace(entry, message=_rule_summary(entry), changes=()) for entry in self.diagnostics],
+            dispositions=self.dispositions.with_explanation(_WITHHELD),
+            questions=[(location, "The input leaves this open.", _WITHHELD) for location, _, _ in self.questions],
+            tool_messages=[(location, _WITHHELD) for location, _ in self.tool_messages],
+            quotes_input=False,
+        )
 
     def write(self, folder: Path) -> None:
-        """Write all files into ``folder``, or none. An existing ``.gitignore`` is kept, and ``config/`` gets its own.
+        """Write all files into ``folder``, or none. An existing ``.gitignore`` is kept; private folders get theirs.
 
         Raises:
             FencelineError: If a file is in the way, leads out of ``folder``, or cannot be written.
         """
         files = dict(self.files)
+        private = [name for name in PRIVATE_FOLDERS if any(path.startswith(f"{name}/") for path in files)]
         if os.path.lexists(folder / ".gitignore"):
             del files[".gitignore"]
-            files[f"{CONFIG_FOLDER}/.gitignore"] = ("*\n", 0o600)
-        taken = sorted(name for name in (CONFIG_FOLDER, *files) if os.path.lexists(confined(folder, name)))
+            files |= {f"{name}/.gitignore": ("*\n", 0o600) for name in private}
+        taken = sorted(name for name in (*private, *files) if os.path.lexists(confined(folder, name)))
         if taken:
             raise FencelineError(
                 f"these files already exist in {folder}: {', '.join(taken[:5])}; nothing was written. Choose another "
@@ -75,12 +94,18 @@ class Project:
             signal.pthread_sigmask(signal.SIG_SETMASK, blocked)
 
 
+def _rule_summary(diagnostic: Diagnostic) -> str:
+    rule = diagnostic.rule_ids[0]
+    return RULES[rule].summary.removesuffix(".") if rule in RULES else _WITHHELD
+
+
 def _create(folder: Path, name: str, text: str, mode: int, undo: contextlib.ExitStack) -> None:
     """Create one file with its folders, and add their removal to ``undo``."""
     path = confined(folder, name)
     for parent in reversed(path.parents):
         if not parent.is_dir():
-            parent.mkdir(0o700 if parent.is_relative_to(folder / CONFIG_FOLDER) else 0o777)
+            is_private = any(parent.is_relative_to(folder / private) for private in PRIVATE_FOLDERS)
+            parent.mkdir(0o700 if is_private else 0o777)
             undo.callback(parent.rmdir)
     if not os.path.lexists(path):  # a full disk leaves a part of the file
         undo.callback(lambda: path.unlink() if os.path.lexists(path) else None)

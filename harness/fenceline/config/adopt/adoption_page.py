@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from fenceline.config.adopt.adopted_project import Project
+from fenceline.config.adopt.adopted_project import PRIVATE_REPORTS, Project
 from fenceline.config.adopt.dispositions import DispositionKind
 from fenceline.config.lint.diagnostic import ranked_groups
 from fenceline.config.lint.output import totals_text
@@ -126,7 +126,7 @@ def _dispositions(project: Project) -> list[str]:
     for kind, heading in HEADINGS.items():
         if entries := project.dispositions.all(kind):
             lines += [f"## {heading}", "", *(f"- `{location}`: {text}" for location, text in entries), ""]
-    return [*lines, "The test cluster uses its own passwords and keys. Those of the input are only in `config/`.", ""]
+    return [*lines, "The test cluster uses its own passwords and keys. Do not publish `config/` or `adopted/`.", ""]
 
 
 def _questions(project: Project) -> list[str]:
@@ -137,6 +137,8 @@ def _questions(project: Project) -> list[str]:
 def _annotated_input(project: Project) -> list[str]:
     headings: dict[str, str] = dict(HEADINGS.items())  # a line may also have the kind "comment"
     lines = ["## Line by line", ""]
+    if not project.quotes_input:
+        return [*lines, f"The input may have secrets, so only `{PRIVATE_REPORTS}/adoption.md` quotes it.", ""]
     for file in project.config.files:
         lines += [f"### {file.name}", "", "```text"]
         for number, text, kind, explanation in project.dispositions.lines(file):

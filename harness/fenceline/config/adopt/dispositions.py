@@ -8,7 +8,7 @@ from typing import Literal
 
 from fenceline.config.formats.cib.view import Primitive
 from fenceline.config.source.input_files import SERVICE_FILE, InputFile
-from fenceline.core.masking import one_line
+from fenceline.core.terminal import one_line
 
 DispositionKind = Literal["kept", "stood in", "translated", "ignored", "left out"]
 
@@ -44,6 +44,13 @@ class Dispositions:
                 names_by_location.setdefault(location, []).append(name)
         for location, names in names_by_location.items():
             self.record(location, "ignored", f"{resource.id}: the stub ignores {', '.join(names)}")
+
+    def with_explanation(self, text: str) -> Dispositions:
+        """Return a copy in which ``text`` replaces every explanation."""
+        return Dispositions(
+            {line: list(dict.fromkeys((kind, text) for kind, _ in entries)) for line, entries in self.by_line.items()},
+            {name: (kind, text) for name, (kind, _) in self.by_file.items()},
+        )
 
     def all(self, kind: DispositionKind) -> list[tuple[str, str]]:
         """Return (location, explanation) for every disposition of one ``kind``."""

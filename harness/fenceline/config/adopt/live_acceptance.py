@@ -21,9 +21,7 @@ from fenceline.config.adopt.acceptance import (
     read_rows,
     run_pytest,
 )
-from fenceline.core.paths import (
-    replace_file,
-)
+from fenceline.core.paths import replace_file
 from fenceline.model.verdict import Verdict
 from fenceline.scenario.live_plan import note_skipped
 

@@ -14,7 +14,7 @@ import yaml
 
 from fenceline.config.adopt.acceptance import ADOPTION_JSON, BRING_UP_FEATURE, FEATURE
 from fenceline.config.adopt.acceptance_feature import bring_up_text, diagnostics_by_scenario, feature_text
-from fenceline.config.adopt.adopted_project import CONFIG_FOLDER, Project
+from fenceline.config.adopt.adopted_project import PRIVATE_REPORTS, Project
 from fenceline.config.adopt.adoption_page import HEADINGS, adoption_page
 from fenceline.config.adopt.cib_topology import CibTopology, check_unique_ids
 from fenceline.config.adopt.cib_writer import CibWriter
@@ -49,7 +49,9 @@ from fenceline.config.source.source_config import MembershipOnlyError, SourceCon
 from fenceline.config.source.tool_readers import refusals, verification_errors
 from fenceline.config.source.tools import Tools, ToolsError
 from fenceline.core.errors import FencelineError
-from fenceline.core.masking import mask, one_line, with_throwaway_keys
+from fenceline.core.masking import mask, with_throwaway_keys
+from fenceline.core.project import CONFIG_FOLDER
+from fenceline.core.terminal import one_line
 from fenceline.judge.timeline.resources import serves_clients
 from fenceline.model.topology import Topology
 
@@ -69,8 +71,9 @@ markers =
     acceptance: what the adopted cluster must survive
 """
 _GITIGNORE = """\
-# The source configuration has passwords in it.
+# The source configuration has passwords in it. In adopted/, only those that Fenceline recognises are replaced.
 /config/
+/adopted/
 /reports/
 __pycache__/
 .pytest_cache/
@@ -121,7 +124,7 @@ def _adopt(
     forced_stubs: frozenset[str],
     tools: Tools | None,
 ) -> Project:
-    """Do the same as ``make_project`` for ``files`` without secrets, but leave out ``config/``."""
+    """Do the same as ``make_project`` for ``files`` without secrets, but leave out their copies in ``config/``."""
     try:
         config = read_source_config(files, tools)
     except MembershipOnlyError as error:
@@ -183,12 +186,15 @@ def _build_project(
     if tools is not None:
         _check_generated_files(project, tools)
     topology, budget = project.topology, project.budget
+    public = project.without_input_text()
     project.files |= {
         f"topologies/{topology.name}.yaml": (_topology_header(budget) + yaml.safe_dump(raw, sort_keys=False), 0o644),
         BRING_UP_FEATURE: (bring_up_text(topology), 0o644),
         FEATURE: (feature_text(topology, budget, project.diagnostics), 0o644),
-        "adoption.md": (mask(adoption_page(project)), 0o644),
-        ADOPTION_JSON: (_adoption_json(project), 0o644),
+        "adoption.md": (mask(adoption_page(public)), 0o644),
+        ADOPTION_JSON: (_adoption_json(public), 0o644),
+        f"{PRIVATE_REPORTS}/adoption.md": (mask(adoption_page(project)), 0o600),
+        f"{PRIVATE_REPORTS}/{ADOPTION_JSON}": (_adoption_json(project), 0o600),
         "pytest.ini": (_PYTEST_INI, 0o644),
         ".gitignore": (_GITIGNORE, 0o644),
     }
@@ -256,7 +262,10 @@ def _adoption_json(project: Project) -> str:
 
     def as_json(diagnostic: Diagnostic) -> dict[str, Any]:
         return diagnostic.to_json() | {
-            "lines": [_line_text(project.config, location) for location in diagnostic.locations]
+            "lines": [
+                _line_text(project.config, location) if project.quotes_input else ""
+                for location in diagnostic.locations
+            ]
         }
 
     topology, budget = project.topology, project.budget

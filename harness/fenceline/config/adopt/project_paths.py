@@ -5,6 +5,8 @@ from __future__ import annotations
 import re
 from pathlib import PurePosixPath
 
+from fenceline.core.project import ADOPTION_FOLDER
+
 _GUEST_PATH = re.compile(r"(/(?!\.\.?(/|$))[A-Za-z0-9_.:@+=,%-]{1,255})+/?")
 #: Leaves room for a file name within the limit of a topology's guest paths.
 _MAX_PATH_LENGTH = 768
@@ -27,5 +29,8 @@ def is_executed_on_host(path: str) -> bool:
 
 
 def harmless_name(path: str) -> str:
-    """Return the relative ``path``, renamed where needed so that pytest and git ignore it."""
-    return "/".join(f"_{part}.orig" if is_executed_on_host(part) else part for part in PurePosixPath(path).parts)
+    """Return the relative ``path``, renamed where needed so that pytest, git and ``accept`` ignore it."""
+    return "/".join(
+        f"_{part}.orig" if is_executed_on_host(part) or part == ADOPTION_FOLDER else part
+        for part in PurePosixPath(path).parts
+    )

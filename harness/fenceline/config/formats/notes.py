@@ -10,7 +10,8 @@ from fenceline.config.formats.blocks import Directive
 from fenceline.config.formats.names import placeholder_hint
 from fenceline.config.formats.source import Source
 from fenceline.core.errors import FencelineError
-from fenceline.core.masking import mask, one_line
+from fenceline.core.masking import mask
+from fenceline.core.terminal import one_line
 from fenceline.model.units import parse_duration
 
 

@@ -24,8 +24,9 @@ from typing import IO, cast
 from fenceline.config.formats.limits import MAX_FILE_BYTES, MIB, Allowance, InputLimitError
 from fenceline.config.formats.source import UTF16_BOMS, Source, decode_source
 from fenceline.core.errors import FencelineError
-from fenceline.core.masking import one_line
 from fenceline.core.paths import UnsafePathError, confined
+from fenceline.core.project import ADOPTION_FOLDER
+from fenceline.core.terminal import one_line
 
 #: The cluster's configuration files in a support report. The rest of a report is mostly logs.
 _CLUSTER_FILE = re.compile(
@@ -168,6 +169,7 @@ class _Reader:
     def _folder_members(self, folder: Path) -> Iterator[_Member]:
         paths = []
         for parent, folders, files in os.walk(folder):  # it does not follow links to folders
+            folders[:] = [name for name in folders if name != ADOPTION_FOLDER]  # of an earlier adoption
             self._entries.spend(len(folders) + len(files), str(folder))
             entries = [Path(parent, name) for name in (*folders, *files)]
             paths += [path for path in entries if path.is_symlink() or not path.is_dir()]

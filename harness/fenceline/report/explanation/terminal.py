@@ -9,7 +9,7 @@ from fenceline.report.explanation.account import Account, explain
 from fenceline.report.explanation.commands import next_commands
 from fenceline.report.explanation.links import VIOLATION
 from fenceline.report.run_record import RunRecord
-from fenceline.report.tables import TEXT_WIDTH, exemptions_text, lead_text, one_line, outages_text, results_table_text
+from fenceline.report.tables import TEXT_WIDTH, exemptions_text, lead_text, outages_text, results_table_text, unwrapped
 
 _MAX_LOG_LINE_LENGTH = 200
 
@@ -18,11 +18,11 @@ def failure_text(run: RunRecord) -> str:
     """Return the verdict, why it came about, the checks that did not pass, the outages, and what to run next."""
     judgement = run.judgement
     parts = [
-        one_line(f"{judgement.verdict}: {lead_text(judgement)}"),
+        unwrapped(f"{judgement.verdict}: {lead_text(judgement)}"),
         account_text(run, explain(run)) if judgement.verdict is Verdict.FAIL else "",
         results_table_text(judgement),
         "\n".join(filter(None, (outages_text(judgement), exemptions_text(judgement)))),
-        "\n".join(one_line(f"{purpose}: {command}") for purpose, command in next_commands(run).items()),
+        "\n".join(unwrapped(f"{purpose}: {command}") for purpose, command in next_commands(run).items()),
     ]
     return "\n\n".join(filter(None, parts))
 
@@ -35,8 +35,8 @@ def account_text(run: RunRecord, account: Account) -> str:
         indent = " " * len(head)
         max_lines = 2 if link.stage == VIOLATION else None  # the table of checks has the whole reason
         lines += textwrap.wrap(
-            one_line(link.text), TEXT_WIDTH, initial_indent=head, subsequent_indent=indent, max_lines=max_lines
+            unwrapped(link.text), TEXT_WIDTH, initial_indent=head, subsequent_indent=indent, max_lines=max_lines
         )
         if link.log_line:
-            lines.append(f"{indent}| {textwrap.shorten(one_line(link.log_line), _MAX_LOG_LINE_LENGTH)}")
-    return "\n".join([*lines, *(f"  {one_line(remark)}" for remark in account.remarks)])
+            lines.append(f"{indent}| {textwrap.shorten(unwrapped(link.log_line), _MAX_LOG_LINE_LENGTH)}")
+    return "\n".join([*lines, *(f"  {unwrapped(remark)}" for remark in account.remarks)])
