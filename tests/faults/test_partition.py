@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import itertools
+import os
 import time
 from types import SimpleNamespace
 
@@ -246,16 +248,48 @@ def test_drops_of_different_kinds_are_independent(net):
     totem.heal(net.cluster)
 
 
-def test_every_frame_counted_as_sent_is_counted_as_received(net):
-    fabric = net.cluster.fabric
-    watches = [
+def received_and_sent(fabric) -> list[Watch]:
+    return [
         Watch(fabric.tap("node2", "heartbeat-a"), fabric.mac("node1", "heartbeat-a")),
         Watch(
             fabric.tap("node1", "heartbeat-a"), fabric.mac("node1", "heartbeat-a"), fabric.mac("node2", "heartbeat-a")
         ),
     ]
-    counts = [fabric.count_frames(watches, 0.05) for _ in range(20)]
+
+
+def test_every_frame_counted_as_sent_is_counted_as_received(net):
+    fabric = net.cluster.fabric
+    counts = [fabric.count_frames(received_and_sent(fabric), 0.05) for _ in range(20)]
     assert all(sent <= received for received, sent in counts) and any(sent for _, sent in counts), counts
+
+
+def test_a_frame_that_is_inside_the_switch_when_the_count_ends_is_not_lost(net, tmp_path):
+    """Many rules hold each frame up between the two taps, as a host does that takes the CPU away from its guest."""
+    fabric, rules = net.cluster.fabric, tmp_path / "rules"
+    watches = received_and_sent(fabric)
+    rules.write_text(
+        f"table bridge slow {{ chain inner {{ {'counter;' * 300} }}; chain outer {{ {'jump inner;' * 300} }};"
+        "chain forward { type filter hook forward priority 0;"
+        f" oifname {watches[0].tap} iifname {watches[1].tap} jump outer; }}; }}\n"
+    )
+    fabric.run(["nft", "-f", str(rules)])
+    cpus, sender = os.sched_getaffinity(0), net.guests["node1", "heartbeat-a"]._thread.native_id
+    try:
+        os.sched_setaffinity(0, {min(cpus)})
+        os.sched_setaffinity(sender, {max(cpus)})
+        counts = [fabric.count_frames(watches, 0.005) for _ in range(100)]
+    finally:
+        os.sched_setaffinity(0, cpus)
+        os.sched_setaffinity(sender, cpus)
+        fabric.run(["nft", "delete", "table", "bridge", "slow"])
+    assert [(received, sent) for received, sent in counts if received < sent] == []
+
+
+def test_queued_frames_are_counted_however_long_the_harness_stalls(net, monkeypatch):
+    fabric, hours_ns = net.cluster.fabric, itertools.count(step=3600 * 10**9)
+    monkeypatch.setattr("fenceline.machines.network.measurement.HOST_CLOCK", SimpleNamespace(now_ns=hours_ns.__next__))
+    received, sent = fabric.count_frames(received_and_sent(fabric), 0.05, net.guests["node1", "heartbeat-a"].talk)
+    assert 1 <= sent <= received
 
 
 @pytest.mark.parametrize("percent", [30, 100])

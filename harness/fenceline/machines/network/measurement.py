@@ -10,7 +10,7 @@ import contextlib
 import functools
 import selectors
 import socket
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass
 from typing import Any, cast
 
@@ -21,7 +21,7 @@ from fenceline.machines.network.packets import Packets
 
 MARKER_ETHERTYPE = b"\x88\xb5"  # for local experiments (IEEE 802), so guests ignore it
 BROADCAST = b"\xff" * 6
-_DRAIN_TIMEOUT_S = 0.5  # limits reading the queued frames after a count: a busy network never runs out of them
+_MAX_QUEUED_FRAMES = 50_000  # more than a socket holds; a busy network never runs out of frames
 
 
 @dataclass(frozen=True, slots=True)
@@ -58,7 +58,7 @@ def count_frames(
     """Return how many frames each of ``watches`` matches while ``provoke`` runs and for ``seconds`` after it.
 
     ``fabric`` is the cluster's ``Fabric``, and ``provoke`` is a function that causes traffic. A tap that is listed
-    earlier is opened earlier and closed later. List the receivers first, so that they miss no frame that was counted at
+    earlier is opened earlier and read later. List the receivers first, so that they miss no frame that was counted at
     its sender.
     """
     counts = [0] * len(watches)
@@ -67,9 +67,9 @@ def count_frames(
         by_tap.setdefault(watch.tap, []).append((number, watch))
 
     def read(sock: socket.socket, tap_watches: Sequence[tuple[int, Watch]]) -> None:
-        frame = sock.recv(64, socket.MSG_DONTWAIT)
-        for number, watch in tap_watches:
-            counts[number] += watch.counts(frame)
+        for frame, _ in _queued_frames(sock):
+            for number, watch in tap_watches:
+                counts[number] += watch.counts(frame)
 
     sockets: list[tuple[socket.socket, list[tuple[int, Watch]]]] = []
     with selectors.DefaultSelector() as selector:
@@ -84,15 +84,27 @@ def count_frames(
             while (remaining_s := deadline.remaining_s) > 0:
                 for key, _ in selector.select(remaining_s):
                     read(cast(socket.socket, key.fileobj), key.data)
-            drain_deadline = Deadline(HOST_CLOCK, _DRAIN_TIMEOUT_S)
             for sock, tap_watches in reversed(sockets):
-                with contextlib.suppress(BlockingIOError):  # the queue is empty
-                    while not drain_deadline.has_passed:
-                        read(sock, tap_watches)
+                read(sock, tap_watches)
+            # A sender's last frame may still be inside the switch, on another CPU. Closing a packet socket waits for
+            # all such frames (``synchronize_net`` in Linux's ``packet_release``).
+            fabric.packet_socket("lo").close()
+            for sock, tap_watches in sockets:
+                late = [frame for frame, is_delivered in _queued_frames(sock) if is_delivered]
+                for number, watch in tap_watches:
+                    counts[number] += any(map(watch.counts, late))  # further ones were sent after the count
         finally:
             for sock, _ in sockets:
                 sock.close()
     return counts
+
+
+def _queued_frames(sock: socket.socket) -> Iterator[tuple[bytes, bool]]:
+    """Yield the start of each frame that waits in a tap's ``sock``, and whether it went to the machine."""
+    with contextlib.suppress(BlockingIOError):  # the queue is empty
+        for _ in range(_MAX_QUEUED_FRAMES):
+            frame, address = sock.recvfrom(64, socket.MSG_DONTWAIT)
+            yield frame, address[2] == socket.PACKET_OUTGOING
 
 
 def flood(
