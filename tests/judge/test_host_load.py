@@ -192,3 +192,22 @@ def test_a_log_without_host_samples_is_judged_normally():
     assert log.check("liveness at the end").verdict is FAIL
     log.events = [dataclasses.replace(event, data=dict(event.data)) for event in log.events]
     assert log.check("liveness at the end").verdict is FAIL
+
+
+@pytest.mark.parametrize(
+    ("has_monitor_failed", "host", "verdict"),
+    [
+        (True, lambda log: waited(log, 5, 30, 0.9, 0.0), UNKNOWN),
+        (True, lambda log: waited(log, 5, 30, 0.0, 0.9), FAIL),
+        (True, lambda log: waited(log, 5, 30, 0.4, 0.0), FAIL),
+        (True, lambda log: waited(log, 25, 40, 0.9, 0.0), FAIL),
+        (False, lambda log: waited(log, 5, 30, 0.9, 0.0), FAIL),
+    ],
+    ids=["starved", "another node", "merely busy", "briefly", "no monitor failed"],
+)
+def test_a_monitor_may_time_out_on_a_starved_member_that_keeps_ticking(has_monitor_failed, host, verdict):
+    log = base().good(0, 40, A, interval_s=0.1).ticks(0, 40, A, B).listen(30, A, False).listen(31, A)
+    if has_monitor_failed:
+        log.add(29.5, "guest", A, "monitor.failed", resource="web-daemon")
+    result = host(log.end(40)).check("moved only for cause")
+    assert result.verdict is verdict, result.reason

@@ -293,3 +293,20 @@ def test_hours_of_packet_loss_are_judged_quickly():
     began = time.process_time()
     assert len(outage_gaps(requests, 2000 * SECOND)) == 1899
     assert time.process_time() - began < 2  # this once took 5 s
+
+
+def blocked_stop() -> Log:
+    log = base().good(0, 4, A).bad(4, 30).add(4, "guest", A, "stop.begin", resource="web-daemon")
+    return log.listen(4.1, A, False)
+
+
+def test_a_stop_that_blocks_until_its_node_leaves_belongs_to_the_phase_stop():
+    log = blocked_stop().quorum(25, B, True, B).off(26, A).mount(28, B).vip(29, B).listen(29.9, B).good(30, 35, B)
+    assert phases(outages_of(log)[0])["stop"] > 20
+
+
+@pytest.mark.xfail(strict=True, reason="the judge sees when a stop begins, but not when it ends")
+def test_a_stop_that_blocks_after_its_port_has_closed_belongs_to_the_phase_stop():
+    log = blocked_stop().add(28, "log", A, "operation.end", resource="web-daemon", operation="stop", seconds=24)
+    log.add(29, "guest", A, "start.begin", resource="web-daemon").listen(29.9, A).good(30, 35, A)
+    assert phases(outages_of(log)[0])["stop"] > 20

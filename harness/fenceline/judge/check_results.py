@@ -109,7 +109,7 @@ class Tally:
     ) -> None:
         """Record an action that the cluster decided on at the start of ``span`` and that took effect at its end.
 
-        It is a violation, or UNKNOWN if the host had just starved a member so that it looked lost.
+        It is a violation, or UNKNOWN if the host had just starved a member so that it looked lost or faulty.
         """
         doubt = starvation_remark(history, span.start_ns)
         self.add(Verdict.UNKNOWN if doubt else Verdict.FAIL, span.end_ns, reason + doubt, *events, unless=unless)

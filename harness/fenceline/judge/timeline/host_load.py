@@ -10,9 +10,10 @@ from collections.abc import Iterable, Iterator
 from itertools import chain, pairwise
 
 from fenceline.core.clock import SECOND
-from fenceline.judge.timeline.events import AgentStart, HostWait, PowerOff, PowerOn, Tick, typed
+from fenceline.judge.timeline.events import AgentStart, HostWait, PowerOff, PowerOn, ResourceAction, Tick, typed
 from fenceline.judge.timeline.history import History
 from fenceline.judge.timeline.intervals import Span, to_ns
+from fenceline.model.common_impacts import MONITOR_TIMEOUT_S
 from fenceline.model.event import Event
 
 #: A shorter delay by the host is not mentioned in the reason for a verdict.
@@ -56,8 +57,8 @@ def longest_starvation_s(history: History, node: str, span: Span) -> float:
 def starvation_remark(history: History, at_ns: int) -> str:
     """Return a clause for a message if the host starved a member just before ``at_ns``, or else "".
 
-    The member must have been both starved and silent for longer than the failure detection timeout. Otherwise the
-    cluster is responsible for what happened.
+    The member must have been both starved and silent for longer than the failure detection timeout, or starved for
+    most of the timeout of a monitor that then failed. Otherwise the cluster is responsible for what happened.
     """
     timeout_s = history.topology.stack.member_timeout_s
     for node in history.topology.cluster_nodes if history.has("host.waited") else ():
@@ -68,6 +69,14 @@ def starvation_remark(history: History, at_ns: int) -> str:
                     f"; but the host had just kept {node} from running for {starved_s:.1f} s at a time, and a member "
                     f"that is silent for {timeout_s:g} s is considered lost"
                 )
+    # A line of the stack's log may be found only after its effect.
+    for failure in history.of(ResourceAction, None, Span(at_ns - _LOOKBACK_NS, at_ns + SECOND), "monitor.failed"):
+        monitor = Span(failure.t_ns - to_ns(MONITOR_TIMEOUT_S), failure.t_ns)
+        if (starved_s := longest_starvation_s(history, failure.node, monitor)) > MONITOR_TIMEOUT_S / 2:
+            return (
+                f"; but the host had just kept {failure.node} waiting for a CPU for {starved_s:.1f} s, so the monitor "
+                f"of {failure.resource} may have timed out"
+            )
     return ""
 
 

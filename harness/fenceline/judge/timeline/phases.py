@@ -71,6 +71,9 @@ class Failover:
         failed = self._first(resource_actions(self.history, "monitor.failed", None, self._names, self._span))
         started, wanted_fenced = _earliest(edge for _, edge in starts), self._wanted_fenced()
         yield "detect", _earliest([dropped, failed, stop_begun, released, wanted_fenced, start_begun, started])
+        losses = [held.end for held in resources if held.ended is Ended.OFF and held.span.end_ns in self._span]
+        if stop_begun and losses:
+            yield "stop", _earliest([dropped, wanted_fenced, *losses])  # the stop blocked until its node was lost
         yield "quorum", self._quorate(dropped)
         yield "decide", stop_begun
         yield from (("stop", edge) for edge in releases if stop_begun or released)
