@@ -10,6 +10,7 @@ import sys
 import pytest
 
 from fenceline.chaos.workers.fleet import packed
+from fenceline.chaos.workers.identity import identity
 from fenceline.chaos.workers.pool import Job
 from fenceline.chaos.workers.ssh import SshWorker
 from tests.chaos.test_remote_scenarios import FAILS
@@ -135,3 +136,9 @@ def long():
         process.kill()
     assert (tmp_path / "taken-down").exists(), output
     assert finished(tmp_path, process.returncode, output).code == pytest.ExitCode.INTERRUPTED
+
+
+def test_a_host_with_other_guest_packages_is_used_with_a_warning(uri):
+    ours, lines = identity() | {"package a": "1", "package b": "1", "package only-here": "1"}, []
+    SshWorker(uri(**{"package a": "1", "package b": "2"}), ours, lines.append).close()
+    assert any("other package versions: b 2 instead of 1. " in line for line in lines)

@@ -22,6 +22,7 @@ from typing import Any
 
 from fenceline.chaos.workers.answer import failure, receive
 from fenceline.chaos.workers.archive import packed
+from fenceline.chaos.workers.identity import PACKAGE, package_warning
 from fenceline.chaos.workers.pool import STOP_TIMEOUT_S, Job, WorkerMessage, WorkerPool
 from fenceline.chaos.workers.tls import endpoint
 from fenceline.core.clock import HOST_CLOCK
@@ -378,10 +379,11 @@ class Fleet:
         ):
             reason = identity_mismatch(self.identity, identity if isinstance(identity, dict) else None)
             self._is_eligible[address] = reason is None
+            worker = f"the worker {connected[address].get('name', address)} at {address}"
             if reason:
-                self.log_progress(
-                    printable(f"the worker {connected[address].get('name', address)} at {address} is refused: {reason}")
-                )
+                self.log_progress(printable(f"{worker} is refused: {reason}"))
+            elif warning := package_warning(self.identity, identity):
+                self.log_progress(printable(f"{worker}: {warning}"))
         self._capacities = {
             address: int(min(_MAX_CLUSTERS, info.get("resources", {}).get(CLUSTER_RESOURCE, 0)))
             for address, info in connected.items()
@@ -391,12 +393,12 @@ class Fleet:
 
 
 def identity_mismatch(wanted: dict[str, str], actual: dict[str, str] | None) -> str | None:
-    """Return why a worker with the identity ``actual`` is refused, or None if it equals ``wanted``."""
+    """Return why a worker with the identity ``actual`` is refused, or None if it fits ``wanted``."""
     if actual is None:
         return "it was not started by `fenceline worker`"
     differences = [
         f"its {name} is {actual.get(name, 'not known')}, here it is {value}"
         for name, value in wanted.items()
-        if actual.get(name) != value
+        if not name.startswith(PACKAGE) and actual.get(name) != value
     ]
     return "; ".join(differences) or None

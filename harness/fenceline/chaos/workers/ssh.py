@@ -22,6 +22,7 @@ from urllib.parse import parse_qs, urlsplit
 from fenceline.chaos.workers.answer import failure, receive
 from fenceline.chaos.workers.archive import MAX_TEXT_BYTES
 from fenceline.chaos.workers.fleet import identity_mismatch
+from fenceline.chaos.workers.identity import package_warning
 from fenceline.chaos.workers.pool import STOP_TIMEOUT_S, Job, WorkerMessage
 from fenceline.chaos.workers.remote_scenarios import run_scenario_job
 from fenceline.core.errors import HostError
@@ -164,6 +165,8 @@ class SshWorker:
         mismatch = identity_mismatch(identity, remote_identity)
         if mismatch:
             raise HostError(f"{self._host} is refused: {printable(mismatch)}")
+        if warning := package_warning(identity, remote_identity):
+            self._log_progress(f"{self._host}: {printable(warning)}")
 
     @property
     def free(self) -> list[int]:
