@@ -525,3 +525,20 @@ def test_a_harness_error_at_the_end_gives_the_verdict_broken(context, ending, mo
     monkeypatch.setattr("fenceline.scenario.context.heal_and_recover", fail)
     assert context.finish(None) is not None
     assert kinds("broken") == [{"reason": "ZeroDivisionError: a bug"}]
+
+
+@pytest.mark.parametrize(
+    ("before", "meanwhile", "within"),
+    [((), (), 120), (("power.off", "agent.start"), (), 120), (("power.off",), (), 720), ((), ("agent.start",), 720)],
+)
+def test_an_attached_cluster_gets_time_to_boot_only_if_a_node_boots(healthy, before, meanwhile, within):
+    healthy.topology = healthy.topology.model_copy(
+        update={"attached": True, "boot_deadline": 600, "form_deadline": 120}
+    )
+    healthy.answering.update(web=False)
+    for kind in before:
+        healthy.log.record("machine", B, kind)
+    for kind in meanwhile:
+        healthy.clock.soon(100, healthy.log.record, "machine", B, kind)
+    recovery = recovery_data(healthy)
+    assert recovery["problems"] and recovery["within"] == within <= recovery["seconds"] < 1.1 * within

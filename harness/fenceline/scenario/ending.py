@@ -221,8 +221,13 @@ def heal_and_recover(cluster: Any) -> bool:
     recovery = _Recovery(cluster)
     start_s = log.clock.now()
     topology = cluster.topology
-    within = topology.boot_time + (topology.boot_deadline + topology.form_deadline)
+    boot_s = topology.boot_time + topology.boot_deadline
+    # A real server may take ten minutes to boot, which is too long to wait without need.
+    within = topology.form_deadline + (0 if topology.attached else boot_s)
     recovery.wait(within)
+    if recovery.problems and topology.attached and _was_any_node_down(log.events(), round(start_s * SECOND)):
+        within += boot_s
+        recovery.wait(boot_s)
     if recovery.problems and (resync_s := sum(kind.resync_s(cluster) for kind in storage_kinds_in(topology))):
         # a resync takes a time that depends on the disk's size, and resources that wait for it start afterwards
         extra_s = math.ceil(resync_s + topology.stack.action_timeout_s)
@@ -243,6 +248,12 @@ def heal_and_recover(cluster: Any) -> bool:
         },
     )
     return not recovery.problems
+
+
+def _was_any_node_down(events: list[Event], since_ns: int) -> bool:
+    """Return whether a node was off or booting at any time since ``since_ns``."""
+    latest = {event.node: event for event in events if event.kind in ("power.off", "agent.start")}
+    return any(event.kind == "power.off" or event.t_ns > since_ns for event in latest.values())
 
 
 def _wait_for_first_member(cluster: Any) -> bool:
