@@ -116,3 +116,9 @@ def test_a_run_keeps_its_verdict_in_the_corpus(run, tmp_path, monkeypatch):
     run.log.record("scenario", None, "command", {"command": f"ls {run.folder}", "status": 0})  # packing shortens it
     run.end()
     assert judge(*corpus.load(corpus.pack(run.folder, "tour"))).verdict == "FAIL"
+
+
+def test_the_matrix_does_not_leave_out_an_altered_run_in_silence(folder, capsys):
+    remove_line(folder)
+    assert main(["matrix", "--runs-dir", str(folder.parent)]) == 2
+    assert "BROKEN: " in capsys.readouterr().err

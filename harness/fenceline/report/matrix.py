@@ -13,7 +13,7 @@ from pathlib import Path
 from fenceline.judge import judge, load_run
 from fenceline.judge.registry import all_invariants
 from fenceline.model.load import TopologyError
-from fenceline.model.run_folder import read_run_facts, reporting_bad_events
+from fenceline.model.run_folder import AlteredRunError, read_run_facts, reporting_bad_events
 from fenceline.model.verdict import Verdict
 
 TAG = "known_bad"
@@ -42,12 +42,17 @@ def matrix(folders: Iterable[Path]) -> list[Row]:
     """Return one row for each scenario and topology, with the defects first.
 
     Folders that are not finished runs are skipped. So are BROKEN and INVALID runs, which say nothing about the cluster.
+
+    Raises:
+        AlteredRunError: If a run does not match its hashes. It may have been the one that missed a defect.
     """
     rows: dict[tuple[str, str], Row] = {}
     for folder in folders:
         try:
             info = read_run_facts(folder)
             events, topology = load_run(folder)
+        except AlteredRunError:
+            raise
         except (OSError, ValueError, TopologyError):
             continue
         if not any(event.kind == "scenario.end" for event in events):
