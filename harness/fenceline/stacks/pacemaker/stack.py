@@ -127,7 +127,8 @@ class PacemakerStack(SessionStack):
         xml = custom_config.read_file(self.topology, custom_config.CIB, self._bmc_password)
         if xml is None:
             raise FencelineError(
-                f"there is no {custom_config.CIB} in {settings_of(self.topology).config}, which stack.config names"
+                f"there is no {custom_config.CIB} in {settings_of(self.topology).config}, which stack.config names: "
+                "copy the folder from the original project, because git ignores adopted/"
             )
         return xml
 
