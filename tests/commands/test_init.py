@@ -194,12 +194,22 @@ def test_the_nightly_pytest_command_runs_as_written(new_project, service):
         if "--fenceline-repeat=5" in arguments
     )
     arguments = [re.sub(r"\$\w+", "77", argument) for argument in nightly[1:]]
-    done = run_pytest(folder, [*arguments, "--fenceline-driver=uml", "-q"])
+    done = run_pytest(folder, [*arguments, "-q"])
     assert "5 failed" in done.stdout, done.stdout  # fake clusters have no cables
     assert (folder / "junit.xml").is_file() and list((folder / "allure-results").glob("*-result.json"))
     runs = list((folder / "reports" / "runs").iterdir())
     # The repetitions use consecutive seeds, starting at the given one.
     assert sorted(json.loads((run / "run.json").read_text())["seed"] for run in runs) == [77, 78, 79, 80, 81]
+
+
+@pytest.mark.parametrize("service", CI)
+def test_ci_names_its_drivers_and_caches_the_kernel_of_the_campaign(new_project, service):
+    folder = new_project("--ci", service)
+    text = (folder / CI[service][0]).read_text()
+    assert load_plan(folder / "nightly.yaml").driver == "virtual"
+    assert all("--fenceline-driver=uml" in arguments for arguments in commands(text) if arguments[0] == "pytest")
+    assert text.index("fenceline kernel build") < text.index("fenceline chaos")
+    assert ("-v fenceline-cache:/var/cache/fenceline" if service == "jenkins" else ".fenceline/kernels") in text
 
 
 def test_the_nightly_plan_generates_a_schedule(new_project):
@@ -249,6 +259,7 @@ def test_gitlab(new_project):
     assert common["artifacts"]["reports"] == {"junit": "junit.xml"} and common["artifacts"]["when"] == "always"
     assert [(cache["paths"], cache["when"]) for cache in common["cache"]] == [
         ([".fenceline/images"], "always"),
+        ([".fenceline/kernels"], "always"),
         (["reports/history.sqlite", "reports/allure.history.jsonl"], "always"),
     ]
     # Otherwise a push to a branch with a merge request starts two pipelines.

@@ -19,7 +19,7 @@ from tests.scenario.test_plugin import CHECKOUT, CONFTEST
 
 WORKFLOW = ".github/workflows/fenceline.yml"
 #: These steps need a real host, and the chaos campaign has its own tests.
-SKIPPED = re.compile(r"apt-get|fenceline (image|doctor|chaos)")
+SKIPPED = re.compile(r"apt-get|fenceline (image|kernel|doctor|chaos)")
 FEATURE = """\
 Feature: Nightly
   @away
@@ -56,7 +56,6 @@ def run_night(project: Path, number: int, cache: Path) -> Path:
     variables = os.environ | {
         "PATH": f"{Path(sys.executable).parent}:{os.environ['PATH']}",
         "PYTHONPATH": str(CHECKOUT),
-        "PYTEST_ADDOPTS": "--fenceline-driver=uml",
         "FENCELINE_STATE": str(checkout / "state"),
         "GITHUB_ACTIONS": "true",
         "GITHUB_RUN_NUMBER": str(number),

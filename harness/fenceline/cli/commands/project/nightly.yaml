@@ -3,6 +3,7 @@
 # It fails on any finding that baseline.yaml does not accept.
 topologies: [my-web]
 profiles: {everything: 1}
+driver: virtual   # findings can be replayed, and the load of the host does not matter
 time: 1h          # no episode starts after this
 length: 60s       # of one episode
 min_decided: 5    # with fewer decided episodes, the campaign is inconclusive

@@ -52,14 +52,33 @@ jobs:
             reports/allure.history.jsonl
           key: fenceline-history-${{ github.run_id }}-${{ github.run_attempt }}
           restore-keys: fenceline-history-
+      - name: Compute the key of the virtual driver's kernel
+        id: kernel
+        run: echo "key=$(fenceline kernel key)" >> "$GITHUB_OUTPUT"
+      - name: Restore the kernel
+        id: kernel-cache
+        if: github.event_name == 'schedule'
+        uses: actions/cache/restore@v4
+        with:
+          path: .fenceline/kernels
+          key: fenceline-kernel-${{ steps.kernel.outputs.key }}
+      - name: Build the kernel if it is missing
+        if: github.event_name == 'schedule'
+        run: fenceline kernel build
+      - name: Cache the kernel
+        if: github.event_name == 'schedule' && steps.kernel-cache.outputs.cache-hit != 'true'
+        uses: actions/cache/save@v4
+        with:
+          path: .fenceline/kernels
+          key: fenceline-kernel-${{ steps.kernel.outputs.key }}
       - name: Check the host
         run: fenceline doctor
       - name: Features
         if: github.event_name != 'schedule'
-        run: pytest --junitxml=junit.xml --alluredir=allure-results
+        run: pytest --fenceline-driver=uml --junitxml=junit.xml --alluredir=allure-results
       - name: Repeat the features to measure the spread of failover times
         if: github.event_name == 'schedule'
-        run: pytest --fenceline-repeat=5 --fenceline-seed="$GITHUB_RUN_NUMBER" --junitxml=junit.xml --alluredir=allure-results
+        run: pytest --fenceline-driver=uml --fenceline-repeat=5 --fenceline-seed="$GITHUB_RUN_NUMBER" --junitxml=junit.xml --alluredir=allure-results
       - name: Chaos
         if: github.event_name == 'schedule' && !cancelled()
         run: fenceline chaos nightly nightly.yaml --baseline baseline.yaml --seed "$GITHUB_RUN_NUMBER"

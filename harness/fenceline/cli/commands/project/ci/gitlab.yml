@@ -18,6 +18,9 @@ workflow:
     - key: fenceline-@VERSION@  # the guest image's recipe changes only with the version
       paths: [.fenceline/images]
       when: always  # even if a scenario fails
+    - key: fenceline-kernel-@VERSION@-$CI_JOB_NAME  # the virtual driver's, which only the chaos job builds
+      paths: [.fenceline/kernels]
+      when: always
     - key: fenceline-history-$CI_JOB_NAME-$CI_COMMIT_REF_SLUG  # jobs that run in parallel would overwrite a shared one
       paths: [reports/history.sqlite, reports/allure.history.jsonl]
       when: always
@@ -44,7 +47,7 @@ features:
   rules:
     - if: $CI_PIPELINE_SOURCE != "schedule"
   script:
-    - pytest --junitxml=junit.xml --alluredir=allure-results
+    - pytest --fenceline-driver=uml --junitxml=junit.xml --alluredir=allure-results
 
 # Create a nightly schedule under Build > Pipeline schedules > New schedule.
 nightly:
@@ -52,13 +55,14 @@ nightly:
   rules:
     - if: $CI_PIPELINE_SOURCE == "schedule"
   script:
-    - pytest --fenceline-repeat=5 --fenceline-seed="$CI_PIPELINE_IID" --junitxml=junit.xml --alluredir=allure-results
+    - pytest --fenceline-driver=uml --fenceline-repeat=5 --fenceline-seed="$CI_PIPELINE_IID" --junitxml=junit.xml --alluredir=allure-results
 
 chaos:
   extends: .fenceline
   rules:
     - if: $CI_PIPELINE_SOURCE == "schedule"
   script:
+    - fenceline kernel build
     - fenceline chaos nightly nightly.yaml --baseline baseline.yaml --seed "$CI_PIPELINE_IID"
   after_script:
     - .venv/bin/fenceline report --allure reports/chaos/*/allure-results
