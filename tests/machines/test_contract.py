@@ -10,6 +10,8 @@ import itertools
 import os
 import shutil
 import stat
+import subprocess
+import sys
 import tempfile
 from dataclasses import replace
 from pathlib import Path
@@ -19,7 +21,7 @@ import pytest
 
 from fenceline.core.clock import HOST_CLOCK
 from fenceline.core.errors import MachineError
-from fenceline.host import process
+from fenceline.host import process, rootless
 from fenceline.journal.journal import Journal
 from fenceline.machines.protocol import DriverContext, MachineSpec, Nic, Power
 from fenceline.machines.uml.driver import UmlDriver
@@ -34,6 +36,8 @@ from tests.fabrics import real_fabric, skip_unless
 from tests.fakes import FakeMachine, fake_image
 
 NODE, NETWORK = "rs-01", "service"
+#: script/check-kvm-host sets this to "kvm".
+DOMAIN_TYPE = os.environ.get("FENCELINE_TEST_DOMAIN_TYPE", "qemu")
 
 #: Two processes in one group, each writing the time to the agent's line. A panic kills them.
 UML_KERNEL = """#!/usr/bin/python3 -S
@@ -228,7 +232,7 @@ def libvirt_rig(tmp_path_factory):
     )
     shared = SimpleNamespace(listen=None, folder=folder)
     patch = pytest.MonkeyPatch()
-    patch.setattr(libvirt_driver, "kvm_usable", lambda image: (False, "real mode is for TCG"))
+    patch.setattr(libvirt_driver, "kvm_usable", lambda image: (DOMAIN_TYPE == "kvm", ""))
     patch.setenv("FENCELINE_CACHE", str(folder / "cache"))  # as on a host where libvirt has never probed QEMU
     with real_fabric(load_topology("web-iscsi"), folder) as fabric:
         shared.fabric = fabric
@@ -314,6 +318,30 @@ def test_a_machine_is_off_until_it_is_started(rig):
     assert before <= rig.stamp("power.on") <= after
     rig.executes()
     assert all(rig.stamp("power.on") <= output_ns for output_ns in rig.output_times())  # before that it did not execute
+
+
+@pytest.mark.parametrize("rig", ["libvirt"], indirect=True)
+def test_qemu_uses_kvm_only_for_that_domain_type(rig):
+    rig.start()
+    (pid,) = rig.machine.processes()
+    assert f"-accel\0{'kvm' if DOMAIN_TYPE == 'kvm' else 'tcg'}\0" in cmdline(str(pid))
+
+
+def test_the_emulator_is_where_the_apparmor_profile_of_libvirtd_allows_scripts(libvirt_rig):
+    assert libvirt_rig.driver._daemon.emulator.is_relative_to("/etc/libvirt/hooks")
+
+
+def test_qemu_starts_in_a_user_namespace(tmp_path):
+    skip_unless("ip", "nft", "libvirtd", "qemu-system-x86_64", "qemu-img")
+    if obstacles := rootless.obstacles():
+        pytest.skip(obstacles[0])
+    test = f"{__file__}::{test_qemu_uses_kvm_only_for_that_domain_type.__name__}"
+    subprocess.run(
+        rootless.in_user_namespace([sys.executable, "-m", "pytest", test, f"--basetemp={tmp_path.parent / 'u'}"]),
+        env={"PATH": os.environ["PATH"], rootless.INSIDE_VARIABLE: "1"},
+        timeout=WAIT_TIMEOUT_S,
+        check=True,
+    )
 
 
 def test_a_running_machine_cannot_be_started_again(rig):

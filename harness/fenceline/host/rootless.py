@@ -1,9 +1,8 @@
 """Rootless mode: the program executes itself again as root of a new user namespace.
 
 This serves ordinary users, and root of an unprivileged container. Inside the namespace the program can create network
-namespaces, bridges, taps, firewall rules and private mounts; from outside, its processes still belong to the user. Two
-features need real root and are unavailable: a raised priority for the thread that takes measurements, and a private
-libvirtd.
+namespaces, bridges, taps, firewall rules and private mounts; from outside, its processes still belong to the user. One
+feature needs real root and is unavailable: a raised priority for the thread that takes measurements.
 """
 
 from __future__ import annotations

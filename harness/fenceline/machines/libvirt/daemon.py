@@ -22,7 +22,7 @@ from fenceline.core.clock import HOST_CLOCK
 from fenceline.core.errors import HostError, MachineError
 from fenceline.core.places import cache_dir, search_path
 from fenceline.core.qemu import QEMU_CONF
-from fenceline.host import process
+from fenceline.host import process, rootless
 from fenceline.journal.journal import Journal
 from fenceline.machines.console import last_lines
 from fenceline.machines.libvirt.sandboxed import ensure_wrapper
@@ -32,20 +32,27 @@ from fenceline.machines.network.fabric import Fabric
 PACKAGES = {"libvirtd": "libvirt-daemon", "qemu-system-x86_64": "qemu-system-x86", "qemu-img": "qemu-utils"}
 START_TIMEOUT_S = 20.0  # it normally takes 50 ms
 _USER = "libvirt-qemu"
+#: Where the daemon sees QEMU's wrapper. libvirt's AppArmor profile allows a site's scripts only below hooks/.
+_WRAPPER_FOLDER = Path("/etc/libvirt/hooks/fenceline")
+#: The group id -1, with which libvirt leaves QEMU's groups alone. An ordinary user opens /dev/kvm through one of them.
+_UNCHANGED_GROUP = f"+{2**32 - 1}"
 
 _LIBVIRTD_CONF = """\
 unix_sock_dir = "/run/libvirt"
 auth_unix_rw = "none"
 """
 #: Mounts the private folders and starts libvirtd. $1 is the daemon's folder, $2 the cache that all runs share.
-_START_SCRIPT = """\
+_START_SCRIPT = f"""\
 set -e
 own=$1; cache=$2
-mkdir -p /run/libvirt /var/lib/libvirt /var/log/libvirt /var/cache/libvirt /etc/libvirt
+mkdir -p /run/libvirt /var/lib/libvirt /var/log/libvirt /var/cache/libvirt /etc/libvirt ||
+    {{ echo "without root, these folders must exist: apt-get install libvirt-daemon-system"; exit 1; }}
 mount --bind "$cache" /var/cache/libvirt
 mount --bind "$own/lib" /var/lib/libvirt
 mount --bind "$own/log" /var/log/libvirt
 mount --bind "$own/etc" /etc/libvirt
+mkdir -p {_WRAPPER_FOLDER}
+mount --bind "$cache" {_WRAPPER_FOLDER}
 mount --bind "$own/passwd" /etc/passwd
 mount --bind "$own/group" /etc/group
 mount --bind "$own/run" /run/libvirt
@@ -144,7 +151,7 @@ class Libvirtd:
         cache = self._make_files()
         qemu = shutil.which("qemu-system-x86_64", path=search_path())
         assert qemu is not None  # require_programs found it
-        self.emulator = ensure_wrapper(Path(qemu), cache)
+        self.emulator = _WRAPPER_FOLDER / ensure_wrapper(Path(qemu), cache).name
         # Until an exited QEMU has been waited for, libvirt considers it alive and does not release its domain name.
         process.adopt_orphans()
         with self._log.open("ab") as log:
@@ -179,7 +186,8 @@ class Libvirtd:
         """Create the daemon's folders and configuration, and return its cache folder."""
         for name in ("run", "lib", "log", "etc"):
             (self.folder / name).mkdir(parents=True, exist_ok=True)
-        (self.folder / "etc/qemu.conf").write_text(QEMU_CONF)
+        group = _UNCHANGED_GROUP if rootless.is_inside() else "root"
+        (self.folder / "etc/qemu.conf").write_text(QEMU_CONF.replace('group = "root"', f'group = "{group}"'))
         (self.folder / "etc/libvirtd.conf").write_text(_LIBVIRTD_CONF)
         # libvirtd refuses to start without the user from libvirt-daemon-system, even if configured to use root.
         for name, line in (

@@ -26,7 +26,8 @@ _QEMU_OVERHEAD_BYTES = 4 * GIB
 _WRAPPER = f"""\
 #!/bin/sh
 # Without a launcher, libvirt only asks QEMU for its features: there is no guest and no disk.
-exec ${{{{{LAUNCHER_VARIABLE}:+"${LAUNCHER_VARIABLE}"}}}} {{qemu}} "$@"
+# AppArmor lets libvirtd start the programs in /usr/bin, such as env, but not the launcher.
+exec /usr/bin/env ${{{{{LAUNCHER_VARIABLE}:+"${LAUNCHER_VARIABLE}"}}}} {{qemu}} "$@"
 """
 # libvirt signals only the process that it started. timeout(1) passes the signal on to its whole process group.
 _LAUNCHER = """\
