@@ -41,6 +41,8 @@ def host(tmp_path, monkeypatch):
     monkeypatch.setenv("FENCELINE_CACHE", str(tmp_path / "cache"))
     for name in ("vmlinuz", "qemu", "boot_id"):
         (tmp_path / name).write_text(name)
+    (tmp_path / "cpuinfo").write_text("flags\t\t: fpu svm\n")
+    monkeypatch.setattr(kvm, "_CPU_INFO", tmp_path / "cpuinfo")
     monkeypatch.setattr(kvm, "_BOOT_ID", tmp_path / "boot_id")
     monkeypatch.setattr(kvm, "DEVICE", tmp_path / "boot_id")
     monkeypatch.setattr(kvm.shutil, "which", lambda _name: str(tmp_path / "qemu"))
@@ -80,3 +82,15 @@ def test_kvm_is_unusable_without_its_device(host, monkeypatch):
     monkeypatch.setattr(kvm, "DEVICE", Path("/nonexistent"))
     assert kvm.kvm_usable(host.image)[0] is False
     assert not host.asked
+
+
+@pytest.mark.parametrize(("flags", "probes"), [("fpu vmx ept", 1), ("svm npt", 1), ("hypervisor vmmcall svm_lock", 0)])
+def test_kvm_is_probed_only_with_hardware_virtualisation(host, flags, probes):
+    (host.folder / "cpuinfo").write_text(f"flags\t\t: {flags}\n")
+    usable, reason = kvm.kvm_usable(host.image)
+    assert not usable and len(host.asked) == probes and ("AMD-V" in reason) == (not probes)
+
+
+def test_kvm_works_if_its_kernel_needs_half_a_minute(host, monkeypatch):
+    monkeypatch.setattr(kvm, "probe", lambda _command, timeout_s, _sandbox: (timeout_s > 30, ""))
+    assert kvm.kvm_usable(host.image)[0]

@@ -1,6 +1,6 @@
 """Tests whether KVM can really run a guest on this host.
 
-Opening /dev/kvm proves little: some nested and paravirtual variants create VMs and CPUs without error, and then hang in
+Opening /dev/kvm proves little: some nested variants create VMs and CPUs without error, and then hang in
 the kernel's first milliseconds. So the guest image's kernel is booted for a few seconds, without disk or network. The
 result is cached until the host reboots.
 """
@@ -23,10 +23,11 @@ from fenceline.host.sandbox import Sandbox, sandbox_problem
 from fenceline.machines.image.guest_image import GuestImage
 
 EMULATOR = "qemu-system-x86_64"
-#: The time allowed until the kernel's first line. With working KVM it takes a second.
-PROBE_TIMEOUT_S = 10.0
+#: The time allowed until the kernel's first line. It takes a second on hardware, and far longer with nested KVM.
+PROBE_TIMEOUT_S = 60.0
 _FIRST_LINE = b"Linux version"
 DEVICE = Path("/dev/kvm")
+_CPU_INFO = Path("/proc/cpuinfo")
 _BOOT_ID = Path("/proc/sys/kernel/random/boot_id")
 
 
@@ -37,6 +38,9 @@ def kvm_usable(image: GuestImage) -> tuple[bool, str]:
     """
     if not DEVICE.exists():
         return False, "there is no /dev/kvm: the CPU or the underlying hypervisor offers no virtualisation"
+    if {"vmx", "svm"}.isdisjoint(_CPU_INFO.read_text().split()):
+        # Such a /dev/kvm is paravirtual (PVM). It runs only kernels that were built for it, and Debian's hangs.
+        return False, "/dev/kvm is there, but the CPU offers neither VT-x nor AMD-V, which the guests' kernel needs"
     if not os.access(DEVICE, os.R_OK | os.W_OK):
         return False, "/dev/kvm can't be opened: add the user to the group kvm"
     if image.boots_itself:
