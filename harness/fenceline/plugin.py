@@ -28,9 +28,10 @@ from fenceline.core.disk_space import (
     reports_full_disk,
     require_space,
 )
-from fenceline.core.errors import ClusterSilent, FencelineError, Undecided
+from fenceline.core.errors import ClusterSilent, FencelineError, HostError, Undecided
 from fenceline.core.lock import mark_in_use
 from fenceline.core.project import KEEP_DAYS_INI
+from fenceline.machines.supported_host import platform_problem, require_supported_host
 from fenceline.model.verdict import Verdict
 from fenceline.scenario.feature_file import FeatureFile, collect, group_by_cluster
 from fenceline.scenario.gates import Gate, GateChecker, gates_of, option_gates
@@ -276,7 +277,7 @@ def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item
 @pytest.hookimpl(tryfirst=True)
 def pytest_cmdline_main(config: pytest.Config) -> None:
     """Enter a user namespace before xdist starts its workers, when it is not yet known whether there are scenarios."""
-    if getattr(config.option, "numprocesses", None) and not config.option.collectonly:
+    if getattr(config.option, "numprocesses", None) and not config.option.collectonly and not platform_problem():
         _enter_user_namespace(config)
 
 
@@ -288,18 +289,28 @@ def pytest_runtestloop(session: pytest.Session) -> None:
         and not hasattr(session.config, "workerinput")
         and any(isinstance(item.parent, FeatureFile) for item in session.items)
     ):
+        _check_host(session.config)
         _enter_user_namespace(session.config)
 
 
+def _check_host(config: pytest.Config) -> None:
+    """End the session with one message if the scenarios need machines on this host, and it cannot run any."""
+    if _remote_target(config) or _is_attached(config):
+        return
+    try:
+        require_supported_host()
+    except HostError as error:
+        raise pytest.UsageError(f"fenceline: {error}") from None
+
+
 def _enter_user_namespace(config: pytest.Config) -> None:
-    from fenceline.core.errors import HostError
     from fenceline.host import rootless
     from fenceline.machines.drivers import needs_network
 
     if (
-        rootless.is_root()
-        or _remote_target(config)
+        _remote_target(config)
         or _is_attached(config)
+        or rootless.is_root()
         or not needs_network(option(config, "driver"), option(config, "libvirt-uri"))
     ):
         return
@@ -323,6 +334,7 @@ def pytest_xdist_node_collection_finished(node: Any, ids: list[str]) -> None:
     if node.config.getini(FEATURES_INI):  # a feature that cannot be collected has no id
         escape_terminal_output(node.config)
     if any(".feature::" in test_id for test_id in ids):
+        _check_host(node.config)
         _end_on_sigterm(node.config)
         node.nodemanager.EXIT_TIMEOUT = _WORKER_EXIT_TIMEOUT_S
         # execnet, which starts xdist's workers, has no public access to their processes

@@ -35,6 +35,7 @@ class FakeHost(HostInfo):
             "kernel": KERNEL,
             "kvm": (True, "KVM booted the guest image's kernel"),
             "kvm_device": True,
+            "start_problem": "",
             "faketime": True,
             "boot_s": 6.0,
             "free": {},
@@ -112,6 +113,7 @@ def folders(monkeypatch):
     monkeypatch.setattr(checks.tempfile, "gettempdir", lambda: "/tmp")
     # The drivers look for these themselves.
     monkeypatch.setattr(libvirt_checks, "kvm_usable", lambda image: FakeHost.last.values["kvm"])
+    monkeypatch.setattr(libvirt_checks, "start_problem", lambda driver: FakeHost.last.values["start_problem"])
     monkeypatch.setattr(libvirt_checks, "emulated_boot_s", lambda *_: FakeHost.last.values["boot_s"])
     monkeypatch.setattr(virtual_checks, "find_kernel", lambda: FakeHost.last.values["kernel"])
 
@@ -127,7 +129,7 @@ def test_a_good_host_is_ready_with_all_drivers():
 @pytest.mark.parametrize("euid", [1000, 0])
 def test_an_ordinary_user_is_ready_if_the_host_supports_rootless_mode(euid):
     results = run_checks(FakeHost(euid=euid, capabilities=0))
-    assert results.is_ready and "not needed: UML clusters run in user namespaces" in format_report(results)
+    assert results.is_ready and "not needed: clusters run in user namespaces" in format_report(results)
 
 
 def programs(*missing: str) -> dict:
@@ -174,6 +176,7 @@ RED = [
         UML,
     ),
     ("qemu-img", programs("qemu-img"), "missing", "", "apt-get install qemu-utils", UML),
+    ("KVM", {"start_problem": "Permission denied"}, "missing", "Permission denied", "kvm.md", UML),
     ("KVM", {"kvm_device": False}, "note", "no /dev/kvm", "", TCG),
     ("KVM", {"kvm": (False, "does not boot")}, "note", "does not boot", "", TCG),
     ("KVM", {"image": None}, "note", "once the guest image is built", "", TCG),

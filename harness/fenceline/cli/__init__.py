@@ -17,6 +17,7 @@ from fenceline.core import trust
 from fenceline.core.distribution import DISTRIBUTION
 from fenceline.core.errors import FencelineError
 from fenceline.core.terminal import printable_output
+from fenceline.machines.supported_host import require_supported_host
 
 _EPILOG = """\
 exit status: 0 success; 1 failure; 2 wrong usage, or a bad topology or run folder; 130 interrupted.
@@ -71,7 +72,10 @@ def main(argv: Sequence[str] | None = None) -> int:
     try:
         args = make_parser().parse_args(argv)  # This loads the plug-ins, for their drivers.
         trust.grant_options(args)
-        if argv is None and getattr(args, "makes_network", False) and not getattr(args, "live", False):
+        makes_network = getattr(args, "makes_network", False) and not getattr(args, "live", False)
+        if makes_network or getattr(args, "needs_supported_host", False):
+            require_supported_host()
+        if argv is None and makes_network:
             _enter_user_namespace(args)
         status = args.run(args)
         print(end="", flush=True)  # Unlike sys.stdout.flush(), this works without a stdout.

@@ -13,6 +13,7 @@ import errno
 import fcntl
 import json
 import os
+import tempfile
 import threading
 from dataclasses import dataclass
 from pathlib import Path
@@ -20,6 +21,7 @@ from typing import Any
 
 from fenceline.core.clock import HOST_CLOCK
 from fenceline.core.errors import HostError
+from fenceline.core.paths import remove_folder
 
 #: The kinds of entry for the nodes of an attached cluster. ``fenceline.attach.cleanup`` undoes them.
 ATTACHED_AGENT, ATTACHED_POWER = "attached agent", "attached power"
@@ -173,3 +175,17 @@ def open_journal(identity: str, undo: contextlib.ExitStack) -> Journal:
 
     undo.callback(close)
     return journal
+
+
+def run_folder(identity: str, journal: Journal, undo: contextlib.ExitStack) -> Path:
+    """Create the temporary folder of the run ``identity``. It is not the run folder that holds the report.
+
+    ``undo`` removes it, or `fenceline reap` after a crash.
+    """
+    # the path is short because socket paths are limited to 108 bytes
+    folder = Path(tempfile.gettempdir()) / f"fl-{identity}"
+    entry = journal.begin("folder", path=str(folder))
+    folder.mkdir(mode=0o700)
+    undo.callback(journal.done, entry)
+    undo.callback(remove_folder, folder)
+    return folder

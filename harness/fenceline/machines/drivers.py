@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import argparse
 import contextlib
+import itertools
 from collections.abc import Callable, Iterable, Sequence
 from typing import TYPE_CHECKING, Any, Protocol
 
@@ -104,21 +105,31 @@ def driver_names() -> tuple[str, ...]:
     return (AUTO, *DRIVERS)
 
 
-def resolve_driver_name(name: str, uri: str | None = None) -> str:
-    """Return ``name``, or for "auto" the name of the best driver for this host.
+def resolve_driver_name(name: str, uri: str | None = None, progress: Callable[[str], None] | None = None) -> str:
+    """Return ``name``, or for "auto" the name of the best driver that can start a machine on this host.
+
+    ``progress`` is told why a better driver was passed over. The last candidate is not tried, and neither is one that
+    the user asked for with ``uri``: the run itself reports their errors.
 
     Raises:
         HostError: If no driver can be selected automatically.
     """
     if name != AUTO:
         return name
-    preferences = {driver_name: kind.preference(uri) for driver_name, kind in DRIVERS.items()}
-    best = max(preferences, key=preferences.__getitem__, default="")
-    if preferences.get(best, 0) <= 0:
+    from fenceline.machines.trial import start_problem
+
+    preferences = {driver: value for driver, kind in DRIVERS.items() if (value := kind.preference(uri)) > 0}
+    if not preferences:
         raise HostError(
             "no driver can be selected automatically on this host", f"name one of {', '.join(DRIVERS) or 'none'}"
         )
-    return best
+    candidates = sorted(preferences, key=preferences.__getitem__, reverse=True)
+    for candidate, following in itertools.pairwise(candidates):
+        if uri or not (problem := start_problem(candidate)):
+            return candidate
+        if progress:
+            progress(f"using {following}, because the {candidate} driver cannot start a machine: {problem}")
+    return candidates[-1]
 
 
 def make_driver(name: str, context: DriverContext, uri: str | None = None) -> Driver:

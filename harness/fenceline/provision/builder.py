@@ -8,7 +8,6 @@ from __future__ import annotations
 
 import json
 import socket
-import tempfile
 from collections.abc import Callable, Iterator, Mapping
 from contextlib import ExitStack
 from dataclasses import dataclass, field
@@ -17,7 +16,6 @@ from typing import Any, cast
 
 from fenceline.core.clock import Clock
 from fenceline.core.key_derivation import derive_bytes
-from fenceline.core.paths import remove_folder
 from fenceline.daemons import tables
 from fenceline.daemons.address_responder import seed_address_responders
 from fenceline.fencing.bmc import bmc_settings
@@ -26,7 +24,7 @@ from fenceline.guest.common_setup import add_rc_local, create_seed_disk
 from fenceline.guest.seed import SeedDisk
 from fenceline.guest.ssh import KEY_BYTES, KeyPair, Session, make_key, write_private_key
 from fenceline.guest.user_image import add_user_image_files
-from fenceline.journal.journal import Journal
+from fenceline.journal.journal import Journal, run_folder
 from fenceline.machines.image.guest_image import GuestImage
 from fenceline.machines.network.protocols import Networks
 from fenceline.machines.protocol import Driver, MachineSpec, Nic
@@ -59,20 +57,6 @@ class Secrets:
             ("storage", derive_bytes(self.secret, "storage", 16).hex()),
         ):
             object.__setattr__(self, name, value)
-
-
-def run_folder(identity: str, journal: Journal, undo: ExitStack) -> Path:
-    """Create the temporary folder of the run ``identity``. It is not the run folder that holds the report.
-
-    ``undo`` removes it, or `fenceline reap` after a crash.
-    """
-    # the path is short because socket paths are limited to 108 bytes
-    folder = Path(tempfile.gettempdir()) / f"fl-{identity}"
-    entry = journal.begin("folder", path=str(folder))
-    folder.mkdir(mode=0o700)
-    undo.callback(journal.done, entry)
-    undo.callback(remove_folder, folder)
-    return folder
 
 
 def make_folder(topology: Topology, identity: str, journal: Journal, secrets: Secrets, undo: ExitStack) -> Path:

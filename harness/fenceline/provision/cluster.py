@@ -24,10 +24,17 @@ from fenceline.fencing.progress import is_being_fenced
 from fenceline.fencing.virsh import VirshServer
 from fenceline.host.sandbox import require_sandbox
 from fenceline.journal.journal import open_journal
-from fenceline.machines.drivers import ensure_driver_kernel, make_driver, make_fabric, needs_network
+from fenceline.machines.drivers import (
+    ensure_driver_kernel,
+    make_driver,
+    make_fabric,
+    needs_network,
+    resolve_driver_name,
+)
 from fenceline.machines.image.store import using_image
 from fenceline.machines.network.protocols import HostNetworks
 from fenceline.machines.protocol import DriverContext, HasListCommand, SavesMachines
+from fenceline.machines.supported_host import require_supported_host
 from fenceline.model.addressing import hypervisor_address
 from fenceline.model.fencing import VIRSH
 from fenceline.model.topology import Topology
@@ -121,6 +128,7 @@ class ProvisionedCluster(Cluster):
             raise
 
     def _build(self) -> None:
+        require_supported_host()
         require_sandbox()
         topology = self.topology
         if topology.attached:
@@ -128,7 +136,7 @@ class ProvisionedCluster(Cluster):
         self.guests = Guests(topology, self.options.debs, self.progress)
         for image in self.guests.all_images():
             self._undo.enter_context(using_image(image))
-        self.guests.check(topology, self.options.driver)
+        self.guests.check(topology, resolve_driver_name(self.options.driver, self.options.uri, self.progress))
         if VIRSH in topology.fencing.devices and not needs_network(self.options.driver, self.options.uri):
             raise HostError("fencing with virsh does not work in virtual time: try another --driver")
         ensure_driver_kernel(self.options.driver, self.options.uri, self.progress)

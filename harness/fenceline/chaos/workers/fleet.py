@@ -31,8 +31,7 @@ from fenceline.core.errors import HostError
 from fenceline.core.interrupts import uninterrupted
 from fenceline.core.terminal import printable
 from fenceline.core.wait import Deadline
-from fenceline.journal.journal import open_journal
-from fenceline.provision.builder import run_folder
+from fenceline.journal.journal import open_journal, run_folder
 
 #: The dask resource of which each job takes one.
 CLUSTER_RESOURCE = "fenceline-cluster"

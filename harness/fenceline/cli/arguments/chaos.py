@@ -40,6 +40,7 @@ def add_sweep(commands: Commands) -> None:
         "exit status: 0 all invariants held; 1 one was violated; 2 it could not run; 3 inconclusive.",
         is_check=True,
     )
+    sweep.set_defaults(needs_supported_host=True)
     _add_schedule(sweep)
     sweep.add_argument(
         "--fault",
@@ -328,6 +329,7 @@ def _add_worker(commands: Commands) -> None:
         "A worker whose code or guest image differs from that of the host that submits the jobs is refused.\n"
         "It needs the extra pytest-fenceline[fleet].",
     )
+    worker.set_defaults(needs_supported_host=True)
     _add_certificates_option(worker, "worker")
     worker.add_argument(
         "scheduler",

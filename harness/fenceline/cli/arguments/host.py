@@ -10,6 +10,7 @@ def add_doctor(commands: Commands) -> None:
         "doctor", lazy("host", "doctor"), "check what this host supports, and show how to install what is missing"
     )
     add_json(doctor)
+    doctor.set_defaults(needs_supported_host=True)
 
 
 def add_init(commands: Commands) -> None:
@@ -72,7 +73,9 @@ def add_image(commands: Commands) -> None:
 
 
 def add_kernel(commands: Commands) -> None:
-    kernel = Commands(commands.add("kernel", None, "build or find the kernel of the virtual driver"), "kernel_command")
+    parser = commands.add("kernel", None, "build or find the kernel of the virtual driver")
+    parser.set_defaults(needs_supported_host=True)
+    kernel = Commands(parser, "kernel_command")
     kernel.add(
         "build",
         lazy("host", "kernel_build"),

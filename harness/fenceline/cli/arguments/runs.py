@@ -82,6 +82,7 @@ def add_replay(commands: Commands) -> None:
         "2 RUN cannot be replayed: it did not use virtual time, or used other code, another kernel or image.",
         is_check=True,
     )
+    replay.set_defaults(needs_supported_host=True)
     add_run_folder(replay)
     replay.add_argument(
         "--until",

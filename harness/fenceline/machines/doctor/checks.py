@@ -76,7 +76,7 @@ def check_root(host: HostInfo) -> Check:
             f"{remedy}, or fix: {'; '.join(obstacles)}",
             (RUN,),
         )
-    return Check("root", State.OK, "not needed: UML clusters run in user namespaces")
+    return Check("root", State.OK, "not needed: clusters run in user namespaces")
 
 
 def check_tun(host: HostInfo) -> Check:
@@ -285,4 +285,4 @@ def check_rootless(host: HostInfo) -> Check:
             "clusters can run, but building the guest image and some disks needs subordinate ids: apt-get install "
             "uidmap, and add a line for your user to /etc/subuid and /etc/subgid",
         )
-    return Check("without root", State.OK, "ordinary users can run clusters of UML machines")
+    return Check("without root", State.OK, "ordinary users can run clusters")

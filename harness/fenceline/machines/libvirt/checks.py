@@ -2,11 +2,13 @@
 
 from __future__ import annotations
 
+from fenceline.core.places import documentation
 from fenceline.machines.doctor.checks import Check, State, program_check
 from fenceline.machines.doctor.host_info import HostInfo
 from fenceline.machines.libvirt.elf_kernel import uncompressed_kernel
 from fenceline.machines.libvirt.kvm import DEVICE, EMULATOR, kvm_usable
 from fenceline.machines.libvirt.time_scale import LIBFAKETIME, emulated_boot_s, suggested_time_scale
+from fenceline.machines.trial import start_problem
 
 _DRIVER_NAME = "libvirt"
 
@@ -21,13 +23,16 @@ def check_kvm(host: HostInfo) -> Check:
     if host.which(EMULATOR) is None:
         return Check("KVM", State.NOTE, "/dev/kvm exists; it can be tested once QEMU is installed")
     usable, reason = kvm_usable(image)
+    if usable and (problem := start_problem(_DRIVER_NAME)):
+        text = f"it works, but libvirt cannot start a machine: {' '.join(problem.split())}"
+        return Check("KVM", State.MISSING, text, f"see {documentation('how-to/kvm.md')}", (_DRIVER_NAME,))
     return Check("KVM", State.OK if usable else State.NOTE, reason)
 
 
 def check_time_scale(host: HostInfo) -> Check:
     """Without KVM, suggest a time scale from the time that an emulated kernel needs to boot."""
     name = "time scale"
-    if check_kvm(host).state is State.OK:
+    if check_kvm(host).state is not State.NOTE:
         return Check(name, State.OK, "not needed with KVM")
     image, emulator = host.image(), host.which(EMULATOR)
     if image is None or image.qemu_kernel is None or emulator is None or host.sandbox_problem():

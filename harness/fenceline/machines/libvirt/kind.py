@@ -31,14 +31,11 @@ class Libvirt(RealTimeKind):
     boots_disks = True
 
     def preference(self, uri: str | None) -> int:
-        from fenceline.host import rootless
         from fenceline.machines.image.guest_image import find_any_image
         from fenceline.machines.libvirt.kvm import kvm_usable
 
         if uri:
             return _PREFERRED_TO_UML
-        if rootless.is_inside():  # a private libvirtd needs real root
-            return 0
         image = find_any_image()
         return _PREFERRED_TO_UML if image is not None and kvm_usable(image)[0] else 0
 
