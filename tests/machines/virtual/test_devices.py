@@ -2,6 +2,9 @@
 
 from __future__ import annotations
 
+import faulthandler
+import os
+import resource
 import struct
 from types import SimpleNamespace
 
@@ -14,7 +17,7 @@ from fenceline.machines.virtual.network.frames import NO_HEADER, Frame
 from fenceline.machines.virtual.network.nic import CARRIER_DELAY, NetworkCard
 from fenceline.machines.virtual.network.switch import Port, Switch
 
-from .frontend import Frontend
+from .frontend import ENTRIES, SIZE, Frontend
 
 MAC, OTHER = "52:54:00:00:00:01", "52:54:00:00:00:02"
 
@@ -277,3 +280,72 @@ def test_a_console_carries_both_ways_at_its_time(calendar, tmp_path):
     assert guest.get(guest.at(2), 2) == b"ef" and [length for _, length in guest.used(0)] == [4, 2]
     console.close()
     guest.close()
+
+
+NEXT, INDIRECT, KICK = 1, 4, 35
+
+
+@pytest.mark.parametrize(
+    "descriptors",
+    [
+        pytest.param([(0, 16, INDIRECT, 0)], id="points to itself"),
+        pytest.param([(16, 16, INDIRECT, 0), (0, 16, INDIRECT, 0)], id="nested tables"),
+        pytest.param([(4096, 16, NEXT, 1), (4096, 16, NEXT, 0)], id="cycle"),
+        pytest.param([(4096, 16, NEXT, ENTRIES)], id="next outside the table"),
+        pytest.param([(2**63, 16, INDIRECT, 0)], id="table outside memory"),
+        pytest.param([(4096, 16, NEXT, 1), (SIZE, 1, 0, 0)], id="buffer outside memory"),
+        pytest.param([(4096, 16, NEXT, 1), (4096, 0, 0, 0)], id="empty buffer"),
+        pytest.param([(0, SIZE, NEXT, 1), (0, SIZE, 0, 0)], id="more than all memory"),
+        pytest.param([(SIZE - 1, 1, 0, 0)], id="short header"),
+    ],
+)
+def test_a_malformed_descriptor_chain_is_an_error(guest, descriptors):
+    guest.offer(0, (0, 0, False), kick=False)
+    guest.put(0, b"".join(struct.pack("<QIHH", *descriptor) for descriptor in descriptors))
+    with pytest.raises(MachineError, match="node-1.root"):
+        guest.send(KICK, bytes(8))
+
+
+@pytest.mark.parametrize(
+    ("number", "payload"),
+    [
+        pytest.param(KICK, struct.pack("<II", 9, 0), id="unknown ring"),
+        pytest.param(8, b"", id="short payload"),
+        pytest.param(2, bytes(8192), id="long payload"),
+        pytest.param(8, struct.pack("<II", 0, 0), id="empty ring"),
+        pytest.param(8, struct.pack("<II", 0, 2**31), id="huge ring"),
+        pytest.param(9, struct.pack("<IIQQQQ", 0, 0, 0, SIZE, 0, 0), id="ring outside memory"),
+        pytest.param(21, b"", id="no file descriptor"),
+        pytest.param(24, struct.pack("<III", 2**24, 8, 0), id="huge configuration"),
+    ],
+)
+def test_a_malformed_message_is_an_error(guest, number, payload):
+    with pytest.raises(MachineError, match="node-1.root"):
+        guest.send(number, payload)
+
+
+def test_more_requests_than_the_ring_holds_are_an_error(guest):
+    for _ in range(ENTRIES + 1):
+        guest.offer(0, (guest.at(0), 16, False), (guest.at(1), 1, True), kick=False)
+    with pytest.raises(MachineError, match="more requests"):
+        guest.send(KICK, bytes(8))
+
+
+def test_a_guest_that_reads_no_replies_does_not_block_the_simulation(guest):
+    guest.socket.sendall(struct.pack("<III", 1, 1, 0) * 5000)
+    with pytest.raises(MachineError, match="node-1.root"):
+        guest.send(1, b"")
+
+
+@pytest.mark.xfail(strict=True, reason="SIGBUS: the guest's memory is a mapped file that the guest can truncate")
+@pytest.mark.filterwarnings("ignore:.*fork:DeprecationWarning")
+def test_a_guest_that_truncates_its_memory_does_not_kill_the_process(guest, disk):
+    os.ftruncate(guest.memfd, 0)
+    if (pid := os.fork()) == 0:
+        try:
+            faulthandler.disable()
+            resource.setrlimit(resource.RLIMIT_CORE, (0, 0))
+            disk.kicked(0)
+        finally:
+            os._exit(0)
+    assert os.waitpid(pid, 0)[1] == 0

@@ -41,8 +41,7 @@ class Console(Device):
                 self.after(_LATENCY_NS, self._flush)
             return
         send_ring, chunks = self.rings[_SEND], []
-        while (taken := self.take(send_ring)) is not None:
-            head, chain = taken
+        for head, chain in self.take_all(send_ring):
             chunks.append(self.gather(chain))
             self.give(send_ring, head, 0)
         self.after(_LATENCY_NS, lambda: self._deliver_output(b"".join(chunks)))

@@ -94,6 +94,7 @@ class Disk(Device):
     """
 
     virtio_id: ClassVar[int] = 2
+    max_chain_bytes = None
     features = _FEATURES
     # A data-centre SATA SSD with power-loss protection off: 0.06 ms, 500 MB/s, 1 ms.
     latency, ns_per_byte, flush_latency = 60_000, 2, 1_000_000
@@ -118,14 +119,8 @@ class Disk(Device):
         return self.medium.lose_cache(lambda sector: rng.random() < survival_probability)
 
     def kicked(self, ring: int) -> None:
-        requests = []
-        while (request := self.take(self.rings[ring])) is not None:
-            requests.append(request)
-        self._serve(requests)
-
-    def _serve(self, requests: list[tuple[int, list[Buffer]]]) -> None:
         now = self.calendar.now
-        for head, chain in requests:
+        for head, chain in self.take_all(self.rings[ring]):
             self.requests += 1
             # A request is a header (type, reserved, sector), the data buffers, and one byte for the status.
             header_offset, body, status_offset = chain[0][0], chain[1:-1], chain[-1][0]

@@ -39,6 +39,8 @@ _PROTOCOL_FEATURES = 1 << 3 | 1 << 5 | 1 << 9 | 1 << 14
 _DESCRIPTOR = struct.Struct("<QIHH")  # address, length, flags, next
 _NEXT, _WRITABLE, _INDIRECT = 1, 2, 4  # flags of a descriptor
 _NO_INTERRUPT = 1  # a flag of the available ring
+_MAX_DESCRIPTORS = 1024  # in a ring and in a chain, as QEMU's VIRTQUEUE_MAX_SIZE
+_MAX_PAYLOAD_BYTES = 4096  # the kernel's largest message has less than 300
 _REPLY_TIMEOUT = struct.pack("ll", 1, 0)  # struct timeval: 1 s
 _IGNORED_REQUESTS = frozenset((_SET_OWNER, _RESET_OWNER, _SET_VRING_KICK, _SET_VRING_CALL, _SET_VRING_ERR, _SET_CONFIG))
 
@@ -68,6 +70,8 @@ class Device:
 
     virtio_id: ClassVar[int]  # virtio specification, 5 "Device Types"
     ring_count: ClassVar[int] = 1
+    #: The limit on the buffers of one request, which may overlap. None stands for the size of the guest's memory.
+    max_chain_bytes: ClassVar[int | None] = 2**19
     features: int = 0
 
     def __init__(self, calendar: Calendar, name: str, path: Path) -> None:
@@ -112,26 +116,47 @@ class Device:
         return self.memory
 
     def take(self, ring: Ring) -> tuple[int, list[Buffer]] | None:
-        """Return the head and the buffers of the next available descriptor chain, or None."""
+        """Return the head and the buffers of the next available descriptor chain, or None.
+
+        Raises:
+            MachineError: If the chain is malformed. Each buffer that is returned has data and lies in the memory.
+        """
         memory = self.require_memory
         position = ring.available  # 16-bit words: flags, the guest's index, then the heads of the chains
-        if int.from_bytes(memory[position + 2 : position + 4], "little") == ring.taken:
+        waiting = (int.from_bytes(memory[position + 2 : position + 4], "little") - ring.taken) & 0xFFFF
+        if not waiting:
             return None
+        if waiting > ring.size:
+            raise self._guest_error("offered more requests than its ring holds")
         position += 4 + 2 * (ring.taken % ring.size)
         head = number = int.from_bytes(memory[position : position + 2], "little")
         ring.taken = (ring.taken + 1) & 0xFFFF
-        table, chain = ring.descriptors, []
-        while True:
-            address, length, flags, next_number = _DESCRIPTOR.unpack_from(memory, table + 16 * number)
+        table, table_size, chain = ring.descriptors, ring.size, []
+        memory_bytes, chain_bytes = len(memory), 0
+        for _ in range(_MAX_DESCRIPTORS):
+            if number >= table_size:
+                raise self._guest_error("named a descriptor outside its table")
+            address, length, flags, number = _DESCRIPTOR.unpack_from(memory, table + 16 * number)
+            start = address + self._offset
+            if not 0 <= start < start + length <= memory_bytes:
+                raise self._guest_error("named a buffer that is empty or outside its memory")
             if flags & _INDIRECT:
-                table, number = address + self._offset, 0
+                table, table_size, number = start, length // 16, 0
                 continue
-            chain.append((address + self._offset, length, flags & _WRITABLE))
+            chain.append((start, length, flags & _WRITABLE))
+            chain_bytes += length
             if not flags & _NEXT:
+                if chain_bytes > (self.max_chain_bytes or memory_bytes):
+                    raise self._guest_error(f"made a request of {chain_bytes} bytes")
                 return head, chain
-            if len(chain) > 0x10000:
-                raise MachineError(f"the guest at {self.name} made an endless descriptor chain")
-            number = next_number
+        raise self._guest_error("made an endless descriptor chain")
+
+    def take_all(self, ring: Ring) -> list[tuple[int, list[Buffer]]]:
+        """Return what ``take`` does for each available chain, but no more than the ring holds."""
+        chains: list[tuple[int, list[Buffer]]] = []
+        while len(chains) < ring.size and (chain := self.take(ring)) is not None:
+            chains.append(chain)
+        return chains
 
     def give(self, ring: Ring, head: int, length: int) -> None:
         """Return the chain ``head`` to the guest, with ``length`` bytes written to it."""
@@ -244,13 +269,25 @@ class Device:
         if not data:
             self.calendar.unwatch(self._connection)
             return
-        data = self._rest + data
+        try:
+            self._handle_messages(self._rest + data)
+        except (struct.error, IndexError, ValueError, OverflowError, OSError) as error:
+            raise self._guest_error(f"broke the vhost-user protocol: {error}") from error
+
+    def _guest_error(self, problem: str) -> MachineError:
+        return MachineError(f"the guest at {self.name} {problem}")
+
+    def _handle_messages(self, data: bytes) -> None:
         while len(data) >= _HEADER.size:
             request, flags, size = _HEADER.unpack_from(data)
+            if size > _MAX_PAYLOAD_BYTES:
+                raise self._guest_error(f"sent a message of {size} bytes")
             if len(data) < _HEADER.size + size:
                 break
             payload, data = data[_HEADER.size : _HEADER.size + size], data[_HEADER.size + size :]
             if request == _VRING_KICK:
+                if self.memory is None:
+                    raise self._guest_error("used a ring before it shared its memory")
                 self._is_set_up = True
                 self.kicked(int.from_bytes(payload[:4], "little"))
                 reply = None
@@ -265,7 +302,8 @@ class Device:
     def _reply(self, request: int, payload: bytes) -> None:
         assert self._connection is not None
         with contextlib.suppress(ConnectionError):  # it has just exited; the next read sees the closed connection
-            self._connection.sendall(_HEADER.pack(request, _VERSION | _IS_REPLY, len(payload)) + payload)
+            message = _HEADER.pack(request, _VERSION | _IS_REPLY, len(payload)) + payload
+            self._connection.sendall(message, socket.MSG_DONTWAIT)  # a kernel reads each reply before it goes on
 
     def _configure(self, request: int, payload: bytes) -> bytes | None:
         """Handle one set-up message, and return its reply payload if it has one."""
@@ -277,6 +315,8 @@ class Device:
             return struct.pack("<Q", self.ring_count)
         if request == _GET_CONFIG:
             offset, size, _ = struct.unpack_from("<III", payload)
+            if offset + size > _MAX_PAYLOAD_BYTES:
+                raise self._guest_error("read beyond the device's configuration")
             return payload[:12] + self.config().ljust(offset + size, b"\0")[offset : offset + size]
         if request == _SET_MEM_TABLE:
             self._map_memory(payload)
@@ -285,6 +325,7 @@ class Device:
             ring = self.rings[number]
             if request == _SET_VRING_NUM:
                 ring.size = value
+                self._check_ring(ring)
             elif request == _SET_VRING_BASE:
                 ring.taken = ring.given = value
             else:
@@ -293,6 +334,7 @@ class Device:
             number, _, descriptors, used, available, _ = struct.unpack("<IIQQQQ", payload)
             ring, offset = self.rings[number], self._offset
             ring.descriptors, ring.used, ring.available = descriptors + offset, used + offset, available + offset
+            self._check_ring(ring)
         elif request == _SET_BACKEND_REQ_FD:
             self._backend = socket.socket(fileno=self._descriptors.pop(0))
             # Python's own timeout would cost one more system call per interrupt.
@@ -302,18 +344,23 @@ class Device:
             while self._descriptors:
                 os.close(self._descriptors.pop())
         elif request not in (_SET_FEATURES, _SET_PROTOCOL_FEATURES):
-            raise MachineError(
-                f"the guest at {self.name} sent a vhost-user request that no such kernel sends: {request}"
-            )
+            raise self._guest_error(f"sent a vhost-user request that no such kernel sends: {request}")
         return None
+
+    def _check_ring(self, ring: Ring) -> None:
+        if not 0 < ring.size <= _MAX_DESCRIPTORS:
+            raise self._guest_error(f"made a ring of {ring.size} descriptors")
+        parts = (ring.descriptors, 16 * ring.size), (ring.available, 4 + 2 * ring.size), (ring.used, 4 + 8 * ring.size)
+        if self.memory is None or not all(0 <= start <= len(self.memory) - length for start, length in parts):
+            raise self._guest_error("put a ring outside its memory")
 
     def _map_memory(self, payload: bytes) -> None:
         count = int.from_bytes(payload[:4], "little")
         if count != 1 or not self._descriptors:
-            raise MachineError(
-                f"the guest at {self.name} has {count} memory regions, but only one is supported; give it less memory"
-            )
+            raise self._guest_error(f"has {count} memory regions, but only one is supported; give it less memory")
         guest_address, size, _, offset = struct.unpack_from("<QQQQ", payload, 8)
+        if self.memory is not None and size + offset < len(self.memory):  # pending requests were checked against it
+            raise self._guest_error("shrank its memory")
         fd = self._descriptors.pop(0)
         try:
             self.memory = mmap.mmap(fd, size + offset)
@@ -331,7 +378,9 @@ class Device:
         if self._backend is None:  # unplugged while it waited for the machine's turn
             return
         try:
-            self._backend.sendall(message)
+            self._backend.sendall(message, socket.MSG_DONTWAIT)
+        except BlockingIOError as error:
+            raise self._guest_error("does not read its interrupts") from error
         except ConnectionError:
             return  # it has just exited; the next read sees the closed connection
         if not self._was_acknowledged():

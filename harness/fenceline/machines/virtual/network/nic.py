@@ -71,8 +71,7 @@ class NetworkCard(Device, Port):
                 self.after(_REFILL_LATENCY_NS, self._flush)
             return
         send_ring, frames = self.rings[_SEND], []
-        while (taken := self.take(send_ring)) is not None:
-            head, chain = taken
+        for head, chain in self.take_all(send_ring):
             data = self.gather(chain)
             self.give(send_ring, head, 0)
             if len(data) > HEADER.size + ETHERNET_HEADER_BYTES:
@@ -116,6 +115,8 @@ class NetworkCard(Device, Port):
                 ring.taken = before
                 return False
             head, chain = taken
+            if chain[0][1] < HEADER.size:
+                raise self._guest_error("offered a receive buffer that is smaller than a header")
             written = self.scatter(chain, rest)
             rest = rest[written:]
             used.append((head, written, chain[0][0]))
