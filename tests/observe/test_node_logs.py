@@ -288,3 +288,11 @@ def test_known_secrets_are_masked_in_lines_and_decisions(node_logs, events, tmp_
     node_logs.add_lines("rs-02", report(*lines), ARRIVED_NS)
     saved = [event.data["line"] for event in (*node_logs.lines.events(), *events.events())]
     assert saved == [f"{failure}...)", "login ... passwd=...", f"{failure}...)"]
+
+
+def test_the_agent_does_not_keep_the_host_busy_with_short_lines(tmp_path):
+    stream = agent.LogStream({"files": [str(tmp_path / "log")]})
+    (tmp_path / "log").write_text("x\n" * 100_000)
+    stream.read()
+    lines = [line for _, data, _ in stream.pending for line in data["text"].split("\n")]
+    assert len(lines) < 20_000 and lines[-1] == f"[fenceline: {100_001 - len(lines)} lines dropped]"

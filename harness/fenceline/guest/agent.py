@@ -51,6 +51,7 @@ KERNEL_LOG = "/dev/kmsg"
 LOG_SIZES_FILE = "/run/fenceline-log-sizes"  # the output of `wc -c` for the log files, at the start of this boot
 LOG_PAUSE_S = 0.020  # between two reads of the logs, so that a burst of lines does not wake the agent for each
 LOG_BYTES_PER_S, LOG_BURST_BYTES = 64 * 1024, 1024 * 1024  # for each log; lines beyond these limits are dropped
+LOG_MIN_LINE_BYTES = 100  # a shorter line counts as this long: parsing it costs the host as much
 LOG_CHUNK_BYTES = 1500  # an observation waits on the serial line for one such piece at most
 IN_MODIFY, IN_CLOSE_WRITE = 0x2, 0x8  # sys/inotify.h
 LOG_LINE_LENGTH = 500  # characters
@@ -363,9 +364,10 @@ class LogStream:
             self.unreported_drops[tail] = total
             return []
         for line in lines:
-            if len(line) > self._budgets[tail]:
+            cost = max(len(line), LOG_MIN_LINE_BYTES)
+            if cost > self._budgets[tail]:
                 break
-            self._budgets[tail] -= len(line)
+            self._budgets[tail] -= cost
             kept.append(line)
         return kept if len(kept) == total else [*kept, f"[fenceline: {total - len(kept)} lines dropped]"]
 
