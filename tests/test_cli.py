@@ -14,10 +14,10 @@ import yaml
 from fenceline import cli
 from fenceline.chaos.outcome import Outcome
 from fenceline.chaos.schedule import parse_schedule, topology_of
-from fenceline.cli import main, make_parser
+from fenceline.cli import _explain, main, make_parser
 from fenceline.cli.commands import chaos
 from fenceline.cli.commands import faults as fault_commands
-from fenceline.core.errors import FaultError, HostError
+from fenceline.core.errors import CommandFailed, FaultError, HostError
 from fenceline.faults import FAULTS
 from fenceline.faults.parameters import help_of, types_of
 from fenceline.lab import control
@@ -495,3 +495,7 @@ def test_reap_fails_when_something_is_left(tmp_path, capsys):
 def test_the_entry_point_is_this_main():
     assert 'fenceline = "fenceline.cli:main"' in (ROOT / "pyproject.toml").read_text()
     assert cli.main is main
+
+
+def test_the_exit_status_of_a_guest_command_is_not_that_of_fenceline():
+    assert _explain(CommandFailed("rs-01: `sleep 9` gave 130", "", 130))[1] == 1

@@ -66,7 +66,7 @@ def test_commands_run_and_are_logged_without_secrets(host_key, tmp_path):
         assert session.run("cat", text="passwd=hunter2\n").out == "passwd=hunter2\n"
         with pytest.raises(CommandFailed) as failure:
             session.run("echo hunter2 >&2; exit 3")
-        assert failure.value.status == 3 and "hunter2" not in failure.value.detail
+        assert failure.value.returncode == 3 and "hunter2" not in failure.value.detail
         with pytest.raises(Timeout):
             session.run("sleep 1", within=0.1)
     finally:

@@ -392,3 +392,10 @@ def test_a_plan_error_names_its_location(tmp_path, text, location):
     with pytest.raises(PlanError) as error:
         load_plan(tmp_path / "plan.yaml")
     assert location in error.value.message and "plan.yaml" in error.value.message
+
+
+@pytest.mark.parametrize("weights", ["a: 0", "a: -1, b: 1", "a: .inf", "a: .nan, b: 1", "a: 1e308, b: 1e308"])
+def test_a_plan_with_unusable_weights_is_refused(tmp_path, weights):
+    (tmp_path / "plan.yaml").write_text(f"topologies: [web-iscsi]\nprofiles: {{{weights}}}\n")
+    with pytest.raises(PlanError, match="a weight"):
+        load_plan(tmp_path / "plan.yaml")

@@ -10,7 +10,7 @@ import pytest
 from fenceline.chaos.feature_writer import FailingSchedule, feature_text, injection_step
 from fenceline.chaos.generation.generator import ScheduleGenerator
 from fenceline.chaos.profile import load_profile
-from fenceline.chaos.schedule import ACTIVE_NODE_NOW, parse_schedule, resolve_roles
+from fenceline.chaos.schedule import ACTIVE_NODE_NOW, Action, parse_schedule, resolve_roles
 from fenceline.chaos.step_writer import StepWriter
 from fenceline.faults import make_fault
 from fenceline.model.load import load_topology
@@ -148,3 +148,9 @@ def test_nodes_are_named_if_the_service_has_no_preferred_node():
     )
     assert StepWriter(loaded, "web").node("rs-01") == "the active node"
     assert StepWriter(unordered, "web").node("rs-01") == "node rs-01"
+
+
+@pytest.mark.parametrize("fault", ["service-kill", "service-stop", "vip-removed"])
+def test_a_fault_on_the_node_that_runs_the_service_has_a_step(web, fault):
+    action = Action.model_construct(fault=fault, parameters={"node": ACTIVE_NODE_NOW, "service": "web"})
+    assert StepWriter(web, "web").injection_step(action)

@@ -257,6 +257,8 @@ def test_target_stop_is_seen_by_every_initiator(cluster):
         ("slow-boot", {"seconds": 0}, "from 1"),
         ("packet-hold", {"network": "heartbeat", "period": 9}, "to 5"),
         ("packet-loss-bursts", {"network": "heartbeat", "percent": 90}, "at most 80"),
+        ("packet-loss-bursts", {"network": "heartbeat", "percent": 80, "burst": 2}, "at least 4"),
+        ("packet-loss-bursts", {"network": "heartbeat", "percent": 70, "burst": 2}, "at least 2.34"),
         ("packet-loss-bursts", {"network": "heartbeat", "burst": 0.5}, "from 1 to 20"),
         ("process-exhaustion", {"seconds": 0}, "from 1"),
     ],

@@ -12,6 +12,7 @@ from fenceline.model.addressing import (
     address,
     bmc_address,
     device,
+    free_addresses,
     harness_address,
     mac,
     management_address,
@@ -98,3 +99,24 @@ def test_a_larger_subnet_has_the_same_host_parts():
     topology = parse_topology(raw(networks__heartbeat__subnet="10.80.0.0/16"), "x")
     assert str(address(topology, "rs-01", "heartbeat")) == "10.80.0.11"
     assert len(set(chain(*(topology.networks_of(node) for node in topology.nodes)))) == 4
+
+
+@pytest.mark.parametrize(
+    ("role", "numbers", "used"),
+    [
+        ("service", (9, 241), 231),
+        ("service", (8, 242), 232),
+        ("management", (1, 249), 239),
+        ("management", (90, 91), 190),
+    ],
+    ids=["client", "router", "harness", "BMC"],
+)
+def test_the_free_range_has_no_address_that_fenceline_derives(web, role, numbers, used):
+    (network,) = web.networks_with(role)
+    base = web.networks[network].subnet.network_address
+    nodes = {
+        name: web.nodes[name].model_copy(update={"addresses": {network: base + number}})
+        for name, number in zip(web.cluster_nodes, numbers, strict=True)
+    }
+    first, last = free_addresses(web.model_copy(update={"nodes": web.nodes | nodes}), network)
+    assert not first <= base + used <= last

@@ -21,6 +21,7 @@ from typing import Protocol
 from pydantic import Field, ValidationError, field_validator, model_validator
 from pydantic_core import to_json
 
+from fenceline.chaos.profile import check_weight
 from fenceline.chaos.random_stream import RandomStream
 from fenceline.core.aliases import CHAOS_KEYS, with_current_keys, with_former_keys
 from fenceline.core.errors import FencelineError
@@ -104,6 +105,8 @@ class Plan(Strict):
     @field_validator("profiles")
     @classmethod
     def _check_weights(cls, weights: dict[str, float]) -> dict[str, float]:
+        for name, weight in weights.items():
+            check_weight(name, weight)
         if not any(weight > 0 for weight in weights.values()):
             raise ValueError("give at least one profile a weight above 0")
         return weights

@@ -150,8 +150,13 @@ def _check_weights(weights: dict[str, Weight], known_names: list[str], noun: str
             raise ValueError(
                 f"no {noun} {name!r}; {'the nearest' if similar else 'there are'}: {', '.join(similar or known_names)}"
             )
-        if not 0 <= weight < 1e6:
-            raise ValueError(f"{name}: a weight is 0 or more, not {weight:g}")
+        check_weight(name, weight)
+
+
+def check_weight(name: str, weight: float) -> None:
+    """Raise ValueError if the ``weight`` of ``name`` cannot be used for a random choice."""
+    if not 0 <= weight < 1e6:
+        raise ValueError(f"{name}: a weight is 0 or more, and less than a million, not {weight:g}")
 
 
 def known_profiles(project_folders: Sequence[Path] = ()) -> dict[str, Path]:

@@ -130,7 +130,7 @@ class StepWriter:
         Without ``must_match_fully`` (for a healing step), only the parameters that the step sets are compared.
         """
         context = SimpleNamespace(
-            cluster=SimpleNamespace(topology=self.topology, serving=lambda service: active_node),
+            cluster=SimpleNamespace(topology=self.topology, services=SimpleNamespace(serving=lambda _: active_node)),
             node=self._node_resolver(active_node),
         )
         types = types_of(cls)

@@ -40,11 +40,11 @@ class ClusterError(FencelineError):
 
 
 class CommandFailed(ClusterError):
-    """A command in a guest failed. Here ``status`` is that command's exit status, which may be any value but 0."""
+    """A command in a guest failed. ``returncode`` is that command's exit status, which may be any value but 0."""
 
-    def __init__(self, message: str, detail: str, status: int) -> None:
+    def __init__(self, message: str, detail: str, returncode: int) -> None:
         super().__init__(message, detail)
-        self.status = status
+        self.returncode = returncode
 
 
 class ClusterSilent(ClusterError):

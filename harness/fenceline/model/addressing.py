@@ -181,6 +181,11 @@ def free_addresses(topology: TopologyFields, network: str) -> tuple[IPv4Address,
     taken = set(taken_addresses(topology, network)) | {
         address(topology, node, network) for node in topology.nodes if network in topology.networks_of(node)
     }
+    taken.add(harness_address(topology, network))
+    if topology.networks[network].role == "service":
+        taken.add(router_address(topology, network))
+    taken |= {bmc_address(topology, node) for node in topology.service_nodes}
+    taken |= {pdu_address(topology, pdu) for pdu in topology.fencing.pdus}
     longest: list[int] = []
     current: list[int] = []
     for number in range(VIP_FIRST, _FREE_LAST + 1):

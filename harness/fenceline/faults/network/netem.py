@@ -7,6 +7,7 @@ affects what the node sends. The evidence (the measurements that confirm the fau
 
 from __future__ import annotations
 
+import math
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Annotated, Any, ClassVar
 
@@ -272,6 +273,13 @@ class PacketLossBursts(_NetemPercent):
     inject_steps: ClassVar[tuple[StepText, ...]] = (
         StepText("<percent> % of the packets of <node> on the <network> are lost, <burst> in a row"),
     )
+
+    def __post_init__(self) -> None:
+        # At least one packet passes between two bursts.
+        if self.burst < (shortest := self.percent / (100 - self.percent)):
+            raise ValueError(
+                f"burst: must be at least {math.ceil(100 * shortest) / 100:g} for a loss of {self.percent:g} %"
+            )
 
     def impact(self, topology: Topology) -> Impact:
         return packet_impacts.packets_lost(topology, self.network, self.percent, self.node, self.burst)

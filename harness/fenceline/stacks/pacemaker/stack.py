@@ -227,7 +227,7 @@ class PacemakerStack(SessionStack):
         try:
             self.command(move)
         except CommandFailed as error:
-            if error.status != _CRM_EX_MULTIPLE:
+            if error.returncode != _CRM_EX_MULTIPLE:
                 raise
             # A live migration is still finishing, so the resource is active on two nodes.
             self.command(["crm_resource", "--wait", "--timeout", "30s"])
