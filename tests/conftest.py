@@ -9,10 +9,16 @@ from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
+from hypothesis import HealthCheck, settings
 
 from fenceline.machines.image import guest_image
 from fenceline.model.load import load_topology
 from tests.fakes import make_cluster, make_context
+
+# Every run tries the same examples, however busy the host is. `--hypothesis-profile=explore` tries many new ones.
+settings.register_profile("fixed", derandomize=True, deadline=None, suppress_health_check=[HealthCheck.too_slow])
+settings.register_profile("explore", settings.get_profile("fixed"), derandomize=False, max_examples=5000)
+settings.load_profile("fixed")
 
 #: An example plug-in (see test_plugin_package.py). Its steps exist only where it is installed.
 collect_ignore = ["plugin"]

@@ -37,6 +37,7 @@ EXAMPLES = [tuple(DATA / name for name in names) for names in _FILE_SETS] + [
     for case in sorted((DATA.parent / "cases").iterdir())
 ]
 _INSERTED = ("{", "}", '"', "'", ";", "::", "\n", "<", ">", "/", "0", "\0", "é", "$", "(", "[", "=", ":", "-", "\\\n")
+_ODD_NUMBERS = ("²", "٣", "0", "-1", "1.5", "08", "nan", "inf", "1e999", "9" * 400, "9" * 5000)
 
 
 def corrupt(rng: random.Random, text: str) -> str:
@@ -44,6 +45,7 @@ def corrupt(rng: random.Random, text: str) -> str:
     at = rng.randrange(len(text) or 1)
     lines, words = text.splitlines(), re.findall(r"[\w#.-]+", text) or [""]
     line = rng.randrange(len(lines) or 1)
+    number = rng.choice(re.findall(r"\d+", text) or ["0"])
     return rng.choice(
         (
             lambda: text[:at],
@@ -54,14 +56,16 @@ def corrupt(rng: random.Random, text: str) -> str:
             lambda: "\n".join((*lines[:line], *lines[line + 1 :])),
             lambda: "\n".join((*lines[: line + 1], *lines[line:])),
             lambda: text.replace(rng.choice(words), rng.choice(words)),
+            lambda: text[:at] + re.sub(r" .*", "", text[at:], count=1),
+            lambda: re.sub(rf"(?<![\w.]){number}(?![\d.])", rng.choice(_ODD_NUMBERS), text),
         )
     )()
 
 
-def failures(files: Sequence[Path], times: int, seed: int | None = None) -> Iterator[str]:
+def failures(files: Sequence[Path], times: int, seed: int = 0) -> Iterator[str]:
     """Corrupt one of ``files`` ``times`` times, and yield each result that is neither a topology nor an error
     message."""
-    rng = random.Random(str(files[0]) if seed is None else seed)
+    rng = random.Random(f"{files[0].relative_to(DATA.parent)} {seed}")
     texts = {path.name: path.read_bytes().decode(errors="replace") for path in files}
     for _ in range(times):
         name = rng.choice(list(texts))

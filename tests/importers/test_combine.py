@@ -1,6 +1,7 @@
 """Several files at once: detection of their kinds, valid combinations, and corrupt files."""
 
 import re
+import shutil
 
 import pytest
 
@@ -381,3 +382,12 @@ def test_empty_or_ambiguous_document_is_refused_as_a_document():
 def test_prose_and_unrelated_scripts_are_not_heartbeat_files(name, text):
     with pytest.raises(FencelineError, match=f"{name} is not recognised"):
         imported(source(name, text))
+
+
+def test_fuzzer_makes_the_same_inputs_in_any_checkout(monkeypatch, tmp_path):
+    inputs = []
+    monkeypatch.setattr(fuzz, "import_sources", lambda sources, name: inputs.append(sources))
+    for checkout in ("here", "there"):
+        monkeypatch.setattr(fuzz, "DATA", shutil.copytree(DATA, tmp_path / checkout / "data"))
+        list(fuzz.failures([fuzz.DATA / "crm.txt"], 5))
+    assert inputs[:5] == inputs[5:]

@@ -30,7 +30,7 @@ def problems(tmp_path):
         from fenceline.scenario.feature_checks import step_definitions
         from fenceline.scenario.step_requirements import capability_problems
 
-        path = tmp_path / f"f{abs(hash((topology, when, then, changes)))}.feature"
+        path = tmp_path / f"f{len(list(tmp_path.iterdir()))}.feature"  # pytest-bdd caches features by path
         extra = f', with\n      """\n      {changes}\n      """' if changes else ""
         path.write_text(FEATURE.format(topology=topology, when=when, then=then, with_changes=extra))
         return list(capability_problems(path, get_feature(str(tmp_path), path.name), step_definitions()))
