@@ -2,7 +2,7 @@
 
 import pytest
 
-from fenceline.config.formats import booleans
+from fenceline.model import booleans
 from tests.accept.clusters import COROSYNC, CRM, diagnose
 
 SYNTAXES = {name: value for name, value in vars(booleans).items() if isinstance(value, booleans.BooleanSyntax)}

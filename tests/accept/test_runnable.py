@@ -143,7 +143,6 @@ def test_each_service_is_killed_and_moved():
             "The service is moved to the standby and back",
         )
         assert {f"{title} ({name})" for title in titles} <= set(scenarios(project))
-    assert " runs_ers_T01 " in project.files["adopted/files/etc/fenceline/standins"][0]
     assert project.topology.stack.avoids == {"g-ers": ["g-ascs"]}
 
 
@@ -255,8 +254,6 @@ def test_the_grace_time_is_not_in_the_budget_if_no_client_waits_for_it():
 
 def test_a_former_hana_primary_needs_registering_unless_that_is_automated():
     by_hand, automated = (cluster(HANA.format(f"AUTOMATED_REGISTER={value}")) for value in ("false", "true"))
-    table = "adopted/files/etc/fenceline/standins"
-    assert by_hand.files[table][0].endswith(" 0 0\n") and automated.files[table][0].endswith(" 1 0\n")
     assert "adopted/repair.sh" in by_hand.files and "adopted/repair.sh" not in automated.files
     assert by_hand.diagnostics[-1].changes[0].pcs == "pcs resource update db AUTOMATED_REGISTER=true"
     assert [text for _, text in by_hand.dispositions.all("ignored")] == [

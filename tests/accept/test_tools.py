@@ -8,6 +8,7 @@ from fenceline.config.adopt.project_builder import make_project
 from fenceline.config.formats.crm.parser import parse_crm
 from fenceline.config.formats.notes import NoteCollector
 from fenceline.config.formats.source import Source
+from fenceline.config.formats.xml_tree import parse_xml
 from fenceline.config.lint.diagnostic import run_rules
 from fenceline.config.source.failover_budget import failover_budget
 from fenceline.config.source.input_files import classify_sources
@@ -208,3 +209,10 @@ def test_crmsh_reads_later_commands_of_a_script():
         "crm node standby two",
         "crm resource stop web",
     }
+
+
+@pytest.mark.parametrize(("schema", "is_checked"), [("3.2", True), ("3.9", True), ("3.10", False), ("10.0", False)])
+def test_the_source_cib_is_checked_only_if_the_guest_has_its_schema(schema, is_checked):
+    tools, source = FakeTools(), Source("cib.xml", f'<cib validate-with="pacemaker-{schema}"/>')
+    verification_errors(tools, source, parse_xml(source), '<cib validate-with="pacemaker-3.9"/>')
+    assert ("handed.xml" in tools.asked[0]) == is_checked

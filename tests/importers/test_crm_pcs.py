@@ -2,8 +2,11 @@
 
 import pytest
 
+from fenceline.config.convert.pacemaker.rules import format_rule
+from fenceline.config.formats.crm.parser import parse_crm
 from fenceline.config.formats.notes import NoteCollector
 from fenceline.config.formats.pcs.script import parse_pcs
+from fenceline.config.formats.source import Source
 from fenceline.core.errors import FencelineError
 from tests.importers.files import DATA, imported, line_of, source
 
@@ -459,3 +462,60 @@ def test_a_cluster_that_is_larger_than_a_24_gets_larger_networks():
     assert len(topology.cluster_nodes) == 20
     assert {network.subnet.prefixlen for network in topology.networks.values()} == {23}
     assert str(topology.services["site"].vip.address) == "10.3.7.200"
+
+
+def pcs_location(arguments):
+    script = f"pcs resource create r Dummy\npcs constraint location r rule {arguments}\n"
+    root, _ = parse_pcs(NoteCollector(), Source("s.sh", script))
+    return root.first("constraints").first("rsc_location")
+
+
+@pytest.mark.parametrize(
+    ("rule", "meaning"),
+    [
+        ("a eq 1 and b eq 2 or c eq 3", "(0: a eq 1 and b eq 2) or c eq 3"),
+        ("a eq 1 or b eq 2 and c eq 3 or d eq 4", "(0: (0: a eq 1 or b eq 2) and c eq 3) or d eq 4"),
+        ("a eq 1 and '(' b eq 2 or c eq 3 ')'", "a eq 1 and (0: b eq 2 or c eq 3)"),
+        ("'(a' eq 1 or b eq '2)' and defined c", "(0: a eq 1 or b eq 2) and c defined"),
+    ],
+)
+def test_a_pcs_rule_is_grouped_from_the_left_as_pcs_does(rule, meaning):
+    assert format_rule(pcs_location(f"score=5 {rule}").first("rule")) == f"5: {meaning}"
+
+
+@pytest.mark.parametrize("rule", ["'(' a eq 1", "a eq 1 ')'", "a eq 1 or", "a eq 1 '(' b eq 2 ')'", "'()'"])
+def test_a_malformed_rule_is_not_converted(rule):
+    assert "other_expression" in {element.tag for element in pcs_location(rule).walk()}
+
+
+def test_a_pcs_rule_keeps_its_options():
+    location = pcs_location("id=x constraint-id=y resource-discovery=never score-attribute=pingd a gt version 2")
+    assert [element.attributes for element in location.walk()] == [
+        {"id": "y", "rsc": "r", "resource-discovery": "never"},
+        {"id": "x", "score-attribute": "pingd", "boolean-op": "and"},
+        {"attribute": "a", "operation": "gt", "type": "version", "value": "2"},
+    ]
+
+
+def test_a_crm_rule_that_mixes_and_with_or_is_refused_as_crmsh_does():
+    text = "primitive r Dummy\nlocation l r rule -inf: a eq 1 and b eq 2 or c eq 3\n"
+    with pytest.raises(FencelineError, match="crm.txt:2: .*mixes"):
+        parse_crm(NoteCollector(), Source("crm.txt", text))
+
+
+@pytest.mark.parametrize(
+    ("command", "values"),
+    [
+        ("resource maintenance r", ["true"]),
+        ("resource maintenance r on", ["true"]),
+        ("resource maintenance r off", ["false"]),
+        ("resource maintenance r FALSE", ["false"]),
+        ("resource maintenance r perhaps", []),
+        ("resource", []),
+        ("node", []),
+        ("resource <<EOF\nmaintenance r\nEOF", ["true"]),
+    ],
+)
+def test_commands_of_the_resource_level(command, values):
+    root = parse_crm(NoteCollector(), Source("s.sh", f"crm configure primitive r Dummy\ncrm {command}\n"))
+    assert [pair.get("value") for pair in root.walk() if pair.tag == "nvpair"] == values

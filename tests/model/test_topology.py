@@ -566,7 +566,7 @@ INCONSISTENT = {
     "keepalived's ids": (
         {
             **KEEPALIVED,
-            "stack": {"kind": "keepalived", "router_id_first": 200},
+            "stack": {"kind": "keepalived", "router_id_first": 201},
             "services": {f"s{n}": {"group": [{"kind": "vip", "address": f"192.168.98.{n}"}]} for n in range(150, 206)},
         },
         "stack.router_id_first: the ids of all services",

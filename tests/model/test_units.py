@@ -54,3 +54,8 @@ def test_formatted_durations_round_trip():
 
 def test_durations_are_formatted_in_pacemakers_syntax():
     assert [format_duration(n) for n in (0, 0.25, 1, 1.5, 90)] == ["0ms", "250ms", "1s", "1.5s", "90s"]
+
+
+def test_a_duration_with_too_many_digits_is_refused():
+    with pytest.raises(ValueError, match="finite"):
+        parse_duration("9" * 400 + "s")

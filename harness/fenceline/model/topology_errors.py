@@ -171,7 +171,7 @@ def _problem(draft: dict[str, Any], item: Mapping[str, Any]) -> Problem:
         case {"type": "ip_v4_address"} if isinstance(given, str) and re.fullmatch(r"[\d.]+/\d+", given):
             return _corrected(keys, "must be an address without a prefix length", keys[-1], given.partition("/")[0])
         case {"type": "string_pattern_mismatch", "loc": (*_, "ping" | "hosts", int())} if (
-            str(given).replace(".", "").isdigit()
+            str(given).replace(".", "").isdecimal()
         ):
             hint = "use the machine's name, or client for Fenceline's own client address"
             return Problem(keys, f"{given} is an address: {hint}")
@@ -263,7 +263,7 @@ def _relation_problem(line: str, raw: dict[str, Any]) -> Problem:
     path, _, message = line.partition(": ")
     if not message or path.partition(".")[0] not in {*raw, *Topology.model_fields} or " " in path:
         return Problem((), line)
-    return Problem(tuple(int(key) if key.isdigit() else key for key in path.split(".")), message)
+    return Problem(tuple(int(key) if key.isdecimal() else key for key in path.split(".")), message)
 
 
 def _may_follow_from(problem: Problem, left_out: list[Keys]) -> bool:

@@ -32,7 +32,8 @@ def parse_duration(value: object) -> float:
     if not match:
         raise ValueError(f"{value!r} is not a duration: write for example 500ms, 2s or 1min")
     # multiplying by 0.001 would make 700ms differ from 0.7s
-    return float(match[1] + "e-3") if match[2] == "ms" else float(match[1]) * _SECONDS[match[2]]
+    seconds = float(match[1] + "e-3") if match[2] == "ms" else float(match[1]) * _SECONDS[match[2]]
+    return parse_duration(seconds)  # enough digits make it infinite
 
 
 def parse_size(value: object) -> int:

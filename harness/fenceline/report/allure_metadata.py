@@ -53,7 +53,7 @@ def executor(variables: Mapping[str, str]) -> dict[str, Any]:
         if marker in variables:
             values = {name: variables.get(name, "") for name in re.findall(r"{(\w+)}", number + url)}
             number = number.format(**values)
-            order = {"buildOrder": int(number)} if number.isdigit() else {}
+            order = {"buildOrder": int(number)} if number.isdecimal() else {}
             return {
                 "name": kind,
                 "type": kind,

@@ -45,7 +45,7 @@ def attach(args: argparse.Namespace) -> int:
         with progress.step(f"checking {', '.join(files)}"):
             sources = classify_sources([Source(name, text) for name, text in files.items()])
             project = make_project(sources, None, args.budget, frozenset(args.stub), find_tools())
-        text = attach_settings_text(project, members, files, probe_host)
+        text = attach_settings_text(project, members, probe_host)
     project.files |= {settings.FILE: (text, 0o644), audit.FILE: ("".join(log.entries), 0o600)}
     folder = Path(args.into) if args.into else default_folder(project.topology.name)
     project.write(folder)

@@ -11,6 +11,7 @@ from dataclasses import replace
 from fenceline.config.convert.inputs.secret_search import without_secrets
 from fenceline.config.formats.ha_cf import runs_pacemaker
 from fenceline.config.formats.limits import resource_limits
+from fenceline.config.formats.source import oversized_numbers_explained
 from fenceline.config.lint.diagnostic import RULES, Diagnostic, run_rules
 from fenceline.config.lint.output import FORMATTERS
 from fenceline.config.lint.system.budget import BUDGET_RULE
@@ -36,7 +37,8 @@ def lint(args: argparse.Namespace) -> int:
     ignored = _rule_ids(args.ignore)
     with masked_errors(), resource_limits(", ".join(args.files)):
         sources = read_sources(args.files)
-        diagnostics, warnings = _check(classify_unpacked(sources, args.files), ignored)
+        with oversized_numbers_explained(sources):
+            diagnostics, warnings = _check(classify_unpacked(sources, args.files), ignored)
         paths = [source.name for source in sources]
         diagnostics = [
             replace(

@@ -4,24 +4,29 @@ from __future__ import annotations
 
 import json
 import re
-from collections.abc import Mapping, Sequence
+from collections.abc import Sequence
 from typing import Any
 
 import yaml
 from pydantic import ValidationError
 
-from fenceline.attach.discovery import COROSYNC_CONF, DRBD_CONF, Listener, Member
+from fenceline.attach.discovery import Listener, Member
 from fenceline.attach.firewall import Nftables
 from fenceline.attach.settings import EACH_NODE, FILE, AttachError, AttachSettings, Host, Interface
 from fenceline.config.adopt.adopted_project import Project
+from fenceline.config.formats.corosync import value_of
+from fenceline.config.formats.drbd import endpoints
 from fenceline.config.formats.names import identifier
+from fenceline.config.lint.drbd.resource_view import drbd_resources
+from fenceline.config.source.source_config import interfaces_of
+from fenceline.faults.network.traffic import PACKET_FILTERS
 from fenceline.model.documents import errors_text
 from fenceline.model.storage import storage_kinds_in
 from fenceline.model.topology import Service
 
 #: Where the node agent accepts the probes of an address without an application.
 _RESPONDER_PORT = 7799
-_ISCSI_PORT, _NFS_PORT = 3260, 2049
+_ISCSI_PORT, _NFS_PORT, _IPMI_PORT = (PACKET_FILTERS[protocol].ports[0][0] for protocol in ("iscsi", "nfs", "ipmi"))
 #: Corosync's default port is 5405. knet adds the link's number, and multicast also uses the port below.
 _COROSYNC_PORT, _MAX_LINKS = 5405, 8
 #: Agents of the resources that an application needs, and that are not the application.
@@ -32,18 +37,14 @@ _HEADER = """\
 """
 
 
-def attach_settings_text(
-    project: Project, members: Sequence[Member], files: Mapping[str, str], probe_host: Host | None
-) -> str:
-    """Return the text of attach.yaml for the ``project`` that was adopted from the ``files`` of ``members``.
+def attach_settings_text(project: Project, members: Sequence[Member], probe_host: Host | None) -> str:
+    """Return the text of attach.yaml for the ``project`` that was adopted from the files of ``members``.
 
     Raises:
         FencelineError: If a member does not answer, or its answers give no valid settings.
     """
     try:
-        settings = AttachSettings.model_validate(
-            _Mapper(project, members, files).settings() | {"probe_host": probe_host}
-        )
+        settings = AttachSettings.model_validate(_Mapper(project, members).settings() | {"probe_host": probe_host})
     except ValidationError as error:
         raise AttachError(errors_text(f"the cluster cannot be described in {FILE}", error)) from None
     raw = json.loads(settings.model_dump_json(exclude_none=True))
@@ -51,8 +52,8 @@ def attach_settings_text(
 
 
 class _Mapper:
-    def __init__(self, project: Project, members: Sequence[Member], files: Mapping[str, str]) -> None:
-        self._project, self._topology, self._files = project, project.topology, files
+    def __init__(self, project: Project, members: Sequence[Member]) -> None:
+        self._project, self._topology = project, project.topology
         by_name = {member.name: member for member in members}
         if project.machines:
             self._members = {machine: by_name[name] for name, machine in project.machines.items()}
@@ -68,8 +69,7 @@ class _Mapper:
         self._taken_ports: set[int] = set()
         #: {real name: the (address, port) of each replica}
         self._drbd = {
-            name: re.findall(r"\baddress\s+(?:ipv[46]\s+)?\[?([0-9a-f.:]+)\]?:(\d{1,5});", body)
-            for name, body in re.findall(r'^resource "?([\w.-]+)"? \{(.*?)^\}', files.get(DRBD_CONF, ""), re.M | re.S)
+            resource.block.value: list(endpoints(resource.block)) for resource in drbd_resources(project.config)
         }
 
     def settings(self) -> dict[str, Any]:
@@ -119,9 +119,14 @@ class _Mapper:
             own = next(filter(None, map(member.interface_with, replicas)), None)
             return own or next(map(member.interface_towards, servers), None)
         if not self._topology.stack.on_corosync:
-            conf = next(text for name, text in self._files.items() if name.startswith(f"{member.name}/"))
-            devices = re.findall(r"^\s*interface\s+(\S+)", conf, re.M) if network in self._heartbeat_networks else []
-            return member.interface(devices[0]) if devices else None
+            devices = [
+                directive.value
+                for file in self._project.config.keepalived
+                if file.source.name.startswith(f"{member.name}/")
+                for directive in file.root.inside("vrrp_instance")
+                if directive.name == "interface"
+            ]
+            return member.interface(devices[0]) if devices and network in self._heartbeat_networks else None
         links = re.findall(r"^\s*(?:addr|id)\s*=\s*(\S+)", member.output("corosync-cfgtool -s; true"), re.M)
         number = self._heartbeat_networks.index(network)
         return member.interface_with(links[number]) if number < len(links) else None
@@ -134,7 +139,7 @@ class _Mapper:
         role = self._topology.networks[network].role
         selectors = {
             "service": self._vips,
-            "management": ["udp/623", "udp/161", "tcp/443"],  # IPMI, SNMP and Redfish
+            "management": [f"udp/{_IPMI_PORT}", "udp/161", "tcp/443"],  # IPMI, SNMP and Redfish
             "storage": _tcp_selectors([each for addresses in self._drbd.values() for each in addresses])
             or [f"tcp/{_ISCSI_PORT}", f"tcp/{_NFS_PORT}"],
         }.get(role, [])
@@ -142,7 +147,9 @@ class _Mapper:
             return selectors
         if not self._topology.stack.on_corosync:
             return [*selectors, "vrrp"]
-        ports = map(int, re.findall(r"^\s*mcastport:\s*(\d{1,5})", self._files.get(COROSYNC_CONF, ""), re.M))
+        corosync = self._project.config.corosync
+        values = [value_of(link, "mcastport") for link in interfaces_of(corosync)] if corosync else []
+        ports = [int(value) for value in values if value.isdecimal()]
         return [f"udp/{port - 1}-{port + _MAX_LINKS - 1}" for port in dict.fromkeys([_COROSYNC_PORT, *ports])]
 
     def _service(self, name: str, service: Service) -> dict[str, Any]:
@@ -201,5 +208,5 @@ class _Mapper:
         return next((agent for agent in reversed(agents) if agent.startswith(("ocf:", "systemd:", "lsb:"))), None)
 
 
-def _tcp_selectors(endpoints: Sequence[tuple[str, str]]) -> list[str]:
-    return list(dict.fromkeys(f"tcp/{port}" for _, port in endpoints))
+def _tcp_selectors(replicas: Sequence[tuple[str, str]]) -> list[str]:
+    return list(dict.fromkeys(f"tcp/{port}" for _, port in replicas))

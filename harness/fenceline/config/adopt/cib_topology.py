@@ -19,7 +19,7 @@ from fenceline.config.adopt.project_paths import is_guest_path
 from fenceline.config.adopt.software import lvm, nfs
 from fenceline.config.adopt.software.recipe import Recipe, Site
 from fenceline.config.adopt.software.selection import assign_ports, real_software, runs_unchanged
-from fenceline.config.adopt.stubs import ADDRESS_PROBE_PORT, Stub, modelled_behaviour
+from fenceline.config.adopt.stubs import ADDRESS_PROBE_PORT, MODELLED_PARAMETERS, Stub, registers_by_itself
 from fenceline.config.adopt.volumes import NFS_DEVICE, NFS_HOST, STORAGE_HOST, Volumes, monitor_setting
 from fenceline.config.convert.draft import Draft
 from fenceline.config.convert.pacemaker.constraints import Constraints, Units
@@ -27,7 +27,7 @@ from fenceline.config.convert.pacemaker.converter import CibConverter
 from fenceline.config.convert.pacemaker.fence_levels import FenceLevels
 from fenceline.config.convert.pacemaker.votequorum import QUORUM_HOST
 from fenceline.config.formats.cib.tags import expand_tags
-from fenceline.config.formats.cib.values import INFINITY, score_or_zero
+from fenceline.config.formats.cib.values import INFINITY, UNPROMOTED_ROLES, score_or_zero
 from fenceline.config.formats.cib.view import Cib, Primitive, deep_copy
 from fenceline.config.formats.names import identifier
 from fenceline.config.formats.xml_tree import Element
@@ -184,7 +184,7 @@ class CibTopology(CibConverter):
         candidates = [
             (score_or_zero(constraint.get("score", "INFINITY")), resource)
             for constraint in self.cib.constraints("rsc_colocation")
-            if constraint.get("with-rsc-role").lower() not in ("slave", "unpromoted")
+            if constraint.get("with-rsc-role").lower() not in UNPROMOTED_ROLES
             for dependent, target in self.cib.dependencies(constraint)
             if target == clone and clone in self.cib.clones
             for resource in self.cib.primitives_in.get(dependent, ())
@@ -527,7 +527,6 @@ class CibTopology(CibConverter):
             if resource.type in GUEST_AGENTS and port and resource.clone is None
             else None
         )
-        behaviour, used_parameters = modelled_behaviour(resource)
         stub = self.stubs[resource.id] = Stub(
             resource.id,
             port,
@@ -535,7 +534,7 @@ class CibTopology(CibConverter):
             stop_s,
             mounts[-1] if mounts and port else "-",
             f"{address}/24" if address else "-",
-            **behaviour,
+            registers_by_itself(resource),
         )
         if not stub.registers:
             self.limitations.append(_manual_registration(resource))
@@ -548,7 +547,7 @@ class CibTopology(CibConverter):
             f"{resource.id} ({resource.agent}): replaced by a stub with the same id, operations and meta attributes; "
             f"{listens}{writes}starts in {stub.start_s:g} s, stops in {stub.stop_s:g} s",
         )
-        self.dispositions.record_ignored(resource, used_parameters)
+        self.dispositions.record_ignored(resource, MODELLED_PARAMETERS.get(resource.type, set()))
         if port:
             self._add_question(
                 resource.location,

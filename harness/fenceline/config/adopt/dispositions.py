@@ -29,7 +29,7 @@ class Dispositions:
         """Record the disposition of ``location``, which is ``name:line`` or a file name."""
         name, _, line = location.rpartition(":")
         text = one_line(text)
-        if name and line.isdigit():
+        if name and line.isdecimal():
             entries = self.by_line.setdefault((name, int(line)), [])
             if (kind, text) not in entries:
                 entries.append((kind, text))

@@ -30,7 +30,9 @@ from fenceline.config.convert.generated_files import generated_files
 from fenceline.config.convert.inputs.secret_search import without_secrets
 from fenceline.config.convert.validation import validate_topology
 from fenceline.config.formats.cib.view import short_name
+from fenceline.config.formats.cluster_conf import differing_fence_actions
 from fenceline.config.formats.names import identifier
+from fenceline.config.formats.source import oversized_numbers_explained
 from fenceline.config.lint.booth.tickets import booth_files
 from fenceline.config.lint.diagnostic import Diagnostic, ranked_groups, run_rules
 from fenceline.config.lint.system.budget import BUDGET_RULE
@@ -102,13 +104,14 @@ def make_project(
     """
     sources = without_secrets([file.source for file in files])
     try:
-        project = _adopt(
-            [replace(file, source=source) for file, source in zip(files, sources, strict=True)],
-            name,
-            explicit_budget,
-            forced_stubs,
-            tools,
-        )
+        with oversized_numbers_explained(sources):
+            project = _adopt(
+                [replace(file, source=source) for file, source in zip(files, sources, strict=True)],
+                name,
+                explicit_budget,
+                forced_stubs,
+                tools,
+            )
     except FencelineError as error:
         raise FencelineError("\n  ".join((error.message, *unread_messages(sources))), error.detail) from error
     for file in files:
@@ -129,6 +132,7 @@ def _adopt(
         config = read_source_config(files, tools)
     except MembershipOnlyError as error:
         raise _with_diagnostics(error, run_rules(error.config, DEFAULT_BUDGET_S, {BUDGET_RULE})) from error
+    config.has_explicit_budget = explicit_budget is not None
     # The rules judge the real cluster, whose applications may be slower than those of the test cluster.
     diagnostics = run_rules(config, failover_budget(config, explicit_budget).total)
     try:
@@ -242,6 +246,8 @@ def _translate_cluster_conf(config: SourceConfig, dispositions: Dispositions) ->
     )
     for element, pairs in untranslated_attributes(root):
         dispositions.record(source.at(element.line), "left out", f"<{element.tag}> {', '.join(pairs)}")
+    for node, message in differing_fence_actions(root):
+        dispositions.record(source.at(node.line), "left out", message)
     return with_cluster_conf_cib(config)
 
 
@@ -301,7 +307,7 @@ def _line_text(config: SourceConfig, location: str) -> str:
     name, _, number = location.rpartition(":")
     for file in config.files:
         lines = file.source.text.splitlines()
-        if file.name == name and number.isdigit() and 1 <= int(number) <= len(lines):
+        if file.name == name and number.isdecimal() and 1 <= int(number) <= len(lines):
             return lines[int(number) - 1].strip()
     return ""
 

@@ -11,10 +11,11 @@ from collections.abc import Iterator
 from dataclasses import replace
 
 from fenceline.config.adopt.dispositions import Dispositions
-from fenceline.config.formats import booleans
+from fenceline.config.formats.cib.values import UNPROMOTED_ROLES
 from fenceline.config.formats.cib.view import Cib, deep_copy
 from fenceline.config.formats.xml_tree import Element
 from fenceline.config.source.source_config import SourceConfig
+from fenceline.model import booleans
 
 _SWITCHES = ("maintenance-mode", "stop-all-resources", "maintenance", "standby")
 #: The attributes and properties in which the agents of replicated databases record the state of their copies.
@@ -50,7 +51,7 @@ def _blocks_with_state(root: Element) -> Iterator[Element]:
 def _is_state(name: str, value: str) -> bool:
     name = name if _AGENT_STATE.fullmatch(name) else name.replace("_", "-")
     if name == "target-role":
-        return value.lower() in ("stopped", "slave", "unpromoted")
+        return value.lower() in ("stopped", *UNPROMOTED_ROLES)
     if name in ("is-managed", "is-managed-default"):
         return booleans.PACEMAKER.is_false(value)
     if name in _SWITCHES:

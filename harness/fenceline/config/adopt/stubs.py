@@ -8,14 +8,13 @@ switch the virtual BMCs under the name of the real agent. Inside the guests a st
 
 from __future__ import annotations
 
-import re
 import shlex
 import zlib
 from dataclasses import dataclass
-from typing import Any
 
 from fenceline.config.formats.cib.values import is_true
 from fenceline.config.formats.cib.view import Primitive
+from fenceline.model import booleans
 
 SERVER_PATH = "/usr/lib/fenceline/standin.py"
 TABLE_PATH = "/etc/fenceline/standins"
@@ -25,6 +24,14 @@ ADDRESS_PROBE_PORT = 7000
 #: prints the node that was promoted last.
 _PRIMARY_MARKER = "/var/lib/fenceline/was-primary-"
 _LAST_PRIMARY = "crm_attribute --type crm_config --query --quiet 2>/dev/null --name stub-primary-"
+_HANA_AGENTS = ("SAPHana", "SAPHanaController")
+#: By agent: the parameters that change what its stub does. ``AGENT`` takes them from Pacemaker, with the defaults of
+#: ocf_suse_SAPHana(7), ocf_heartbeat_SAPInstance(7) and ocf_heartbeat_ethmonitor(7).
+MODELLED_PARAMETERS = {
+    **dict.fromkeys(_HANA_AGENTS, {"AUTOMATED_REGISTER", "PREFER_SITE_TAKEOVER", "InstanceNumber"}),
+    "SAPInstance": {"IS_ERS"},
+    "ethmonitor": {"name"},
+}
 
 
 @dataclass(frozen=True, slots=True)
@@ -40,9 +47,7 @@ class Stub:
         stop_s: How long it takes to stop.
         folder: The folder that it writes to, or "-".
         address: An address with prefix length that it adds to the node, or "-".
-        attribute: A node attribute that is 1 while it runs, or "-".
         registers: Whether a former primary becomes a replica by itself.
-        prefers_takeover: Whether a replica takes over from a failed primary. Otherwise that is restarted in place.
     """
 
     id: str
@@ -51,9 +56,7 @@ class Stub:
     stop_s: float = 0.0
     folder: str = "-"
     address: str = "-"
-    attribute: str = "-"
     registers: bool = True
-    prefers_takeover: bool = False
 
     @property
     def process(self) -> str:
@@ -64,10 +67,7 @@ class Stub:
     @property
     def line(self) -> str:
         """Its line in the stub table."""
-        return (
-            f"{self.id} {self.port} {self.start_s:g} {self.stop_s:g} {self.folder} {self.process} {self.address} "
-            f"{self.attribute} {self.registers:d} {self.prefers_takeover:d}"
-        )
+        return f"{self.id} {self.port} {self.start_s:g} {self.stop_s:g} {self.folder} {self.process} {self.address}"
 
     @property
     def repair(self) -> str:
@@ -79,24 +79,9 @@ class Stub:
         return "" if self.registers else f"if {is_former_primary}; then rm {marker}; echo registered {self.id}; fi"
 
 
-def modelled_behaviour(resource: Primitive) -> tuple[dict[str, Any], set[str]]:
-    """Return (the fields of ``Stub`` that the parameters of ``resource`` decide, the names of those parameters).
-
-    The defaults are those of ocf_suse_SAPHana(7), ocf_heartbeat_SAPInstance(7) and ocf_heartbeat_ethmonitor(7).
-    """
-    if resource.type in ("SAPHana", "SAPHanaController"):
-        fields = {
-            "registers": is_true(resource.parameters, "AUTOMATED_REGISTER", False),
-            "prefers_takeover": is_true(resource.parameters, "PREFER_SITE_TAKEOVER", False),
-        }
-        return fields, {"AUTOMATED_REGISTER", "PREFER_SITE_TAKEOVER", "InstanceNumber"}
-    attribute, used = "", set()
-    if resource.type == "SAPInstance":
-        is_ers = is_true(resource.parameters, "IS_ERS", False)
-        attribute, used = f"runs_ers_{resource.value('InstanceName').partition('_')[0]}" * is_ers, {"IS_ERS"}
-    elif resource.type == "ethmonitor":
-        attribute, used = resource.value("name") or f"ethmonitor-{resource.value('interface')}", {"name"}
-    return ({"attribute": attribute} if re.fullmatch(r"[\w.-]+", attribute) else {}), used
+def registers_by_itself(resource: Primitive) -> bool:
+    """Return whether a former primary of ``resource`` becomes a replica without an administrator."""
+    return resource.type not in _HANA_AGENTS or is_true(resource.parameters, "AUTOMATED_REGISTER", False)
 
 
 SERVER_SCRIPT = '''\
@@ -141,12 +126,19 @@ AGENT = f"""\
 # Fenceline's stand-in: see {TABLE_PATH}
 I=${{OCF_RESOURCE_INSTANCE%%:*}}
 S=/run/fenceline-standin-$I
-while read -r id port starts stops folder process address attribute registers takeover; do
+while read -r id port starts stops folder process address; do
     [ "$id" = "$I" ] && break
 done <{TABLE_PATH}
-[ "$id" = "$I" ] || port=0 starts=0 stops=0 folder=- process=none address=- attribute=- registers=1 takeover=0
-# `fenceline accept` may have applied its recommended change to the CIB.
-[ "$OCF_RESKEY_AUTOMATED_REGISTER" = true ] && registers=1
+[ "$id" = "$I" ] || port=0 starts=0 stops=0 folder=- process=none address=-
+is_true() {{ printf %s "$1" | grep -qixE '{"|".join(booleans.PACEMAKER.true)}'; }}
+attribute=- registers=1 takeover=0
+case $OCF_RESOURCE_TYPE in
+{"|".join(_HANA_AGENTS)})
+    is_true "$OCF_RESKEY_AUTOMATED_REGISTER" || registers=0
+    is_true "$OCF_RESKEY_PREFER_SITE_TAKEOVER" && takeover=1 ;;
+SAPInstance) is_true "$OCF_RESKEY_IS_ERS" && attribute=runs_ers_${{OCF_RESKEY_InstanceName%%_*}} ;;
+ethmonitor) attribute=${{OCF_RESKEY_name:-ethmonitor-$OCF_RESKEY_interface}} ;;
+esac
 promotable=${{OCF_RESKEY_CRM_meta_promoted_max:-$OCF_RESKEY_CRM_meta_master_max}}
 alive() {{
     [ -e "$S" ] || return 1

@@ -7,21 +7,22 @@ In a note, "not expressed" means that the topology leaves the setting out.
 
 from __future__ import annotations
 
-import re
 from collections import Counter
-from collections.abc import Mapping, Sequence
+from collections.abc import Sequence
 
 from fenceline.config.convert.cluster_conf_cib import KNOWN_ATTRIBUTES, CibTranslation, TranslatedService, status_action
 from fenceline.config.convert.cman import note_cman_settings, note_unknown_attributes
 from fenceline.config.convert.draft import Draft
 from fenceline.config.convert.file_kinds import FileKind, register_file_kind
 from fenceline.config.convert.pacemaker.cib import import_cib
-from fenceline.config.formats import booleans
 from fenceline.config.formats.cib.builder import add_pairs, remove_pairs, set_pairs
 from fenceline.config.formats.cib.fencing import CONNECTION_PARAMETERS
 from fenceline.config.formats.cluster_conf import (
+    LOWEST_PRIORITY,
     by_name,
     cman_as_corosync_conf,
+    differing_fence_actions,
+    domain_priority,
     is_flag_set,
     section_items,
     service_resources,
@@ -31,6 +32,7 @@ from fenceline.config.formats.names import identifier
 from fenceline.config.formats.source import Source
 from fenceline.config.formats.xml_tree import Element, parse_xml
 from fenceline.core.errors import FencelineError
+from fenceline.model import booleans
 
 _SECTIONS = ("cman", "clusternodes", "fencedevices", "fence_daemon", "totem", "quorumd", "rm", "logging", "fence_xvmd")
 #: By element: the attributes that reach the topology, have no effect on failover, or get a note of their own.
@@ -42,7 +44,6 @@ _KNOWN = KNOWN_ATTRIBUTES | {
     **dict.fromkeys(("fs", "clusterfs"), KNOWN_ATTRIBUTES["fs"] | {"force_fsck"}),
 }
 _RECOVERY_POLICIES = ("restart", "relocate", "restart-disable", "disable")
-_LOWEST_PRIORITY = 100
 
 
 def import_cluster_conf(draft: Draft, source: Source) -> Draft:
@@ -204,11 +205,11 @@ def _normalise_domains(draft: Draft, source: Source, root: Element, rm: Element)
 
 def _priority(draft: Draft, source: Source, entry: Element) -> str:
     text = entry.get("priority", "0")
-    priority = str(int(text)) if re.fullmatch(r"\d{1,3}", text) and int(text) <= _LOWEST_PRIORITY else "0"
+    priority = str(domain_priority(entry))
     if text != priority and priority == "0":
         draft.note(
             source.at(entry.line),
-            f"{entry.get('name')}: priority {text} is not between 1 and {_LOWEST_PRIORITY}: rgmanager uses 0, which "
+            f"{entry.get('name')}: priority {text} is not between 1 and {LOWEST_PRIORITY}: rgmanager uses 0, which "
             "ranks before 1",
         )
     return priority
@@ -233,53 +234,28 @@ def _remove_runtime_defaults(translation: CibTranslation) -> None:
 
 
 def _set_fencing(draft: Draft, source: Source, root: Element, configuration: Element) -> None:
-    """Set stonith-enabled and stonith-action, and add notes on the nodes' ``<device>`` elements."""
+    """Set stonith-enabled, and add notes on the nodes' ``<device>`` elements."""
     devices = by_name(root, "fencedevices", "fencedevice")
     if not devices:
         draft.note(source.name, "there is no fencedevice: nodes are not fenced")
-    common_action, used = "", set()
-    for name, node in by_name(root, "clusternodes", "clusternode").items():
+    used = set()
+    for node in by_name(root, "clusternodes", "clusternode").values():
         methods = [list(method.all("device")) for method in section_items(node, "fence", "method")]
         for use in (use for method in methods for use in method):
             used.add(use.get("name"))
             note_unknown_attributes(draft, source, use, _KNOWN["device"], f"device {use.get('name')}")
             if devices and use.get("name") not in devices:
                 draft.note(source.at(use.line), f"{use.get('name')} is not a fencedevice: replaced by a virtual BMC")
-        if methods and methods[0]:
-            action = _fence_action(methods[0], devices)
-            common_action = common_action or action
-            if action != common_action:
-                draft.note(
-                    source.at(node.line),
-                    f"{name} is fenced by {action} and another node by {common_action}: the topology uses "
-                    f"{common_action} for all",
-                )
+    for node, message in differing_fence_actions(root):
+        draft.note(source.at(node.line), message)
     for name, device in devices.items():
         if name not in used:
             draft.note(source.at(device.line), f"<fencedevice> {name}: no node uses it")
-    properties = {
-        "stonith-enabled": "true" if devices else "false",
-        "stonith-action": "off" if common_action == "off" else "",
-    }
+    properties = {"stonith-enabled": "true" if devices else "false"}
     set_pairs(next(configuration.all("crm_config")), "cluster_property_set", properties.items(), root.line)
     for element in configuration.walk():
         if element.get("class") == "stonith":
             remove_pairs(element, "instance_attributes", ["action", "option"])
-
-
-def _fence_action(uses: Sequence[Element], devices: Mapping[str, Element]) -> str:
-    """Return the net effect of one fence method: switching two power supplies off and then on is a reboot.
-
-    Before RHEL 6, ``action`` was called ``option``.
-    """
-    actions = [
-        action.lower()
-        for use in uses
-        for device in [devices.get(use.get("name"), use)]
-        if (action := use.get("action") or use.get("option") or device.get("action") or device.get("option"))
-    ]
-    off = [index for index, action in enumerate(actions) if action in ("off", "poweroff", "powerdown")]
-    return "off" if off and not any(action in ("on", "reboot", "cycle") for action in actions[off[0] :]) else "reboot"
 
 
 def _adapt_storage_resources(draft: Draft, source: Source, service: TranslatedService) -> None:

@@ -11,22 +11,23 @@ from collections import Counter
 from collections.abc import Collection, Iterator
 from dataclasses import dataclass
 
-from fenceline.config.formats import booleans
 from fenceline.config.formats.cib.builder import CibBuilder, Word, add_element, add_operation, add_pairs
+from fenceline.config.formats.cib.fencing import MANUAL_AGENTS
 from fenceline.config.formats.cib.values import format_pair, parse_seconds
 from fenceline.config.formats.cluster_conf import (
     by_name,
+    common_fence_action,
+    domain_priority,
     is_flag_set,
     section_items,
     service_resources,
     shared_resources,
 )
 from fenceline.config.formats.xml_tree import Element
+from fenceline.model import booleans
 
 #: Higher than any domain preference (at most 1000), and lower than the INFINITY that `crm_resource --move` sets.
 _NO_FAILBACK_STICKINESS = "10000"
-#: Fence agents that wait for an administrator's confirmation.
-_MANUAL_AGENTS = ("fence_manual", "fence_ack_manual")
 #: The ocf:heartbeat agent for each rgmanager resource type that has one.
 _AGENTS = {
     "ip": "IPaddr2",
@@ -57,6 +58,7 @@ KNOWN_ATTRIBUTES = {
     "clusternode": {"name", "nodeid", "votes"},
     "altname": {"name"},
     "method": {"name"},
+    "device": {"name", "port", "plug", "delay", "action", "option"},
     "rm": {"log_level", "log_facility"},
     "failoverdomain": {"name", "ordered", "restricted", "nofailback"},
     "failoverdomainnode": {"name", "priority"},
@@ -80,7 +82,6 @@ _UNCHECKED_ELEMENTS = (
     "failoverdomains",
     "resources",
     "fencedevice",
-    "device",
 )
 
 
@@ -101,7 +102,7 @@ class CibTranslation:
         services: The services that have at least one resource, in file order.
     """
 
-    def __init__(self, root: Element, skipped_agents: Collection[str] = _MANUAL_AGENTS) -> None:
+    def __init__(self, root: Element, skipped_agents: Collection[str] = MANUAL_AGENTS) -> None:
         self._builder = CibBuilder()
         self.configuration = self._builder.root
         self.services: list[TranslatedService] = []
@@ -117,6 +118,7 @@ class CibTranslation:
                 ("stonith-timeout", "120s"),
                 ("cluster-name", root.get("name", "cman")),
                 ("no-quorum-policy", "freeze" if has_cluster_filesystem else "stop"),
+                *([("stonith-action", "off")] if common_fence_action(root) == "off" else []),
             ],
             root.line,
         )
@@ -140,9 +142,9 @@ class CibTranslation:
         rm = root.first("rm") or Element("rm", {}, 1)
         self._shared = shared_resources(rm)
         self._reference_counts = Counter((element.tag, element.get("ref")) for element in rm.walk())
-        domains = by_name(rm, "failoverdomains", "failoverdomain")
+        domains = {name.lower(): domain for name, domain in by_name(rm, "failoverdomains", "failoverdomain").items()}
         for service in rm.all("service", "vm"):
-            self._add_service(service, domains.get(service.get("domain")))
+            self._add_service(service, domains.get(service.get("domain").lower()))
 
     def _add_fencing_levels(self, methods: dict[str, list[Element]], devices: Collection[str]) -> None:
         """Add a level for each fence method, unless every node has just one method with one device."""
@@ -254,8 +256,8 @@ class CibTranslation:
         for node in self._members:
             entry = entries.get(node)
             if entry is not None:
-                priority = int(entry.get("priority")) if entry.get("priority").isdecimal() else 0
-                score = str(1000 - 10 * priority if is_flag_set(domain, "ordered") else 1000)
+                # Even the last member ranks before the nodes outside the domain, whose score is 0.
+                score = str(max(1, 1000 - 10 * domain_priority(entry)) if is_flag_set(domain, "ordered") else 1000)
             elif is_flag_set(domain, "restricted"):
                 score = "-INFINITY"
             else:

@@ -17,7 +17,13 @@ from fenceline.config.convert.inputs.documents import extract_code_blocks
 from fenceline.config.convert.inputs.sourced_files import inline_sourced_files
 from fenceline.config.convert.inputs.unknown_values import resolve_unknown_values
 from fenceline.config.convert.inputs.written_files import add_written_files
-from fenceline.config.formats.source import DocumentExcerpt, Source, SplicedSource, join_sources
+from fenceline.config.formats.source import (
+    DocumentExcerpt,
+    Source,
+    SplicedSource,
+    join_sources,
+    oversized_numbers_explained,
+)
 from fenceline.core.errors import FencelineError
 
 
@@ -27,9 +33,11 @@ def import_sources(sources: Sequence[Source], name: str) -> Draft:
     Raises:
         FencelineError: If the files do not belong together, one is missing, or one is invalid.
     """
-    resolved, unknown_notes = resolve_unknown_values(extract_code_blocks(add_written_files(sources)))
+    with oversized_numbers_explained(sources):
+        resolved, unknown_notes = resolve_unknown_values(extract_code_blocks(add_written_files(sources)))
     try:
-        return _convert_files(resolved, unknown_notes, name)
+        with oversized_numbers_explained(sources):
+            return _convert_files(resolved, unknown_notes, name)
     except FencelineError as error:
         notes = [f"{location}: {text}" for location, text in unknown_notes]
         if any(note in error.message for note in notes) or not notes:

@@ -304,6 +304,6 @@ def _prefix_length(address: str) -> str:
     """Return the prefix length in ``address``, given as a length or a netmask, or "" if there is none."""
     mask = address.partition("/")[2].partition("/")[0]
     try:
-        return str(ipaddress.IPv4Network(f"0.0.0.0/{mask}").prefixlen) if mask[:1].isdigit() else ""
+        return str(ipaddress.IPv4Network(f"0.0.0.0/{mask}").prefixlen) if mask[:1].isdecimal() else ""
     except ValueError:
         return ""

@@ -14,12 +14,12 @@ from typing import Any
 
 from fenceline.config.convert.draft import Draft
 from fenceline.config.convert.file_kinds import FileKind, register_file_kind
-from fenceline.config.formats import booleans
 from fenceline.config.formats.blocks import Directive, parse_blocks
 from fenceline.config.formats.drbd import device_paths, section_device_paths
 from fenceline.config.formats.names import identifier
 from fenceline.config.formats.source import Source, find_included
 from fenceline.core.errors import FencelineError
+from fenceline.model import booleans
 from fenceline.model.units import format_duration, parse_size
 
 _SPLIT_BRAIN_POLICIES = {

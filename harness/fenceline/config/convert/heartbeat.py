@@ -11,12 +11,12 @@ from typing import Any
 from fenceline.config.convert.draft import Draft
 from fenceline.config.convert.file_kinds import FileKind, Files, register_file_kind
 from fenceline.config.convert.pacemaker.fence_devices import stronger_fencing_remark
-from fenceline.config.formats import booleans
 from fenceline.config.formats.cib.fencing import DUMMY_AGENTS
 from fenceline.config.formats.ha_cf import IRRELEVANT_DIRECTIVES, MEDIA, TIMES, HaCfLine, parse_ha_cf, runs_pacemaker
 from fenceline.config.formats.names import identifier, is_address
 from fenceline.config.formats.source import Source
 from fenceline.core.errors import FencelineError
+from fenceline.model import booleans
 from fenceline.model.addressing import CLIENT_NAME
 from fenceline.model.units import format_duration
 

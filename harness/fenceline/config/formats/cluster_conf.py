@@ -3,11 +3,12 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Mapping
+from collections.abc import Iterator, Mapping, Sequence
 
 from fenceline.config.formats.blocks import Directive
 from fenceline.config.formats.xml_tree import Element
 
+LOWEST_PRIORITY = 100
 #: The order in which rgmanager starts sibling resources of these types. Other types follow in file order.
 _START_ORDER = ("lvm", "fs", "clusterfs", "netfs", "nfsexport", "nfsclient", "ip", "smb", "script")
 
@@ -33,6 +34,52 @@ def has_services(root: Element) -> bool:
 def is_flag_set(domain: Element, flag: str) -> bool:
     """Return whether a flag of a failover domain is set. rgmanager reads it as a number (fo_domain.c)."""
     return re.match(r"\s*[+-]?0*[1-9]", domain.get(flag)) is not None
+
+
+def domain_priority(entry: Element) -> int:
+    """Return the priority of a ``<failoverdomainnode>``. An invalid one is 0, which ranks first (fo_domain.c)."""
+    text = entry.get("priority")
+    return int(text) if re.fullmatch(r"\d{1,3}", text) and int(text) <= LOWEST_PRIORITY else 0
+
+
+def common_fence_action(root: Element) -> str:
+    """Return "off" or "reboot": the action of the first fence method, which a topology uses for all."""
+    return next((action for _, action in _fence_actions(root)), "reboot")
+
+
+def differing_fence_actions(root: Element) -> Iterator[tuple[Element, str]]:
+    """Yield each ``<clusternode>`` that has a method with another action than the common one, with a message."""
+    common = common_fence_action(root)
+    for node, action in _fence_actions(root):
+        if action != common:
+            yield (
+                node,
+                f"{node.get('name')} is fenced by {action} and another node by {common}: "
+                f"the topology uses {common} for all",
+            )
+
+
+def _fence_actions(root: Element) -> Iterator[tuple[Element, str]]:
+    devices = by_name(root, "fencedevices", "fencedevice")
+    for node in by_name(root, "clusternodes", "clusternode").values():
+        for method in section_items(node, "fence", "method"):
+            if uses := list(method.all("device")):
+                yield node, _fence_action(uses, devices)
+
+
+def _fence_action(uses: Sequence[Element], devices: Mapping[str, Element]) -> str:
+    """Return the net effect of one fence method: switching two power supplies off and then on is a reboot.
+
+    Before RHEL 6, ``action`` was called ``option``.
+    """
+    actions = [
+        action.lower()
+        for use in uses
+        for device in [devices.get(use.get("name"), use)]
+        if (action := use.get("action") or use.get("option") or device.get("action") or device.get("option"))
+    ]
+    off = [index for index, action in enumerate(actions) if action in ("off", "poweroff", "powerdown")]
+    return "off" if off and not any(action in ("on", "reboot", "cycle") for action in actions[off[0] :]) else "reboot"
 
 
 def shared_resources(rm: Element) -> SharedResources:
@@ -76,7 +123,7 @@ def quorum_device_votes(root: Element) -> int:
     """
     max_votes = len(section_items(root, "clusternodes", "clusternode")) - 1
     votes = (root.first("quorumd") or root).get("votes", str(max_votes))
-    return max_votes if votes.isdigit() and int(votes) >= max_votes > 1 else 1
+    return max_votes if votes.isdecimal() and int(votes) >= max_votes > 1 else 1
 
 
 def cman_as_corosync_conf(root: Element) -> Directive:

@@ -1,4 +1,4 @@
-"""Read the device paths of a resource in drbd.conf; see drbd.conf(5)."""
+"""Read the device paths and addresses of a resource in drbd.conf; see drbd.conf(5)."""
 
 from __future__ import annotations
 
@@ -26,3 +26,14 @@ def section_device_paths(block: Directive) -> Iterator[str]:
             yield words[0]
         if "minor" in words[:-1]:
             yield f"/dev/drbd{words[words.index('minor') + 1]}"
+
+
+def endpoints(block: Directive) -> Iterator[tuple[str, str]]:
+    """Yield the (IP address, port) of each replica in a resource, or in one of its sections."""
+    for directive in block.body or ():
+        if directive.name in ("address", "host", "floating"):
+            for word in directive.words[1:]:
+                address, _, port = word.rpartition(":")
+                if address and port.isdecimal():
+                    yield address.strip("[]").lower(), port
+        yield from endpoints(directive)

@@ -4,10 +4,10 @@ from __future__ import annotations
 
 from dataclasses import dataclass
 
-from fenceline.config.formats import booleans
 from fenceline.config.formats.blocks import Directive
 from fenceline.config.formats.notes import NoteCollector
 from fenceline.config.formats.source import Source
+from fenceline.model import booleans
 
 #: Directives that do not affect how the cluster reacts to failures.
 IRRELEVANT_DIRECTIVES = frozenset(

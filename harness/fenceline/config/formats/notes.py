@@ -29,7 +29,7 @@ class NoteCollector:
         """Add a note about ``location`` (a file name, or ``name:line``). Duplicates are ignored."""
         file_name, _, line = one_line(location).rpartition(":")
         text = one_line(mask(text))
-        has_line = file_name and line.isdigit()
+        has_line = file_name and line.isdecimal()
         self._notes[(file_name, int(line), text) if has_line else (one_line(location), 0, text)] = None
 
     def note_unknown(self, source: Source, block: Directive, known: Collection[str]) -> None:

@@ -3,7 +3,8 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Iterable, Sequence
+from collections.abc import Iterable, Iterator, Sequence
+from contextlib import contextmanager
 from dataclasses import dataclass, field
 from pathlib import Path, PurePosixPath
 
@@ -86,6 +87,25 @@ class DocumentExcerpt(SplicedSource):
 
     page: str
     start_lines: tuple[int, ...]
+
+
+@contextmanager
+def oversized_numbers_explained(sources: Sequence[Source]) -> Iterator[None]:
+    """Blame a failed calculation in the block on a number of a hundred digits or more, if ``sources`` have one.
+
+    Such numbers are not refused beforehand, because they are harmless in keys and comments.
+
+    Raises:
+        InputLimitError: With the location of the first such number.
+    """
+    try:
+        yield
+    except (OverflowError, ValueError) as error:
+        for source in sources:
+            if match := re.search(r"\d{100}", source.text):
+                location = source.at(source.line_of(match.start()))
+                raise InputLimitError(f"{location}: the number {match[0][:10]}... is too large: correct it") from error
+        raise
 
 
 def join_sources(sources: Sequence[Source]) -> Source:

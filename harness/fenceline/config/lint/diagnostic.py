@@ -204,7 +204,7 @@ def cib_rule(
 def split_location(location: str) -> tuple[str, int]:
     """Return the file name and line number of a ``file:line`` location. The number is 0 if there is none."""
     name, _, line = location.rpartition(":")
-    return (name, int(line)) if line.isdigit() else (location, 0)
+    return (name, int(line)) if line.isdecimal() else (location, 0)
 
 
 def run_rules(config: SourceConfig, budget: float, ignore: Collection[str] = ()) -> list[Diagnostic]:

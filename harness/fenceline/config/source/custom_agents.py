@@ -7,12 +7,12 @@ from collections.abc import Iterator
 from dataclasses import dataclass
 from pathlib import PurePosixPath
 
-from fenceline.config.formats import booleans
 from fenceline.config.formats.cib.agent_defaults import advised_timeout_s
 from fenceline.config.formats.cib.values import parse_seconds
 from fenceline.config.formats.cib.view import Primitive
 from fenceline.config.source.input_files import InputFile
 from fenceline.config.source.source_config import SourceConfig
+from fenceline.model import booleans
 
 _OCF_PATH = re.compile(r"resource\.d/([\w.-]+)/([\w.-]+)")
 _METADATA_TAG = re.compile(r"<(parameter|action)\s([^>]*)>")

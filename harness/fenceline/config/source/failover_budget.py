@@ -157,6 +157,16 @@ def failover_budget(config: SourceConfig, explicit: str | None = None, durations
     return Budget(terms, explicit_s, explicit_s, is_explicit=True)
 
 
+def budget_text(config: SourceConfig, budget_s: float) -> str:
+    """Return the clause in which a diagnostic quotes its limit.
+
+    Without ``--budget``, the rules assume real servers. That limit is not the test cluster's budget.
+    """
+    if config.has_explicit_budget:
+        return f"the budget is {budget_s:g} s"
+    return f"a failover of real servers should take at most {budget_s:g} s"
+
+
 def configured_waits(config: SourceConfig) -> list[BudgetTerm]:
     """Return the waits between the loss of a node and the takeover that no hardware can shorten."""
     return [term for term in _terms(config, REAL_SERVERS) if not term.is_assumed]
@@ -399,7 +409,7 @@ def _vrrp_terms(config: SourceConfig) -> list[BudgetTerm]:
     adverts_s = [parse_seconds(interval.value) or 1.0 for block in blocks if (interval := block.last("advert_int"))]
     checks_s = [
         (parse_seconds(interval.value) or 1.0)
-        * (int(fall.value) if (fall := script.last("fall")) and fall.value.isdigit() else 1)
+        * (int(fall.value) if (fall := script.last("fall")) and fall.value.isdecimal() else 1)
         for file in config.keepalived
         for script in file.root.all("vrrp_script")
         if (interval := script.last("interval"))

@@ -2,13 +2,13 @@
 
 from __future__ import annotations
 
-from fenceline.config.formats import booleans
 from fenceline.config.formats.cib.fencing import IPMI_AGENTS as IPMI
 from fenceline.config.formats.cib.fencing import fencing_delays_s, is_sbd
 from fenceline.config.formats.cib.values import parse_seconds, score_or_zero
 from fenceline.config.formats.cib.view import Primitive, short_name
 from fenceline.config.formats.names import identifier
 from fenceline.config.source.source_config import SourceConfig
+from fenceline.model import booleans
 
 #: Agents that log in to a remote manager before each command, and how long the login takes.
 _LOGIN_TIMES_S = {

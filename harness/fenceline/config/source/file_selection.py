@@ -121,7 +121,7 @@ def _keep_newest_cluster_conf(files: list[InputFile], dropped: list[tuple[str, s
     if len({root.get("name") for _, root in parsed}) != 1:
         return files
     newest_file, _ = max(
-        parsed, key=lambda pair: int(version) if (version := pair[1].get("config_version")).isdigit() else 0
+        parsed, key=lambda pair: int(version) if (version := pair[1].get("config_version")).isdecimal() else 0
     )
     dropped += [
         (file.name, f"superseded by {newest_file.name}, which is at least as new")

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from fenceline.config.formats.cib.values import INFINITY, score_or_zero
+from fenceline.config.formats.cib.values import INFINITY, PROMOTED_ROLES, UNPROMOTED_ROLES, score_or_zero
 from fenceline.config.formats.cib.view import Cib
 from fenceline.config.formats.xml_tree import Element
 from fenceline.config.source.source_config import CibConfig, SourceConfig
@@ -88,7 +88,7 @@ def is_for_promoted_role(location: Element) -> bool:
 
 
 def is_promoted_role(role: str) -> bool:
-    return role.lower() in ("master", "promoted")
+    return role.lower() in PROMOTED_ROLES
 
 
 def allowed_nodes(config: SourceConfig, names: set[str], promoted: bool = False) -> list[str]:
@@ -114,7 +114,7 @@ def units_on_replicas(cib: Cib, clone: str) -> set[str]:
     colocated = {
         dependent
         for constraint in cib.constraints("rsc_colocation")
-        if constraint.get("with-rsc-role").lower() in ("slave", "unpromoted")
+        if constraint.get("with-rsc-role").lower() in UNPROMOTED_ROLES
         and score_or_zero(constraint.get("score", "INFINITY")) > 0
         for dependent, target in cib.dependencies(constraint)
         if target == clone

@@ -115,6 +115,8 @@ class SourceConfig:
     service_files: list[InputFile] = field(default_factory=list)
     #: (name in the node list, name used everywhere else, location). The configuration here uses the second name.
     misspelled_node: tuple[str, str, str] | None = None
+    #: Whether the user gave a failover budget with the files. Otherwise the budget is derived from them.
+    has_explicit_budget: bool = False
 
     @property
     def require_cib(self) -> Cib:
@@ -506,7 +508,7 @@ def _describe_corosync_only(config: SourceConfig, corosync: BlockFile) -> str:
         "one link" if len(links) <= 1 else f"{len(links)} links",
     ]
     if token := corosync.last("totem", "token"):
-        facts.append(f"token {int(token.value) / 1000:g} s" if token.value.isdigit() else f"token {token.value}")
+        facts.append(f"token {int(token.value) / 1000:g} s" if token.value.isdecimal() else f"token {token.value}")
     two_node, wait_for_all = corosync.last("quorum", "two_node"), corosync.last("quorum", "wait_for_all")
     if two_node and two_node.value == "1":
         facts.append(

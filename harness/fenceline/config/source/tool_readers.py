@@ -369,8 +369,8 @@ def verification_errors(tools: Tools, source: Source, root: Element, generated_c
         "made.xml": generated_cib.replace('have-quorum="0"', 'have-quorum="1"'),
         "made.schema": _schema(generated_cib),
     }
-    if "<cib" in source.text and (source_schema := _schema(source.text)) <= _schema(generated_cib):
-        files |= {"handed.xml": source.text.strip(), "handed.schema": source_schema}
+    if "<cib" in source.text and _schema_version(source.text) <= _schema_version(generated_cib):
+        files |= {"handed.xml": source.text.strip(), "handed.schema": _schema(source.text)}
     outputs = tools.run(_VERIFY_SCRIPT, files)
     lines = {element.get("id"): element.line for element in root.walk() if element.get("id")}
     errors: dict[str, str] = {}
@@ -433,3 +433,7 @@ def refusals(tools: Tools, files: Mapping[str, str]) -> dict[str, str]:
 def _schema(text: str) -> str:
     match = re.search(r'validate-with="(pacemaker-[\d.]+)"', text)
     return match[1] if match else "pacemaker-1.0"
+
+
+def _schema_version(text: str) -> list[int]:
+    return [int(number) for number in re.findall(r"\d+", _schema(text))]

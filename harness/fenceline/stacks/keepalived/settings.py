@@ -110,7 +110,7 @@ class KeepalivedSettings(StackModel):
         default_factory=dict, description="initial state of each director, for all services; absent: BACKUP"
     )
     extra: Extra = Extra()
-    router_id_first: int = Field(51, ge=1, le=200, description="virtual router id of the first service")
+    router_id_first: int = Field(51, ge=1, le=255, description="virtual router id of the first service")
 
     @property
     def handover_s(self) -> float:

@@ -23,7 +23,7 @@ def problems(topology: Topology) -> list[str]:
     if not topology.networks_with(settings_of(topology).adverts_on):
         messages.append(f"stack.adverts_on: no network has the role {settings_of(topology).adverts_on}")
     messages += [*_tracking_problems(topology), *_extra_problems(topology), *_priority_problems(topology)]
-    if settings_of(topology).router_id_first + len(topology.services) > 255:
+    if settings_of(topology).router_id_first + len(topology.services) - 1 > 255:
         messages.append("stack.router_id_first: the ids of all services must be below 256")
     for name, service in topology.services.items():
         if service.vip is None:

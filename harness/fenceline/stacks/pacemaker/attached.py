@@ -10,6 +10,7 @@ from xml.etree import ElementTree as ET
 
 from fenceline.core.errors import UnreadableOutput
 from fenceline.guest.ssh import Session
+from fenceline.model import booleans
 from fenceline.model.topology import Topology
 from fenceline.stacks.attached import Change, FenceDevice, Site
 from fenceline.stacks.pacemaker.stack import PacemakerStack, move_constraints
@@ -19,7 +20,6 @@ from fenceline.stacks.state import ClusterState
 _NO_POWER_AGENT = re.compile(r"fence_(sbd|watchdog|kdump|scsi|mpath|heuristics_ping|dummy|manual|ack_manual|legacy)")
 #: Agents whose device belongs to one machine, whatever plug they are asked for.
 _BMC_AGENT = re.compile(r"fence_(ipmi|ilo|idrac|drac|imm|redfish|amt|irmc|rsb)")
-_FALSE = ("false", "no", "off", "n", "0")
 
 
 class AttachedPacemaker(PacemakerStack):
@@ -69,9 +69,9 @@ class AttachedPacemaker(PacemakerStack):
         if name != self._site.cluster_name or members != sorted(self._names.values()):
             return [f"these machines are the cluster {name} of {', '.join(members)}: run `fenceline attach` again"]
         has_device = self._configuration.find(".//primitive[@class='stonith']") is not None
-        has_watchdog = (self._value("crm_config", "have-watchdog") or "false").lower() not in _FALSE
+        has_watchdog = booleans.PACEMAKER.is_true(self._value("crm_config", "have-watchdog") or "")
         is_enabled = all(
-            (self._value("crm_config", option) or "true").lower() not in _FALSE
+            not booleans.PACEMAKER.is_false(self._value("crm_config", option) or "")
             for option in ("stonith-enabled", "fencing-enabled")  # the second is its name since Pacemaker 3.0.2
         )
         if not is_enabled or not (has_device or has_watchdog):

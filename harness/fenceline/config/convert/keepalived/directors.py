@@ -25,7 +25,7 @@ from fenceline.model.units import format_duration
 
 _MAX_PREEMPT_DELAY_S = 1000.0  # keepalived's limit
 #: A topology numbers its VRRP instances consecutively, from ``stack.router_id_first``.
-_DEFAULT_FIRST_ROUTER_ID, _MAX_FIRST_ROUTER_ID = 51, 200
+_DEFAULT_FIRST_ROUTER_ID, _MAX_ROUTER_ID = 51, 255
 #: Global definitions that do not affect which director is master.
 _IRRELEVANT_GLOBALS = frozenset(
     {
@@ -128,7 +128,7 @@ def import_keepalived(draft: Draft, sources: Sequence[Source]) -> Draft:
             f"address{includes and f'. It includes {includes}: give that as well'}"
         )
     draft.raw["stack"] = {"kind": "keepalived"}
-    services = {name: _import_instance(draft, directors, name, number) for number, name in enumerate(names)}
+    services = {name: _import_instance(draft, directors, name, number, len(names)) for number, name in enumerate(names)}
     if not draft.raw["services"]:
         raise draft.error_with_notes(
             f"{first.source.name}: no vrrp_instance has a virtual_ipaddress that can be expressed"
@@ -174,7 +174,7 @@ def _add_directors(draft: Draft, parsed: list[tuple[Source, Directive]], names: 
         ]
         # Shorten a qualified name. An address is not usable as a name.
         short = router_ids[-1].split(".")[0] if router_ids else name
-        ids.append("" if short.isdigit() else identifier(short, ""))
+        ids.append("" if short.isdecimal() else identifier(short, ""))
     distinct = len(parsed) > 1 and all(ids) and len(set(ids)) == len(ids)
     directors = []
     for index, (source, root) in enumerate(parsed):
@@ -199,7 +199,7 @@ def _add_directors(draft: Draft, parsed: list[tuple[Source, Directive]], names: 
     return directors
 
 
-def _import_instance(draft: Draft, directors: list[_Director], name: str, number: int) -> str | None:
+def _import_instance(draft: Draft, directors: list[_Director], name: str, number: int, count: int) -> str | None:
     """Convert the VRRP instance ``name`` of all directors, and return the name of its service."""
     instances: list[_Instance] = []
     for director in directors:
@@ -246,7 +246,7 @@ def _import_instance(draft: Draft, directors: list[_Director], name: str, number
     order, failback = _preference_order(draft, instances, [each_director.name for each_director in directors])
     service = draft.service(name, location, group, {"nodes": order, "failback": failback})
     if service:
-        _import_stack(draft, director, instance, number)
+        _import_stack(draft, director, instance, number, count)
         _import_preempt_delay(draft, instances)
     for configured in instances:
         draft.note_unknown(configured.director.source, configured.block, _KNOWN_OPTIONS)
@@ -373,8 +373,8 @@ def _import_preempt_delay(draft: Draft, instances: Sequence[_Instance]) -> None:
                 draft.note(instance.at(delay), f"{setting}: it is {stack['preempt_delay']} for all instances")
 
 
-def _import_stack(draft: Draft, director: _Director, instance: Directive, number: int) -> None:
-    """Convert the timing and transport. The first instance's values apply to all."""
+def _import_stack(draft: Draft, director: _Director, instance: Directive, number: int, count: int) -> None:
+    """Convert the timing and transport. The values of the first of the ``count`` instances apply to all."""
     stack, source = draft.raw["stack"], director.source
     advert = instance.last("advert_int")
     interval = draft.parse_seconds(advert.value, source.at(advert.line)) if advert else 1.0
@@ -396,7 +396,7 @@ def _import_stack(draft: Draft, director: _Director, instance: Directive, number
     if id_directive is None:
         return
     router_id = draft.parse_number(id_directive.value, source.at(id_directive.line))
-    if not number and 1 <= router_id <= _MAX_FIRST_ROUTER_ID:
+    if not number and 1 <= router_id <= _MAX_ROUTER_ID + 1 - count:
         stack["router_id_first"] = router_id
     elif (first_id := stack.get("router_id_first", _DEFAULT_FIRST_ROUTER_ID)) + number != router_id:
         draft.note(

@@ -13,16 +13,15 @@ from itertools import combinations, pairwise, product
 from fenceline.config.convert.draft import Draft
 from fenceline.config.convert.pacemaker.constraints import Constraints, Units
 from fenceline.config.convert.pacemaker.rules import connectivity_rule, format_rule, rule_scores
-from fenceline.config.formats import booleans
-from fenceline.config.formats.cib.values import INFINITY, parse_score
+from fenceline.config.formats.cib.values import INFINITY, PROMOTED_ROLES, UNPROMOTED_ROLES, parse_score
 from fenceline.config.formats.cib.view import Cib
 from fenceline.config.formats.xml_tree import Element
+from fenceline.model import booleans
 
 #: The attributes that name the two resources ("ends") of a constraint without sets.
 _ENDS = {"rsc_colocation": ("rsc", "with-rsc"), "rsc_order": ("first", "then")}
-_PROMOTED = ("master", "promoted")
 #: In a location constraint these roles cover every instance, since an instance is started before it is promoted.
-_ANY_ROLE = ("", "started", "slave", "unpromoted")
+_ANY_ROLE = ("", "started", *UNPROMOTED_ROLES)
 #: Attributes of a constraint that a topology cannot express.
 _UNSUPPORTED_ATTRIBUTES = frozenset(
     {"influence", "require-all", "rsc-instance", "with-rsc-instance", "first-instance", "then-instance"}
@@ -189,7 +188,7 @@ class ConstraintReader:
             return
         # A ban on running is also a ban on promotion.
         is_ban = role in _ANY_ROLE and bool(scores) and all(score <= -INFINITY for _, score in scores)
-        affects_promotion = clone is not None and (role in _PROMOTED or is_ban) and len(names) == 1
+        affects_promotion = clone is not None and (role in PROMOTED_ROLES or is_ban) and len(names) == 1
         if (
             (clone and not affects_promotion)
             or rules
@@ -316,11 +315,11 @@ class ConstraintReader:
         if promotable_ends:
             clone, its_role = promotable_ends[0]
             unit, unit_role = target if dependent == promotable_ends[0] else dependent
-            if len(promotable_ends) == 2 and {role, with_role} <= set(_PROMOTED) and abs(score) >= INFINITY:
+            if len(promotable_ends) == 2 and {role, with_role} <= set(PROMOTED_ROLES) and abs(score) >= INFINITY:
                 self._constraints.promotion_pairs.append((name, other, score > 0))
             elif len(promotable_ends) == 2 or abs(score) < INFINITY or unit_role not in ("", "started"):
                 self._draft.note(location, f"{label}: not expressed")
-            elif its_role not in _PROMOTED:
+            elif its_role not in PROMOTED_ROLES:
                 if score > 0:
                     self._constraints.with_any_instance.setdefault(clone, []).append(unit)
                 instance = "an unpromoted replica" if its_role else "any replica, promoted or not"

@@ -12,7 +12,7 @@ from fenceline.config.convert.draft import Draft
 from fenceline.config.convert.pacemaker.cluster_filesystems import mounts_cluster_filesystem
 from fenceline.config.convert.pacemaker.constraints import Constraints, Units
 from fenceline.config.convert.pacemaker.operations import DEFAULT_SETTINGS, is_clone_default, note_operation_settings
-from fenceline.config.formats.cib.values import Settings, is_default, read_settings
+from fenceline.config.formats.cib.values import UNPROMOTED_ROLES, Settings, is_default, read_settings
 from fenceline.config.formats.cib.view import Cib
 from fenceline.config.formats.lvm_paths import parse_lvm_path
 from fenceline.config.formats.names import drbd_resource_name
@@ -71,7 +71,7 @@ class DrbdClones:
                     )
                 entry["dual_primary"] = True
                 self._dual_primary.add(clone.get("id"))
-            elif key == "target-role" and value.lower() in ("slave", "unpromoted"):
+            elif key == "target-role" and value.lower() in UNPROMOTED_ROLES:
                 self._draft.note(
                     location, f"{element.get('id')} is never promoted (target-role={value}): the topology promotes it"
                 )

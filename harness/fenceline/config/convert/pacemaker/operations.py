@@ -9,15 +9,23 @@ from dataclasses import replace
 from typing import Any
 
 from fenceline.config.convert.draft import Draft
-from fenceline.config.formats import booleans
-from fenceline.config.formats.cib.values import convert_duration, format_pair, is_default, is_true, read_settings
+from fenceline.config.formats.cib.values import (
+    PROMOTED_ROLES,
+    UNPROMOTED_ROLES,
+    convert_duration,
+    format_pair,
+    is_default,
+    is_true,
+    read_settings,
+)
 from fenceline.config.formats.source import Source
 from fenceline.config.formats.xml_tree import Element
+from fenceline.model import booleans
 from fenceline.model.units import parse_duration
 
 #: Settings of resources and operations that match the default behaviour, and so need no note.
 DEFAULT_SETTINGS = {
-    *(("target-role", role) for role in ("started", "master", "promoted", "slave", "unpromoted", "#default")),
+    *(("target-role", role) for role in ("started", *PROMOTED_ROLES, *UNPROMOTED_ROLES, "#default")),
     ("is-managed", "true"),
     ("maintenance", "false"),
     ("record-pending", "true"),

@@ -49,7 +49,7 @@ def import_quorum(
     quorum["policy"] = "two_node" if two_node and not reason else "majority"
     expected = values.get("expected_votes")
     listed = sum(
-        int(node_votes) if (node_votes := value_of(node, "quorum_votes")).isdigit() else 1 for _, node in nodes
+        int(node_votes) if (node_votes := value_of(node, "quorum_votes")).isdecimal() else 1 for _, node in nodes
     )
     votes = (listed or len(draft.cluster_nodes)) + sum(_device_votes(draft, device) for device in block.all("device"))
     if expected and draft.parse_number(expected.value, source.at(expected.line)) != votes:

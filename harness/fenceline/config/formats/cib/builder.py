@@ -10,6 +10,8 @@ from fenceline.config.formats.source import Source
 from fenceline.config.formats.xml_tree import Element
 
 _CLASSES = ("ocf", "lsb", "systemd", "service", "stonith", "heartbeat", "upstart", "nagios")
+_TYPES = "string|number|integer|version"
+_COMPARISON = re.compile(rf"((?P<crm_type>{_TYPES}):)?(?P<operation>eq|ne|lte?|gte?)( (?P<pcs_type>{_TYPES}))?")
 Pairs = Iterable[tuple[str, str]]
 
 
@@ -136,20 +138,36 @@ def split_pairs(words: Iterable[str]) -> list[tuple[str, str]]:
 def add_rule(parent: Element, words: Sequence[str], score: str, role: str, line: int) -> None:
     """Add a rule in the syntax of crm shell and pcs: comparisons joined by ``and`` or ``or``.
 
-    Anything more complex, such as parentheses, becomes an ``<other_expression>`` element, which cannot be converted.
-    A mixture of ``and`` and ``or`` is read as if all were ``and``.
+    As in pcs, both operators bind equally, from the left, and parentheses group. Anything else becomes an
+    ``<other_expression>`` element, which cannot be converted.
     """
     is_attribute = re.fullmatch(r"[A-Za-z_#][\w#.-]*", score) and score.lower() not in ("inf", "infinity")
     rule = add_element(parent, "rule", line, **{"score-attribute" if is_attribute else "score": score}, role=role)
-    operator = "or" if "or" in words and "and" not in words else "and"
-    rule.attributes["boolean-op"] = operator
-    comparison: list[str] = []
-    for word in (*words, operator):
-        if word not in ("and", "or"):
-            comparison.append(word)
-            continue
-        add_expression(rule, comparison, line)
-        comparison = []
+    tokens = [Word(token, line_of(word, line)) for word in words for token in re.findall(r"[()]|[^()]+|^$", word)]
+    _add_condition(rule, tokens, line)
+
+
+def _add_condition(rule: Element, tokens: Sequence[str], line: int) -> None:
+    """Fill ``rule`` with the operands in ``tokens``. A nested rule needs a score, which Pacemaker ignores."""
+    operands: list[list[str]] = [[]]
+    operators, depth = [], 0
+    for token in tokens:
+        depth += (token == "(") - (token == ")")
+        if token in ("and", "or") and not depth:
+            operators.append(str(token))
+            operands.append([])
+        else:
+            operands[-1].append(token)
+    current = operators[0] if operators else "and"
+    for operator, operand in zip((current, *operators), operands, strict=True):
+        if operator != current:
+            rule.children = [Element("rule", {"score": "0", "boolean-op": current}, line, rule.children)]
+            current = operator
+        if operand[:1] == ["("] and operand[-1] == ")":
+            _add_condition(add_element(rule, "rule", line, score="0"), operand[1:-1], line)
+        else:
+            add_expression(rule, operand, line)
+    rule.attributes["boolean-op"] = current
 
 
 def add_expression(rule: Element, words: Sequence[str], line: int) -> None:
@@ -161,8 +179,11 @@ def add_expression(rule: Element, words: Sequence[str], line: int) -> None:
     elif words[:1] == ["date"] and words[1:2] in (["date_spec"], ["spec"]) and all("=" in word for word in words[2:]):
         expression = add_element(rule, "date_expression", line, operation="date_spec")
         add_element(expression, "date_spec", line, **dict(split_pairs(words[2:])))
-    elif len(words) == 3 and re.fullmatch(r"(string:|number:|integer:|version:)?(eq|ne|lt|gt|lte|gte)", words[1]):
-        add_element(rule, "expression", line, attribute=words[0], operation=words[1].rpartition(":")[2], value=words[2])
+    elif len(words) in (3, 4) and (match := _COMPARISON.fullmatch(" ".join(words[1:-1]))):
+        kind = match["crm_type"] or match["pcs_type"] or ""
+        add_element(
+            rule, "expression", line, attribute=words[0], operation=match["operation"], value=words[-1], type=kind
+        )
     elif len(words) == 2 and words[0] in ("defined", "not_defined"):
         add_element(rule, "expression", line, attribute=words[1], operation=words[0])
     else:

@@ -13,8 +13,10 @@ from fenceline.config.formats.xml_tree import Element
 IPMI_AGENTS = ("fence_ipmilan", "external/ipmi", "fence_idrac", "fence_ilo3", "fence_ilo4", "fence_ilo5", "fence_imm")
 #: Agents that report a node as off without switching it off.
 DUMMY_AGENTS = ("null", "fence_dummy", "external/nothing")
+#: Agents that wait for an administrator's confirmation.
+MANUAL_AGENTS = ("fence_manual", "fence_ack_manual")
 #: Agents that are suitable only for testing: the dummies, and those that need a person or a responsive node.
-TEST_ONLY_AGENTS = (*DUMMY_AGENTS, "external/ssh", "ssh", "fence_ssh", "meatware", "fence_manual", "suicide")
+TEST_ONLY_AGENTS = (*DUMMY_AGENTS, "external/ssh", "ssh", "fence_ssh", "meatware", *MANUAL_AGENTS, "suicide")
 #: Agents of power distribution units.
 PDU_AGENTS = (
     "fence_apc_snmp",

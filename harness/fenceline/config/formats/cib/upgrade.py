@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import re
 
-from fenceline.config.formats import booleans
 from fenceline.config.formats.xml_tree import Element
+from fenceline.model import booleans
 
 _SETS = ("instance_attributes", "meta_attributes", "cluster_property_set")
 #: Meta attributes that the old schema kept among a resource's parameters.

@@ -9,15 +9,17 @@ import re
 from collections.abc import Collection, Iterator, Mapping
 from dataclasses import replace
 
-from fenceline.config.formats import booleans
 from fenceline.config.formats.limits import Allowance
 from fenceline.config.formats.notes import NoteCollector
 from fenceline.config.formats.source import Source
 from fenceline.config.formats.xml_tree import Element
 from fenceline.core.masking import is_secret
+from fenceline.model import booleans
 from fenceline.model.units import format_duration
 
 INFINITY = 1_000_000
+#: The names of the roles of a promotable clone, in lower case, before and since Pacemaker 2.1.
+PROMOTED_ROLES, UNPROMOTED_ROLES = ("master", "promoted"), ("slave", "unpromoted")
 _MAX_ELEMENTS = 300_000
 #: {name: (value, location)}
 Settings = dict[str, tuple[str, str]]
@@ -91,7 +93,7 @@ def resolve_references(notes: NoteCollector, source: Source, configuration: Elem
 def _operation_key(op: Element) -> tuple[str, str]:
     """Return the key by which a resource's operation overrides that of its template. The interval is not part of it."""
     role = op.get("role").lower()
-    return op.get("name"), "" if role in ("started", "slave", "unpromoted") else role
+    return op.get("name"), "" if role in ("started", *UNPROMOTED_ROLES) else role
 
 
 def read_settings(notes: NoteCollector, source: Source, element: Element, tag: str) -> Settings:

@@ -11,7 +11,6 @@ import re
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, field
 
-from fenceline.config.formats import booleans
 from fenceline.config.formats.cib.pacemaker_2 import upgrade_to_pacemaker_2
 from fenceline.config.formats.cib.values import (
     Settings,
@@ -26,6 +25,7 @@ from fenceline.config.formats.notes import NoteCollector
 from fenceline.config.formats.source import Source
 from fenceline.config.formats.typos import intended_name
 from fenceline.config.formats.xml_tree import Element
+from fenceline.model import booleans
 
 _CLONES = ("clone", "master")
 #: Groups and clones are followed only this deep. A valid CIB has at most a group inside a clone.
@@ -36,7 +36,7 @@ DEFAULT_TIMEOUT_S = 20.0
 
 def natural_number(text: str) -> int:
     """Return ``text`` as a natural number, or 0 if it is not one."""
-    return int(text) if text.strip().isdigit() else 0
+    return int(text) if text.strip().isdecimal() else 0
 
 
 def short_name(node: str) -> str:

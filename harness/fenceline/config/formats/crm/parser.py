@@ -366,6 +366,8 @@ class _Parser:
         if "id-ref" in attributes:
             add_element(parent, "rule", line, **attributes)
             return
+        if {"and", "or"} <= set(words):
+            raise self._error(line, "crmsh refuses a rule that mixes `and` with `or`: write several rules, or use XML")
         score = cib_score(words[0]) if words and words[0].endswith(":") else ""
         add_rule(parent, words[1:] if score else words, score, attributes.pop("role", ""), line)
         parent.children[-1].attributes.update(attributes)

@@ -83,6 +83,8 @@ _STATE_COMMANDS = {
         "maintenance": "maintenance=true",
     },
 }
+#: The last argument of ``crm resource maintenance``: do_maintenance in crmsh's ui_resource.py.
+_MAINTENANCE_VALUES = {"on": "true", "true": "true", "off": "false", "false": "false"}
 #: Statements that remain meaningful if one of their options is dropped.
 _WITH_PAIRS = ("primitive", "rsc_template", *OPTION_STATEMENTS)
 #: Commands of the resource level that create a constraint: (its id, given the resource and the node; its score).
@@ -212,10 +214,23 @@ class _StatementCollector:
             # The statement is either one quoted argument or many.
             joined_statement = words[1] if len(words) == 2 and " " in words[1] else " ".join(map(_quote, words[1:]))
             self.add_statement(line, joined_statement)
-        elif words[0] == "resource" and words[1] in _MOVES and len(words) > 3:
+        elif len(words) == 1 and words[0] in _STATE_COMMANDS:  # that level reads its commands from standard input
+            for number, command in _join_continuations(text):
+                self._add_level_command(number, [words[0], *command.split()])
+        else:
+            self._add_level_command(line, words)
+        return Status.SUCCESS
+
+    def _add_level_command(self, line: int, words: list[str]) -> None:
+        """Record ``LEVEL COMMAND ARGUMENT...`` for any level but ``configure``."""
+        pair = _STATE_COMMANDS.get(words[0], {}).get("".join(words[1:2]))
+        if words[:2] == ["resource", "maintenance"] and len(words) > 3:
+            value = _MAINTENANCE_VALUES.get(words[3].lower())
+            pair, words = (f"maintenance={value}", words[:3]) if value else (None, words)
+        if len(words) > 3 and words[0] == "resource" and words[1] in _MOVES:
             name, score = _MOVES[words[1]]
             self.add_statement(line, f"location {name.format(*words[2:])} {words[2]} {score}: {words[3]}")
-        elif words[1:2] and (pair := _STATE_COMMANDS.get(words[0], {}).get(words[1])):
+        elif pair:
             names = [word for word in words[2:] if word not in ("reboot", "forever", "on", "true")]
             known = [name for name in names if is_known(name)]
             self.statements += [(line, f"crm {words[0]} {name} {pair}") for name in known]
@@ -223,7 +238,6 @@ class _StatementCollector:
                 self._note(line, f"crm {' '.join(words[:2])}: not read: the node that it runs on is not known")
         elif not _QUERY.match(" ".join(words)):
             self._note(line, f"crm {' '.join(words[:4])}: not read")
-        return Status.SUCCESS
 
     def add_statement(self, number: int, text: str) -> None:
         """Record one ``crm configure`` statement."""

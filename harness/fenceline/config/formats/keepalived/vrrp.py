@@ -5,8 +5,8 @@ from __future__ import annotations
 from collections.abc import Iterator
 from dataclasses import dataclass
 
-from fenceline.config.formats import booleans
 from fenceline.config.formats.blocks import Directive
+from fenceline.model import booleans
 
 OWNER_PRIORITY = 255  # the priority of the address owner, which nothing lowers
 #: keepalived's defaults.
@@ -20,7 +20,7 @@ def priority_of(instance: Directive) -> int:
     directive, state = instance.last("priority"), instance.last("state")
     if directive is None:
         return OWNER_PRIORITY if state is not None and state.value == "MASTER" else 100
-    return int(directive.value) if directive.value.isdigit() and 1 <= int(directive.value) <= OWNER_PRIORITY else 100
+    return int(directive.value) if directive.value.isdecimal() and 1 <= int(directive.value) <= OWNER_PRIORITY else 100
 
 
 @dataclass(frozen=True, slots=True)

@@ -11,6 +11,7 @@ from fenceline.config.formats.pcs.state import PcsState
 _ROLES = ("master", "slave", "started", "stopped", "promoted", "unpromoted")
 _ACTIONS = ("start", "stop", "promote", "demote")
 _INFINITY = "INFINITY"
+_RULE_OPTIONS = ("score=", "score-attribute=", "role=", "id=", "resource-discovery=", "constraint-id=")
 _REMOVE_VERBS = ("remove", "delete")
 
 
@@ -48,21 +49,23 @@ def add_location(state: PcsState, words: list[str]) -> None:
                 "rsc_location", f"location-{resource}-{node}", state.line, node=node, score=score, **target
             )
     elif preference == "rule":
-        settings = dict(
-            split_pairs(
-                word
-                for word in rest
-                if word.split("=")[0] in ("score", "role", "id", "resource-discovery", "constraint-id")
-            )
+        settings = dict(split_pairs(word for word in rest if word.startswith(_RULE_OPTIONS)))
+        constraint = state.builder.constraint(
+            "rsc_location",
+            settings.get("constraint-id", f"location-{resource}"),
+            state.line,
+            resource_discovery=settings.get("resource-discovery", ""),
+            **target,
         )
-        constraint = state.builder.constraint("rsc_location", f"location-{resource}", state.line, **target)
         add_rule(
             constraint,
-            [word for word in rest if word.split("=")[0] not in settings],
-            settings.get("score", _INFINITY),
+            [word for word in rest if not word.startswith(_RULE_OPTIONS)],
+            settings.get("score") or settings.get("score-attribute", _INFINITY),
             settings.get("role", ""),
             state.line,
         )
+        if settings.get("id"):
+            constraint.children[0].attributes["id"] = settings["id"]
     else:
         state.note_unsupported(f"pcs refuses {preference}: it knows prefers, avoids and rule")
 

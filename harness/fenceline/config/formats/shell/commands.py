@@ -152,7 +152,7 @@ def xargs_commands(words: Sequence[str], lines: Sequence[str]) -> list[list[str]
     if "L" in options:
         return [[*rest, *line.split()] for line in lines]
     items = [word for line in lines for word in line.split(options.get("d"))]
-    size = int(options["n"]) if options.get("n", "").isdigit() and int(options["n"]) else len(items) or 1
+    size = int(options["n"]) if options.get("n", "").isdecimal() and int(options["n"]) else len(items) or 1
     return [[*rest, *items[first : first + size]] for first in range(0, len(items), size)]
 
 

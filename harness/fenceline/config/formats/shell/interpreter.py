@@ -269,7 +269,7 @@ class _Interpreter(Streams):
             previous = self._variables.by_name.setdefault(self._words.text_of(name.named_children[0]), {})
             if isinstance(previous, dict):
                 previous[key] = str(assigned)
-            elif isinstance(previous, list) and key.isdigit():
+            elif isinstance(previous, list) and key.isdecimal():
                 previous[int(key) : int(key) + 1] = [str(assigned)]
             return Status.SUCCESS
         if isinstance(assigned, str) and self._variables.is_argument(assigned):  # VIP=$1: messages should name VIP
@@ -354,7 +354,7 @@ class _Interpreter(Streams):
         if name == "set" and "--" in words:
             self._variables.positional = words[words.index("--") + 1 :]
         elif name == "shift" and self._variables.positional is not None:
-            del self._variables.positional[: int(words[1]) if words[1:] and words[1].isdigit() else 1]
+            del self._variables.positional[: int(words[1]) if words[1:] and words[1].isdecimal() else 1]
         elif name == "let":
             for word in words[1:-1]:
                 self._variables.arithmetic(word)

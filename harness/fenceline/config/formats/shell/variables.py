@@ -153,7 +153,7 @@ class Variables:
         return self._apply_modifier(name, values, rest) if rest else values
 
     def _value(self, name: str, index: str | None) -> list[str]:
-        if name in ("@", "*") or name.isdigit() or name == "#":
+        if name in ("@", "*") or name.isdecimal() or name == "#":
             if name == "0":
                 return ["script"]
             if self.positional is None:

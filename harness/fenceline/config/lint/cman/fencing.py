@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
+from fenceline.config.formats.cib.fencing import MANUAL_AGENTS
 from fenceline.config.formats.cib.values import parse_seconds
 from fenceline.config.formats.xml_tree import Element
 from fenceline.config.lint.diagnostic import (
@@ -40,7 +41,7 @@ def cman_not_fenced(config: SourceConfig, _budget: float) -> Iterator[Diagnostic
         for node in root.walk()
         if node.tag == "clusternode"
         and not any(
-            agents.get(device.get("name"), "") not in ("", "fence_manual")
+            agents.get(device.get("name"), "") not in ("", *MANUAL_AGENTS)
             for device in node.walk()
             if device.tag == "device"
         )
@@ -50,7 +51,7 @@ def cman_not_fenced(config: SourceConfig, _budget: float) -> Iterator[Diagnostic
         manual = [
             element
             for element in root.walk()
-            if element.get("agent") == "fence_manual" and element.get("name") in device_names
+            if element.get("agent") in MANUAL_AGENTS and element.get("name") in device_names
         ]
         yield diagnostic_at(
             *(source.at(element.line) for element in (*unfenced, *manual)),
@@ -72,7 +73,7 @@ def check_fencing_delay(config: SourceConfig, _budget: float) -> Iterator[Diagno
         return
     source, root = config.cluster_conf
     members = [element for element in root.walk() if element.tag == "clusternode"]
-    manual_devices = {element.get("name") for element in root.walk() if element.get("agent") == "fence_manual"}
+    manual_devices = {element.get("name") for element in root.walk() if element.get("agent") in MANUAL_AGENTS}
     devices = [
         element
         for element in root.walk()
@@ -276,7 +277,7 @@ def cman_fences_at_boot(config: SourceConfig, _budget: float) -> Iterator[Diagno
     source, root = config.cluster_conf
     for element in root.walk():
         delay = element.get("post_join_delay")
-        if element.tag == "fence_daemon" and delay.isdigit() and int(delay) < _MIN_POST_JOIN_DELAY_S:
+        if element.tag == "fence_daemon" and delay.isdecimal() and int(delay) < _MIN_POST_JOIN_DELAY_S:
             yield diagnostic_at(
                 source.at(element.line),
                 message=(

@@ -5,10 +5,10 @@ from __future__ import annotations
 import re
 from collections.abc import Iterator
 
-from fenceline.config.formats import booleans
 from fenceline.config.lint.diagnostic import SHOWN_BY_POWER_LOSS, Diagnostic, diagnostic_at, rule
 from fenceline.config.lint.fence_actions import NOT_FENCED, QUERY_ACTIONS
 from fenceline.config.source.source_config import SourceConfig
+from fenceline.model import booleans
 
 #: {(element of cluster.conf, attribute): (pattern of its harmful values, consequence)}
 _CMAN_ATTRIBUTES = {

@@ -63,7 +63,7 @@ def check_multicast_address(config: SourceConfig, _budget: float) -> Iterator[Di
         attribute = {"multicast": "addr", "altname": "mcast"}.get(element.tag)
         address = element.get(attribute) if attribute else ""
         first_octet = address.partition(".")[0]
-        if first_octet.isdigit() and not 224 <= int(first_octet) <= 239:
+        if first_octet.isdecimal() and not 224 <= int(first_octet) <= 239:
             yield diagnostic_at(
                 source.at(element.line),
                 message=(

@@ -51,7 +51,7 @@ def check_min_score(config: SourceConfig, _budget: float) -> Iterator[Diagnostic
     for quorumd in root.all("quorumd"):
         scores = [heuristic.get("score", "1") for heuristic in quorumd.all("heuristic")]
         min_score = quorumd.get("min_score")
-        are_numbers = all(text.isdigit() for text in (min_score, *scores))
+        are_numbers = all(text.isdecimal() for text in (min_score, *scores))
         if scores and are_numbers and int(min_score) > sum(map(int, scores)):
             yield diagnostic_at(
                 source.at(quorumd.line),
@@ -70,13 +70,13 @@ def check_token_timeout(config: SourceConfig, _budget: float) -> Iterator[Diagno
     source, root = config.cluster_conf
     totem = next(root.all("totem"), None)
     token = totem.get("token") if totem else ""
-    token_s = (int(token) if token.isdigit() else _DEFAULT_TOKEN_MS) / 1000
+    token_s = (int(token) if token.isdecimal() else _DEFAULT_TOKEN_MS) / 1000
     for quorumd in root.all("quorumd"):
         timings = [
             quorumd.get(attribute, default)
             for attribute, default in (("interval", ""), ("tko", ""), ("master_wait", "2"), ("upgrade_wait", "2"))
         ]
-        if not all(text.isdigit() for text in timings):
+        if not all(text.isdecimal() for text in timings):
             continue  # qdiskd derives missing timings from the token
         interval, tko, *waits = map(int, timings)
         needed_s = interval * (tko + sum(waits))

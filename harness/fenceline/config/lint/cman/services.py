@@ -4,12 +4,12 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from fenceline.config.formats import booleans
 from fenceline.config.formats.cluster_conf import shared_resources
 from fenceline.config.lint.diagnostic import RULES, SHOWN_BY_KILL, SHOWN_BY_POWER_LOSS, Diagnostic, diagnostic_at, rule
 from fenceline.config.lint.group_rules import run_group_rules
 from fenceline.config.source.equivalent_cib import with_cluster_conf_cib
 from fenceline.config.source.source_config import SourceConfig
+from fenceline.model import booleans
 
 #: Pacemaker rules that also apply to rgmanager services.
 _CIB_RULES = (

@@ -5,7 +5,7 @@ from __future__ import annotations
 import re
 from collections.abc import Iterator
 
-from fenceline.config.formats import booleans
+from fenceline.config.formats.cib.fencing import MANUAL_AGENTS
 from fenceline.config.formats.cib.view import short_name
 from fenceline.config.formats.cluster_conf import service_resources, shared_resources
 from fenceline.config.formats.lvm_paths import parse_lvm_path
@@ -22,6 +22,7 @@ from fenceline.config.lint.diagnostic import (
 )
 from fenceline.config.source.fence_devices import RESERVATION_AGENTS
 from fenceline.config.source.source_config import SourceConfig
+from fenceline.model import booleans
 
 _RECOVERY_POLICIES = ("", "restart", "relocate", "disable", "restart-disable")
 _MAX_POST_FAIL_DELAY_S = 30  # A node that is gone for this long does not return by itself.
@@ -34,7 +35,7 @@ def _elements(config: SourceConfig) -> tuple[Source, list[Element]]:
 
 
 def _integer(element: Element, attribute: str, default: int) -> int:
-    return int(element.get(attribute)) if element.get(attribute).isdigit() else default
+    return int(element.get(attribute)) if element.get(attribute).isdecimal() else default
 
 
 @rule(
@@ -81,7 +82,7 @@ def check_quorum_disk(config: SourceConfig, _budget: float) -> Iterator[Diagnost
                 )
         for cman in (element for element in elements if element.tag == "cman"):
             poll = cman.get("quorum_dev_poll")
-            if poll.isdigit() and int(poll) < 1000 * disk_timeout_s:
+            if poll.isdecimal() and int(poll) < 1000 * disk_timeout_s:
                 yield diagnostic_at(
                     source.at(cman.line),
                     source.at(disk.line),
@@ -96,7 +97,7 @@ def check_quorum_disk(config: SourceConfig, _budget: float) -> Iterator[Diagnost
 def check_fencing_methods(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """Fencing is delayed for a long time, waits for an operator first, or only powers the node on."""
     source, elements = _elements(config)
-    manual = {element.get("name"): element for element in elements if element.get("agent") == "fence_manual"}
+    manual = {element.get("name"): element for element in elements if element.get("agent") in MANUAL_AGENTS}
     for element in elements:
         if element.tag == "fence_daemon" and _integer(element, "post_fail_delay", 0) >= _MAX_POST_FAIL_DELAY_S:
             yield diagnostic_at(
@@ -123,10 +124,7 @@ def check_fencing_methods(config: SourceConfig, _budget: float) -> Iterator[Diag
                 yield diagnostic_at(
                     source.at(manual[device.get("name")].line),
                     source.at(device.line),
-                    message=(
-                        f"{device.get('name')} is fence_manual, which waits for an operator: the methods after it "
-                        "are never tried"
-                    ),
+                    message=(f"{device.get('name')} waits for an operator: the methods after it are never tried"),
                 )
 
 

@@ -129,7 +129,7 @@ def check_quorum_device_votes(config: SourceConfig, _budget: float) -> Iterator[
                 "requires 1: corosync-qdevice does not start"
             ),
         )
-    if setting is None or not setting.value.isdigit() or not nodes_of(corosync):
+    if setting is None or not setting.value.isdecimal() or not nodes_of(corosync):
         return
     required = total_votes(corosync) - 1 if algorithm and algorithm.value == "lms" else 1
     if int(setting.value) != required and corosync.last("quorum", "device", "net", "host"):
@@ -168,7 +168,11 @@ def check_vote_distribution(config: SourceConfig, _budget: float) -> Iterator[Di
     nodes = nodes_of(corosync)
     for node in nodes if len(nodes) > 2 and not config.has_quorum_device else ():
         node_votes = node.last("quorum_votes", "quorum_votes:")
-        if node_votes is not None and node_votes.value.isdigit() and 2 * int(node_votes.value) >= total_votes(corosync):
+        if (
+            node_votes is not None
+            and node_votes.value.isdecimal()
+            and 2 * int(node_votes.value) >= total_votes(corosync)
+        ):
             yield diagnostic_at(
                 corosync.at(node_votes),
                 message=f"this node has {node_votes.value} of {total_votes(corosync)} votes: when it is lost, "
@@ -212,7 +216,7 @@ def check_node_names(config: SourceConfig, _budget: float) -> Iterator[Diagnosti
                 f"settings for {missing[0]} apply to no node"
             ),
         )
-    names_by_id = {node.get("id"): name for name, node in cib.nodes.items() if node.get("id").isdigit()}
+    names_by_id = {node.get("id"): name for name, node in cib.nodes.items() if node.get("id").isdecimal()}
     swapped = [
         entry
         for name, entry in by_name.items()

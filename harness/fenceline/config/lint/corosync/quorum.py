@@ -24,7 +24,7 @@ DEFAULT_TOKEN_MS = 3000
 
 
 def _integer(setting: LocatedValue | None) -> int | None:
-    return int(setting.value) if setting is not None and setting.value.strip().isdigit() else None
+    return int(setting.value) if setting is not None and setting.value.strip().isdecimal() else None
 
 
 def total_votes(corosync: BlockFile) -> int:
@@ -32,7 +32,7 @@ def total_votes(corosync: BlockFile) -> int:
     total = 0
     for node in nodes_of(corosync):
         node_votes = node.last("quorum_votes", "quorum_votes:")
-        total += int(node_votes.value) if node_votes is not None and node_votes.value.isdigit() else 1
+        total += int(node_votes.value) if node_votes is not None and node_votes.value.isdecimal() else 1
     return total
 
 
@@ -186,14 +186,14 @@ def check_expected_votes(config: SourceConfig, _budget: float) -> Iterator[Diagn
     if config.cluster_conf is not None:
         source, root = config.cluster_conf
         members = [element for element in root.walk() if element.tag == "clusternode"]
-        actual = sum(int(member.get("votes", "1")) if member.get("votes", "1").isdigit() else 1 for member in members)
+        actual = sum(int(member.get("votes", "1")) if member.get("votes", "1").isdecimal() else 1 for member in members)
         disk = next((element for element in root.walk() if element.tag == "quorumd"), None)
         if disk is not None:  # by default the disk has one vote less than there are nodes
             disk_votes = disk.get("votes")
-            actual += int(disk_votes) if disk_votes.isdigit() else max(1, len(members) - 1)
+            actual += int(disk_votes) if disk_votes.isdecimal() else max(1, len(members) - 1)
         for cman in root.all("cman"):
             text = cman.get("expected_votes")
-            if text.isdigit() and int(text) != actual and cman.get("two_node") != "1":
+            if text.isdecimal() and int(text) != actual and cman.get("two_node") != "1":
                 weighted_nodes = [source.at(node.line) for node in members if node.get("votes", "1") != "1"]
                 yield diagnostic_at(
                     source.at(cman.line), *weighted_nodes, message=_expected_votes_message(int(text), actual)
@@ -332,7 +332,7 @@ def check_consensus(config: SourceConfig, _budget: float) -> Iterator[Diagnostic
         source, root = config.cluster_conf
         for totem in root.all("totem"):
             consensus_ms, token_ms = totem.get("consensus"), totem.get("token", "10000")
-            if consensus_ms.isdigit() and token_ms.isdigit() and int(consensus_ms) < 1.2 * int(token_ms):
+            if consensus_ms.isdecimal() and token_ms.isdecimal() and int(consensus_ms) < 1.2 * int(token_ms):
                 yield diagnostic_at(
                     source.at(totem.line),
                     message=(

@@ -4,12 +4,12 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from fenceline.config.formats import booleans
 from fenceline.config.formats.blocks import Directive
 from fenceline.config.lint.addresses import floating_addresses, node_addresses
 from fenceline.config.lint.diagnostic import SHOWN_BY_PARTITION, SHOWN_BY_POWER_LOSS, Diagnostic, diagnostic_at, rule
 from fenceline.config.lint.keepalived.health_checks import ADDRESS
 from fenceline.config.source.source_config import SourceConfig, nodes_of
+from fenceline.model import booleans
 
 _MANUAL = "corosync-qdevice(8)"
 #: {key: its valid values}
@@ -114,8 +114,8 @@ def check_ineffective_heuristics(config: SourceConfig, _budget: float) -> Iterat
             )
         for key, (device_key, default_ms) in _TIMEOUT_LIMITS.items():
             timeout, device_timeout = _setting(block, key), _setting(device, device_key)
-            limit_ms = int(device_timeout.value) if device_timeout and device_timeout.value.isdigit() else default_ms
-            if timeout is None or not timeout.value.isdigit():
+            limit_ms = int(device_timeout.value) if device_timeout and device_timeout.value.isdecimal() else default_ms
+            if timeout is None or not timeout.value.isdecimal():
                 continue
             if int(timeout.value) >= limit_ms:
                 yield diagnostic_at(

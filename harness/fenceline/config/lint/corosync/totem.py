@@ -92,7 +92,7 @@ def _node_id_problems(corosync: BlockFile, nodes: list[Directive]) -> Iterator[D
                 corosync.at(seen[node_id]),
                 message=f"two nodes have the nodeid {node_id}: Corosync does not start",
             )
-        if node_id == "0" or (is_knet and node_id.isdigit() and int(node_id) >= _KNET_MAX_HOSTS):
+        if node_id == "0" or (is_knet and node_id.isdecimal() and int(node_id) >= _KNET_MAX_HOSTS):
             yield diagnostic_at(
                 corosync.at_key(node, "nodeid"),
                 message=f"nodeid {node_id}: knet accepts 1 to {_KNET_MAX_HOSTS - 1}: Corosync does not start",
@@ -337,7 +337,7 @@ def check_token_too_short(config: SourceConfig, _budget: float) -> Iterator[Diag
         timeouts.append((setting.value, setting.location))
     for value, location in timeouts:
         # This ignores the 0.65 s that Corosync adds by default for each node beyond two.
-        if value.isdigit() and 0 < int(value) < _MIN_TOKEN_MS:
+        if value.isdecimal() and 0 < int(value) < _MIN_TOKEN_MS:
             yield diagnostic_at(
                 location,
                 message=(

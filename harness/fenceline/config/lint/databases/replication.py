@@ -5,7 +5,6 @@ from __future__ import annotations
 import re
 from collections.abc import Iterator
 
-from fenceline.config.formats import booleans
 from fenceline.config.formats.cib.values import is_true
 from fenceline.config.formats.cib.view import Primitive
 from fenceline.config.lint.addresses import address_resources, network_24, node_addresses
@@ -22,6 +21,7 @@ from fenceline.config.lint.mounts import mount_points
 from fenceline.config.lint.paths import is_under
 from fenceline.config.source.input_files import numbered_lines
 from fenceline.config.source.source_config import CibConfig, SourceConfig
+from fenceline.model import booleans
 
 #: Agents that need clone notifications to learn which instance is promoted.
 _NEEDS_NOTIFY = ("pgsql", "pgsqlms", "mysql", "mariadb", "redis", "rabbitmq-cluster", "rabbitmq-server-ha", "db2")
@@ -82,7 +82,7 @@ def check_single_primary(config: CibConfig, _budget: float) -> Iterator[Diagnost
             continue
         meta = cib.meta_of(resource.clone)
         promoted_max, location = meta.get("promoted-max") or meta.get("master-max") or ("1", "")
-        if promoted_max.isdigit() and int(promoted_max) > 1:
+        if promoted_max.isdecimal() and int(promoted_max) > 1:
             yield diagnostic_at(
                 location,
                 message=(
@@ -105,7 +105,7 @@ def check_galera_membership(config: CibConfig, _budget: float) -> Iterator[Diagn
             continue
         meta = cib.meta_of(resource.clone)
         promoted_max, location = meta.get("promoted-max") or meta.get("master-max") or ("1", cib.at(resource.clone))
-        if promoted_max.isdigit() and int(promoted_max) < min(3, len(config.members)):
+        if promoted_max.isdecimal() and int(promoted_max) < min(3, len(config.members)):
             yield diagnostic_at(
                 location,
                 message=(
@@ -452,7 +452,7 @@ def check_auto_increment_collision(config: SourceConfig, _budget: float) -> Iter
     too_small = {
         node: location
         for node, (value, location) in increments.items()
-        if value.isdigit() and int(value) < len(servers)
+        if value.isdecimal() and int(value) < len(servers)
     }
     if too_small:
         yield diagnostic_at(

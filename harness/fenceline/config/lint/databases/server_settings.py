@@ -6,7 +6,6 @@ import ipaddress
 import re
 from collections.abc import Iterator
 
-from fenceline.config.formats import booleans
 from fenceline.config.formats.names import is_address
 from fenceline.config.lint.addresses import floating_addresses, ipv4_network, node_addresses
 from fenceline.config.lint.databases.replication import promotable_postgresql
@@ -21,6 +20,7 @@ from fenceline.config.lint.diagnostic import (
 from fenceline.config.source.input_files import numbered_lines
 from fenceline.config.source.line_files import read_ini
 from fenceline.config.source.source_config import CibConfig, SourceConfig
+from fenceline.model import booleans
 
 #: {option: (the value that Galera requires, the consequence of another value)}
 _GALERA_REQUIREMENTS = {
@@ -123,7 +123,7 @@ def check_postgresql_replication(config: CibConfig, _budget: float) -> Iterator[
             )
         for (_, option), (value, location) in read_ini(file).options.items():
             has_too_few_senders = (
-                option == "max_wal_senders" and value.isdigit() and 0 < int(value) < len(config.members) - 1
+                option == "max_wal_senders" and value.isdecimal() and 0 < int(value) < len(config.members) - 1
             )
             if databases and has_too_few_senders:
                 yield diagnostic_at(
@@ -175,7 +175,7 @@ def check_redis_settings(config: CibConfig, _budget: float) -> Iterator[Diagnost
                     "data"
                 ),
             )
-        elif keyword.endswith("to-write") and value.isdigit() and int(value) > len(config.members) - 2:
+        elif keyword.endswith("to-write") and value.isdecimal() and int(value) > len(config.members) - 2:
             yield diagnostic_at(
                 source.at(number),
                 message=(

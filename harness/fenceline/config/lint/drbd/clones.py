@@ -5,13 +5,13 @@ from __future__ import annotations
 import re
 from collections.abc import Iterator
 
-from fenceline.config.formats import booleans
 from fenceline.config.formats.cib.values import is_true
 from fenceline.config.formats.cib.view import Cib, Primitive, short_name
 from fenceline.config.lint.diagnostic import SHOWN_BY_REJOIN, Diagnostic, cib_rule, diagnostic_at
 from fenceline.config.lint.drbd.resource_view import drbd_resources
 from fenceline.config.source.agent_catalog import CLUSTER_FILESYSTEMS
 from fenceline.config.source.source_config import CibConfig
+from fenceline.model import booleans
 
 
 @cib_rule("drbd-clone", "ocf_linbit_drbd(7): notify, master-max and allow-two-primaries", SHOWN_BY_REJOIN)
@@ -50,7 +50,7 @@ def check_drbd_clone(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
             clone_max, clone_max_location = meta.get("clone-max", ("", ""))
             replica_nodes = {short_name(name) for name in hosts} & {short_name(name) for name in config.members}
             is_same_resource = drbd.block.words[1] == resource.value("drbd_resource")
-            if is_same_resource and clone_max.isdigit() and 1 < int(clone_max) < len(replica_nodes):
+            if is_same_resource and clone_max.isdecimal() and 1 < int(clone_max) < len(replica_nodes):
                 yield diagnostic_at(
                     clone_max_location,
                     drbd.file.at(drbd.block),

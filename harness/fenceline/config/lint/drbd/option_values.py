@@ -4,11 +4,11 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from fenceline.config.formats import booleans
 from fenceline.config.formats.typos import intended_name
 from fenceline.config.lint.diagnostic import Diagnostic, diagnostic_at, rule
 from fenceline.config.lint.drbd.resource_view import drbd_resources
 from fenceline.config.source.source_config import SourceConfig
+from fenceline.model import booleans
 
 _SHOWN_BY_LOSS_DURING_WRITES = "the active node loses its power while records are written"
 _NO_FLUSH_CONSEQUENCE = "a power loss discards acknowledged writes, unless the disk's cache is battery-backed"
@@ -95,7 +95,7 @@ def check_option_values(config: SourceConfig, _budget: float) -> Iterator[Diagno
         for (section, option), (minimum, maximum) in _LIMITS.items():
             for file, directive in resource.all((section,), option)[-1:]:
                 if (
-                    directive.value.isdigit()
+                    directive.value.isdecimal()
                     and not minimum <= int(directive.value) <= maximum
                     and file.at(directive) not in seen
                 ):

@@ -5,7 +5,6 @@ from __future__ import annotations
 import re
 from collections.abc import Iterator
 
-from fenceline.config.formats import booleans
 from fenceline.config.formats.blocks import Directive
 from fenceline.config.formats.cib.view import Primitive, short_name
 from fenceline.config.formats.drbd import device_paths
@@ -23,6 +22,7 @@ from fenceline.config.lint.mounts import haresources_tokens, mounted_devices
 from fenceline.config.lint.pacemaker.fencing.devices import has_fencing
 from fenceline.config.source.agent_catalog import CLUSTER_FILESYSTEMS
 from fenceline.config.source.source_config import SourceConfig
+from fenceline.model import booleans
 
 
 def _uses_drbd(config: SourceConfig) -> bool:

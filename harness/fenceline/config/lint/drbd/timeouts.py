@@ -18,7 +18,7 @@ _DEFAULT_INTERVAL_S = 10
 
 
 def _integer_or(text: str, default: int) -> int:
-    return int(text) if text.isdigit() else default
+    return int(text) if text.isdecimal() else default
 
 
 @rule(

@@ -18,6 +18,7 @@ from fenceline.config.lint.diagnostic import (
     diagnostic_at,
     rule,
 )
+from fenceline.config.source.failover_budget import budget_text
 from fenceline.config.source.input_files import numbered_lines
 from fenceline.config.source.source_config import SourceConfig
 
@@ -310,7 +311,8 @@ def check_modes_and_timeouts(config: SourceConfig, _budget: float) -> Iterator[D
         for section in file:
             for location, tokens in (*section.all("default_backend"), *section.all("use_backend")):
                 other = backends.get(tokens[1])
-                if other is not None and section.mode != other.mode:
+                # HAProxy upgrades the connection of a TCP frontend for an HTTP backend.
+                if other is not None and section.mode != other.mode and (section.mode, other.mode) != ("tcp", "http"):
                     yield diagnostic_at(
                         *(mode_location for mode_location, _ in other.all("mode")),
                         location,
@@ -496,13 +498,13 @@ def check_detection_time(config: SourceConfig, budget: float) -> Iterator[Diagno
         for location, tokens in (*section.all("default-server"), *section.all("server")):
             options = {token: tokens[tokens.index(token) + 1] for token in ("inter", "fall") if token in tokens[:-1]}
             fall = options.get("fall", "")
-            detection_s = _seconds(options.get("inter", "")) * (int(fall) if fall.isdigit() else _DEFAULT_FALL)
+            detection_s = _seconds(options.get("inter", "")) * (int(fall) if fall.isdecimal() else _DEFAULT_FALL)
             if detection_s > max(budget, _ACCEPTED_DETECTION_S):
                 yield diagnostic_at(
                     location,
                     message=(
-                        f"inter {options['inter']}: a dead server is detected after {detection_s:g} s, but the "
-                        f"budget is {budget:g} s"
+                        f"inter {options['inter']}: a dead server is detected after {detection_s:g} s, but "
+                        f"{budget_text(config, budget)}"
                     ),
                 )
 
@@ -511,7 +513,7 @@ def _seconds(text: str) -> float:
     """Convert an HAProxy time, whose default unit is milliseconds, to seconds."""
     if not text:
         return 0.0
-    return parse_seconds(f"{text}ms" if text.isdigit() else text) or 0.0
+    return parse_seconds(f"{text}ms" if text.isdecimal() else text) or 0.0
 
 
 @rule(

@@ -337,7 +337,7 @@ def check_ping_node(config: SourceConfig, _budget: float) -> Iterator[Diagnostic
 def check_auth_key(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """authkeys selects no key, or selects a key that is not defined."""
     for file in config.authkeys:
-        known = {tokens[0] for _, tokens in file.lines if tokens[0].isdigit()}
+        known = {tokens[0] for _, tokens in file.lines if tokens[0].isdecimal()}
         if known and not file.all("auth"):
             yield diagnostic_at(
                 file.at(file.lines[0][0]), message="no line selects a key (auth 1): heartbeat does not start"

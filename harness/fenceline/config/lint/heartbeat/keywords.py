@@ -5,11 +5,11 @@ from __future__ import annotations
 import re
 from collections.abc import Iterator
 
-from fenceline.config.formats import booleans
 from fenceline.config.formats.typos import intended_name
 from fenceline.config.lint.diagnostic import SHOWN_BY_POWER_LOSS, Diagnostic, diagnostic_at, rule
 from fenceline.config.lint.keyword_tables import KEYWORDS
 from fenceline.config.source.source_config import SourceConfig
+from fenceline.model import booleans
 
 #: {ha.cf keyword: (pattern of its valid values, explanation)}
 _VALUE_PATTERNS = {

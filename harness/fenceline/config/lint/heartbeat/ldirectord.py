@@ -7,7 +7,6 @@ from collections.abc import Iterator
 from dataclasses import dataclass, field
 from difflib import get_close_matches
 
-from fenceline.config.formats import booleans
 from fenceline.config.lint.addresses import floating_addresses
 from fenceline.config.lint.diagnostic import (
     SHOWN_BY_POWER_LOSS,
@@ -18,6 +17,7 @@ from fenceline.config.lint.diagnostic import (
 )
 from fenceline.config.source.input_files import InputFile
 from fenceline.config.source.source_config import SourceConfig
+from fenceline.model import booleans
 
 
 @dataclass(frozen=True, slots=True)

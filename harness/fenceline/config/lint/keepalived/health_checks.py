@@ -16,6 +16,7 @@ from fenceline.config.formats.typos import intended_name
 from fenceline.config.lint.addresses import floating_addresses, node_addresses
 from fenceline.config.lint.diagnostic import SHOWN_BY_KILL, SHOWN_BY_POWER_LOSS, Diagnostic, diagnostic_at, rule
 from fenceline.config.lint.keepalived.vrrp_instances import Instance, find_definition, find_script, instances
+from fenceline.config.source.failover_budget import budget_text
 from fenceline.config.source.input_files import InputFile
 from fenceline.config.source.source_config import BlockFile, SourceConfig
 
@@ -285,18 +286,18 @@ def check_detection_time(config: SourceConfig, budget: float) -> Iterator[Diagno
         for block in file.root.all("vrrp_script", "virtual_server"):
             interval = block.last("interval", "delay_loop")
             fall = block.last("fall")
-            fall_locations = [file.at(fall)] if fall and fall.value.isdigit() and int(fall.value) > 1 else []
+            fall_locations = [file.at(fall)] if fall and fall.value.isdecimal() and int(fall.value) > 1 else []
             if interval is None or (block.name == "vrrp_script" and block.value not in tracked):
                 continue
             detection_s = (parse_seconds(interval.value) or 0.0) * (
-                int(fall.value) if fall and fall.value.isdigit() else 1
+                int(fall.value) if fall and fall.value.isdecimal() else 1
             )
             if detection_s > max(budget, _ACCEPTED_DETECTION_S):
                 yield diagnostic_at(
                     file.at(interval),
                     *fall_locations,
                     message=(
-                        f"{' '.join(block.words)}: a failure is detected after {detection_s:g} s, but the budget is "
-                        f"{budget:g} s"
+                        f"{' '.join(block.words)}: a failure is detected after {detection_s:g} s, but "
+                        f"{budget_text(config, budget)}"
                     ),
                 )

@@ -51,7 +51,7 @@ def check_keyword_values(config: SourceConfig, _budget: float) -> Iterator[Diagn
                             f"{', '.join(allowed)}: keepalived rejects the value"
                         ),
                     )
-                elif limits and directive.value.isdigit() and not limits[0] <= int(directive.value) <= limits[1]:
+                elif limits and directive.value.isdecimal() and not limits[0] <= int(directive.value) <= limits[1]:
                     yield diagnostic_at(
                         file.at(directive),
                         message=(

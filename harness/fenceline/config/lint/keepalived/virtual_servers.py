@@ -30,7 +30,7 @@ def _virtual_servers(config: SourceConfig) -> Iterator[tuple[BlockFile, Directiv
 
 def _weight(real: Directive) -> int:
     weight = real.last("weight")
-    return int(weight.value) if weight is not None and weight.value.isdigit() else 1
+    return int(weight.value) if weight is not None and weight.value.isdecimal() else 1
 
 
 @rule(
@@ -43,7 +43,7 @@ def check_quorum_and_sorry_server(config: SourceConfig, _budget: float) -> Itera
     for file, server in _virtual_servers(config):
         real_servers = list(server.all("real_server"))
         quorum, total_weight = server.last("quorum"), sum(map(_weight, real_servers))
-        if quorum is not None and quorum.value.isdigit() and int(quorum.value) > total_weight:
+        if quorum is not None and quorum.value.isdecimal() and int(quorum.value) > total_weight:
             yield diagnostic_at(
                 file.at(quorum),
                 message=(

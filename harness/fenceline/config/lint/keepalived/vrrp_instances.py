@@ -152,7 +152,7 @@ def _weighted_checks(config: SourceConfig, instance: Instance) -> Iterator[tuple
                 weight = tracked.words[tracked.words.index("weight") + 1]
             elif definition and (defined_weight := definition[1].last("weight")) is not None:
                 weight, location = defined_weight.value, definition[0].at(defined_weight)
-            if weight.lstrip("+-").isdigit() and int(weight):
+            if weight.lstrip("+-").isdecimal() and int(weight):
                 yield tracked.name, int(weight), location
 
 
@@ -493,7 +493,7 @@ def check_router_id(config: SourceConfig, _budget: float) -> Iterator[Diagnostic
     """A VRRP instance has a missing or invalid virtual_router_id."""
     for instance in (instance for peers in instances(config).values() for instance in peers):
         router_id = instance.option("virtual_router_id")
-        if not router_id.startswith("$") and not (router_id.isdigit() and 1 <= int(router_id) <= 255):
+        if not router_id.startswith("$") and not (router_id.isdecimal() and 1 <= int(router_id) <= 255):
             yield diagnostic_at(
                 instance.at("virtual_router_id"),
                 message=(

@@ -25,7 +25,7 @@ def _bundles(config: CibConfig) -> Iterator[tuple[Element, Element | None, int]]
             (
                 value
                 for key in ("replicas", "promoted-max", "masters")
-                if engine is not None and (value := engine.get(key)).isdigit()
+                if engine is not None and (value := engine.get(key)).isdecimal()
             ),
             "1",
         )

@@ -5,7 +5,6 @@ from __future__ import annotations
 import re
 from collections.abc import Iterator
 
-from fenceline.config.formats import booleans
 from fenceline.config.formats.cib.values import is_true, parse_seconds
 from fenceline.config.lint.addresses import floating_addresses, node_addresses
 from fenceline.config.lint.diagnostic import (
@@ -20,6 +19,7 @@ from fenceline.config.lint.fence_actions import NOT_FENCED, QUERY_ACTIONS
 from fenceline.config.source.agent_catalog import GUEST_AGENTS
 from fenceline.config.source.custom_agents import minimum_timeout_s
 from fenceline.config.source.source_config import CibConfig
+from fenceline.model import booleans
 
 #: Zero, with an optional unit.
 _ZERO = r"0+(\.0+)?\s*[a-z]*"

@@ -7,7 +7,7 @@ from collections.abc import Iterator
 from datetime import datetime
 
 from fenceline.config.convert.pacemaker.cib import transient_node_states
-from fenceline.config.formats.cib.values import INFINITY, is_true, score_or_zero
+from fenceline.config.formats.cib.values import INFINITY, UNPROMOTED_ROLES, is_true, score_or_zero
 from fenceline.config.formats.xml_tree import Element, parse_xml
 from fenceline.config.lint import changes
 from fenceline.config.lint.diagnostic import (
@@ -30,7 +30,8 @@ def _has_expired(constraint: Element) -> bool:
         if expression.tag in ("date_expression", "other_expression")
     )
     ends = re.findall(r"\d{4}-\d\d-\d\d[T ]\d\d:\d\d:\d\d", dates)
-    return bool(ends) and all(datetime.fromisoformat(end) < datetime.now() for end in ends)  # Ignores time zones.
+    # ISO dates sort as text, even invalid ones. Time zones are ignored.
+    return bool(ends) and all(end.replace(" ", "T") < datetime.now().isoformat() for end in ends)
 
 
 @cib_rule(
@@ -205,7 +206,7 @@ def check_stopped_resources(config: SourceConfig, _budget: float) -> Iterator[Di
         value, location = resource.meta.get("target-role", ("", ""))
         if value.lower() == "stopped":
             locations.setdefault(location, []).append(f"{resource.id} is stopped (target-role)")
-        if value.lower() in ("slave", "unpromoted") and resource.clone is not None:
+        if value.lower() in UNPROMOTED_ROLES and resource.clone is not None:
             locations.setdefault(location, []).append(f"{resource.id} is never promoted (target-role={value})")
         if "is-managed" in resource.meta and not is_true(resource.meta, "is-managed", True):
             locations.setdefault(resource.meta["is-managed"][1], []).append(

@@ -9,12 +9,12 @@ from __future__ import annotations
 from collections.abc import Iterator
 from difflib import get_close_matches
 
-from fenceline.config.formats import booleans
 from fenceline.config.formats.cib.values import Settings
 from fenceline.config.formats.cib.view import Cib
 from fenceline.config.lint.diagnostic import Diagnostic, cib_rule, diagnostic_at
 from fenceline.config.source.agent_parameters import PARAMETERS
 from fenceline.config.source.source_config import CibConfig
+from fenceline.model import booleans
 from fenceline.model.pacemaker_options import FIELD_BY_PROPERTY, META_ATTRIBUTES, PROPERTIES
 
 #: {kind of option, or agent: the names that it accepts}. "booleans" lists the options whose value is a boolean.

@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from fenceline.config.formats import booleans
 from fenceline.config.lint.diagnostic import SHOWN_BY_POWER_LOSS, Diagnostic, cib_rule, diagnostic_at
 from fenceline.config.source.source_config import CibConfig
+from fenceline.model import booleans
 
 #: The valid values for each (agent, parameter).
 _PARAMETER_VALUES = {

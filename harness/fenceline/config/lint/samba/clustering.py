@@ -6,7 +6,6 @@ import ipaddress
 import re
 from collections.abc import Iterator
 
-from fenceline.config.formats import booleans
 from fenceline.config.formats.cib.values import is_true
 from fenceline.config.formats.names import is_address
 from fenceline.config.lint.addresses import floating_addresses, node_addresses
@@ -23,6 +22,7 @@ from fenceline.config.lint.paths import is_under
 from fenceline.config.source.input_files import InputFile
 from fenceline.config.source.line_files import IniFile, read_ini
 from fenceline.config.source.source_config import CibConfig, SourceConfig
+from fenceline.model import booleans
 
 _MANUAL = "ctdb(7), ctdb.conf(5)"
 #: Paths that hold no shared data: system directories, and paths with Samba variables.

@@ -5,11 +5,11 @@ from __future__ import annotations
 import re
 from collections.abc import Iterator
 
-from fenceline.config.formats import booleans
 from fenceline.config.formats.cib.fencing import is_sbd
 from fenceline.config.formats.cib.values import parse_seconds
 from fenceline.config.lint.diagnostic import SHOWN_BY_HANG, Diagnostic, cib_rule, diagnostic_at, rule
 from fenceline.config.source.source_config import CibConfig, SourceConfig
+from fenceline.model import booleans
 
 _SHOWN_BY_ISOLATION = "all networks of the active node are cut, those to its disks too"
 _MIN_WATCHDOG_S = 3.0
@@ -129,7 +129,7 @@ def check_diskless_timeouts(config: CibConfig, _budget: float) -> Iterator[Diagn
         return
     sync_timeout = config.corosync.last("quorum", "device", "sync_timeout") if config.corosync else None
     sync_timeout_s = (
-        float(sync_timeout.value) / 1000 if sync_timeout and sync_timeout.value.isdigit() else _DEFAULT_SYNC_TIMEOUT_S
+        float(sync_timeout.value) / 1000 if sync_timeout and sync_timeout.value.isdecimal() else _DEFAULT_SYNC_TIMEOUT_S
     )
     if config.has_quorum_device and watchdog_s <= sync_timeout_s and lines:
         yield diagnostic_at(

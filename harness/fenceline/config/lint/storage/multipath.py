@@ -6,7 +6,6 @@ import contextlib
 import re
 from collections.abc import Iterator
 
-from fenceline.config.formats import booleans
 from fenceline.config.formats.blocks import Directive, parse_blocks
 from fenceline.config.formats.typos import intended_name
 from fenceline.config.lint.diagnostic import SHOWN_BY_POWER_LOSS, Diagnostic, cib_rule, diagnostic_at, rule
@@ -14,6 +13,7 @@ from fenceline.config.lint.mounts import mounted_devices
 from fenceline.config.source.input_files import numbered_lines
 from fenceline.config.source.source_config import BlockFile, CibConfig, SourceConfig
 from fenceline.core.errors import FencelineError
+from fenceline.model import booleans
 
 _SHOWN_BY_STORAGE_LOSS = "the storage is cut off from the active node"
 _SECTION_START = re.compile(r"^\s*(defaults|devices|multipaths|blacklist)\s*\{", re.MULTILINE)

@@ -5,13 +5,13 @@ from __future__ import annotations
 import re
 from collections.abc import Iterator
 
-from fenceline.config.formats import booleans
 from fenceline.config.formats.cib.values import parse_seconds
 from fenceline.config.lint.addresses import floating_addresses
 from fenceline.config.lint.diagnostic import SHOWN_BY_POWER_LOSS, Diagnostic, diagnostic_at, rule
 from fenceline.config.source.input_files import numbered_lines
 from fenceline.config.source.line_files import read_ini
 from fenceline.config.source.source_config import SourceConfig
+from fenceline.model import booleans
 
 _DEFAULT_GRACE_S = 90.0  # how long an NFS server waits for clients to reclaim their state
 

@@ -37,12 +37,12 @@ def check_address_values(config: SourceConfig, _budget: float) -> Iterator[Diagn
         if resource.type not in ADDRESS_AGENTS:
             continue
         ip, mask = resource.value("ip"), resource.value("cidr_netmask")
-        if ":" not in ip and mask.isdigit() and int(mask) > 32:
+        if ":" not in ip and mask.isdecimal() and int(mask) > 32:
             yield diagnostic_at(
                 resource.parameters["cidr_netmask"][1],
                 message=f"{resource.id}: cidr_netmask {mask} is larger than 32: the address never starts",
             )
-        elif ":" not in ip and mask.isdigit() and int(mask) < 8:
+        elif ":" not in ip and mask.isdecimal() and int(mask) < 8:
             yield diagnostic_at(
                 resource.parameters["cidr_netmask"][1],
                 message=(

@@ -38,7 +38,7 @@ def _accepts(file: InputFile, protocol: str, port: int) -> bool:
         ranges = [re.split("[:-]", item.strip()) for item in re.split(",", ports[1] or ports[2])] if ports else []
         # A service name or an open-ended range may include the port.
         if not ports or any(
-            not (bounds[0].isdigit() and bounds[-1].isdigit()) or int(bounds[0]) <= port <= int(bounds[-1])
+            not (bounds[0].isdecimal() and bounds[-1].isdecimal()) or int(bounds[0]) <= port <= int(bounds[-1])
             for bounds in ranges
         ):
             return True
@@ -49,10 +49,10 @@ def _cluster_traffic(config: SourceConfig) -> Iterator[tuple[str, str, int]]:
     """Yield ``(product, protocol, port)`` for each kind of traffic between the nodes."""
     if config.corosync is not None:
         mcastport = config.corosync.last("totem", "interface", "mcastport")
-        yield "Corosync", "udp", int(mcastport.value) if mcastport and mcastport.value.isdigit() else 5405
+        yield "Corosync", "udp", int(mcastport.value) if mcastport and mcastport.value.isdecimal() else 5405
     for ha_cf in config.ha_cf:
         ports = ["".join(arguments[:1]) for _, arguments in ha_cf.all("udpport")]
-        yield "Heartbeat", "udp", next((int(port) for port in ports if port.isdigit()), 694)
+        yield "Heartbeat", "udp", next((int(port) for port in ports if port.isdecimal()), 694)
     if config.keepalived:
         yield "VRRP", "vrrp", 0
     for file in config.drbd:

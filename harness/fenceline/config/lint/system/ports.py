@@ -6,7 +6,6 @@ import re
 from collections.abc import Iterator
 from itertools import combinations
 
-from fenceline.config.formats import booleans
 from fenceline.config.lint.diagnostic import (
     SHOWN_BY_MOVE,
     SHOWN_BY_POWER_LOSS,
@@ -18,6 +17,7 @@ from fenceline.config.lint.diagnostic import (
 from fenceline.config.lint.pacemaker.resources.data_directories import may_share_node
 from fenceline.config.source.line_files import read_ini
 from fenceline.config.source.source_config import CibConfig, SourceConfig
+from fenceline.model import booleans
 
 _ADDRESS = r"(?:([\w.*-]*|\[\S*\]):)?"
 #: Patterns for (agent, file name, required content of the file, listen line). The last captures the address and the
@@ -91,7 +91,7 @@ def check_unusable_listener(config: SourceConfig, _budget: float) -> Iterator[Di
         settings = read_ini(file).options
         for (section, key), (value, location) in settings.items():
             maximum, maximum_location = settings.get((section, key.replace("min", "max", 1)), ("", ""))
-            is_port_range = re.search("min.*port|port.*min", key) and value.isdigit() and maximum.isdigit()
+            is_port_range = re.search("min.*port|port.*min", key) and value.isdecimal() and maximum.isdecimal()
             if is_port_range and 0 < int(maximum) < int(value):
                 yield diagnostic_at(
                     location,

@@ -5,10 +5,10 @@ from __future__ import annotations
 import re
 from collections.abc import Iterator
 
-from fenceline.config.formats import booleans
 from fenceline.config.lint.diagnostic import SHOWN_BY_NOTHING, Diagnostic, diagnostic_at, rule
 from fenceline.config.source.input_files import numbered_lines
 from fenceline.config.source.source_config import SourceConfig
+from fenceline.model import booleans
 
 _FILTER_CONSEQUENCE = "the nodes do not replicate the same databases: records are missing after a failover"
 _NAME_CONSEQUENCE = "after a failover, tables are not found under the names that clients use"

@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Iterator
 
-from fenceline.config.formats.cib.values import score_or_zero
+from fenceline.config.formats.cib.values import PROMOTED_ROLES, UNPROMOTED_ROLES, score_or_zero
 from fenceline.config.formats.cib.view import Cib
 from fenceline.config.formats.xml_tree import Element
 from fenceline.config.lint import changes
@@ -352,12 +352,12 @@ def check_address_on_replica(config: CibConfig, _budget: float) -> Iterator[Diag
             role = roles.get(clone, "").lower()
             if score > 0:
                 colocations_by_clone.setdefault(clone, []).append((role, constraint))
-            elif score < 0 and role in ("master", "promoted") and types <= {*ADDRESS_AGENTS, *HELPER_AGENTS}:
+            elif score < 0 and role in PROMOTED_ROLES and types <= {*ADDRESS_AGENTS, *HELPER_AGENTS}:
                 # An anti-colocation with the promoted instance places the address on a replica, if on any instance.
                 # A unit with more than addresses and helper agents is left to another rule.
                 colocations_by_clone.setdefault(clone, []).append(("unpromoted", constraint))
     for clone, colocations in colocations_by_clone.items():
-        if all(role in ("slave", "unpromoted") for role, _ in colocations):
+        if all(role in UNPROMOTED_ROLES for role, _ in colocations):
             yield diagnostic_at(
                 *(cib.at(constraint) for _, constraint in colocations),
                 message=(

@@ -8,7 +8,7 @@ from __future__ import annotations
 import re
 from collections.abc import Iterator
 
-from fenceline.config.formats.cib.values import INFINITY, is_true, score_or_zero
+from fenceline.config.formats.cib.values import INFINITY, PROMOTED_ROLES, UNPROMOTED_ROLES, is_true, score_or_zero
 from fenceline.config.lint.diagnostic import SHOWN_BY_MOVE, SHOWN_BY_TAKEOVER, Diagnostic, cib_rule, diagnostic_at
 from fenceline.config.lint.pacemaker.constraints.dependencies import ANY_ROLE, is_node_local, is_storage
 from fenceline.config.lint.pacemaker.constraints.prerequisites import dependencies, is_mandatory_order
@@ -38,7 +38,7 @@ def check_negative_storage_colocation(config: CibConfig, _budget: float) -> Iter
     needed = _unit_dependencies(config)
     for colocation in cib.constraints("rsc_colocation"):
         is_negative = score_or_zero(colocation.get("score", "INFINITY")) < 0
-        if is_negative and colocation.get("with-rsc-role").lower() not in ("slave", "unpromoted"):
+        if is_negative and colocation.get("with-rsc-role").lower() not in UNPROMOTED_ROLES:
             for unit, other_unit in cib.dependencies(colocation):
                 if {(unit, other_unit), (other_unit, unit)} & needed:
                     yield diagnostic_at(
@@ -60,7 +60,7 @@ def check_reversed_colocation(config: CibConfig, _budget: float) -> Iterator[Dia
     pairs = {pair for colocation in cib.constraints("rsc_colocation") for pair in cib.dependencies(colocation)}
     for colocation in cib.constraints("rsc_colocation"):
         unit, with_unit = cib.top_level_id_of(colocation.get("rsc")), cib.top_level_id_of(colocation.get("with-rsc"))
-        places_promoted_role = colocation.get("rsc-role").lower() in ("master", "promoted") and cib.is_promotable(unit)
+        places_promoted_role = colocation.get("rsc-role").lower() in PROMOTED_ROLES and cib.is_promotable(unit)
         follows_plain_resource = with_unit in cib.primitives_in and with_unit not in cib.clones
         is_mandatory = score_or_zero(colocation.get("score", "INFINITY")) >= INFINITY
         if not (places_promoted_role and follows_plain_resource and is_mandatory):

@@ -58,7 +58,7 @@ def check_failover_targets(config: CibConfig, _budget: float) -> Iterator[Diagno
         }
         nodes = allowed_nodes(config, {name, *(member.id for member in cib.primitives_in.get(name, ()))})
         is_cloned_storage = is_storage(cib, name) and not cib.is_promotable(name)
-        has_too_few_instances = clone_max.isdigit() and int(clone_max) < len(nodes)
+        has_too_few_instances = clone_max.isdecimal() and int(clone_max) < len(nodes)
         # A single instance with a single dependent behaves like a plain resource.
         restricts_dependents = len(dependents) > 1 or (dependents and clone_max != "1")
         if is_cloned_storage and has_too_few_instances and restricts_dependents:

@@ -149,7 +149,7 @@ def check_ping_attribute(config: CibConfig, _budget: float) -> Iterator[Diagnost
         )
         # A quorum-only node does not need the attribute.
         nodes = allowed_nodes(config, {resource.id, resource.top_level_id})
-        if instances.isdigit() and int(instances) < len(nodes):
+        if instances.isdecimal() and int(instances) < len(nodes):
             yield diagnostic_at(
                 location,
                 resource.location,

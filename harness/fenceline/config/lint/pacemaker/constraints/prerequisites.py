@@ -9,7 +9,7 @@ from __future__ import annotations
 import re
 from collections.abc import Iterator
 
-from fenceline.config.formats.cib.values import INFINITY, score_or_zero
+from fenceline.config.formats.cib.values import INFINITY, PROMOTED_ROLES, score_or_zero
 from fenceline.config.formats.cib.view import Cib, Primitive
 from fenceline.config.formats.lvm_paths import parse_lvm_path
 from fenceline.config.formats.typos import intended_name
@@ -386,7 +386,7 @@ def check_advisory_colocation(config: CibConfig, _budget: float) -> Iterator[Dia
                 score_or_zero(resource.meta.get("resource-stickiness", ("0", ""))[0]) for resource in members
             )
             has_address = dependent not in cib.clones and any(resource.type in ADDRESS_AGENTS for resource in members)
-            follows_promoted = colocation.get("with-rsc-role").lower() in ("master", "promoted")
+            follows_promoted = colocation.get("with-rsc-role").lower() in PROMOTED_ROLES
             if has_address and follows_promoted and score <= stickiness:
                 yield diagnostic_at(
                     cib.at(colocation),

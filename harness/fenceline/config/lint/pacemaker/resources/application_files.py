@@ -301,7 +301,7 @@ def check_monitor_url(config: CibConfig, _budget: float) -> Iterator[Diagnostic]
         parameter = "squid_port" if resource.type == "Squid" else "port"
         if (
             knows_all_ports
-            and resource.value(parameter).isdigit()
+            and resource.value(parameter).isdecimal()
             and int(resource.value(parameter)) not in server.ports
         ):
             yield diagnostic_at(

@@ -6,7 +6,7 @@ from collections.abc import Iterator
 from itertools import count
 
 from fenceline.config.formats.cib.agent_defaults import advised_monitor_intervals, advised_timeout_s
-from fenceline.config.formats.cib.values import is_true, parse_seconds, score_or_zero
+from fenceline.config.formats.cib.values import PROMOTED_ROLES, is_true, parse_seconds, score_or_zero
 from fenceline.config.formats.cib.view import Primitive
 from fenceline.config.formats.typos import intended_name
 from fenceline.config.formats.xml_tree import Element
@@ -24,7 +24,7 @@ from fenceline.config.lint.diagnostic import (
 from fenceline.config.lint.pacemaker.misspelled_options import misspelled_options
 from fenceline.config.source.agent_catalog import LOCK_MANAGER_AGENTS, LONG_MONITOR_INTERVALS_S, STORAGE_AGENTS
 from fenceline.config.source.custom_agents import minimum_timeout_s
-from fenceline.config.source.failover_budget import MAX_MONITOR_INTERVAL_S
+from fenceline.config.source.failover_budget import MAX_MONITOR_INTERVAL_S, budget_text
 from fenceline.config.source.source_config import CibConfig, SourceConfig
 
 #: A migration-threshold this large is never reached in practice.
@@ -103,7 +103,7 @@ def check_promoted_monitor(config: CibConfig, _budget: float) -> Iterator[Diagno
         if resource.clone is None or not config.cib.is_promotable(resource.clone.get("id")):
             continue
         monitors = [op for op in resource.ops("monitor") if op.interval > 0]
-        promoted_monitors = [op for op in monitors if op.role.lower() in ("master", "promoted")]
+        promoted_monitors = [op for op in monitors if op.role.lower() in PROMOTED_ROLES]
         other_intervals = [op.interval for op in monitors if op not in promoted_monitors]
         if (
             config.cib.by_pcs
@@ -163,11 +163,11 @@ def check_monitor_interval(config: SourceConfig, budget: float) -> Iterator[Diag
             yield diagnostic_at(
                 op.location,
                 message=(
-                    f"{resource.id}: the monitor runs every {op.interval:g} s, but the budget is {budget:g} s: a "
+                    f"{resource.id}: the monitor runs every {op.interval:g} s, but {budget_text(config, budget)}: a "
                     f"failure can go unnoticed for {op.interval:g} s"
                 ),
                 change=changes.add_monitor(resource.id, _ADVISED_INTERVAL_S),
-            ).as_warning_if(is_usual_for_storage)
+            ).as_warning_if(is_usual_for_storage and not config.has_explicit_budget)
 
 
 @rule("ignored-failure", "Pacemaker Explained, resource operations: on-fail", SHOWN_BY_KILL)
@@ -293,11 +293,10 @@ def check_missing_failure_timeout(config: CibConfig, _budget: float) -> Iterator
     ids_by_location: dict[str, list[str]] = {}
     for resource in _resources(config):
         value, location = resource.meta.get("migration-threshold", ("", ""))
-        # Empty if the timeout is zero: 0, 0ms, 0s, 0min or 0h.
-        expiry = resource.meta.get("failure-timeout", ("0", ""))[0].strip("0smhin ")
+        expiry_s = parse_seconds(resource.meta.get("failure-timeout", ("", ""))[0] or "0")
         if (
             0 < score_or_zero(value) < _UNREACHABLE_THRESHOLD
-            and not expiry
+            and expiry_s == 0
             and "failure-timeout" not in misspelled_options(config)
         ):
             ids_by_location.setdefault(location, []).append(resource.id)
