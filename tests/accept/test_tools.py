@@ -216,3 +216,10 @@ def test_the_source_cib_is_checked_only_if_the_guest_has_its_schema(schema, is_c
     tools, source = FakeTools(), Source("cib.xml", f'<cib validate-with="pacemaker-{schema}"/>')
     verification_errors(tools, source, parse_xml(source), '<cib validate-with="pacemaker-3.9"/>')
     assert ("handed.xml" in tools.asked[0]) == is_checked
+
+
+@pytest.mark.parametrize("statement", ["property", "op_defaults"])
+def test_a_statement_without_options_is_passed_to_crmsh(statement):
+    tools = FakeTools()
+    read_source_config(input_files(crm_txt=f"{CRM}{statement}\n"), tools)
+    assert statement in tools.asked[0]["crm.txt"]

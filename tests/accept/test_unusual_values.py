@@ -8,6 +8,7 @@ from fenceline.cli import main
 from fenceline.config.adopt.project_builder import make_project
 from fenceline.config.formats.source import Source
 from fenceline.config.source.input_files import classify_sources
+from fenceline.core.errors import FencelineError
 from tests.accept.clusters import CMAN, COROSYNC, CRM, KEEPALIVED, diagnose
 
 CLUSTER_CONF = """\
@@ -122,6 +123,8 @@ def test_a_slow_storage_monitor_is_an_error_only_against_a_required_budget(budge
     [
         crm("stonith:fence_ipmilan", "stonith:fence_apc params port=²"),
         crm("location home g 50: one", 'location cli-ban-g g rule -inf: date lt "2020-13-45 00:00:00"'),
+        {"keepalived.conf": KEEPALIVED.replace("weight -60", "weight --60")},
+        {"keepalived.conf": KEEPALIVED + "vrrp_track_process p {\n process\n}\n"},
     ],
 )
 def test_an_invalid_value_does_not_prevent_the_adoption(files):
@@ -135,3 +138,9 @@ def test_an_unusable_number_is_reported_with_its_line(command, number, tmp_path,
     (tmp_path / "keepalived.conf").write_text(re.sub(r"priority \d+", f"priority {number}", KEEPALIVED))
     assert main([command, "keepalived.conf"])
     assert re.search(r"keepalived.conf:10: ", "".join(capsys.readouterr()))
+
+
+@pytest.mark.parametrize("agent", ['class="ocf" provider="heartbeat"', 'class="systemd"'])
+def test_a_resource_without_a_type_is_refused(agent):
+    with pytest.raises(FencelineError, match=r"crm.txt:\d+: .*no type"):
+        adopt(crm("location home g 50: one", f'xml <primitive id="x" {agent}/>'))

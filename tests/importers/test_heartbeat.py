@@ -133,3 +133,7 @@ def test_script_arguments_and_two_drbd_resources_in_one_line():
     assert (topology.services["service"].filesystem.drbd, topology.stack.ipfail) == ("a", True)
     for words in ("which DRBD resource /dev/drbd0 is, of a, b", "nginx::-x: its arguments are not expressed: -x"):
         assert any(words in note for note in draft.notes), draft.notes
+
+
+def test_a_ucast_line_without_arguments_adds_no_link():
+    assert _r2("ucast\n")[0].networks == _r2()[0].networks

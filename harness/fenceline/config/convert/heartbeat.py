@@ -155,7 +155,7 @@ def _count_links(draft: Draft, settings: dict[str, list[HaCfLine]], lines: list[
             # bcast takes several interfaces. ucast has a line for each node, all in one shared file.
             for device in words if medium == "bcast" else words[:1]:
                 devices.setdefault(device, line.location)
-            if medium == "ucast" and is_address(words[-1]):
+            if medium == "ucast" and words and is_address(words[-1]):
                 draft.link_addresses[words[-1]] = line.location
     # An address on the interface of a link is in that link's network.
     draft.link_addresses |= {

@@ -54,7 +54,7 @@ def differing_fence_actions(root: Element) -> Iterator[tuple[Element, str]]:
         if action != common:
             yield (
                 node,
-                f"{node.get('name')} is fenced by {action} and another node by {common}: "
+                f"{node.get('name')} is fenced by {action} here, but the first method uses {common}: "
                 f"the topology uses {common} for all",
             )
 

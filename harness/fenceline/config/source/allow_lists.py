@@ -101,9 +101,11 @@ def check_names(source: Source, configuration: Element) -> None:
     """Check the ids and agent names of all resources. They become file names, and lines of scripts.
 
     Raises:
-        FencelineError: With the location of the first name that is not allowed.
+        FencelineError: With the location of the first name that is missing or not allowed.
     """
     for element in configuration.walk():
+        if element.tag in ("primitive", "template") and not any(map(element.get, ("type", "template", "id-ref"))):
+            raise FencelineError(f"{source.at(element.line)}: the resource has no type: name its agent")
         for attribute, allowed in _ATTRIBUTE_PATTERNS.items() if element.tag in ("primitive", "template") else ():
             value = element.get(attribute)
             if value and not allowed.fullmatch(value):

@@ -104,7 +104,7 @@ def _recipe(site: Site) -> Recipe | None:
     is_ocf, name = resource.kind == "ocf", resource.type.removesuffix(".service")
     if is_ocf and resource.provider != "heartbeat" and name != "haproxy" and resource.agent != postgresql.PG_REX_AGENT:
         return None
-    builders = (build for agent, unit, build in _RECIPES if re.fullmatch(agent if is_ocf else unit, name))
+    builders = (build for agent, unit, build in _RECIPES if name and re.fullmatch(agent if is_ocf else unit, name))
     return next((build(site) for build in builders), None)
 
 

@@ -147,7 +147,7 @@ def merge_statements(statements: Sequence[tuple[int, str]]) -> list[tuple[int, s
         tag, *rest = words
         clause = ""
         if tag in OPTION_STATEMENTS:
-            name = rest[0] if rest[0].endswith(":") or rest[0].startswith("$id=") else ""
+            name = rest[0] if rest and (rest[0].endswith(":") or rest[0].startswith("$id=")) else ""
             position = next(
                 (
                     index

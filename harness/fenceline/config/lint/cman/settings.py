@@ -124,7 +124,7 @@ def check_fencing_methods(config: SourceConfig, _budget: float) -> Iterator[Diag
                 yield diagnostic_at(
                     source.at(manual[device.get("name")].line),
                     source.at(device.line),
-                    message=(f"{device.get('name')} waits for an operator: the methods after it are never tried"),
+                    message=f"{device.get('name')} waits for an operator: the methods after it are never tried",
                 )
 
 

@@ -132,7 +132,7 @@ def check_process_name(config: SourceConfig, _budget: float) -> Iterator[Diagnos
         names = (
             _PROCESS_LOOKUP.findall(text)
             if "process" not in block.name
-            else [PurePosixPath(text.split()[0].strip("\"'")).name]
+            else [PurePosixPath(word.strip("\"'")).name for word in text.split()[:1]]
         )
         for name in dict.fromkeys(unit.removesuffix(".service") for unit in names):
             intended = intended_name(name, DAEMONS)

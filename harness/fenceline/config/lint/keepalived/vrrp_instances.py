@@ -152,7 +152,7 @@ def _weighted_checks(config: SourceConfig, instance: Instance) -> Iterator[tuple
                 weight = tracked.words[tracked.words.index("weight") + 1]
             elif definition and (defined_weight := definition[1].last("weight")) is not None:
                 weight, location = defined_weight.value, definition[0].at(defined_weight)
-            if weight.lstrip("+-").isdecimal() and int(weight):
+            if re.fullmatch(r"[+-]?\d+", weight) and int(weight):
                 yield tracked.name, int(weight), location
 
 
