@@ -221,5 +221,5 @@ def test_the_source_cib_is_checked_only_if_the_guest_has_its_schema(schema, is_c
 @pytest.mark.parametrize("statement", ["property", "op_defaults"])
 def test_a_statement_without_options_is_passed_to_crmsh(statement):
     tools = FakeTools()
-    read_source_config(input_files(crm_txt=f"{CRM}{statement}\n"), tools)
+    read_source_config(input_files(crm_txt=f"{statement}\n{CRM}"), tools)
     assert statement in tools.asked[0]["crm.txt"]
