@@ -16,7 +16,6 @@ from fenceline.config.convert.draft import Draft
 from fenceline.config.convert.file_kinds import FileKind, register_file_kind
 from fenceline.config.convert.pacemaker.cib import import_cib
 from fenceline.config.formats.cib.builder import add_pairs, remove_pairs, set_pairs
-from fenceline.config.formats.cib.fencing import CONNECTION_PARAMETERS
 from fenceline.config.formats.cluster_conf import (
     LOWEST_PRIORITY,
     by_name,
@@ -38,7 +37,6 @@ _SECTIONS = ("cman", "clusternodes", "fencedevices", "fence_daemon", "totem", "q
 #: By element: the attributes that reach the topology, have no effect on failover, or get a note of their own.
 _KNOWN = KNOWN_ATTRIBUTES | {
     "service": {"name", "domain", "recovery", "autostart", "exclusive", "depend", "depend_mode"},
-    "device": {"name", "delay", "action", "option", *CONNECTION_PARAMETERS},
     "nfsclient": {"name", "ref", "path", "options", "fsid"},
     "drbd": {"name", "ref", "resource"},
     **dict.fromkeys(("fs", "clusterfs"), KNOWN_ATTRIBUTES["fs"] | {"force_fsck"}),

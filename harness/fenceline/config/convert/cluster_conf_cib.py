@@ -12,7 +12,7 @@ from collections.abc import Collection, Iterator
 from dataclasses import dataclass
 
 from fenceline.config.formats.cib.builder import CibBuilder, Word, add_element, add_operation, add_pairs
-from fenceline.config.formats.cib.fencing import MANUAL_AGENTS
+from fenceline.config.formats.cib.fencing import CONNECTION_PARAMETERS, MANUAL_AGENTS
 from fenceline.config.formats.cib.values import format_pair, parse_seconds
 from fenceline.config.formats.cluster_conf import (
     by_name,
@@ -58,7 +58,7 @@ KNOWN_ATTRIBUTES = {
     "clusternode": {"name", "nodeid", "votes"},
     "altname": {"name"},
     "method": {"name"},
-    "device": {"name", "port", "plug", "delay", "action", "option"},
+    "device": {"name", "delay", "action", "option", *CONNECTION_PARAMETERS},
     "rm": {"log_level", "log_facility"},
     "failoverdomain": {"name", "ordered", "restricted", "nofailback"},
     "failoverdomainnode": {"name", "priority"},

@@ -28,7 +28,7 @@ from fenceline.config.formats.shell.variables import (
     unknown,
 )
 from fenceline.config.formats.shell.words import WordExpander
-from fenceline.config.formats.source import Source
+from fenceline.config.formats.source import Source, oversized_numbers_explained
 from fenceline.core.errors import FencelineError
 
 if TYPE_CHECKING:
@@ -124,7 +124,8 @@ def interpret_script(source: Source, handler: CommandHandler) -> None:
             culprit = node.parent if node.is_missing and node.parent else node
             raise FencelineError(f"{source.at(culprit.start_point[0] + 1)}: {problem}: the script is incomplete")
     with cpu_limit(_MAX_CPU_S, f"{source.name}: following the script takes more than {_MAX_CPU_S:g} s: {_REMEDY}"):
-        _Interpreter(script, handler, _WorkBudget(source)).run_all(root)
+        with oversized_numbers_explained([source]):
+            _Interpreter(script, handler, _WorkBudget(source)).run_all(root)
 
 
 class _WorkBudget:
