@@ -266,3 +266,8 @@ def test_sourced_variable_file_is_inlined(line):
 @pytest.mark.parametrize("label", ["[node1,node2] ", "[a] ", "    [db-1.example.com]\t"])
 def test_host_label_before_a_command_is_not_a_test(label):
     assert read(f"{label}yum install -y pcs\n{label}do-it x\n").recorded == ["x"]
+
+
+@pytest.mark.parametrize("arguments", ["'%٣d' 1", "%d -"])
+def test_an_invalid_printf_does_not_end_the_script(arguments):
+    assert len(read(f"do-it $(printf {arguments})").recorded) == 1

@@ -13,7 +13,7 @@ from fenceline.config.formats.cib.builder import Word, line_of
 from fenceline.config.formats.shell.patterns import translate_posix_classes
 
 #: A conversion in a printf format. The groups are everything after the %, the width and the type.
-_SPEC = re.compile(r"%(%|(-?0?\d{0,3})([sdi]))")
+_SPEC = re.compile(r"%(%|(-?0?[0-9]{0,3})([sdi]))")
 _ESCAPES = {"n": "\n", "t": "\t", "\\": "\\", "r": "", "'": "'", '"': '"'}
 _CASES = {
     ("[:upper:]", "[:lower:]"): str.lower,
@@ -41,7 +41,7 @@ def _printf(words: list[str]) -> str:
             word = rest.pop(0) if rest else ""
             if match[3] == "s":
                 return f"%{match[2]}s" % word
-            return f"%{match[2]}d" % int(word or "0") if re.fullmatch(r"-?\d*", word) else word
+            return f"%{match[2]}d" % int(word or "0") if re.fullmatch(r"(-?\d+)?", word) else word
 
         output += _SPEC.sub(fill_field, format_string)
         if not rest or not field_count:

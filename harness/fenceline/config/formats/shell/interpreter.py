@@ -123,9 +123,11 @@ def interpret_script(source: Source, handler: CommandHandler) -> None:
                 problem = f"there is no `{node.type}`"
             culprit = node.parent if node.is_missing and node.parent else node
             raise FencelineError(f"{source.at(culprit.start_point[0] + 1)}: {problem}: the script is incomplete")
-    with cpu_limit(_MAX_CPU_S, f"{source.name}: following the script takes more than {_MAX_CPU_S:g} s: {_REMEDY}"):
-        with oversized_numbers_explained([source]):
-            _Interpreter(script, handler, _WorkBudget(source)).run_all(root)
+    with (
+        cpu_limit(_MAX_CPU_S, f"{source.name}: following the script takes more than {_MAX_CPU_S:g} s: {_REMEDY}"),
+        oversized_numbers_explained([source]),
+    ):
+        _Interpreter(script, handler, _WorkBudget(source)).run_all(root)
 
 
 class _WorkBudget:

@@ -51,7 +51,7 @@ def check_keyword_values(config: SourceConfig, _budget: float) -> Iterator[Diagn
                             f"{', '.join(allowed)}: keepalived rejects the value"
                         ),
                     )
-                elif limits and directive.value.isdecimal() and not limits[0] <= int(directive.value) <= limits[1]:
+                elif limits and _is_outside(directive.value, *limits):
                     yield diagnostic_at(
                         file.at(directive),
                         message=(
@@ -59,6 +59,11 @@ def check_keyword_values(config: SourceConfig, _budget: float) -> Iterator[Diagn
                             f"{limits[0]} to {limits[1]}: keepalived rejects the value"
                         ),
                     )
+
+
+def _is_outside(value: str, low: int, high: int) -> bool:
+    """Return whether ``value`` is a number out of range, or a plain word. A variable is neither."""
+    return not low <= int(value) <= high if value.isdecimal() else value.isalnum()
 
 
 @rule("keepalived-unknown-keyword", "keepalived.conf(5)", SHOWN_BY_POWER_LOSS)
