@@ -519,3 +519,9 @@ def test_a_crm_rule_that_mixes_and_with_or_is_refused_as_crmsh_does():
 def test_commands_of_the_resource_level(command, values):
     root = parse_crm(NoteCollector(), Source("s.sh", f"crm configure primitive r Dummy\ncrm {command}\n"))
     assert [pair.get("value") for pair in root.walk() if pair.tag == "nvpair"] == values
+
+
+@pytest.mark.parametrize("call", ["crm resource", "crm resource stop r", "crm configure property a=b"])
+def test_a_call_of_crm_among_plain_statements_does_not_hide_them(call):
+    root = parse_crm(NoteCollector(), Source("crm.txt", f"primitive r Dummy\ngroup g r\n{call}\n"))
+    assert [element.get("id") for element in root.walk() if element.get("id")] == ["g", "r"]

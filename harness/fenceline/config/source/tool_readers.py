@@ -367,10 +367,10 @@ def verification_errors(tools: Tools, source: Source, root: Element, generated_c
     """
     files = {
         "made.xml": generated_cib.replace('have-quorum="0"', 'have-quorum="1"'),
-        "made.schema": _schema(generated_cib),
+        "made.schema": _schema_name(generated_cib),
     }
-    if "<cib" in source.text and _schema_version(source.text) <= _schema_version(generated_cib):
-        files |= {"handed.xml": source.text.strip(), "handed.schema": _schema(source.text)}
+    if "<cib" in source.text and _schema(source.text) <= _schema(generated_cib):
+        files |= {"handed.xml": source.text.strip(), "handed.schema": _schema_name(source.text)}
     outputs = tools.run(_VERIFY_SCRIPT, files)
     lines = {element.get("id"): element.line for element in root.walk() if element.get("id")}
     errors: dict[str, str] = {}
@@ -426,14 +426,15 @@ def refusals(tools: Tools, files: Mapping[str, str]) -> dict[str, str]:
     # The placeholders stand for addresses.
     texts = {name: re.sub(r"@(bmc|management|pdu) [^@\n]+@", "10.0.0.1", text) for name, text in files.items()}
     script = "".join(f"{{ {_CHECKERS[name]}; }} >{name}.out 2>&1 || mv {name}.out {name}.refused\n" for name in files)
-    outputs = tools.run(script, texts | {"schema": _schema(files.get("cib.xml", ""))})
+    outputs = tools.run(script, texts | {"schema": _schema_name(files.get("cib.xml", ""))})
     return {name: " ".join(outputs[key].split())[:300] for name in files if (key := f"{name}.refused") in outputs}
 
 
-def _schema(text: str) -> str:
-    match = re.search(r'validate-with="(pacemaker-[\d.]+)"', text)
-    return match[1] if match else "pacemaker-1.0"
+def _schema(text: str) -> tuple[int, int]:
+    """Return the (major, minor) version of the schema that the CIB ``text`` declares."""
+    match = re.search(r'validate-with="pacemaker-(\d+)\.(\d+)"', text)
+    return (int(match[1]), int(match[2])) if match else (1, 0)
 
 
-def _schema_version(text: str) -> list[int]:
-    return [int(number) for number in re.findall(r"\d+", _schema(text))]
+def _schema_name(text: str) -> str:
+    return "pacemaker-{}.{}".format(*_schema(text))

@@ -120,11 +120,24 @@ def extract_statements(source: Source, notes: NoteCollector | None = None) -> li
         for lines in () if collector.statements else collector.files.values():
             if any(_STATEMENT.match(line) for _, line in lines):
                 collector.command(lines[0][0], ["crm", "configure"], lines)
+        for number, text in _statements_between_calls(source):
+            collector.add_statement(number, text)
         return sorted(collector.statements, key=lambda statement: statement[0])
     for number, text in logical_lines(source):
         match = _STATEMENT_PREFIX.match(text)
         collector.add_statement(number, text[match.end() :] if match else text)
     return collector.statements
+
+
+def _statements_between_calls(source: Source) -> list[tuple[int, str]]:
+    """Return the plain statements of a text that mixes the output of ``crm configure show`` with calls of crm."""
+    lines = logical_lines(source)
+    statements = [(number, text) for number, text in lines if _STATEMENT.match(text)]
+    # In a script, such a line may be part of a here-document or of a quoted argument.
+    is_script = source.text.startswith("#!") or any(
+        "<<" in text or text.count('"') % 2 or text.count("'") % 2 for _, text in lines
+    )
+    return statements if not is_script and any(text.startswith("primitive ") for _, text in statements) else []
 
 
 def add_node_statements(statements: list[tuple[int, str]], members: Sequence[str]) -> list[tuple[int, str]]:
