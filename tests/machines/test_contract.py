@@ -327,6 +327,15 @@ def test_qemu_uses_kvm_only_for_that_domain_type(rig):
     assert f"-accel\0{'kvm' if DOMAIN_TYPE == 'kvm' else 'tcg'}\0" in cmdline(str(pid))
 
 
+@pytest.mark.parametrize("rig", ["libvirt"], indirect=True)
+def test_a_qemu_that_dies_with_its_launcher_leaves_no_zombies(rig):
+    rig.start()
+    group = os.getpgid(*rig.machine.processes())
+    members = process.group_members(group)
+    process.kill_group(group)
+    rig.until(lambda: not any(Path(f"/proc/{pid}").exists() for pid in members))
+
+
 def test_the_emulator_is_where_the_apparmor_profile_of_libvirtd_allows_scripts(libvirt_rig):
     assert libvirt_rig.driver._daemon.emulator.is_relative_to("/etc/libvirt/hooks")
 

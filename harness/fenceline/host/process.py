@@ -355,6 +355,13 @@ def wait_exit(pid: int, timeout_s: float, reap: bool = False) -> bool:
         return ended
 
 
+def reap_group(group: int) -> None:
+    """Reap the children of this process in the process group ``group``. Block until all of them have exited."""
+    with contextlib.suppress(ChildProcessError):  # none is left
+        while True:
+            os.waitid(os.P_PGID, group, os.WEXITED)
+
+
 def _wait_for_pidfd(pidfd: int, timeout_s: float) -> bool:
     poll = select.poll()
     poll.register(pidfd, select.POLLIN)

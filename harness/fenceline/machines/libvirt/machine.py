@@ -204,6 +204,7 @@ class LibvirtMachine(MachineBase):
         while not process.wait_exit(launcher, 3600, reap=True):
             pass
         self.handle_stop(boot, "crash", self.context.clock.now_ns())
+        process.reap_group(launcher)  # this process has adopted those that outlived the launcher
 
     @contextlib.contextmanager
     def _launch_errors(self, message: str) -> Iterator[None]:
