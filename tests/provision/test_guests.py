@@ -7,6 +7,8 @@ from fenceline.core.progress import Progress
 from fenceline.machines.image.guest_image import GuestImage
 from fenceline.model.guest import Guest
 from fenceline.model.load import load_topology
+from fenceline.observe.log import EventLog
+from fenceline.provision.cluster import ProvisionedCluster
 from fenceline.provision.guests import Guests, changed_versions
 from tests.fakes import fake_image
 
@@ -69,3 +71,13 @@ def test_a_custom_disk_image_needs_libvirt(tmp_path):
     with pytest.raises(ClusterError, match="a database's tables"):
         cluster_guests.check(load_topology("mysql-iscsi"), "libvirt")
     assert "mine" in cluster_guests.versions("libvirt")["image"]
+
+
+def test_a_custom_disk_image_is_checked_against_the_driver_that_auto_selects(tmp_path, monkeypatch, web):
+    cluster_guests = guests(tmp_path)
+    cluster_guests.images["rs-02"] = GuestImage("mine", tmp_path / "mine.img", None, None, None)
+    monkeypatch.setattr(cluster_guests, "all_images", list)
+    monkeypatch.setattr("fenceline.provision.cluster.Guests", lambda *_: cluster_guests)
+    monkeypatch.setattr("fenceline.machines.libvirt.kvm.kvm_usable", lambda image: (False, ""))
+    with pytest.raises(ClusterError, match="only with --driver=libvirt"):
+        ProvisionedCluster(web, EventLog(), tmp_path).up()
