@@ -255,8 +255,13 @@ def test_a_command_runs_inside_the_namespace(fabric):
         fabric.run(["nft", "list", "table", "bridge", "moon"])
 
 
+def test_system_programs_are_found_if_the_path_lacks_them(fabric, monkeypatch):
+    monkeypatch.setenv("PATH", "/usr/bin:/bin")  # as under cron, or after `su`
+    assert fabric.link_is_up("rs-01", "service")
+
+
 def test_a_missing_program_is_named(fabric, monkeypatch):
-    monkeypatch.setenv("PATH", "/nonexistent")
+    monkeypatch.setattr(namespace, "search_path", lambda: "/nonexistent")
     with pytest.raises(HostError, match="ip is not installed: `fenceline doctor`"):
         fabric.run(["true"])
 

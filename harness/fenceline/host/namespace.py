@@ -11,6 +11,7 @@ from collections.abc import Collection, Iterator, Sequence
 from pathlib import Path
 
 from fenceline.core.errors import HostError
+from fenceline.core.places import search_path
 
 _CLONE_NEWNET = 0x40000000  # linux/sched.h
 NETNS_DIR = Path("/var/run/netns")
@@ -30,7 +31,14 @@ def run_command(arguments: Sequence[str], text: str | None = None, pass_fds: Col
     """
     try:
         result = subprocess.run(
-            arguments, input=text, capture_output=True, text=True, timeout=30, check=False, pass_fds=pass_fds
+            arguments,
+            input=text,
+            capture_output=True,
+            text=True,
+            timeout=30,
+            check=False,
+            pass_fds=pass_fds,
+            env=os.environ | {"PATH": search_path()},
         )
     except FileNotFoundError as error:
         raise HostError(f"{arguments[0]} is not installed: `fenceline doctor` shows how to install it") from error
