@@ -11,6 +11,7 @@ from types import MappingProxyType
 
 from fenceline.core.errors import HostError
 from fenceline.core.paths import confined, create_file
+from fenceline.core.places import search_path
 from fenceline.daemons import tables
 from fenceline.model.filesystems import EXPORT_DIRECTORY
 from fenceline.model.strict import guest_path
@@ -144,7 +145,7 @@ def _run_e2fsprogs(command: list[str], subject: str, stdin: str = "") -> None:
         text=True,
         check=False,
         timeout=120,
-        env={**os.environ, "E2FSPROGS_FAKE_TIME": str(_FIXED_TIMESTAMP)},
+        env={**os.environ, "PATH": search_path(), "E2FSPROGS_FAKE_TIME": str(_FIXED_TIMESTAMP)},
     )
     if result.returncode:
         raise HostError(f"{command[0]} of {subject} failed: {result.stderr.strip()}")
