@@ -13,7 +13,7 @@ from pathlib import Path
 
 import pytest
 
-from fenceline.machines.image.apt import read_host_sources, release_sources
+from fenceline.machines.image.apt import release_sources
 
 IMAGE = os.environ.get("FENCELINE_OWN_IMAGE", "")
 FEATURE = '''\
@@ -41,7 +41,7 @@ def test_nodes_run_a_third_party_image(tmp_path):
     if IMAGE == "make":
         image = tmp_path / "trixie.raw"
         subprocess.run(
-            [Path(__file__).with_name("own_image.sh"), image, *release_sources("trixie", read_host_sources())],
+            [Path(__file__).with_name("own_image.sh"), image, *release_sources("trixie")],
             check=True,
             timeout=3600,
         )

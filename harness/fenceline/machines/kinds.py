@@ -71,7 +71,7 @@ class BootsOwnKernel(Protocol):
     """A kind whose machines boot a special kernel, stored in the guest image next to the distribution's.
 
     ``recipe`` identifies that kernel. It becomes part of the image's cache key, so that an image without the kernel is
-    not reused. It is empty if every image has the kernel.
+    not reused.
     """
 
     recipe: str
@@ -97,6 +97,9 @@ class BuiltKernel(Protocol):
     source: str
     recipe: str
 
+    def compiler(self) -> str:
+        """Return the name and version of the compiler that built it."""
+
 
 @runtime_checkable
 class CompilesKernel(Protocol):
@@ -114,6 +117,13 @@ class CompilesKernel(Protocol):
 
     def kernel_key(self) -> str:
         """Return the cache key of the kernel's build settings."""
+
+    def check_patches(self, series: str, progress: Callable[[str], None]) -> str:
+        """Try the kernel's patches on a ``series`` of Linux, such as 7.4, and return a message for a maintainer.
+
+        Raises:
+            HostError: If its sources are not available, or a patch does not apply.
+        """
 
 
 @runtime_checkable

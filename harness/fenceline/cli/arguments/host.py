@@ -36,8 +36,8 @@ def add_image(commands: Commands) -> None:
         "build",
         lazy("host", "image_build"),
         "build the guest image, unless it is in the cache",
-        "Takes about five minutes. Packages come from the Debian mirror in the host's /etc/apt, or from\n"
-        "FENCELINE_MIRROR. The cache is ~/.cache/fenceline, or FENCELINE_CACHE.",
+        "Takes about five minutes. Packages come from FENCELINE_MIRROR, the Debian mirror in the host's /etc/apt,\n"
+        "or Debian's default mirror. The cache is ~/.cache/fenceline, or FENCELINE_CACHE.",
     )
     build.add_argument(
         "topology",
@@ -80,15 +80,24 @@ def add_kernel(commands: Commands) -> None:
         "build",
         lazy("host", "kernel_build"),
         "build the kernel, unless it is in the cache",
-        "Takes 10 to 20 minutes, and needs a compiler but no root. The source is Debian's linux-source, from the\n"
-        "mirror in the host's /etc/apt. The cache is ~/.cache/fenceline, or FENCELINE_CACHE.",
+        "Takes 5 to 10 minutes, and needs a compiler but no root. The source is a pinned version of Debian's\n"
+        "linux-source: from FENCELINE_PACKAGES, the cache, a Debian mirror or Debian's snapshot service. If none has\n"
+        "it, another supported version is used. FENCELINE_KERNEL_VERSION selects a series or a version.\n"
+        "The cache is ~/.cache/fenceline, or FENCELINE_CACHE.",
     )
+    check = kernel.add(
+        "check",
+        lazy("host", "kernel_check"),
+        "check whether the patches apply to a series of Linux",
+        "For maintainers. Downloads Debian's newest sources of the series, and names each patch that fails.",
+    )
+    check.add_argument("series", metavar="SERIES", help="the first two numbers of a version, such as 7.3")
     kernel.add("path", lazy("host", "kernel_path"), "print the kernel's file")
     kernel.add(
         "key",
         lazy("host", "kernel_key"),
         "print the key of the kernel's recipe, whether it is built or not",
-        "It is a hash of the patches and the configuration. Use it as the cache key in CI.",
+        "It is a hash of the pinned source, the patches and the configuration. Use it as the cache key in CI.",
     )
 
 

@@ -125,6 +125,14 @@ def kernel_build(args: argparse.Namespace) -> int:
     return 0
 
 
+def kernel_check(args: argparse.Namespace) -> int:
+    """Report whether the kernel's patches apply to a series of Linux."""
+    from fenceline.machines.kinds import kernel_compiler
+
+    print(kernel_compiler().check_patches(args.series, log_progress))
+    return 0
+
+
 def kernel_path(args: argparse.Namespace) -> int:
     """Print the path of the virtual driver's kernel."""
     from fenceline.machines.kinds import kernel_compiler

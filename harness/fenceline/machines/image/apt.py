@@ -1,24 +1,31 @@
-"""Finds a Debian mirror in the host's apt sources.
+"""Finds a mirror of Debian's archive: the user's choice, one of the host's apt sources, or Debian's default.
 
-The host's apt configuration is only read. A guest uses the host's Debian mirrors, but neither the host's release
-nor its third-party sources.
+The host's apt configuration is only read. A source counts as Debian's archive if Debian has signed its Release file.
+Its address and the names of its suites prove nothing: vendors have a "bookworm main" too.
 """
 
 from __future__ import annotations
 
+import contextlib
 import os
 import re
 import shlex
-from collections.abc import Iterable
-from dataclasses import dataclass
+import subprocess
+import tempfile
+from collections.abc import Iterable, Iterator
+from dataclasses import dataclass, replace
 from pathlib import Path
 
 from fenceline.core.errors import HostError
 
 #: Debian's archive keys, from the package debian-archive-keyring, which Ubuntu has too.
 KEYRING = Path("/usr/share/keyrings/debian-archive-keyring.gpg")
-#: The environment variable that names a Debian mirror, for hosts whose apt has none.
+#: The environment variable that names the only Debian mirror to use.
 MIRROR_VARIABLE = "FENCELINE_MIRROR"
+#: Debian's own default (https://www.debian.org/mirror/list). Its security archive is at this address + "-security".
+DEFAULT_MIRROR = "http://deb.debian.org/debian"
+#: apt's settings for each request, so that a silent server cannot block a build.
+NETWORK_OPTIONS = ("-o", "Acquire::Retries=1", "-o", "Acquire::http::Timeout=30")
 _ROLLING_RELEASES = ("sid", "unstable")
 
 
@@ -31,6 +38,11 @@ class AptSource:
     components: tuple[str, ...]
     signed_by: str = ""
 
+    def line(self, suite: str, targets: str = "") -> str:
+        """Return the sources.list line for "main" of ``suite``. ``targets`` limits the indexes that apt fetches."""
+        options = f"signed-by={self.signed_by or KEYRING}" + (f" target={targets}" if targets else "")
+        return f"deb [{options}] {self.uri} {suite} main"
+
 
 def host_source_files() -> list[Path]:
     """Return the paths of the host's apt source lists."""
@@ -40,11 +52,22 @@ def host_source_files() -> list[Path]:
 
 
 def read_host_sources() -> list[AptSource]:
-    """Return the host's apt sources, preceded by the mirror in ``FENCELINE_MIRROR`` if that is set."""
-    override = [AptSource(uri, ("stable",), ("main",))] if (uri := os.environ.get(MIRROR_VARIABLE, "").strip()) else []
-    return override + [
-        source for path in host_source_files() for source in parse_sources(path.read_text(errors="replace"))
-    ]
+    """Return the host's readable apt sources, with a ``mirror+file:`` list replaced by its mirrors."""
+    sources = [source for path in host_source_files() for source in parse_sources(_text_if_readable(path))]
+    return [replace(source, uri=uri.rstrip("/")) for source in sources for uri in _listed_mirrors(source.uri)]
+
+
+def _text_if_readable(path: Path) -> str:
+    try:
+        return path.read_text(errors="replace")
+    except OSError:  # a list with a password belongs to root
+        return ""
+
+
+def _listed_mirrors(uri: str) -> list[str]:
+    """Expand a list of mirrors (apt-transport-mirror(1)), which apt cannot read from inside the guest's system."""
+    scheme, _, path = uri.partition(":")
+    return re.findall(r"^[^#\s]+", _text_if_readable(Path(path)), re.M) if scheme == "mirror+file" else [uri]
 
 
 def parse_sources(text: str) -> list[AptSource]:
@@ -58,7 +81,7 @@ def _parse_one_line(text: str) -> list[AptSource]:
     sources = []
     for line in text.splitlines():
         match = re.match(r"\s*deb\s+(?:\[(?P<opts>[^\]]*)\]\s+)?(?P<rest>\S.*)", line.split("#")[0])
-        if not match:
+        if not match or len(match["rest"].split()) < 2:
             continue
         uri, suite, *components = match["rest"].split()
         options = dict(option.split("=", 1) for option in shlex.split(match["opts"] or "") if "=" in option)
@@ -86,45 +109,101 @@ def _parse_deb822(text: str) -> list[AptSource]:
     return sources
 
 
+@contextlib.contextmanager
+def private_apt(lines: Iterable[str]) -> Iterator[list[str]]:
+    """Yield the options that give apt the sources.list ``lines`` and a temporary state of its own."""
+    with tempfile.TemporaryDirectory(prefix="fenceline-apt-") as folder:
+        Path(folder, "lists/partial").mkdir(parents=True)
+        Path(folder, "sources.list").write_text("\n".join(lines) + "\n")
+        Path(folder, "status").touch()
+        # The host's proxies and passwords apply, but not its hooks.
+        Path(folder, "apt.conf").write_text(f"""
+            #clear APT::Update;
+            #clear APT::Default-Release;
+            #clear APT::Architectures;
+            Dir::Etc {{ SourceList "{folder}/sources.list"; SourceParts "/dev/null"; }};
+            Dir::Etc {{ Preferences "/dev/null"; PreferencesParts "/dev/null"; }};
+            Dir::State {{ Lists "{folder}/lists"; status "{folder}/status"; }};
+            Dir::Cache "{folder}";
+            APT {{ Sandbox::User "root"; Architecture "amd64"; Architectures "amd64"; }};
+            Acquire {{ AllowInsecureRepositories "false"; Check-Valid-Until "false"; }};
+        """)  # a caching mirror may serve a Release file past its date
+        yield ["-c", f"{folder}/apt.conf", *NETWORK_OPTIONS]
+
+
+def _archive_problem(source: AptSource, suite: str) -> str:
+    """Return apt's complaint about the Release file of ``suite`` at ``source``, or "" if its signature is good."""
+    with private_apt([source.line(suite, targets="none")]) as options:
+        # Without Error-Mode, apt-get exits with 0 even if it cannot reach a source.
+        command = ["apt-get", *options, "-o", "APT::Update::Error-Mode=any", "update"]
+        result = subprocess.run(command, capture_output=True, text=True, env=os.environ | {"LC_ALL": "C"})
+    if not result.returncode:
+        return ""
+    if "is not signed" in result.stderr:
+        return f"is not signed by a key in {source.signed_by or KEYRING}"
+    return f"has no {suite}" if "does not have a Release file" in result.stderr else "does not answer"
+
+
 def _is_security(source: AptSource) -> bool:
-    return "security" in source.uri or any(suite.endswith("-security") for suite in source.suites)
+    return all(suite.endswith("-security") for suite in source.suites)
 
 
-def debian_source(sources: Iterable[AptSource]) -> AptSource:
-    """Return the source for Debian's main archive, as opposed to its security and updates suites.
-
-    Raises:
-        HostError: If there is none.
-    """
-    for source in sources:
-        has_main_suite = any(not re.search(r"[-/]", suite) for suite in source.suites)  # not NAME-updates or NAME/...
-        is_debian_archive = not _is_security(source) and "ubuntu" not in source.uri
-        if has_main_suite and "main" in source.components and is_debian_archive:
-            return source
-    raise HostError(
-        "no Debian archive among the host's apt sources (/etc/apt): add one, or name a mirror of Debian in "
-        f"{MIRROR_VARIABLE}"
-    )
+def _candidates() -> list[AptSource]:
+    """Return the sources that may be Debian's main or security archive, the preferred ones first."""
+    sources = [source for source in read_host_sources() if "main" in source.components]
+    with_debian_keys = [replace(source, signed_by="") for source in sources]
+    if uri := os.environ.get(MIRROR_VARIABLE, "").strip().rstrip("/"):
+        # The user vouches for this mirror, so it may be signed with the key that the host's apt has for it.
+        configured = [source for source in sources if source.uri == uri and not _is_security(source)]
+        return [*(configured or [AptSource(uri, ("stable",), ("main",))]), *filter(_is_security, with_debian_keys)]
+    return [*with_debian_keys, AptSource(DEFAULT_MIRROR, ("stable", "stable-updates"), ("main",))]
 
 
-def release_sources(release: str, sources: Iterable[AptSource]) -> list[str]:
-    """Return the sources.list lines for Debian's ``release`` at the mirror in ``sources``.
-
-    The updates and security suites are included if the host uses them for its own release.
+def debian_mirrors(release: str) -> Iterator[AptSource]:
+    """Yield the mirrors that have Debian's ``release``. Each is contacted only when the caller asks for it.
 
     Raises:
-        HostError: If ``sources`` contain no Debian mirror.
+        HostError: If there is none. The message says what is wrong with each candidate.
     """
-    sources = list(sources)
-    main = debian_source(sources)
-    keyrings = [main.signed_by, str(KEYRING)]
-    keyring = next((path for path in keyrings if path and Path(path).is_file()), "")
-    option = f"[signed-by={keyring}] " if keyring else ""
-    lines = [f"deb {option}{main.uri} {release} main"]
-    if release not in _ROLLING_RELEASES:
-        if any(suite.endswith("-updates") for source in sources if source.uri == main.uri for suite in source.suites):
-            lines.append(f"deb {option}{main.uri} {release}-updates main")
-        security = next((source for source in sources if _is_security(source) and "ubuntu" not in source.uri), None)
-        if security is not None:
-            lines.append(f"deb {option}{security.uri} {release}-security main")
+    if not KEYRING.is_file():
+        raise HostError(f"Debian's archive keys are missing ({KEYRING}): apt-get install debian-archive-keyring")
+    problems: dict[str, str] = {}
+    for source in _candidates():
+        if source.uri not in problems and not _is_security(source):
+            problems[source.uri] = _archive_problem(source, release)
+            if not problems[source.uri]:
+                yield source
+    if all(problems.values()):
+        reasons = ", ".join(f"{without_password(uri)} {problem}" for uri, problem in problems.items())
+        raise HostError(
+            f"no mirror of Debian {release} ({reasons}); check the network, upgrade debian-archive-keyring, or name a "
+            f"mirror in {MIRROR_VARIABLE}"
+        )
+
+
+def without_password(uri: str) -> str:
+    """Return ``uri`` without the user and password that it may contain."""
+    return re.sub(r"//[^/\s]*@", "//", uri)
+
+
+def release_sources(release: str) -> list[str]:
+    """Return the sources.list lines for Debian's ``release``.
+
+    The updates and security suites are included if the host uses them, and with Debian's default mirror.
+
+    Raises:
+        HostError: If no mirror has the release.
+    """
+    main, candidates = next(debian_mirrors(release)), _candidates()
+    lines = [main.line(release)]
+    if release in _ROLLING_RELEASES:
+        return lines
+    main_suites = [suite for source in candidates if source.uri == main.uri for suite in source.suites]
+    updates = [main] if any(suite.endswith("-updates") for suite in main_suites) else []
+    security = list(filter(_is_security, candidates))
+    if main.uri == DEFAULT_MIRROR:
+        security.append(replace(main, uri=f"{DEFAULT_MIRROR}-security"))
+    for suite, sources in ((f"{release}-updates", updates), (f"{release}-security", security)):
+        if source := next((source for source in sources if not _archive_problem(source, suite)), None):
+            lines.append(source.line(suite))
     return lines

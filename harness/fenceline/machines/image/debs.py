@@ -1,99 +1,138 @@
-"""Downloads packages from Debian unstable without installing anything.
+"""Fetches single Debian packages by their SHA-256, without installing anything.
 
-apt runs with a private state directory and source list, so the host's apt is not changed.
+A package is looked for in the user's files, in the cache, in the mirrors' pool, which all suites share, and in Debian's
+snapshot service. apt does the downloading, so the host's proxies and passwords apply.
 """
 
 from __future__ import annotations
 
+import contextlib
+import hashlib
+import os
 import re
-import shlex
-import signal
 import subprocess
-from collections.abc import Callable
-from pathlib import Path
+import tempfile
+from collections.abc import Callable, Iterator, Sequence
+from dataclasses import dataclass, field
+from pathlib import Path, PurePosixPath
+from urllib.parse import quote
 
 from fenceline.core.errors import HostError
-from fenceline.host.process import signal_child
-from fenceline.machines.image.apt import MIRROR_VARIABLE, read_host_sources, release_sources
+from fenceline.core.places import cache_dir
+from fenceline.machines.image.apt import NETWORK_OPTIONS, AptSource, debian_mirrors, private_apt, without_password
+from fenceline.machines.image.build_log import ToolError, run_logged
+from fenceline.model.guest import Guest
 
-SUITE = "unstable"
-PROGRESS_INTERVAL_S = 30.0
+#: The environment variable that names a .deb file, or a folder of them, to use instead of a download.
+LOCAL_VARIABLE = "FENCELINE_PACKAGES"
+#: The environment variable that replaces ``SNAPSHOT_SERVICE``. An empty value switches the service off.
+SNAPSHOT_VARIABLE = "FENCELINE_SNAPSHOT"
+#: It keeps every file that Debian has published, at /file/SHA1 (the file API in its sources).
+SNAPSHOT_SERVICE = "https://snapshot.debian.org"
+SUITES = ("unstable", "testing", "stable-backports", "stable", "oldstable-backports", "oldstable")
+_APT_HELPER = "/usr/lib/apt/apt-helper"
 
 
-class ToolError(HostError):
-    """A download or build tool failed. The message names the step and its log."""
+@dataclass(frozen=True)
+class Deb:
+    """One file of Debian's archive.
+
+    Attributes:
+        path: Its place in a mirror, such as pool/main/g/glibc/libc6_2.43-7_amd64.deb.
+        sha256: The hash that every copy is checked against.
+        sha1: Its address in the snapshot service, if that is known.
+    """
+
+    path: str
+    sha256: str
+    sha1: str = field(default="", compare=False)
+
+    @property
+    def file_name(self) -> str:
+        return PurePosixPath(self.path).name
+
+    @property
+    def version(self) -> str:
+        return self.file_name.split("_")[1]
+
+    @property
+    def series(self) -> str:
+        """The first two numbers of the version: 7.2 for 7.2.13-1 and for 7.2um1."""
+        return ".".join(re.findall(r"\d+", self.version)[:2])
 
 
-def run_logged(
-    argv: list[str], log: Path, step: str, cwd: Path | None = None, on_tick: Callable[[], None] = lambda: None
-) -> None:
-    """Run a command with its output in ``log``, and call ``on_tick`` every ``PROGRESS_INTERVAL_S`` while it runs.
+def file_hash(path: Path, algorithm: str = "sha256") -> str:
+    """Return the hexadecimal hash of the file. Raise OSError if it cannot be read."""
+    with path.open("rb") as file:
+        return hashlib.file_digest(file, algorithm).hexdigest()
+
+
+def fetch_deb(deb: Deb, log: Path, progress: Callable[[str], None]) -> Path:
+    """Return a verified local copy of ``deb``. A download stays in the cache.
 
     Raises:
-        ToolError: If the command is missing or fails. The message begins with ``step``.
+        ToolError: If no place has it.
+        HostError: If ``LOCAL_VARIABLE`` names something that does not exist.
     """
-    with log.open("ab") as out:
-        out.write(f"$ {shlex.join(argv)}\n".encode())
-        out.flush()
-        try:
-            child = subprocess.Popen(argv, stdin=subprocess.DEVNULL, stdout=out, stderr=out, cwd=cwd)
-        except FileNotFoundError as missing:
-            raise ToolError(f"{step}: command {argv[0]!r} is missing; install it") from missing
+    cached = cache_dir() / "downloads" / deb.file_name
+    for path in (*_local_files(), cached):
+        if path.is_file() and file_hash(path) == deb.sha256:
+            return path
+        if path.is_file() and path.name == deb.file_name:
+            progress(f"ignoring {path}: its SHA-256 is not {deb.sha256}")
+    cached.parent.mkdir(parents=True, exist_ok=True)
+    for uri in _download_uris(deb, progress):
+        progress(f"downloading {without_password(uri)}")
+        with contextlib.suppress(ToolError), tempfile.TemporaryDirectory(dir=cached.parent) as folder:
+            draft = Path(folder, deb.file_name)
+            options = [*NETWORK_OPTIONS, "-o", "APT::Sandbox::User=root"]
+            copying_uri = re.sub("^file:", "copy:", uri)  # for file:, apt makes only a link
+            run_logged(
+                [_APT_HELPER, *options, "download-file", copying_uri, str(draft), f"SHA256:{deb.sha256}"],
+                log,
+                "downloading",
+                on_tick=lambda: progress(f"still downloading {deb.file_name}"),
+            )
+            return draft.replace(cached)
+    raise ToolError(f"no intact copy of {deb.file_name} is reachable")
+
+
+def _local_files() -> list[Path]:
+    if not (name := os.environ.get(LOCAL_VARIABLE)):
+        return []
+    path = Path(name).absolute()
+    if not path.exists():
+        raise HostError(f"{LOCAL_VARIABLE}={name}: no such file or folder; name a .deb file, or a folder of them")
+    return sorted(path.glob("*.deb")) if path.is_dir() else [path]
+
+
+def _mirrors(progress: Callable[[str], None]) -> Iterator[AptSource]:
     try:
-        while child.poll() is None:
-            try:
-                child.wait(PROGRESS_INTERVAL_S)
-            except subprocess.TimeoutExpired:
-                on_tick()
-    finally:
-        signal_child(child, signal.SIGTERM)  # not SIGKILL, so that make can stop its compilers
-        child.wait()
-    if child.returncode:
-        raise ToolError(f"{step} failed (exit status {child.returncode}); see {log}")
+        yield from debian_mirrors(Guest().release)
+    except HostError as error:  # the caller has other places to look
+        progress(str(error))
 
 
-def private_apt(work: Path, log: Path) -> list[str]:
-    """Fetch the package list of Debian ``SUITE`` into ``work/apt``, and return the options that make apt use it.
+def _download_uris(deb: Deb, progress: Callable[[str], None]) -> Iterator[str]:
+    for mirror in _mirrors(progress):
+        yield f"{mirror.uri}/{quote(deb.path)}"
+    if deb.sha1 and (service := os.environ.get(SNAPSHOT_VARIABLE, SNAPSHOT_SERVICE)):
+        yield f"{service.rstrip('/')}/file/{deb.sha1}"
 
-    Downloads belong in ``work/apt/debs``.
 
-    Raises:
-        ToolError: If the archive cannot be reached.
-    """
-    (line,) = release_sources(SUITE, read_host_sources())
-    apt = work / "apt"
-    for subfolder in ("lists/partial", "cache/archives/partial", "debs"):
-        (apt / subfolder).mkdir(parents=True)
-    (apt / "status").touch()
-    (apt / "sources.list").write_text(line + "\n")
-    settings = {
-        "Dir::Etc::SourceList": apt / "sources.list",
-        "Dir::Etc::SourceParts": "/dev/null",
-        "Dir::Etc::Preferences": "/dev/null",
-        "Dir::Etc::PreferencesParts": "/dev/null",
-        "Dir::State::Lists": apt / "lists",
-        "Dir::State::status": apt / "status",
-        "Dir::Cache": apt / "cache",
-        "APT::Sandbox::User": "root",
-        "APT::Architecture": "amd64",
-        "APT::Get::List-Cleanup": "false",
-        # The host's `apt update` hooks apply only to the host's own lists.
-        "APT::Update::Post-Invoke-Success": "",
-        "Acquire::Retries": "2",
-    }
-    options = [argument for key, value in settings.items() for argument in ("-o", f"{key}={value}")]
-    # apt-get update exits 0 even when a source could not be reached.
-    try:
-        run_logged(
-            ["apt-get", *options, "-o", "APT::Update::Error-Mode=any", "update"],
-            log,
-            f"reading Debian {SUITE}'s package list",
-        )
-    except ToolError as error:
-        if re.search(r"Release file for \S+ is expired", log.read_text(errors="replace")):
-            raise ToolError(
-                f"the mirror's release file of Debian {SUITE} has expired: the mirror is no longer updated, or this "
-                f"host's clock is wrong; name another mirror in {MIRROR_VARIABLE}"
-            ) from error
-        raise
-    return options
+def available_debs(
+    package: str, log: Path, progress: Callable[[str], None], suites: Sequence[str] = SUITES
+) -> list[Deb]:
+    """Return the versions of ``package`` in the signed indexes of ``suites``, newest first. A suite may be missing."""
+    from debian.deb822 import Deb822  # imported lazily: only builds need them
+    from debian.debian_support import Version
+
+    progress(f"looking for {package} in Debian's suites")
+    lines = [mirror.line(suite, targets="Packages") for mirror in _mirrors(progress) for suite in suites]
+    with private_apt(lines) as options:
+        with contextlib.suppress(ToolError):  # apt keeps the indexes that it could verify
+            run_logged(["apt-get", *options, "update"], log, "reading Debian's package lists")
+        shown = subprocess.run(["apt-cache", *options, "show", package], capture_output=True, text=True).stdout
+    stanzas = Deb822.iter_paragraphs(shown.splitlines(), use_apt_pkg=False)
+    debs = [Deb(stanza["Filename"], stanza["SHA256"]) for stanza in stanzas if stanza["Package"] == package]
+    return sorted(dict.fromkeys(debs), key=lambda deb: Version(deb.version), reverse=True)

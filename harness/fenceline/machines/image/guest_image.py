@@ -34,7 +34,6 @@ from fenceline.core.places import cache_dir, documentation, search_path
 from fenceline.host import rootless
 from fenceline.host.sandbox import require_sandbox
 from fenceline.machines.image import debugfs
-from fenceline.machines.image.apt import debian_source, read_host_sources
 from fenceline.machines.image.rootfs import (
     LAYER,
     OUTPUTS,
@@ -109,8 +108,7 @@ def recipe_key(guest: Guest = DEFAULT_GUEST) -> str:
     if guest.packages:
         digest.update(f"packages {' '.join(sorted(guest.packages))}\n".encode())
     for name, kind in kinds_with(BootsOwnKernel).items():
-        if kind.recipe:
-            digest.update(f"kernel {name} {kind.recipe}\n".encode())
+        digest.update(f"kernel {name} {kind.recipe}\n".encode())
     for name in ("sources", "files", "run"):
         if value := getattr(guest, name):
             digest.update(f"{name} {json.dumps(value)}\n".encode())
@@ -366,10 +364,6 @@ def _check_host(store: Path) -> None:
             "for your user to /etc/subuid and /etc/subgid); or build it once as root, with "
             f"FENCELINE_CACHE={cache_dir()} in the environment"
         )
-    try:
-        debian_source(read_host_sources())
-    except HostError as error:
-        raise ImageError(f"can't build the guest image: {error}") from error
 
 
 def _build(plan: _Plan, guest: Guest, store: Path, progress: Callable[[str], None]) -> GuestImage:

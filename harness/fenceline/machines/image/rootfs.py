@@ -19,7 +19,7 @@ from fenceline.core.clock import HOST_CLOCK
 from fenceline.core.errors import HostError
 from fenceline.core.paths import create_file
 from fenceline.host.sandbox import Sandbox
-from fenceline.machines.image.apt import read_host_sources, release_sources
+from fenceline.machines.image.apt import release_sources
 from fenceline.machines.kinds import ImageKernel
 from fenceline.model.apt_source import source_paths
 from fenceline.model.guest import Guest
@@ -176,7 +176,7 @@ def make_rootfs(
     create_file(inputs, "hook.sh", hook, 0o755)
     scratch.mkdir()
     outputs = [create_file(result, name, "") for name in OUTPUTS]
-    host_sources = release_sources(guest.release, read_host_sources())
+    host_sources = release_sources(guest.release)
     sources = [*host_sources, *guest.sources]
     # Of the guest's sources, only the paths that were checked when its topology was loaded are shown to apt.
     local_paths = [*_local_paths(host_sources), *(Path(path) for line in guest.sources for path in source_paths(line))]

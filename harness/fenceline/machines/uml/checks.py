@@ -6,7 +6,4 @@ from fenceline.machines.doctor.checks import program_check
 
 _DRIVER_NAME = "uml"
 
-CHECKS = (
-    program_check("linux.uml", "user-mode-linux", "the fallback kernel if no newer one can be fetched"),
-    program_check("uml_mconsole", "uml-utilities", "makes UML machines panic", _DRIVER_NAME),
-)
+CHECKS = (program_check("uml_mconsole", "uml-utilities", "makes UML machines panic", _DRIVER_NAME),)

@@ -1,7 +1,7 @@
-"""The User-Mode Linux kernel that the nodes run: the newest that Debian offers.
+"""The User-Mode Linux kernel that the nodes run.
 
 Since Linux 6.16, UML runs guest processes under seccomp instead of ptrace, which makes forks about seven times faster.
-Debian's stable releases are older. So the package comes from ``unstable``, together with the C library that it was
+Debian's stable releases are older. So the package is a pinned one of ``unstable``, with the C library that it was
 linked against. Both are unpacked into the cache, not installed, and patchelf points the kernel at that library.
 
 With ``FENCELINE_UML_KERNEL=own`` the nodes run the kernel from ``fenceline kernel build`` instead.
@@ -9,29 +9,36 @@ With ``FENCELINE_UML_KERNEL=own`` the nodes run the kernel from ``fenceline kern
 
 from __future__ import annotations
 
-import json
 import os
 import shutil
 import subprocess
 import tempfile
-from collections.abc import Callable
-from dataclasses import asdict, dataclass, replace
+from collections.abc import Callable, Iterator
+from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import TYPE_CHECKING
 
 from fenceline.core.errors import HostError
-from fenceline.core.places import cache_dir
-from fenceline.machines.image.debs import SUITE, private_apt, run_logged
+from fenceline.machines.image.build_log import ToolError, run_logged
+from fenceline.machines.image.debs import LOCAL_VARIABLE, Deb, available_debs, fetch_deb
 from fenceline.machines.kinds import kernel_compiler
 from fenceline.machines.uml.verification import UmlKernelError, verify_kernel
 
 if TYPE_CHECKING:
     from fenceline.machines.image.guest_image import GuestImage
 
-PACKAGES = ("user-mode-linux", "libc6")
+PACKAGE = "user-mode-linux"
+PINNED_KERNEL = Deb(
+    "pool/main/u/user-mode-linux/user-mode-linux_7.2um1_amd64.deb",
+    sha256="f947c9244fd79d481299df2ad68961f6b3b7703bff38c4b0e726f861161da62c",
+    sha1="208109fd4d364d1dc9f0473ec63f814f44011cf3",
+)
+PINNED_LIBC = Deb(
+    "pool/main/g/glibc/libc6_2.43-7_amd64.deb",
+    sha256="5c71715c51103beb4fbba9fe9f8dff604af6610dfa71c70bff342f54a7860803",
+    sha1="d3b47ff25250d1e0065ca0b39417fc55b4e8e341",
+)
 FOLDER = "uml"  # in a guest image's folder on the host
-HOST_BINARY = Path("/usr/bin/linux.uml")
-HOST_MODULES = Path("/usr/lib/uml/modules")
 KERNEL_VARIABLE = "FENCELINE_UML_KERNEL"
 _DEBIAN, _COMPILED = "debian", "own"
 _DRAFT_PREFIX = "draft-"
@@ -46,7 +53,6 @@ class UmlKernel:
     modules: Path  # holds kernel/, modules.dep, ...: goes to the guest's /usr/lib/modules
     version: str  # `uname -r` in the guest; for a compiled kernel, the source version and the build settings' key
     package: str  # Debian's version of user-mode-linux
-    source: str  # "unstable", "kept" (an earlier download), "host" or "own" (compiled here)
     seccomp: bool  # True if it was seen to boot with seccomp=on
 
 
@@ -58,7 +64,6 @@ def kernel_in(image: GuestImage) -> UmlKernel:
         folder / "modules",
         facts["uml_kernel_version"],
         facts.get("uml_package", ""),
-        facts.get("uml_source", ""),
         facts["uml_is_seccomp"],
     )
 
@@ -90,14 +95,13 @@ def kernel_for(image: GuestImage) -> UmlKernel:
     compiled = kernel_compiler().compiled_kernel()
     if compiled is None:
         raise HostError(
-            f"{KERNEL_VARIABLE}={_COMPILED}: it is not built yet: fenceline kernel build (10 to 20 minutes, once)"
+            f"{KERNEL_VARIABLE}={_COMPILED}: it is not built yet: fenceline kernel build (5 to 10 minutes, once)"
         )
     return replace(
         debian_kernel,
         binary=compiled.binary,
         version=f"{compiled.source} {compiled.recipe}",
         package="",
-        source=_COMPILED,
         seccomp=True,
     )
 
@@ -112,7 +116,7 @@ def relocate_kernel(image: GuestImage) -> None:
     """
     location = image.folder / FOLDER
     binary, loader = location / "linux.uml", location / _LOADER
-    if not loader.is_file() or not shutil.which("patchelf"):  # the host's kernel uses the host's library
+    if not loader.is_file() or not shutil.which("patchelf"):
         return
     interpreter = subprocess.run(["patchelf", "--print-interpreter", binary], capture_output=True, text=True)
     if interpreter.returncode or interpreter.stdout.strip() == str(loader):
@@ -127,25 +131,6 @@ def relocate_kernel(image: GuestImage) -> None:
             f"the UML kernel in {location} was built for another path, and can't be changed there: {error.strerror}; "
             "build your own with FENCELINE_CACHE=FOLDER fenceline image build"
         ) from error
-
-
-def _fetch(work: Path, log: Path) -> tuple[Path, str]:
-    """Download and unpack the packages. Return their folder and Debian's version of the kernel."""
-    options = private_apt(work, log)
-    apt = work / "apt"
-    run_logged(
-        ["apt-get", *options, "download", *PACKAGES],
-        log,
-        f"downloading {', '.join(PACKAGES)} of Debian {SUITE}",
-        cwd=apt / "debs",
-    )
-    root = work / "root"
-    package = ""
-    for deb in sorted((apt / "debs").glob("*.deb")):
-        if deb.name.startswith("user-mode-linux_"):
-            package = deb.name.split("_")[1].replace("%3a", ":")
-        run_logged(["dpkg-deb", "-x", str(deb), str(root)], log, f"unpacking {deb.name}")
-    return root, package
 
 
 def _assemble(root: Path, folder: Path, log: Path) -> None:
@@ -184,88 +169,46 @@ def _version(binary: Path) -> str:
 
 
 def fetch_uml_kernel(folder: Path, final: Path, log: Path, progress: Callable[[str], None]) -> UmlKernel:
-    """Put the newest working kernel into ``folder``, which the caller renames to ``final``.
+    """Put a working kernel into ``folder``, which the caller renames to ``final``.
 
-    The sources are tried in order: Debian unstable, the last working download in the cache, and the host's package.
+    It is the pinned one, or else another that Debian has and that passes ``verify_kernel``.
 
     Raises:
-        UmlKernelError: If no source has a working kernel.
+        UmlKernelError: If none is reachable and works.
     """
     reasons = []
-    for source, install in ((SUITE, _from_unstable), ("kept", _from_fallback), ("host", _from_host)):
+    for kernel, libc in _candidates(log, progress):
         shutil.rmtree(folder, ignore_errors=True)
         folder.mkdir(parents=True)
         try:
-            package = install(folder, log)
+            with tempfile.TemporaryDirectory(prefix=_DRAFT_PREFIX, dir=folder) as root:
+                for path in [fetch_deb(deb, log, progress) for deb in (kernel, libc)]:
+                    run_logged(["dpkg-deb", "-x", str(path), root], log, f"unpacking {path.name}")
+                _assemble(Path(root), folder, log)
             # Test it in this folder first, then point it at its final location.
             version = _version(folder / "linux.uml")
             seccomp = verify_kernel(folder / "linux.uml", folder / "modules", log)
-        except (HostError, StopIteration, ValueError, OSError) as error:
-            reasons.append(f"{source}: {error}")
+        except (ToolError, UmlKernelError, StopIteration, ValueError, OSError) as error:
+            reasons.append(f"{kernel.version}: {error}")
             progress(f"UML kernel not usable ({reasons[-1]}); trying another one")
             continue
-        if source == SUITE:
-            _save_as_fallback(folder, package)
-        if (folder / "lib").is_dir():
-            _set_library_path(folder, final, log)
-        kernel = UmlKernel(final / "linux.uml", final / "modules", version, package, source, seccomp)
-        record = {name: str(value) if isinstance(value, Path) else value for name, value in asdict(kernel).items()}
-        (folder / "uml-kernel.json").write_text(json.dumps(record, indent=2) + "\n")
-        return kernel
+        if kernel != PINNED_KERNEL:
+            progress(f"using {PACKAGE} {kernel.version}, not the pinned {PINNED_KERNEL.version}: times may differ")
+        _set_library_path(folder, final, log)
+        return UmlKernel(final / "linux.uml", final / "modules", version, kernel.version, seccomp)
     raise UmlKernelError(
-        f"no UML kernel: {'; '.join(reasons)}; install the host's as a fallback: apt-get install user-mode-linux"
+        f"no UML kernel: {'; '.join(reasons)}; see {log}, or put {PINNED_KERNEL.file_name} and "
+        f"{PINNED_LIBC.file_name} into a folder, and name it in {LOCAL_VARIABLE}"
     )
 
 
-def _from_unstable(folder: Path, log: Path) -> str:
-    work = Path(tempfile.mkdtemp(prefix="uml-", dir=folder.parent))
-    try:
-        root, package = _fetch(work, log)
-        _assemble(root, folder, log)
-    finally:
-        shutil.rmtree(work, ignore_errors=True)
-    return package
-
-
-def _fallback_store() -> Path:
-    return cache_dir() / "uml"
-
-
-def _save_as_fallback(folder: Path, package: str) -> None:
-    """Keep a working kernel (50 MB) in the cache, replacing the previous one."""
-    draft = Path(tempfile.mkdtemp(prefix=_DRAFT_PREFIX, dir=_ensure_folder(_fallback_store())))
-    for part in ("linux.uml", "lib", "modules"):
-        source = folder / part
-        (shutil.copytree if source.is_dir() else shutil.copy2)(source, draft / part)
-    (draft / "package").write_text(package + "\n")
-    others = [path for path in _fallback_store().iterdir() if path.is_dir() and path != draft]
-    for path in others:
-        shutil.rmtree(path, ignore_errors=True)
-    draft.rename(_fallback_store() / "last")
-
-
-def _ensure_folder(folder: Path) -> Path:
-    folder.mkdir(parents=True, exist_ok=True)
-    return folder
-
-
-def _from_fallback(folder: Path, log: Path) -> str:
-    last = _fallback_store() / "last"
-    if not (last / "package").is_file():
-        raise UmlKernelError("no earlier download worked here")
-    shutil.copytree(last, folder, dirs_exist_ok=True)
-    (folder / "package").unlink()
-    _set_library_path(folder, folder, log)
-    return (last / "package").read_text().strip()
-
-
-def _from_host(folder: Path, log: Path) -> str:
-    modules = sorted(HOST_MODULES.iterdir()) if HOST_MODULES.is_dir() else []
-    if not HOST_BINARY.is_file() or not modules:
-        raise UmlKernelError("the host has no user-mode-linux package: install it")
-    shutil.copy2(HOST_BINARY, folder / "linux.uml")
-    version = _version(folder / "linux.uml")
-    matching = [candidate for candidate in modules if candidate.name == version] or modules[-1:]
-    shutil.copytree(matching[0], folder / "modules", symlinks=True)
-    result = subprocess.run(["dpkg-query", "-W", "-f", "${Version}", "user-mode-linux"], capture_output=True, text=True)
-    return result.stdout.strip()
+def _candidates(log: Path, progress: Callable[[str], None]) -> Iterator[tuple[Deb, Deb]]:
+    """Yield (kernel, C library): the pinned pair, then the pinned series, then the others from the newest."""
+    yield PINNED_KERNEL, PINNED_LIBC
+    # The newest C library runs the programs of every suite.
+    libc = next(iter(available_debs("libc6", log, progress)), PINNED_LIBC)
+    if libc != PINNED_LIBC:
+        yield PINNED_KERNEL, libc
+    others = [deb for deb in available_debs(PACKAGE, log, progress) if deb != PINNED_KERNEL]
+    for kernel in sorted(others, key=lambda deb: deb.series != PINNED_KERNEL.series):
+        yield kernel, libc

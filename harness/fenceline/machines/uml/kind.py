@@ -25,7 +25,12 @@ class Uml(RealTimeKind):
     name = "uml"
     title = "User-Mode Linux"
     panic_program = "uml_mconsole"
-    recipe = ""
+
+    @property
+    def recipe(self) -> str:
+        from fenceline.machines.uml.kernel import PINNED_KERNEL
+
+        return PINNED_KERNEL.sha256
 
     def preference(self, uri: str | None) -> int:
         return 1
@@ -38,9 +43,8 @@ class Uml(RealTimeKind):
     def install_kernel(self, folder: Path, final: Path, log: Path, progress: Callable[[str], None]) -> ImageKernel:
         from fenceline.machines.uml.kernel import FOLDER, fetch_uml_kernel
 
-        progress("fetching the newest UML kernel")
         kernel = fetch_uml_kernel(folder / FOLDER, final / FOLDER, log, progress)
-        progress(f"UML kernel {kernel.version} from {kernel.source}, {'seccomp' if kernel.seccomp else 'ptrace'} mode")
+        progress(f"UML kernel {kernel.version}, {'seccomp' if kernel.seccomp else 'ptrace'} mode")
         return ImageKernel(
             kernel.version,
             folder / FOLDER / "modules",
@@ -48,14 +52,13 @@ class Uml(RealTimeKind):
                 "uml_kernel_version": kernel.version,
                 "uml_is_seccomp": kernel.seccomp,
                 "uml_package": kernel.package,
-                "uml_source": kernel.source,
             },
         )
 
     def kernel_packages(self, image: GuestImage) -> Mapping[str, str]:
-        from fenceline.machines.uml.kernel import PACKAGES, kernel_for
+        from fenceline.machines.uml.kernel import PACKAGE, kernel_for
 
-        return {PACKAGES[0]: package} if (package := kernel_for(image).package) else {}
+        return {PACKAGE: package} if (package := kernel_for(image).package) else {}
 
     def describe_kernel(self, image: GuestImage) -> str:
         from fenceline.machines.uml.kernel import kernel_in

@@ -13,7 +13,7 @@ def check_kernel(host: HostInfo) -> Check:
     if built is not None:
         return Check("virtual kernel", State.OK, f"{built.binary.parent}, Linux {built.source}")
     missing = sorted({package for tool, package in TOOLS.items() if host.which(tool) is None})
-    text = "not in the cache: compiled once, 10 to 20 minutes"
+    text = "not in the cache: compiled once, 5 to 10 minutes"
     fix = "fenceline kernel build"
     if missing:
         text, fix = f"{text}; the build tools are missing", f"apt-get install {' '.join(missing)}; then: {fix}"

@@ -2,7 +2,8 @@
 
 Debian's UML binary has no time-travel support, so this kernel is compiled once and cached. The recipe is the folder
 ``kernel``. It holds ``patches`` (each explains itself; licensed like the kernel, GPL-2.0) and ``guest.config``, which
-overrides UML's default configuration. The build installs nothing on the host and needs no root.
+overrides UML's default configuration. ``precompiled`` speeds up the compiler. The build installs nothing on the host
+and needs no root. Its tree is kept, so a changed patch recompiles only the files that depend on it.
 """
 
 from __future__ import annotations
@@ -12,9 +13,7 @@ import json
 import os
 import re
 import shutil
-import subprocess
-import tempfile
-from collections.abc import Callable
+from collections.abc import Callable, Iterable
 from dataclasses import dataclass
 from pathlib import Path
 
@@ -22,9 +21,20 @@ from fenceline.core.cache import file_sizes, has_sizes, is_truncated
 from fenceline.core.clock import HOST_CLOCK
 from fenceline.core.errors import HostError
 from fenceline.core.places import cache_dir
-from fenceline.machines.image.debs import ToolError, private_apt, run_logged
-from fenceline.machines.image.guest_image import builder_lock, find_any_image
-from fenceline.machines.uml.kernel import kernel_in
+from fenceline.machines.image.build_log import ToolError, run_logged
+from fenceline.machines.image.debs import LOCAL_VARIABLE, Deb, fetch_deb
+from fenceline.machines.image.guest_image import builder_lock
+from fenceline.machines.virtual.kernel_source import (
+    PINNED_SOURCES,
+    VERSION_VARIABLE,
+    apply_patches,
+    check_patches,
+    is_selected,
+    patch_error,
+    source_candidates,
+    substitute_warning,
+    unpack,
+)
 
 RECIPE = Path(__file__).with_name("kernel")
 DEFAULT_CONFIG = "arch/um/configs/x86_64_defconfig"  # UML's defaults, in the kernel's sources
@@ -40,8 +50,9 @@ TOOLS = {
     "dpkg-deb": "dpkg",
     "xz": "xz-utils",
 }
-SPACE_NEEDED = 4 * 2**30  # bytes: sources 1.7 GB unpacked, their package, and what is compiled
-_DRAFT_PREFIX = "building-"
+SPACE_NEEDED = 2 * 2**30  # bytes: the sources, their package, and what is compiled
+_STAMP = ".unpacked"  # a file in the build tree that says what the tree was made from
+_PRECOMPILED = "kernel/precompiled"  # in the build tree; make only builds below the folders that it knows
 #: A fixed build time, host and user. They feed the kernel's random numbers, so each build would otherwise simulate
 #: differently (the kernel's Documentation/kbuild/reproducible-builds.rst).
 _REPRODUCIBLE_BUILD = (
@@ -50,8 +61,8 @@ _REPRODUCIBLE_BUILD = (
     "KBUILD_BUILD_HOST=fenceline",
     "KBUILD_BUILD_VERSION=1",
 )
-#: Large folders that a UML kernel does not use.
-_UNUSED_SOURCES = ("*/drivers/gpu/drm/amd/include", "*/arch/*/boot/dts", "*/tools/perf")
+#: setpriv ends make if Fenceline is killed, so that it cannot disturb the next build.
+_MAKE = ("setpriv", "--pdeathsig", "TERM", "make", "ARCH=um", f"CC=bash {_PRECOMPILED}/cc.sh", *_REPRODUCIBLE_BUILD)
 _OUTPUTS = ("linux", "config")
 _APPROXIMATE_FILE_COUNT = 1450  # for progress messages
 
@@ -73,19 +84,29 @@ class VirtualKernel:
         text = self.binary.with_name("config").read_text()
         return frozenset(re.findall(r"^(CONFIG_\w+)=y$", text, re.M))
 
+    def compiler(self) -> str:
+        """Return the name and version of the compiler that built it."""
+        text = self.binary.with_name("config").read_text()
+        return "".join(re.findall(r'^CONFIG_CC_VERSION_TEXT="(.*)"$', text, re.M))
 
-def recipe_files() -> list[Path]:
-    """Return the files of the recipe: the patches in order, then the configuration."""
-    return [*sorted((RECIPE / "patches").glob("*.patch")), RECIPE / "guest.config"]
+
+def patch_files() -> list[Path]:
+    """Return the recipe's patches, in order."""
+    return sorted(RECIPE.glob("patches/*.patch"))
 
 
 def recipe_key() -> str:
-    """Return a hash of the patches and configuration. With the source version, it names a kernel in the cache."""
+    """Return a hash of the recipe and the pinned source. With the source version, it names a kernel in the cache."""
+    files = [*patch_files(), RECIPE / "guest.config", *sorted(RECIPE.glob("precompiled/*"))]
+    return hashlib.sha256(f"{PINNED_SOURCES[0].sha256} {_hash_files(files)}".encode()).hexdigest()[:16]
+
+
+def _hash_files(files: Iterable[Path]) -> str:
     digest = hashlib.sha256()
-    for path in recipe_files():
+    for path in files:
         content = path.read_bytes()
         digest.update(f"{path.name}\0{len(content)}\n".encode() + content)
-    return digest.hexdigest()[:16]
+    return digest.hexdigest()
 
 
 def _store() -> Path:
@@ -93,7 +114,7 @@ def _store() -> Path:
 
 
 def find_kernel() -> VirtualKernel | None:
-    """Return the cached kernel of the current recipe. Of several source versions, return the one built last."""
+    """Return the cached kernel of the current recipe. Of several versions, prefer the pinned, then the last built."""
     candidates = []
     for metadata_file in _store().glob(f"*-{recipe_key()}/kernel.json"):
         try:
@@ -102,47 +123,45 @@ def find_kernel() -> VirtualKernel | None:
             # An older kernel.json records no file sizes.
             if is_incomplete or not has_sizes(metadata_file.parent, metadata.get("sizes", {})):
                 continue
-            candidates.append(
-                (
-                    metadata_file.stat().st_mtime,
-                    VirtualKernel(metadata_file.with_name("linux"), metadata["source"], metadata["recipe"]),
-                )
-            )
+            kernel = VirtualKernel(metadata_file.with_name("linux"), metadata["source"], metadata["recipe"])
+            if is_selected(kernel.source):
+                rank = (kernel.source == PINNED_SOURCES[0].version, metadata_file.stat().st_mtime)
+                candidates.append((rank, kernel))
         except (OSError, ValueError, KeyError, AttributeError):
             continue
     return max(candidates, key=lambda candidate: candidate[0])[1] if candidates else None
 
 
 def ensure_kernel(progress: Callable[[str], None]) -> VirtualKernel:
-    """Return the kernel of the current recipe, and build it (10 to 20 minutes) unless it is cached.
+    """Return the kernel of the current recipe, and build it (5 to 10 minutes) unless it is cached.
 
     Raises:
         KernelBuildError: If a tool, disk space or the sources are missing, a patch does not apply, the sources do not
             know an option, or the compiler fails.
     """
-    if cached := find_kernel():
-        return cached
-    store = _store()
-    try:
-        store.mkdir(parents=True, exist_ok=True)
-    except OSError as error:
-        raise KernelBuildError(
-            f"can't use the cache {store}: {error.strerror}; set FENCELINE_CACHE to another folder"
-        ) from error
-    with builder_lock(store, progress, "the virtual machines' kernel"):
-        if cached := find_kernel():  # another process built it during the wait
-            return cached
-        for leftover in store.glob(f"{_DRAFT_PREFIX}*"):
-            progress(f"removing {leftover.name}, left by an interrupted build")
-            shutil.rmtree(leftover, ignore_errors=True)
-        _check_host(store)
-        work = Path(tempfile.mkdtemp(prefix=_DRAFT_PREFIX, dir=store))
+    kernel = find_kernel()
+    if kernel is None:
         try:
-            return _build(store, work, progress)
+            _store().mkdir(parents=True, exist_ok=True)
+            with builder_lock(_store(), progress, "the virtual machines' kernel"):
+                kernel = find_kernel() or _build(progress)  # another process may have built it during the wait
         except ToolError as error:
             raise KernelBuildError(f"can't build the virtual machines' kernel: {error}") from error
-        finally:
-            shutil.rmtree(work, ignore_errors=True)
+        except OSError as error:
+            raise KernelBuildError(
+                f"can't use the cache {cache_dir()}: {error}; set FENCELINE_CACHE to another folder"
+            ) from error
+    if warning := substitute_warning(kernel.source):
+        progress(warning)
+    return kernel
+
+
+def check_series(series: str, progress: Callable[[str], None]) -> str:
+    """Try the recipe's patches on a series of Linux. See ``kernel_source.check_patches``."""
+    log = _store() / "check.log"
+    log.parent.mkdir(parents=True, exist_ok=True)
+    log.write_text("")
+    return check_patches(patch_files(), series, log, progress)
 
 
 def _check_host(store: Path) -> None:
@@ -160,47 +179,96 @@ def _check_host(store: Path) -> None:
         )
 
 
-def _build(store: Path, work: Path, progress: Callable[[str], None]) -> VirtualKernel:
+def _build(progress: Callable[[str], None]) -> VirtualKernel:
+    _check_host(_store())
     start_s = HOST_CLOCK.now()
-    key = recipe_key()
-    log = store / f"{key}.log"  # outlives a failed build
+    log = _store() / f"{recipe_key()}.log"  # outlives a failed build
     log.write_text("")
-    progress(f"building the virtual machines' kernel (once, 10 to 20 minutes); log: {log}")
-    archive, version = fetch_source(work, log, progress)
-    tree = work / "tree"
+    progress(f"building the virtual machines' kernel (once, 5 to 10 minutes); log: {log}")
+    reasons = []
+    for source in source_candidates(log, progress):
+        try:
+            _unpack_unless_kept(source, log, progress)
+        except ToolError as error:
+            reasons.append(str(error))
+        else:
+            try:
+                _compile(source, log, progress)
+                return _install(source, log, progress, start_s)
+            except ToolError as error:
+                if source in PINNED_SOURCES:  # the recipe or the host is at fault, so other sources would not help
+                    raise
+                reasons.append(f"{source.version}: {error}")
+        progress(f"{reasons[-1]}; trying another version")
+    if not reasons:
+        supported = " or ".join(source.series for source in PINNED_SOURCES)
+        raise ToolError(f"Debian has no sources that match {VERSION_VARIABLE}; unset it, or set it to {supported}")
+    raise ToolError(f"{'; '.join(reasons)}; see {log}, or name a copy of the package in {LOCAL_VARIABLE}")
+
+
+def build_tree() -> Path:
+    """Return the folder with the sources and objects of the last build. It may be deleted between builds."""
+    return cache_dir() / "kernel-tree"
+
+
+def _unpack_unless_kept(source: Deb, log: Path, progress: Callable[[str], None]) -> None:
+    tree = build_tree()
+    # make notices neither a change of cc.sh nor of the lists of headers.
+    identity = f"{source.sha256} {_hash_files(sorted(RECIPE.glob('precompiled/*')))}"
+    if (tree / _STAMP).is_file() and (tree / _STAMP).read_text() == identity:
+        return
+    package = fetch_deb(source, log, progress)
+    progress(f"unpacking the sources of Linux {source.version}")
+    (tree / _STAMP).unlink(missing_ok=True)
+    shutil.rmtree(tree, ignore_errors=True)
     tree.mkdir()
-    progress(f"unpacking the sources of Linux {version}")
-    options = ["--use-compress-program=xz -T0", "--strip-components=1", *(f"--exclude={p}" for p in _UNUSED_SOURCES)]
-    run_logged(["tar", "-xf", str(archive), "-C", str(tree), *options], log, "unpacking the sources")
-    apply_patches(tree, log)
-    configure(tree, log)
-    progress(f"compiling with {_jobs()} jobs")
-    run_logged(
-        ["make", "ARCH=um", f"-j{_jobs()}", *_REPRODUCIBLE_BUILD, "linux"],
-        log,
-        "compiling the kernel",
-        cwd=tree,
-        on_tick=lambda: progress(f"compiled {compiled_files(log)} of some {_APPROXIMATE_FILE_COUNT} files"),
-    )
-    result = work / "result"
-    result.mkdir()
+    unpack(package, tree, log)
+    shutil.copytree(RECIPE / "precompiled", tree / _PRECOMPILED)
+    (tree / _STAMP).write_text(identity)
+
+
+def _compile(source: Deb, log: Path, progress: Callable[[str], None]) -> None:
+    tree = build_tree()
+    # After kill -9 or a power cut the stamp is missing, because the tree may then have half-written files.
+    suspended_stamp = (tree / _STAMP).replace(tree / f"{_STAMP}.busy")
+    try:
+        if failed := apply_patches(patch_files(), tree, log):
+            raise patch_error(failed, source, log)
+        configure(tree, log)
+        progress(f"compiling with {_jobs()} jobs")
+        headers = [f"{_PRECOMPILED}/{path.stem}.s" for path in sorted(RECIPE.glob("precompiled/*.c"))]
+        for targets in (headers, ["linux"]):
+            run_logged(
+                [*_MAKE, f"-j{_jobs()}", *targets],
+                log,
+                "compiling the kernel",
+                cwd=tree,
+                on_tick=lambda: progress(f"compiled {compiled_files(log)} of some {_APPROXIMATE_FILE_COUNT} files"),
+            )
+    finally:
+        suspended_stamp.replace(tree / _STAMP)
+
+
+def _install(source: Deb, log: Path, progress: Callable[[str], None], start_s: float) -> VirtualKernel:
+    """Copy the compiled kernel into the cache. Its kernel.json comes last, and makes it visible."""
+    tree, key = build_tree(), recipe_key()
+    folder = _store() / f"{source.version}-{key}"
+    shutil.rmtree(folder, ignore_errors=True)
+    folder.mkdir()
     # Keep the symbols for gdb (`fenceline replay`).
     run_logged(
-        ["strip", "--strip-debug", "-o", str(result / "linux"), str(tree / "linux")], log, "stripping the kernel"
+        ["strip", "--strip-debug", "-o", str(folder / "linux"), str(tree / "linux")], log, "stripping the kernel"
     )
-    shutil.copy2(tree / ".config", result / "config")
+    shutil.copy2(tree / ".config", folder / "config")
     facts = {
-        "source": version,
+        "source": source.version,
         "recipe": key,
-        "sizes": file_sizes(result, _OUTPUTS),
+        "sizes": file_sizes(folder, _OUTPUTS),
         "build_seconds": round(HOST_CLOCK.now() - start_s, 1),
     }
-    (result / "kernel.json").write_text(json.dumps(facts, indent=2) + "\n")
-    final = store / f"{version}-{key}"
-    shutil.rmtree(final, ignore_errors=True)
-    result.rename(final)
-    progress(f"built in {facts['build_seconds']:.0f} s: {final / 'linux'}")
-    return VirtualKernel(final / "linux", version, key)
+    (folder / "kernel.json").write_text(json.dumps(facts, indent=2) + "\n")
+    progress(f"built in {facts['build_seconds']:.0f} s: {folder / 'linux'}")
+    return VirtualKernel(folder / "linux", source.version, key)
 
 
 def compiled_files(log: Path) -> int:
@@ -212,73 +280,14 @@ def _jobs() -> int:
     return len(os.sched_getaffinity(0))
 
 
-def fetch_source(work: Path, log: Path, progress: Callable[[str], None]) -> tuple[Path, str]:
-    """Download the kernel sources, and return their archive and version.
-
-    The series is that of the guest image's UML kernel or, without an image, that of Debian's current one.
-    """
-    progress("reading Debian's package list")
-    options = private_apt(work, log)
-    image = find_any_image()
-    series = _series(kernel_in(image).version if image else _candidate_version(options, "user-mode-linux"))
-    package = f"linux-source-{series}"
-    version = _candidate_version(options, package)
-    if not version:
-        raise KernelBuildError(
-            f"can't build the virtual machines' kernel: Debian has no package {package} (any more), the sources of "
-            "the UML kernel of the guest image; rebuild the image: fenceline image build"
-        )
-    progress(f"downloading {package} {version} (some 170 MB)")
-    debs = work / "apt/debs"
-    run_logged(["apt-get", *options, "download", package], log, f"downloading {package}", cwd=debs)
-    (deb,) = debs.glob("*.deb")
-    run_logged(["dpkg-deb", "-x", str(deb), str(work / "root")], log, f"unpacking {deb.name}")
-    archives = sorted((work / "root/usr/src").glob("linux-source-*.tar.*"))
-    if not archives:
-        raise KernelBuildError(f"can't build the virtual machines' kernel: no sources in {deb.name}; see {log}")
-    return archives[0], version
-
-
-def _series(version: str) -> str:
-    """Return the series ``7.2`` for ``7.2.13`` (a kernel version) or ``7.2um1`` (a Debian version)."""
-    match = re.match(r"\d+\.\d+", version)
-    if not match:
-        raise KernelBuildError(
-            f"can't build the virtual machines' kernel: no version of a UML kernel in "
-            f"{version!r}; the guest image has one: fenceline image build"
-        )
-    return match[0]
-
-
-def _candidate_version(options: list[str], package: str) -> str:
-    """Return the version of ``package`` that apt would install, or an empty string."""
-    policy = subprocess.run(["apt-cache", *options, "policy", package], capture_output=True, text=True)
-    match = re.search(r"Candidate: (\d\S*)", policy.stdout)
-    return match[1] if match else ""
-
-
-def apply_patches(tree: Path, log: Path) -> None:
-    """Apply the recipe's patches to ``tree``. Raise KernelBuildError, naming the patch, if one does not apply."""
-    for path in recipe_files():
-        if path.suffix != ".patch":
-            continue
-        try:
-            run_logged(["patch", "-p1", "--forward", "--fuzz=0", "-i", str(path)], log, f"patch {path.name}", cwd=tree)
-        except ToolError as error:
-            raise KernelBuildError(
-                f"can't build the virtual machines' kernel: {path.name} does not apply to these "
-                f"sources; see {log}, and adapt {path}"
-            ) from error
-
-
 def configure(tree: Path, log: Path) -> None:
-    """Merge the recipe's options into UML's defaults. Raise KernelBuildError if one does not take effect."""
+    """Merge the recipe's options into UML's defaults. Raise ToolError if one does not take effect."""
     wanted = (RECIPE / "guest.config").read_text()
     (tree / ".config").write_text((tree / DEFAULT_CONFIG).read_text() + wanted)
-    run_logged(["make", "-s", "ARCH=um", "olddefconfig"], log, "configuring the kernel", cwd=tree)
+    run_logged([*_MAKE, "-s", "olddefconfig"], log, "configuring the kernel", cwd=tree)
     if differing := config_differences(wanted, (tree / ".config").read_text()):
-        raise KernelBuildError(
-            "can't build the virtual machines' kernel: the sources do not give what guest.config "
+        raise ToolError(
+            "the sources do not give what guest.config "
             f"asks for: {', '.join(differing)}; adapt {RECIPE / 'guest.config'}"
         )
 

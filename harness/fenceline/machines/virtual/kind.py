@@ -54,6 +54,11 @@ class Virtual:
 
         return recipe_key()
 
+    def check_patches(self, series: str, progress: Callable[[str], None]) -> str:
+        from fenceline.machines.virtual.kernel_build import check_series
+
+        return check_series(series, progress)
+
     def clock(self, seed: int) -> Clock:
         from fenceline.machines.virtual.clock import VirtualClock
         from fenceline.machines.virtual.network.sockets import VirtualPoller
@@ -80,7 +85,7 @@ class Virtual:
         kernel = self.compiled_kernel()
         if kernel is None:  # compiling must happen before the simulation pins this process to one CPU
             raise HostError(
-                "the virtual driver's kernel is not built yet: fenceline kernel build (10 to 20 minutes, once)"
+                "the virtual driver's kernel is not built yet: fenceline kernel build (5 to 10 minutes, once)"
             )
         missing = missing_kernel_feature(context.fabric.topology, kernel.options())
         if missing:
