@@ -9,7 +9,7 @@ RUN apt-get update \
     && apt-get clean
 
 COPY . /tmp/fenceline
-RUN python3 -m venv /opt/fenceline && /opt/fenceline/bin/pip install --no-cache-dir /tmp/fenceline
+RUN python3 -m venv /opt/fenceline && /opt/fenceline/bin/pip install --no-cache-dir -c /tmp/fenceline/script/constraints.txt /tmp/fenceline
 
 ENV PATH=/opt/fenceline/bin:$PATH
 ENV LANG=C.UTF-8

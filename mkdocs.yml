@@ -50,6 +50,7 @@ nav:
       - reference/attach.md
       - reference/run-folder.md
       - reference/platforms.md
+      - reference/downloads.md
       - reference/driver-parity.md
       - reference/benchmarks.md
       - reference/defects.md

@@ -143,7 +143,6 @@ def test_a_plugin_can_add_a_stack(tmp_path):
 
 #: The files that may name a driver, with the reason. Do not add to this list.
 DRIVERS_ALLOWED = {
-    "harness/fenceline/machines/virtual/kernel_build.py": "the virtual driver's kernel is User-Mode Linux too",
     "harness/fenceline/report/history.py": "the driver's name identifies the saved runs that used virtual time",
 }
 

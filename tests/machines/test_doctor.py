@@ -8,6 +8,7 @@ from pathlib import Path
 
 import pytest
 
+from fenceline.core.errors import HostError
 from fenceline.host.packages import host_packages
 from fenceline.machines.doctor import checks
 from fenceline.machines.doctor.checks import GIB, State
@@ -49,6 +50,7 @@ class FakeHost(HostInfo):
             "without_root": [],
             "many_ids": True,
             "sandbox": "",
+            "mirror": "http://m.test/debian",
         }
         self.values = values | changes
         FakeHost.last = self
@@ -79,6 +81,11 @@ class FakeHost(HostInfo):
 
     def image(self):
         return self.values["image"]
+
+    def debian_mirror(self):
+        if not self.values["mirror"]:
+            raise HostError("no mirror")
+        return self.values["mirror"]
 
     def exists(self, path):
         optional = {Path("/dev/kvm"): "kvm_device", libvirt_checks.LIBFAKETIME: "faketime"}
@@ -164,7 +171,7 @@ RED = [
     ("mmdebstrap", {"image": None, **programs("mmdebstrap")}, "missing", "", "mmdebstrap", NONE),
     ("mkfs.ext4", {"image": None, **programs("mkfs.ext4")}, "missing", "", "e2fsprogs", NONE),
     ("patchelf", {"image": None, **programs("patchelf")}, "missing", "", "patchelf", NONE),
-    ("linux.uml", programs("linux.uml"), "missing", "", "apt-get install user-mode-linux", BOTH),
+    ("Debian mirror", {"image": None, "mirror": ""}, "missing", "can't be built", "no mirror", NONE),
     ("uml_mconsole", programs("uml_mconsole"), "missing", "", "apt-get install uml-utilities", KVM),
     ("libvirtd", programs("libvirtd"), "missing", "", "apt-get install libvirt-daemon", UML),
     (
@@ -229,7 +236,8 @@ RED = [
     ),
     ("leftovers", {"journals": ["1a2b3c4d"]}, "note", "1a2b3c4d", "", BOTH),
     ("without root", {"without_root": ["no user namespaces (sysctl x)"]}, "note", "sysctl x", "", BOTH),
-    ("without root", {"euid": 1000, "many_ids": False}, "note", "apt-get install uidmap", "", BOTH),
+    ("without root", {"euid": 1000, "many_ids": False}, "missing", "subordinate", "install uidmap", BOTH),
+    ("without root", {"euid": 1000, "many_ids": False, "image": None}, "missing", "", "install uidmap", NONE),
 ]
 
 
@@ -276,7 +284,7 @@ def test_bootstrap_installs_everything_that_a_bare_host_lacks():
     assert {"bison", "iproute2", "qemu-utils"} <= set(named)
     assert f"apt-get install {' '.join(named)}\n" in format_report(bare)  # all packages in one line
     installed = host_packages()
-    assert set(named) - {"apt", "dpkg"} <= set(installed)  # every Debian has these two
+    assert set(named) <= set(installed)
 
 
 def test_examining_the_real_host_is_quick():

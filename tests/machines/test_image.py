@@ -22,7 +22,6 @@ from fenceline.machines.image.guest_image import ImageError, find_image, recipe_
 from fenceline.machines.image.rootfs import read_packages
 from fenceline.machines.kinds import DRIVERS
 from fenceline.machines.uml import kernel as uml_kernel
-from fenceline.machines.uml.kernel import UmlKernelError
 from fenceline.model.guest import Guest
 from fenceline.model.load import load_topology
 from tests.checks import assert_shell
@@ -310,20 +309,6 @@ def test_an_interrupted_build_ends_its_children(tmp_path):
     with pytest.raises(Stop):
         rootfs._run_logged(Sandbox(writable=[lock]), ["sh", "-c", script], tmp_path / "log", watch)
     assert subprocess.run(["flock", "--nonblock", lock, "true"], check=False).returncode == 0
-
-
-def test_no_kernel_at_all_is_one_clear_message(tmp_path, monkeypatch):
-    def unreachable(*_):
-        raise UmlKernelError("mirror down")
-
-    monkeypatch.setattr(uml_kernel, "_fetch", unreachable)
-    monkeypatch.setattr(uml_kernel, "HOST_BINARY", tmp_path / "none")
-    # otherwise the cached fallback kernel would be used
-    monkeypatch.setattr(uml_kernel, "cache_dir", lambda: tmp_path / "cache")
-    messages: list[str] = []
-    with pytest.raises(UmlKernelError, match="mirror down.*install it"):
-        uml_kernel.fetch_uml_kernel(tmp_path / "out", tmp_path / "out", tmp_path / "log", messages.append)
-    assert "unstable: mirror down" in messages[0] and "trying another one" in messages[0]
 
 
 @pytest.fixture

@@ -6,7 +6,7 @@ import pytest
 
 from fenceline.core.errors import HostError
 from fenceline.machines.image import apt
-from fenceline.machines.image.apt import AptSource, debian_source, parse_sources, read_host_sources, release_sources
+from fenceline.machines.image.apt import parse_sources, release_sources
 
 ONE_LINE = "# main\ndeb [arch=amd64 signed-by=/k.gpg] http://m.test/debian bookworm main contrib # x\ndeb-src x y z\n"
 DEB822 = """Types: deb
@@ -55,45 +55,67 @@ def test_apt_sources_in_both_forms():
     ]
     assert both[3].signed_by == "" and both[3].suites == ("./",)
     assert both[1].suites == ("bookworm", "bookworm-updates")
-    assert debian_source(both).uri == "http://m.test/debian"
 
 
-@pytest.mark.parametrize(
-    "sources",
-    [
-        [],
-        [AptSource("http://m.test/ubuntu", ("noble",), ("main",))],
-        [AptSource("http://m.test/x", ("trixie-security",), ("main",))],
-    ],
-)
-def test_a_missing_debian_source_is_reported(sources):
-    with pytest.raises(HostError, match="apt sources.*FENCELINE_MIRROR"):
-        debian_source(sources)
+def suites_for(release: str) -> list[str]:
+    """Return "ARCHIVE SUITE" for each of a guest's sources."""
+    return [line.rpartition("/")[2].removesuffix(" main") for line in release_sources(release)]
 
 
-@pytest.mark.parametrize("host", ["bookworm", "trixie"])
-@pytest.mark.parametrize("guest", ["bookworm", "trixie"])
-def test_the_guest_release_is_independent_of_the_host(monkeypatch, tmp_path, host, guest):
-    monkeypatch.setattr(apt, "KEYRING", tmp_path / "none")
-    sources = [*parse_sources(DEB822.replace("bookworm", host)), AptSource("http://own.test/x", (host,), ("extra",))]
-    assert release_sources(guest, sources) == [
-        f"deb http://m.test/debian {guest} main",
-        f"deb http://m.test/debian {guest}-updates main",
-        f"deb http://m.test/security {guest}-security main",
-    ]
-    assert release_sources("sid", sources) == ["deb http://m.test/debian sid main"]
+def test_a_vendors_archive_is_not_taken_for_debians(archives, tmp_path):
+    vendor = archives.publish("debian", "bookworm", signer="vendor")
+    archives.publish("debian", "bookworm-security", signer="vendor")
+    mirror = archives.publish("ubuntu-security-team", "bookworm")
+    vendor_lines = (
+        f"[signed-by={tmp_path}/vendor.gpg] {vendor} {suite}" for suite in ("bookworm", "bookworm-security")
+    )
+    archives.configure(*vendor_lines, f"{mirror} bookworm")
+    assert suites_for("bookworm") == ["ubuntu-security-team bookworm"]
 
 
-def test_a_host_without_updates_has_none_for_its_guests(monkeypatch, tmp_path):
-    keyring = tmp_path / "keys.gpg"
-    keyring.touch()
-    monkeypatch.setattr(apt, "KEYRING", keyring)
-    assert release_sources("trixie", parse_sources(ONE_LINE)) == [
-        f"deb [signed-by={keyring}] http://m.test/debian trixie main"
-    ]
+def test_an_ubuntu_host_uses_debians_default_mirror(archives, tmp_path):
+    (tmp_path / "mirrors.txt").write_text(archives.publish("azure", "noble", signer="vendor"))
+    archives.configure(*(f"mirror+file:{tmp_path}/mirrors.txt {suite}" for suite in ("noble", "noble-security")))
+    expected = ["default bookworm", "default bookworm-updates", "default-security bookworm-security"]
+    for line in expected:
+        archives.publish(*line.split())
+    assert suites_for("bookworm") == expected
 
 
-def test_the_mirror_can_be_overridden(monkeypatch):
-    monkeypatch.setattr(apt, "host_source_files", list)
-    monkeypatch.setenv(apt.MIRROR_VARIABLE, "http://named.test/debian")
-    assert debian_source(read_host_sources()).uri == "http://named.test/debian"
+def test_a_list_of_debian_mirrors_is_expanded(archives, tmp_path):
+    (tmp_path / "mirrors.txt").write_text(f"# near\nfile:/gone\n{archives.publish('near', 'trixie')}/\tpriority:1\n")
+    archives.configure(f"mirror+file://{tmp_path}/mirrors.txt trixie")
+    assert suites_for("trixie") == ["near trixie"]
+
+
+def test_a_guest_of_another_release_has_updates_only_if_the_host_has(archives):
+    for suite in ("trixie", "trixie-updates", "sid"):
+        main = archives.publish("main", suite)
+    security = archives.publish("security", "trixie-security")
+    archives.configure(f"{security} bookworm-security", f"{main} bookworm", f"{main} bookworm-updates")
+    assert suites_for("trixie") == ["main trixie", "main trixie-updates", "security trixie-security"]
+    assert suites_for("sid") == ["main sid"]
+    archives.configure(f"{main} bookworm")
+    assert suites_for("trixie") == ["main trixie"]
+
+
+def test_each_rejected_source_is_named_if_there_is_no_mirror(archives):
+    archives.configure(f"{archives.publish('vendor', 'bookworm', signer='vendor')} bookworm")
+    with pytest.raises(HostError, match="vendor is not signed by a key in .*default has no bookworm.*FENCELINE_MIRROR"):
+        release_sources("bookworm")
+
+
+def test_a_named_mirror_is_the_only_one_and_may_have_its_own_key(archives, monkeypatch, tmp_path):
+    archives.publish("default", "bookworm")
+    named = archives.publish("named", "bookworm", signer="vendor")
+    monkeypatch.setenv(apt.MIRROR_VARIABLE, named)
+    with pytest.raises(HostError, match="named is not signed"):
+        release_sources("bookworm")
+    archives.configure(f"[signed-by={tmp_path}/vendor.gpg] {named} bookworm")
+    assert suites_for("bookworm") == ["named bookworm"]
+
+
+def test_a_missing_keyring_is_named(archives):
+    apt.KEYRING.unlink()
+    with pytest.raises(HostError, match="apt-get install debian-archive-keyring"):
+        release_sources("bookworm")

@@ -1,19 +1,18 @@
-"""Choosing the UML kernel: the newest that works, else the last working download, else the host's."""
+"""Choosing the UML kernel: the pinned one, or else another that works."""
 
 from __future__ import annotations
 
-import json
 import shutil
 import subprocess
 from pathlib import Path
 
 import pytest
 
-from fenceline.machines.image.debs import ToolError, private_apt
-from fenceline.machines.uml import kernel, verification
+from fenceline.machines.uml import kernel
 from fenceline.machines.uml.kernel import fetch_uml_kernel, relocate_kernel
 from fenceline.machines.uml.verification import MODULES, UmlKernelError, verify_kernel
 from tests.fakes import fake_image
+from tests.machines.debian_archive import deb_of
 
 BOOTS = 'echo "Linux version 9.9"; case "$*" in *seccomp=on*) echo "seccomp ... OK";; esac; echo "VFS: no root"'
 PANICS = 'echo "Linux version 9.9"; exit 1'
@@ -54,70 +53,42 @@ def test_a_rejected_kernel_is_reported(tmp_path, changes, words):
         verify_kernel(make_kernel(tmp_path, **changes), tmp_path / "modules", tmp_path / "log")
 
 
-@pytest.mark.parametrize(
-    ("apt_output", "words"),
-    [
-        (
-            "E: Release file for http://m.test/unstable/InRelease is expired (invalid since 9d).",
-            "has expired: .*MIRROR",
-        ),
-        ("E: Failed to fetch", "reading Debian unstable's package list failed"),
-    ],
-)
-def test_an_outdated_mirror_is_reported(tmp_path, monkeypatch, apt_output, words):
-    (tmp_path / "bin").mkdir()
-    apt = tmp_path / "bin/apt-get"
-    apt.write_text(f"#!/bin/sh\necho '{apt_output}'\nexit 100\n")
-    apt.chmod(0o755)
-    monkeypatch.setenv("PATH", str(tmp_path / "bin"), prepend=":")
-    monkeypatch.setenv("FENCELINE_MIRROR", "http://m.test")
-    with pytest.raises(ToolError, match=words):
-        private_apt(tmp_path / "work", tmp_path / "log")
-
-
 @pytest.fixture
-def fetch_kernel(tmp_path, monkeypatch):
-    """Return a function that fetches a kernel. Debian's newest behaves as ``newest``, and the host has none."""
-    monkeypatch.setenv("FENCELINE_CACHE", str(tmp_path / "cache"))
-    monkeypatch.setattr(kernel, "HOST_BINARY", tmp_path / "none")
+def fetch_kernel(archives, tmp_path, monkeypatch):
+    """Return a function that fetches a kernel from a mirror with these versions. Those of the series 7.5 panic."""
+    monkeypatch.setattr(kernel, "PINNED_KERNEL", deb_of("user-mode-linux_7.2um1"))
+    monkeypatch.setattr(kernel, "PINNED_LIBC", deb_of("libc6_2.43"))
     monkeypatch.setattr(kernel, "_set_library_path", lambda *_: None)
-    messages: list[str] = []
+    monkeypatch.setattr(kernel, "run_logged", lambda argv, *_: shutil.copy(*argv[2:]))
+    monkeypatch.setattr(
+        kernel, "_assemble", lambda root, folder, _: make_kernel(folder, PANICS if any(root.glob("*_7.5*")) else BOOTS)
+    )
 
-    def fetch(newest: str, version: str):
-        def take(out: Path, log: Path) -> str:
-            make_kernel(out, newest, version=version)
-            (out / "lib").mkdir()
-            return f"{version}um1"
+    def fetch(versions: str, libc: str = "2.43"):
+        archives.publish("default", "bookworm")
+        archives.publish("default", "testing", f"libc6_{libc}", *(f"user-mode-linux_{v}" for v in versions.split()))
+        return fetch_uml_kernel(tmp_path / "out", tmp_path / "out", tmp_path / "log", print)
 
-        monkeypatch.setattr(kernel, "_from_unstable", take)
-        out = tmp_path / f"out-{version}"
-        return fetch_uml_kernel(out, out, tmp_path / "log", messages.append), out
-
-    fetch.messages = messages
     return fetch
 
 
-def test_the_newest_kernel_is_selected_and_recorded(fetch_kernel):
-    kernel, out = fetch_kernel(BOOTS, "9.9.1")
-    assert (kernel.version, kernel.package, kernel.source, kernel.seccomp) == ("9.9.1", "9.9.1um1", "unstable", True)
-    assert json.loads((out / "uml-kernel.json").read_text())["package"] == "9.9.1um1" and not fetch_kernel.messages
+@pytest.mark.parametrize(
+    ("versions", "libc", "expected"),
+    [
+        ("7.2um1 7.2um2 7.3um1", "2.43", "7.2um1"),
+        ("7.2um1 7.2um2", "2.44", "7.2um1"),
+        ("7.2um2 7.3um1", "2.44", "7.2um2"),
+        ("6.12um1 7.4um1 7.5um1", "2.44", "7.4um1"),
+    ],
+)
+def test_the_pinned_kernel_is_preferred_and_a_substitute_is_named(fetch_kernel, capsys, versions, libc, expected):
+    assert fetch_kernel(versions, libc).package == expected
+    assert (f"{expected}, not the pinned 7.2um1" in capsys.readouterr().out) == (expected != "7.2um1")
 
 
-def test_the_last_working_kernel_is_used_if_the_newest_does_not_boot(fetch_kernel):
-    fetch_kernel(BOOTS, "9.9.1")
-    fetch_kernel(BOOTS, "9.9.2")
-    kernel, _ = fetch_kernel(PANICS, "9.9.3")
-    assert (kernel.version, kernel.package, kernel.source) == ("9.9.2", "9.9.2um1", "kept")
-    assert "unstable: the UML kernel" in fetch_kernel.messages[0] and "does not boot" in fetch_kernel.messages[0]
-    assert fetch_kernel(BOOTS, "9.9.4")[0].version == "9.9.4"
-
-
-def test_all_reasons_are_reported_if_no_kernel_works(fetch_kernel, monkeypatch):
-    monkeypatch.setattr(verification, "BOOT_TIMEOUT_S", 0.2)
-    with pytest.raises(
-        UmlKernelError, match="unstable: .*does not boot.*kept: no earlier download worked.*host: .*user-mode-linux"
-    ):
-        fetch_kernel(PANICS, "9.9.1")
+def test_all_reasons_are_reported_if_no_kernel_works(fetch_kernel):
+    with pytest.raises(UmlKernelError, match="7.2um1: no intact copy.*7.5um1: .*does not boot.*FENCELINE_PACKAGES"):
+        fetch_kernel("7.5um1")
 
 
 def test_a_kernel_whose_cache_was_moved_finds_its_library_again(tmp_path):

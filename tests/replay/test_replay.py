@@ -20,6 +20,7 @@ from fenceline.replay.debugger import Breakpoint, BreakpointError, Debugger, Qui
 from fenceline.replay.prompt import Prompt
 from fenceline.replay.saved_run import NotReplayableError, differences, feature_file, load_saved
 from fenceline.scenario import run as run_module
+from tests.fakes import fake_image
 
 
 class FakeRun:
@@ -271,10 +272,15 @@ def test_a_machine_that_is_still_booting_refuses_commands(lines):
 def folder(tmp_path, monkeypatch):
     monkeypatch.setattr(run_module, "code_key", lambda: "c0de")
     monkeypatch.setattr(
-        "fenceline.machines.virtual.kernel_build.find_kernel", lambda: SimpleNamespace(source="7.2", recipe="k")
+        "fenceline.machines.virtual.kernel_build.find_kernel",
+        lambda: SimpleNamespace(source="7.2", recipe="k", compiler=lambda: "gcc 12"),
     )
     monkeypatch.setattr(run_module, "required_key", lambda guest, groups: "im")
     monkeypatch.setattr(run_module, "find_any_image", lambda: SimpleNamespace(key="im"))
+    image, built = fake_image(tmp_path), []
+    image.packages.write_text("libqb=2.0.6\nlsof=4\nnginx=1\n")
+    monkeypatch.setattr("fenceline.replay.saved_run.ensure_image", lambda *_: built.append(image))
+    monkeypatch.setattr(run_module, "find_image", lambda guest, groups: next(iter(built), None))
     (tmp_path / "events.jsonl").write_text("{}\n")
     (tmp_path / "topology.yaml").write_text(dump_topology(load_topology("web-iscsi")))
 
@@ -289,8 +295,11 @@ def folder(tmp_path, monkeypatch):
     return write
 
 
-def test_a_run_of_this_installation_is_replayable(folder):
-    assert differences(load_saved(folder())) == []
+PACKAGES = {"libqb": "2.0.6", "lsof": "4", "nginx": "1", "the kernel's compiler": "gcc 12"}
+
+
+def test_a_run_of_this_installation_is_replayable(folder, web):
+    assert differences(load_saved(folder(packages=PACKAGES)), web, print) == []
 
 
 @pytest.mark.parametrize(
@@ -299,10 +308,13 @@ def test_a_run_of_this_installation_is_replayable(folder):
         ({"code": "other"}, "Fenceline's own code: .*then other, here c0de"),
         ({"versions": {"kernel": "7.1 k", "image": "im"}}, r"kernel: .*then 7\.1 k, here 7\.2 k"),
         ({"versions": {"kernel": "7.2 k", "image": "old"}}, "guest image: .*then old, here im"),
+        ({"packages": PACKAGES | {"libqb": "2.0.5"}}, r"^packages: libqb \(then 2.0.5, here 2.0.6\): import"),
+        ({"packages": {"gone": "1"}}, r"gone \(then 1, here absent\).*lsof \(then absent, here 4\)"),
+        ({"packages": PACKAGES | {"the kernel's compiler": "gcc 14"}}, r"compiler \(then gcc 14, here gcc 12\)"),
     ],
 )
-def test_differences_from_this_installation_are_listed(folder, run_info, output):
-    assert re.search(output, "; ".join(differences(load_saved(folder(**run_info)))))
+def test_differences_from_this_installation_are_listed(folder, web, run_info, output):
+    assert re.search(output, "; ".join(differences(load_saved(folder(**run_info)), web, print)))
 
 
 def test_a_run_in_real_time_is_not_replayable(folder):

@@ -3,10 +3,8 @@
 from __future__ import annotations
 
 import platform
-import shutil
 
 from fenceline.core.errors import HostError
-from fenceline.core.places import documentation, search_path
 
 _REMEDY = "use Debian 12 or 13 on x86-64, for example in a virtual machine, which needs no KVM"
 
@@ -27,10 +25,8 @@ def require_supported_host() -> None:
     """
     if problem := platform_problem():
         raise HostError(problem)
+    from fenceline.machines.image.apt import require_apt
     from fenceline.machines.image.guest_image import find_any_image
 
-    if not shutil.which("apt-get", path=search_path()) and find_any_image() is None:
-        raise HostError(
-            f"this host has no apt, which builds the guest image: {_REMEDY}; "
-            f"or use a container: {documentation('how-to/container.md')}"
-        )
+    if find_any_image() is None:
+        require_apt()

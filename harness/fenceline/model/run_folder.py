@@ -68,6 +68,7 @@ class _Facts(BaseModel):
     repeated: bool = False  # whether the test id ends with the number of the repetition
     point_ns: int = 0  # when this run performed the action of a step "at every moment between ..."
     versions: dict[str, str | None] | None = None
+    packages: dict[str, str] = {}  # in virtual time: the version of each package in the guests
     sha256: dict[str, str] = {}  # see ``run_hashes``
     given: _TopologyReference | None = None  # the topology and the overrides that the scenario named
 

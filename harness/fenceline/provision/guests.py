@@ -100,12 +100,15 @@ class Guests:
     def versions(self, driver: str) -> dict[str, str]:
         """Return the versions that machines of ``driver`` run: image, kernel, and the packages that affect failover."""
         wanted = tuple(dict.fromkeys((*FAILOVER_PACKAGES, *self._deb_packages)))
-        per_image = [versions_in(image, driver, wanted) for image in dict.fromkeys(self.images.values())]
-        # if guests differ, list each version in the order of the nodes
-        return {
-            name: " and ".join(dict.fromkeys(versions[name] for versions in per_image if name in versions))
-            for name in dict.fromkeys(name for versions in per_image for name in versions)
-        }
+        return merge_versions([versions_in(image, driver, wanted) for image in dict.fromkeys(self.images.values())])
+
+
+def merge_versions(per_image: Sequence[dict[str, str]]) -> dict[str, str]:
+    """Merge the {name: version} of several images. Versions that differ are joined with "and", in that order."""
+    return {
+        name: " and ".join(dict.fromkeys(versions[name] for versions in per_image if name in versions))
+        for name in dict.fromkeys(name for versions in per_image for name in versions)
+    }
 
 
 def versions_in(image: GuestImage, driver: str, wanted: Sequence[str] = FAILOVER_PACKAGES) -> dict[str, str]:

@@ -15,6 +15,7 @@ from fenceline.core.places import shipped
 from fenceline.core.project import Project, ini_words
 from fenceline.core.trust import ALLOW_EXECUTABLE
 from fenceline.machines.drivers import DRIVERS, is_repeatable, repeatable_driver
+from fenceline.machines.image.guest_image import ensure_image
 from fenceline.model.host_access import image_paths, is_inside, named_folders
 from fenceline.model.load import check_executable, check_paths, load_run_topology
 from fenceline.model.run_folder import (
@@ -25,6 +26,7 @@ from fenceline.model.run_folder import (
     read_run_file,
     run_file,
 )
+from fenceline.model.topology import Topology
 from fenceline.report.explanation.commands import pytest_options
 from fenceline.scenario.options import FEATURES_INI
 from fenceline.scenario.run import software_fingerprint
@@ -98,25 +100,38 @@ def check_trust(saved: SavedRun, project: Project) -> None:
     check_paths(image_paths(topology), named_folders(saved.folder, project.topologies), str(file))
 
 
-def differences(saved: SavedRun) -> list[str]:
-    """Return a line for each difference between this installation and the one that made the run.
+def differences(saved: SavedRun, topology: Topology, progress: Callable[[str], None]) -> list[str]:
+    """Return a line for each difference between this installation and the one that made the run of ``topology``.
+
+    The topology must be trusted: its images are built first, because only then are their packages known.
 
     Raises:
-        TopologyError: If the run's topology cannot be read.
+        ImageError: If an image is missing and cannot be built.
     """
-    current, recorded = map(
-        _versions, (software_fingerprint(saved.driver, load_run_topology(saved.folder)), saved.facts)
-    )
+    for guest in topology.guests:
+        ensure_image(progress, guest, topology.package_groups)
+    fingerprint = software_fingerprint(saved.driver, topology)
+    current, recorded = _versions(fingerprint), _versions(saved.facts)
     remedies = {
         "code": "Fenceline's own code: check out the version that made the run",
-        "kernel": "the virtual machines' kernel: check out its recipe, then run fenceline kernel build",
+        "kernel": "the virtual machines' kernel: check out its recipe, set FENCELINE_KERNEL_VERSION to its version, "
+        "then run fenceline kernel build",
         "image": "the guest image: check out its recipe, then run fenceline image build; or the run used --deb",
     }
-    return [
+    lines = [
         f"{remedy} (then {recorded.get(name)}, here {current[name]})"
         for name, remedy in remedies.items()
         if recorded.get(name) != current[name]
     ]
+    then, here = saved.facts.get("packages"), fingerprint["packages"]
+    if then and then != here:  # a run of version 0.2 has no packages, and differs in its code
+        changes = ", ".join(
+            f"{name} (then {then.get(name, 'absent')}, here {here.get(name, 'absent')})"
+            for name in sorted({*then, *here})
+            if then.get(name) != here.get(name)
+        )
+        lines.append(f"packages: {changes}: import the other host's cache into an empty FENCELINE_CACHE")
+    return lines
 
 
 def _versions(facts: dict[str, Any]) -> dict[str, str]:

@@ -22,7 +22,8 @@ from fenceline.core.interrupts import uninterrupted
 from fenceline.core.paths import replace_file
 from fenceline.judge.verdict import judge, judgement_to_json
 from fenceline.machines.drivers import DRIVERS
-from fenceline.machines.image.guest_image import find_any_image, required_key
+from fenceline.machines.image.guest_image import find_any_image, find_image, required_key
+from fenceline.machines.kinds import CompilesKernel
 from fenceline.model.event import trace_hash
 from fenceline.model.load import dump_topology
 from fenceline.model.run_folder import HASHED, run_hashes
@@ -30,12 +31,14 @@ from fenceline.model.topology import Topology
 from fenceline.model.verdict import CheckResult, Judgement, Verdict
 from fenceline.observe.log import EventLog
 from fenceline.observe.node_logs import NodeLogs
+from fenceline.provision.guests import merge_versions
 
 
 def software_fingerprint(driver: str, topology: Topology) -> dict[str, Any]:
     """Return what a deterministic run depends on besides its seed, with the keys of run.json.
 
-    These are ``code``, a hash of Fenceline's code, and the ``versions`` of this installation's kernel and image.
+    These are ``code``, a hash of Fenceline's code, the ``versions`` of this installation's kernel and image, and
+    the ``packages`` that they were built from.
     """
     image = find_any_image()
     keys = (required_key(topology.guest_of(node), topology.package_groups) for node in topology.nodes)
@@ -45,7 +48,21 @@ def software_fingerprint(driver: str, topology: Topology) -> dict[str, Any]:
             "kernel": (image and DRIVERS.find(driver).kernel(image)) or "none",
             "image": " and ".join(dict.fromkeys(keys)),
         },
+        "packages": _package_versions(driver, topology),
     }
+
+
+def _package_versions(driver: str, topology: Topology) -> dict[str, str]:
+    """Return {name: version} for the packages in the topology's cached images, and for the kernel's compiler.
+
+    An image's key covers only its recipe: built a week later, it has Debian's updates.
+    """
+    images = dict.fromkeys(filter(None, (find_image(guest, topology.package_groups) for guest in topology.guests)))
+    packages = merge_versions([image.versions() for image in images])
+    kind = DRIVERS.find(driver)
+    if isinstance(kind, CompilesKernel) and (kernel := kind.compiled_kernel()):
+        packages["the kernel's compiler"] = kernel.compiler()
+    return packages
 
 
 @dataclass(frozen=True)
@@ -228,6 +245,8 @@ class Run:
             try:
                 self._save_hashes()
                 if self.log.clock.is_repeatable:
+                    # the run may have built its image and kernel after it began
+                    self.note(packages=_package_versions(self.info.driver, self.topology))
                     self.bursts = sum(event.kind == "burst" for event in events)
                     # two runs are identical if their hashes of the events (course) and of the traffic are equal
                     self.note(course=trace_hash(events), traffic=self.log.clock.traffic, bursts=self.bursts)

@@ -11,6 +11,7 @@ of fault and cluster state that were rarely tested. ``--keep`` selects a soak te
 from __future__ import annotations
 
 import argparse
+import contextlib
 import sqlite3
 from collections.abc import Iterator
 from contextlib import contextmanager
@@ -217,10 +218,16 @@ def sample_soak(soak: Soak, pool: ClusterPool, outcome: Outcome) -> bool:
 def replay(args: argparse.Namespace) -> int:
     """Run a schedule again, ``args.times`` times."""
     from fenceline.chaos.schedule import check_schedule, topology_of
+    from fenceline.replay.saved_run import NotReplayableError, differences, load_saved
     from fenceline.report.history import NAME
 
     project, schedule = current_project(), load_schedule_or_run(args.schedule)
-    check_schedule(schedule, topology_of(schedule, project.topologies), args.schedule)
+    topology = topology_of(schedule, project.topologies)
+    check_schedule(schedule, topology, args.schedule)
+    path = latest_run(project.runs) if args.schedule == LATEST else Path(args.schedule)
+    with contextlib.suppress(NotReplayableError):  # only a run in virtual time records what it depends on
+        for difference in differences(load_saved(path if path.is_dir() else path.parent), topology, log_progress):
+            log_progress(f"this installation differs in {difference}")
     folder, outcomes, status = output_folder(project, args.output, "replay"), [], 0
     try:
         with console_runner(

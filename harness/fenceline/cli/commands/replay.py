@@ -16,6 +16,7 @@ DIVERGED = 1
 def replay(args: argparse.Namespace) -> int:
     """Replay a saved run up to a moment, and then open the prompt or run the commands of ``--exec``."""
     from fenceline.cli.commands.runs import run_folder
+    from fenceline.model.load import load_run_topology
     from fenceline.replay.debugger import Debugger, QuitReplay, parse_breakpoint
     from fenceline.replay.prompt import Prompt
     from fenceline.replay.saved_run import NotReplayableError, check_trust, differences, load_saved, run_again
@@ -24,12 +25,15 @@ def replay(args: argparse.Namespace) -> int:
     saved = load_saved(run_folder(args.run_folder, runs_dir(args.runs_dir)).absolute())
     project = current_project()
     check_trust(saved, project)
-    if (differing := differences(saved)) and not args.force:
+    differing = differences(saved, load_run_topology(saved.folder), log_progress)
+    if differing and not args.force:
         raise NotReplayableError(
             f"{saved.folder}: this installation differs in "
             + "; ".join(differing)
             + "; --force replays it regardless, and reports where it diverges"
         )
+    for difference in differing:
+        log_progress(f"this installation differs in {difference}")
     prompt = Prompt()
 
     def on_pause(debugger: Debugger) -> None:

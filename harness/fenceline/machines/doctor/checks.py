@@ -13,6 +13,7 @@ from dataclasses import dataclass
 from enum import StrEnum
 from pathlib import Path
 
+from fenceline.core.errors import HostError
 from fenceline.core.places import cache_dir
 from fenceline.core.trust import NO_SANDBOX
 from fenceline.host.rootless import missing_capabilities
@@ -152,6 +153,16 @@ def check_image(host: HostInfo) -> Check:
     return Check("guest image", State.OK, ", ".join([str(cached_image.folder), *kernels]))
 
 
+def check_mirror(host: HostInfo) -> Check:
+    """Check that a Debian mirror answers, unless the guest image has been built."""
+    if host.image() is not None:
+        return Check("Debian mirror", State.OK, "not needed: the guest image is in the cache")
+    try:
+        return Check("Debian mirror", State.OK, host.debian_mirror())
+    except HostError as error:
+        return Check("Debian mirror", State.MISSING, "the guest image can't be built", str(error), (BUILD,))
+
+
 def _space_check(
     name: str, folder: Callable[[], Path], needed: Callable[[HostInfo], int], variable: str, *needed_by: str
 ) -> Callable[[HostInfo], Check]:
@@ -281,8 +292,9 @@ def check_rootless(host: HostInfo) -> Check:
     if host.euid() != 0 and not host.has_subordinate_ids():
         return Check(
             "without root",
-            State.NOTE,
-            "clusters can run, but building the guest image and some disks needs subordinate ids: apt-get install "
-            "uidmap, and add a line for your user to /etc/subuid and /etc/subgid",
+            State.MISSING,
+            "building the guest image and some disks needs subordinate ids",
+            "apt-get install uidmap, and add a line for your user to /etc/subuid and /etc/subgid",
+            (BUILD,),
         )
     return Check("without root", State.OK, "ordinary users can run clusters")

@@ -14,7 +14,8 @@ from fenceline.core.distribution import DISTRIBUTION
 from fenceline.core.places import search_path
 from fenceline.host import rootless, sandbox
 from fenceline.journal.journal import state_dir
-from fenceline.machines.image.guest_image import GuestImage, find_any_image
+from fenceline.machines.image.apt import debian_mirrors, without_password
+from fenceline.machines.image.guest_image import DEFAULT_GUEST, GuestImage, find_any_image
 
 _LOCK_GRACE_S = 2.0  # the owner of a younger journal may not have locked it yet
 
@@ -62,6 +63,10 @@ class HostInfo:
 
     def image(self) -> GuestImage | None:
         return find_any_image()
+
+    def debian_mirror(self) -> str:
+        """Return the address of the mirror that an image build would use. Raise HostError if there is none."""
+        return without_password(next(debian_mirrors(DEFAULT_GUEST.release)).uri)
 
     def exists(self, path: Path) -> bool:
         return path.exists()

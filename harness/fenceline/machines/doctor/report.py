@@ -21,6 +21,7 @@ def all_checks() -> tuple[Callable[[HostInfo], Check], ...]:
         *(check for kind in DRIVERS.values() for check in kind.checks()),
         host_checks.check_netem,
         host_checks.check_image,
+        host_checks.check_mirror,
         *host_checks.SPACE_CHECKS,
         host_checks.check_memory,
         host_checks.check_cores,

@@ -10,6 +10,7 @@ import contextlib
 import os
 import re
 import shlex
+import shutil
 import subprocess
 import tempfile
 from collections.abc import Iterable, Iterator
@@ -17,6 +18,7 @@ from dataclasses import dataclass, replace
 from pathlib import Path
 
 from fenceline.core.errors import HostError
+from fenceline.core.places import documentation, search_path
 
 #: Debian's archive keys, from the package debian-archive-keyring, which Ubuntu has too.
 KEYRING = Path("/usr/share/keyrings/debian-archive-keyring.gpg")
@@ -42,6 +44,15 @@ class AptSource:
         """Return the sources.list line for "main" of ``suite``. ``targets`` limits the indexes that apt fetches."""
         options = f"signed-by={self.signed_by or KEYRING}" + (f" target={targets}" if targets else "")
         return f"deb [{options}] {self.uri} {suite} main"
+
+
+def require_apt() -> None:
+    """Raise HostError if this host has no apt."""
+    if not shutil.which("apt-get", path=search_path()):
+        raise HostError(
+            "this host has no apt, which builds guest images and kernels: use Debian 12 or 13, for example in a "
+            f"virtual machine, which needs no KVM; or use a container: {documentation('how-to/container.md')}"
+        )
 
 
 def host_source_files() -> list[Path]:

@@ -34,6 +34,7 @@ from fenceline.core.places import cache_dir, documentation, search_path
 from fenceline.host import rootless
 from fenceline.host.sandbox import require_sandbox
 from fenceline.machines.image import debugfs
+from fenceline.machines.image.apt import require_apt
 from fenceline.machines.image.rootfs import (
     LAYER,
     OUTPUTS,
@@ -334,11 +335,11 @@ def remove_tree(folder: Path) -> None:
 
 
 def _check_host(store: Path) -> None:
+    require_apt()
     needed = {
         "mmdebstrap": "mmdebstrap",
         "patchelf": "patchelf",
         "mkfs.ext4": "e2fsprogs",
-        "apt-get": "apt",
     }
     missing = sorted({package for tool, package in needed.items() if not shutil.which(tool, path=search_path())})
     if missing:

@@ -21,6 +21,7 @@ from fenceline.core.cache import file_sizes, has_sizes, is_truncated
 from fenceline.core.clock import HOST_CLOCK
 from fenceline.core.errors import HostError
 from fenceline.core.places import cache_dir
+from fenceline.machines.image.apt import require_apt
 from fenceline.machines.image.build_log import ToolError, run_logged
 from fenceline.machines.image.debs import LOCAL_VARIABLE, Deb, fetch_deb
 from fenceline.machines.image.guest_image import builder_lock
@@ -46,8 +47,6 @@ TOOLS = {
     "bison": "bison",
     "bc": "bc",
     "patch": "patch",
-    "apt-get": "apt",
-    "dpkg-deb": "dpkg",
     "xz": "xz-utils",
 }
 SPACE_NEEDED = 2 * 2**30  # bytes: the sources, their package, and what is compiled
@@ -158,6 +157,7 @@ def ensure_kernel(progress: Callable[[str], None]) -> VirtualKernel:
 
 def check_series(series: str, progress: Callable[[str], None]) -> str:
     """Try the recipe's patches on a series of Linux. See ``kernel_source.check_patches``."""
+    require_apt()
     log = _store() / "check.log"
     log.parent.mkdir(parents=True, exist_ok=True)
     log.write_text("")
@@ -165,6 +165,7 @@ def check_series(series: str, progress: Callable[[str], None]) -> str:
 
 
 def _check_host(store: Path) -> None:
+    require_apt()
     missing = sorted({package for tool, package in TOOLS.items() if not shutil.which(tool)})
     if missing:
         raise KernelBuildError(
