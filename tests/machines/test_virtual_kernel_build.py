@@ -77,7 +77,7 @@ def test_a_kernel_with_a_corrupt_record_is_not_found(cache):
 
 
 def test_a_missing_compiler_is_named(monkeypatch, cache):
-    monkeypatch.setattr(kernel_build.shutil, "which", lambda tool: None if tool in ("gcc", "flex") else "/bin/x")
+    monkeypatch.setattr(kernel_build.shutil, "which", lambda tool, **_: None if tool in ("gcc", "flex") else "/bin/x")
     with pytest.raises(KernelBuildError, match="not installed: flex, gcc; try: apt-get install flex gcc"):
         kernel_build.ensure_kernel(print)
 
@@ -115,7 +115,7 @@ def test_the_build_reports_its_progress(monkeypatch, tmp_path):
 
 def test_too_little_space_is_reported(monkeypatch):
     monkeypatch.setattr(kernel_build, "SPACE_NEEDED", 2**60)
-    monkeypatch.setattr(kernel_build.shutil, "which", lambda tool: "/bin/x")
+    monkeypatch.setattr(kernel_build.shutil, "which", lambda tool, **_: "/bin/x")
     with pytest.raises(KernelBuildError, match="GiB needed; free some space, or set FENCELINE_CACHE"):
         kernel_build.ensure_kernel(print)
 
