@@ -5,6 +5,7 @@ from __future__ import annotations
 import base64
 import gzip
 import json
+from unittest import mock
 
 import pytest
 
@@ -296,3 +297,33 @@ def test_the_agent_does_not_keep_the_host_busy_with_short_lines(tmp_path):
     stream.read()
     lines = [line for _, data, _ in stream.pending for line in data["text"].split("\n")]
     assert len(lines) < 20_000 and lines[-1] == f"[fenceline: {100_001 - len(lines)} lines dropped]"
+
+
+def test_the_agent_is_behind_until_it_has_sent_the_end_of_a_large_write(tmp_path):
+    stream = agent.LogStream({"files": [str(tmp_path / "log")]})
+    (tmp_path / "log").write_text(("x" * 9000 + "\n") * 300 + "last\n")
+    reports_of(stream)
+    assert stream.is_behind()
+    stream.read()
+    stream.read()
+    assert stream.is_behind()
+    assert reports_of(stream)[-1][1]["text"].endswith("last") and not stream.is_behind()
+
+
+def test_the_agent_reads_a_truncated_log_without_waiting_for_another_write(tmp_path):
+    (tmp_path / "log").write_text("an old line\n")
+    tail = agent.LogTail(str(tmp_path / "log"))
+    (tmp_path / "log").write_text("new\n")
+    assert tail.read() == ["new"]
+
+
+@pytest.mark.parametrize("sizes", [{}, None], ids=["from the boot", "restarted"])
+def test_the_agent_reports_the_records_that_the_kernel_overwrote(monkeypatch, sizes):
+    monkeypatch.setattr(agent, "KERNEL_LOG", "/dev/null")
+    monkeypatch.setattr(agent, "take_log_sizes", lambda: sizes)
+    monkeypatch.setattr(agent.LogStream, "_written_files", lambda self: [])
+    reads = [b"3,7,1,-;a\n", BlockingIOError, BrokenPipeError, b"3,50,2,-;b\n", BlockingIOError, BlockingIOError]
+    with mock.patch.object(agent.os, "read", side_effect=reads):
+        stream = agent.LogStream({"kernel": True})
+        reports = reports_of(stream) + reports_of(stream)
+    assert reports[-1][1]["text"] == "[fenceline: 42 lines dropped]\n3,50,2,-;b"

@@ -149,6 +149,15 @@ def test_the_log_of_a_silent_node_proves_nothing(context, tmp_path, emit):
     context.run.close_node_logs()
 
 
+def test_the_log_of_a_node_with_unsent_lines_proves_nothing(context, tmp_path, emit):
+    context.run.log.node_logs = NodeLogs(tmp_path, context.cluster.topology.stack.log_format, context.run.log)
+    emit(None, "ready", service="web")
+    ticking = context.clock.every(0.25, lambda: emit("rs-01", "tick", logs_behind=True))
+    with ticking, pytest.raises(Undecided, match="may be incomplete"):
+        commands.log_does_not_contain(context, "error", A)
+    context.run.close_node_logs()
+
+
 def test_fail_count(context):
     context.cluster.stack.fail_count = lambda resource, node: 2 * (node == "rs-01")
     (resource, *_) = context.state().resources

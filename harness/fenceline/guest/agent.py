@@ -5,7 +5,8 @@ which holds the files and boot commands of one node, as in cloud-init. The seed 
 topology needs them: ``membership`` (from the stack), ``drbdwatch`` and ``machinewatch``.
 
 Each observation is one line {"kind", "data"} without a time; the host timestamps it on arrival. Every 250 ms the agent
-also sends a tick, a line without data, which shows that the node is running and that the agent gets CPU time.
+also sends a tick, which shows that the node is running and that the agent gets CPU time. It has no data, except
+``logs_behind`` while log lines are waiting to be read or sent.
 
 Usage: agent.py [CONFIG], where CONFIG is a JSON file (default /etc/fenceline/agent.json):
 
@@ -48,6 +49,8 @@ LISTENERS_FILE = "/sys/kernel/tcp_listeners"  # exists only in virtual time (ker
 TICK_S = 0.250
 PORT_POLL_S = 0.100
 KERNEL_LOG = "/dev/kmsg"
+KERNEL_RECORDS_PER_READ = 4096
+DROP_NOTE = "[fenceline: {} lines dropped]"
 LOG_SIZES_FILE = "/run/fenceline-log-sizes"  # the output of `wc -c` for the log files, at the start of this boot
 LOG_PAUSE_S = 0.020  # between two reads of the logs, so that a burst of lines does not wake the agent for each
 LOG_BYTES_PER_S, LOG_BURST_BYTES = 64 * 1024, 1024 * 1024  # for each log; lines beyond these limits are dropped
@@ -233,6 +236,7 @@ class LogTail:
 
     def __init__(self, path, offset=None):
         self.path = path
+        self.has_more = False  # whether the last read stopped before the end
         self._fd = -1
         self._rest = b""
         self._open(offset)
@@ -253,20 +257,22 @@ class LogTail:
         lines = self._read_new_lines()
         with contextlib.suppress(OSError):
             status = os.stat(self.path)
-            if status.st_ino != self._inode:  # rotated; the old file has been read to its end
+            if status.st_ino != self._inode and not self.has_more:  # rotated; the old file has been read to its end
                 os.close(self._fd)
                 self._fd = -1
                 self._open()
                 lines += self._read_new_lines()
-            elif status.st_size < os.lseek(self._fd, 0, os.SEEK_CUR):
+            elif status.st_ino == self._inode and status.st_size < os.lseek(self._fd, 0, os.SEEK_CUR):
                 os.lseek(self._fd, 0, os.SEEK_SET)
                 self._rest = b""
+                lines += self._read_new_lines()
         return lines
 
     def _read_new_lines(self):
         lines = []
         for _ in range(16):  # at most 1 MiB per call, so that a flood does not starve the other checks
             chunk = os.read(self._fd, 65536) if self._fd >= 0 else b""
+            self.has_more = bool(chunk)
             if not chunk:
                 break
             *complete_lines, self._rest = (self._rest + chunk).split(b"\n")
@@ -283,22 +289,28 @@ class KernelTail:
     def __init__(self, from_boot):
         self.fd = os.open(KERNEL_LOG, os.O_RDONLY | os.O_NONBLOCK)
         self._is_booting = from_boot
-        if not from_boot:
-            os.lseek(self.fd, 0, os.SEEK_END)
+        self._last_number = None
+        self.has_more = True
+        while not from_boot and self.has_more:  # seeking would not tell the number of the last record
+            self.read()
 
     def read(self):
         """Return the new records. Of the kernel's hundreds of boot messages, only warnings and errors are returned."""
         records = []
-        while len(records) < 4096:
+        while len(records) < KERNEL_RECORDS_PER_READ:
             try:
                 record = os.read(self.fd, 8192).partition(b"\n")[0].decode("utf-8", "replace")
-            except BrokenPipeError:  # records were overwritten
+            except BrokenPipeError:  # records were overwritten; the next number tells how many
                 continue
             except BlockingIOError:
                 break
+            number = int(record.split(",", 2)[1])
+            if self._last_number is not None and number > self._last_number + 1:
+                records.append(DROP_NOTE.format(number - self._last_number - 1))
+            self._last_number = number
             if not (self._is_booting and record[:2] in ("5,", "6,", "7,")):
                 records.append(record[:LOG_LINE_LENGTH])
-        self._is_booting = False
+        self._is_booting, self.has_more = False, len(records) >= KERNEL_RECORDS_PER_READ
         return records
 
 
@@ -358,6 +370,10 @@ class LogStream:
             with contextlib.suppress(OSError), open(path, "rb") as file:
                 self._queue_file(os.path.basename(path), file.read(LOG_BURST_BYTES))
 
+    def is_behind(self):
+        """Return whether something is left to read or to send. No descriptor signals the rest of a large write."""
+        return bool(self.pending or self.unreported_drops) or any(tail.has_more for tail in self._tails)
+
     def _within_budget(self, tail, lines):
         kept, total = [], len(lines) + self.unreported_drops.pop(tail, 0)
         if total and len(self.pending) * LOG_CHUNK_BYTES > 4 * LOG_BURST_BYTES:  # the host does not read
@@ -369,7 +385,7 @@ class LogStream:
                 break
             self._budgets[tail] -= cost
             kept.append(line)
-        return kept if len(kept) == total else [*kept, f"[fenceline: {total - len(kept)} lines dropped]"]
+        return kept if len(kept) == total else [*kept, DROP_NOTE.format(total - len(kept))]
 
     def _written_files(self):
         try:
@@ -539,8 +555,9 @@ class Agent:
                 self.check_keys()
                 next_ports = now + PORT_POLL_S
             if now >= next_tick:
-                self.out.put("tick", {})
-                if self.logs.watch_new_folders() or self.logs.unreported_drops:
+                is_behind = self.logs.is_behind()
+                self.out.put("tick", {"logs_behind": True} if is_behind else {})
+                if self.logs.watch_new_folders() or is_behind:
                     self.check_logs()
                 self.check_lines()
                 self.check_drbd()
