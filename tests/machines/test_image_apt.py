@@ -119,3 +119,9 @@ def test_a_missing_keyring_is_named(archives):
     apt.KEYRING.unlink()
     with pytest.raises(HostError, match="apt-get install debian-archive-keyring"):
         release_sources("bookworm")
+
+
+@pytest.mark.parametrize("key", ["/home/o'brien/key.gpg", '"/my keys/key.gpg"'])
+def test_only_double_quotes_are_special_in_a_sources_options(key):
+    (source,) = apt.parse_sources(f"deb [arch=amd64 signed-by={key}] file:/vendor trixie main")
+    assert source.signed_by == key.strip('"')

@@ -9,7 +9,6 @@ from __future__ import annotations
 import contextlib
 import os
 import re
-import shlex
 import shutil
 import subprocess
 import tempfile
@@ -95,7 +94,7 @@ def _parse_one_line(text: str) -> list[AptSource]:
         if not match or len(match["rest"].split()) < 2:
             continue
         uri, suite, *components = match["rest"].split()
-        options = dict(option.split("=", 1) for option in shlex.split(match["opts"] or "") if "=" in option)
+        options = {key: value.strip('"') for key, value in re.findall(r'([\w-]+)=("[^"]*"|\S*)', match["opts"] or "")}
         sources.append(AptSource(uri, (suite,), tuple(components), options.get("signed-by", "")))
     return sources
 
