@@ -134,7 +134,7 @@ def _forms(line: Event) -> list[str]:
 
 
 def _wait_for_lines(context: ScenarioContext, node: str | None) -> list[str]:
-    """Wait until the lines written so far have arrived. Return the running nodes whose agent is silent."""
+    """Wait until the lines written so far have arrived. Return the running nodes whose lines have not."""
     cluster, now_ns, silent = context.cluster, context.clock.now_ns(), []
     for name in filter(cluster.is_running, [node] if node else cluster.topology.nodes):
         silent.append(name)
@@ -142,7 +142,8 @@ def _wait_for_lines(context: ScenarioContext, node: str | None) -> list[str]:
             # The node may be booting, and its first sign of life may have been on its way already.
             within = cluster.boot_deadline
             first, _ = context.run.log.wait_for(is_event("tick", name), within, "a sign of life", now_ns)
-            context.run.log.wait_for(is_event("tick", name), within, "a sign of life", first.t_ns + 1)
+            has_caught_up = is_event("tick", name, logs_behind=None)
+            context.run.log.wait_for(has_caught_up, within, "the rest of the log", first.t_ns + 1)
             silent.pop()
     return silent
 
@@ -174,7 +175,7 @@ def log_does_not_contain(context: ScenarioContext, pattern: str, node: str | Non
         raise AssertionError(f"{line.node} logged: {line.source}: {line.data['line']}")
     _require_all_lines(context, name)
     if silent:
-        raise Undecided(f"the agent of {silent[0]} does not report, so its log may be incomplete")
+        raise Undecided(f"the agent of {silent[0]} does not report or is behind, so its log may be incomplete")
 
 
 @then_now_or_within(

@@ -9,6 +9,7 @@ import pytest
 
 from fenceline.chaos.disk_limit import trim
 from fenceline.cli import main
+from fenceline.config.adopt.acceptance import read_rows
 from fenceline.core.clock import HostClock
 from fenceline.judge import judge
 from fenceline.observe.log import EventLog
@@ -122,3 +123,18 @@ def test_the_matrix_does_not_leave_out_an_altered_run_in_silence(folder, capsys)
     remove_line(folder)
     assert main(["matrix", "--runs-dir", str(folder.parent)]) == 2
     assert "BROKEN: " in capsys.readouterr().err
+
+
+def test_an_edited_verdict_does_not_reach_the_history(folder):
+    path = folder / "verdict.json"
+    path.write_text(path.read_text().replace("FAIL", "PASS"))
+    assert [figures.verdict for figures in history.load(folder.parent)] == ["BROKEN"]
+    assert main(["judge", str(folder)]) == 1  # the evidence is intact
+
+
+@pytest.mark.parametrize("name", ["run.json", "events.jsonl", "topology.yaml"])
+@pytest.mark.parametrize("damage", [Path.unlink, lambda path: path.write_text("{")], ids=["removed", "cut"])
+def test_acceptance_does_not_leave_out_a_damaged_run(folder, name, damage):
+    """An earlier run of the scenario, which may have passed, would count instead."""
+    damage(folder / name)
+    assert [row.verdict for row in read_rows(folder.parent, {"shows": {}})] == ["BROKEN"]

@@ -14,6 +14,7 @@ from fenceline.cli import main
 from fenceline.cli.commands.chaos import output_folder
 from fenceline.core.project import Project, ProjectError
 from fenceline.report.retention import delete_expired
+from fenceline.scenario.run import Run
 
 
 @pytest.fixture
@@ -85,3 +86,16 @@ def test_pytest_applies_the_setting_of_a_generated_project(project, option, stay
     folder = old_folder(project.runs, 1)
     done = subprocess.run([sys.executable, "-m", "pytest", "topologies", option], cwd=project.root, timeout=600)
     assert done.returncode == pytest.ExitCode.NO_TESTS_COLLECTED and folder.exists() == stays
+
+
+@pytest.mark.parametrize("suffix", ["", "-keep", "-4711"])
+@pytest.mark.parametrize("is_campaign", [False, True])
+def test_a_folder_stays_if_the_user_has_added_to_its_name(project, monkeypatch, is_campaign, suffix):
+    monkeypatch.setattr("fenceline.cli.commands.chaos.mark_in_use", lambda folder: None)
+    folder = output_folder(project, None, "a") if is_campaign else Run.new_folder(project.runs, "a")
+    old_folder(folder, 1)
+    folder = folder.rename(f"{folder}{suffix}")
+    for path in (folder, *folder.iterdir()):
+        os.utime(path, (0, 0))
+    delete_expired(project, print)
+    assert folder.exists() == bool(suffix)

@@ -63,6 +63,7 @@ def test_the_runs_description_is_written_first(run, web):
     assert sorted(path.name for path in run.folder.iterdir()) == [
         "events.jsonl",
         "logs.jsonl",
+        "name.txt",
         "run.json",
         "topology.yaml",
     ]

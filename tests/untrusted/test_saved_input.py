@@ -223,7 +223,7 @@ def test_an_event_with_nonsense_data_gets_a_message(kind, data, tmp_path, capsys
     assert f"BROKEN: evidence: the log is damaged: the data of {kind} at 6.000 s" in capsys.readouterr().out
     assert "events.jsonl: an event's data" in refusal(capsys, "chaos", "replay", run)
     refusal(capsys, "matrix", "--runs-dir", run.parent)
-    assert read_row(run, {}) is None
+    assert read_row(run, {}).verdict == "BROKEN"
 
 
 @pytest.mark.parametrize(

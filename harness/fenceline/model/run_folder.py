@@ -16,7 +16,7 @@ from typing import Any
 from pydantic import BaseModel, ConfigDict, Field, ValidationError
 
 from fenceline.core.errors import FencelineError
-from fenceline.core.paths import UnsafePathError, UnusablePathError, confined
+from fenceline.core.paths import UnsafePathError, UnusablePathError, confined, replace_file
 from fenceline.model.documents import MAX_DOCUMENT_BYTES, errors_text, parse_json, regular_file
 
 MAX_EVENT_LOG_BYTES = 2 * 2**30
@@ -24,6 +24,8 @@ MAX_EVENT_LOG_BYTES = 2 * 2**30
 HASHED = {"hashed": True}
 _HASHED_TEXT = re.compile(rb'"hashed":\s*true')
 _HASHED_FILES = ("events.jsonl", "topology.yaml")
+#: Holds the name with which the folder of a run or a campaign was created.
+NAME_FILE = "name.txt"
 
 
 class AlteredRunError(FencelineError, ValueError):
@@ -70,6 +72,7 @@ class _Facts(BaseModel):
     versions: dict[str, str | None] | None = None
     packages: dict[str, str] = {}  # in virtual time: the version of each package in the guests
     sha256: dict[str, str] = {}  # see ``run_hashes``
+    verdict_sha256: str = ""  # of verdict.json, from which the history takes its figures
     given: _TopologyReference | None = None  # the topology and the overrides that the scenario named
 
 
@@ -168,6 +171,16 @@ def check_hashes(folder: Path) -> None:
     for name, actual in run_hashes(folder).items():
         if saved.get(name) != actual:
             raise AlteredRunError(f"{folder / name} was changed, and does not match its hash in run.json")
+
+
+def record_name(folder: Path) -> None:
+    """Save the name of a new run's or campaign's ``folder`` in it. Raise OSError if that fails."""
+    replace_file(folder / NAME_FILE, folder.name)
+
+
+def was_renamed(folder: Path) -> bool:
+    """Return whether ``folder`` has another name than ``record_name`` saved. Raise OSError if that is unreadable."""
+    return (folder / NAME_FILE).exists() and read_run_file(folder, NAME_FILE) != folder.name.encode()
 
 
 def without_repetition(test_id: str) -> str:

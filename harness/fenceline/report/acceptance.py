@@ -97,21 +97,25 @@ class LiveRun:
 
 
 def read_row(folder: Path, diagnostics: dict[str, list[dict[str, Any]]]) -> Row | None:
-    """Return the row for the run in ``folder``, or None if it is not a complete run.
+    """Return the row for the run in ``folder``, or None if it is not a complete run. A damaged one is BROKEN.
 
     ``diagnostics`` holds, by scenario name, the diagnostics that the scenario demonstrates.
     """
+    name = folder.name
     try:
         info = read_run_facts(folder)
-        name = str(info.get("scenario", folder.name))
+        name = str(info.get("scenario", name))
         events, topology = load_run(folder)
         with reporting_bad_events(folder):
             judgement = judge(events, topology)
             picture = "" if judgement.verdict is Verdict.PASS else timeline_svg(events, topology, judgement)
     except AlteredRunError as error:
         return Row(name, Verdict.BROKEN, error.reason, folder=str(folder))
-    except (OSError, ValueError, TopologyError):
-        return None
+    except (OSError, ValueError, TopologyError) as error:
+        if not (folder / "verdict.json").exists():
+            return None
+        reason = f"the run is damaged ({error}): restore or remove {folder}"
+        return Row(name, Verdict.BROKEN, reason, folder=str(folder))
     worst = worst_failover(judgement)
     redundancy = judgement.figures.get("redundancy") or {}
     return Row(

@@ -165,7 +165,7 @@ def record_run(db: sqlite3.Connection, folder: Path | str) -> bool:
     folder = Path(folder).resolve()
     try:
         info = read_run_facts(folder)
-        verdict = _checked_verdict(folder)
+        verdict = _checked_verdict(folder, info.get("verdict_sha256"))
         topology = read_run_file(folder, "topology.yaml")
         figures = verdict["figures"]
         row = (
@@ -211,11 +211,14 @@ def record_run(db: sqlite3.Connection, folder: Path | str) -> bool:
     return not replaced
 
 
-def _checked_verdict(folder: Path) -> Any:
+def _checked_verdict(folder: Path, saved_hash: str | None) -> Any:
     """Return the content of a run's verdict.json. A run that was altered is BROKEN, and has no outages."""
-    verdict = parse_json(read_run_file(folder, "verdict.json"))
+    content = read_run_file(folder, "verdict.json")
+    verdict = parse_json(content)
     try:
         check_hashes(folder)
+        if saved_hash not in (None, hashlib.sha256(content).hexdigest()):  # older runs have none
+            raise AlteredRunError(f"{folder / 'verdict.json'} was changed, and does not match its hash in run.json")
     except AlteredRunError as error:
         figures = dict.fromkeys(verdict["figures"], 0)
         return {"verdict": Verdict.BROKEN, "reason": error.reason, "outages": [], "figures": figures}

@@ -7,6 +7,7 @@ The folder holds everything needed to judge and inspect the run: ``run.json`` (s
 from __future__ import annotations
 
 import contextlib
+import hashlib
 import json
 import platform
 import re
@@ -26,7 +27,7 @@ from fenceline.machines.image.guest_image import find_any_image, find_image, req
 from fenceline.machines.kinds import CompilesKernel
 from fenceline.model.event import trace_hash
 from fenceline.model.load import dump_topology
-from fenceline.model.run_folder import HASHED, run_hashes
+from fenceline.model.run_folder import HASHED, record_name, run_hashes
 from fenceline.model.topology import Topology
 from fenceline.model.verdict import CheckResult, Judgement, Verdict
 from fenceline.observe.log import EventLog
@@ -114,6 +115,7 @@ class Run:
         while True:
             try:
                 folder.mkdir()
+                record_name(folder)
                 return folder
             except FileExistsError:  # another worker began the same scenario in the same millisecond
                 number += 1
@@ -250,7 +252,9 @@ class Run:
                     self.bursts = sum(event.kind == "burst" for event in events)
                     # two runs are identical if their hashes of the events (course) and of the traffic are equal
                     self.note(course=trace_hash(events), traffic=self.log.clock.traffic, bursts=self.bursts)
-                replace_file(self.folder / "verdict.json", judgement_to_json(judgement))
+                verdict = judgement_to_json(judgement).encode(errors="replace")
+                self.note(verdict_sha256=hashlib.sha256(verdict).hexdigest())
+                replace_file(self.folder / "verdict.json", verdict)
             except OSError as error:
                 if judgement.verdict is not Verdict.FAIL:
                     reason = f"{self.folder}: can't write the verdict: {error.strerror}"

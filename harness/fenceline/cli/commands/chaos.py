@@ -55,6 +55,8 @@ def output_folder(project: Project, chosen: str | None, name: str) -> Path:
     Raises:
         HostError: If it cannot be created.
     """
+    from fenceline.model.run_folder import record_name
+
     if chosen:
         folder = Path(chosen).absolute()
     else:
@@ -62,6 +64,8 @@ def output_folder(project: Project, chosen: str | None, name: str) -> Path:
     try:
         folder.mkdir(parents=True, exist_ok=True)
         mark_in_use(folder)  # until the command exits
+        if not chosen:
+            record_name(folder)
     except OSError as error:
         raise HostError(f"{folder}: {error.strerror}; name another folder with --output") from error
     return folder

@@ -93,6 +93,7 @@ def sweep(args: argparse.Namespace) -> int:
 def _keep_for_resuming(folder: Path, store: CampaignStore) -> bool:
     """After Ctrl-C, return whether the sweep can be resumed. If no run had finished, remove its folder."""
     from fenceline.chaos.campaign_store import EPISODES
+    from fenceline.model.run_folder import NAME_FILE
 
     if any(episode.outcome is not None for episode in store.episodes()):
         log_progress(f"interrupted: resume with the same command and --output {folder}")
@@ -101,6 +102,7 @@ def _keep_for_resuming(folder: Path, store: CampaignStore) -> bool:
     store.path.unlink()
     with contextlib.suppress(OSError):  # Other files in the folder are not ours to remove.
         (folder / EPISODES).rmdir()
+        (folder / NAME_FILE).unlink(missing_ok=True)
         folder.rmdir()
     log_progress("interrupted before the first run finished: nothing is kept")
     return False

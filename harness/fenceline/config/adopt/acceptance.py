@@ -254,7 +254,7 @@ def read_rows(folder: Path, adoption: dict[str, Any]) -> list[Row]:
     runs = confined(folder, RUNS) if (folder / RUNS).is_dir() else folder
     rows: dict[str, Row] = {}
     for path in sorted(runs.iterdir()) if runs.is_dir() else ():
-        if not (path / "events.jsonl").is_file():
+        if not any((path / name).is_file() for name in ("events.jsonl", "verdict.json")):
             continue
         confined(runs, f"{path.name}/run.json")  # raises if a symbolic link leads outside
         row = read_row(path, adoption["shows"])
