@@ -146,7 +146,6 @@ def test_a_log_is_followed_through_rotation_and_truncation(tmp_path):
     path.write_text("three\n")
     assert tail.read() == ["two", "three"]
     path.write_text("4\n")
-    assert tail.read() == []  # truncated: noticed now
     assert tail.read() == ["4"]
     missing = agent.LogTail(str(tmp_path / "later"))
     assert missing.read() == []

@@ -310,13 +310,6 @@ def test_the_agent_is_behind_until_it_has_sent_the_end_of_a_large_write(tmp_path
     assert reports_of(stream)[-1][1]["text"].endswith("last") and not stream.is_behind()
 
 
-def test_the_agent_reads_a_truncated_log_without_waiting_for_another_write(tmp_path):
-    (tmp_path / "log").write_text("an old line\n")
-    tail = agent.LogTail(str(tmp_path / "log"))
-    (tmp_path / "log").write_text("new\n")
-    assert tail.read() == ["new"]
-
-
 @pytest.mark.parametrize("sizes", [{}, None], ids=["from the boot", "restarted"])
 def test_the_agent_reports_the_records_that_the_kernel_overwrote(monkeypatch, sizes):
     monkeypatch.setattr(agent, "KERNEL_LOG", "/dev/null")
