@@ -44,6 +44,7 @@ def pytest_calls(monkeypatch):
     """The arguments of each pytest that a replay starts. Nothing here gets as far as machines."""
     calls = []
     monkeypatch.setattr(pytest, "main", lambda arguments, plugins: calls.append(arguments))
+    monkeypatch.setattr("fenceline.replay.saved_run.ensure_image", lambda *_: None)
     monkeypatch.setattr(local_runner, "ClusterPool", lambda *_, **__: pytest.fail("machines would be built"))
     monkeypatch.setattr(
         "fenceline.chaos.workers.pool.WorkerPool", lambda *_, **__: pytest.fail("workers would be started")
