@@ -81,6 +81,7 @@ def test_the_set_of_commands():
         ("image", "unit"),
         ("kernel",),
         ("kernel", "build"),
+        ("kernel", "check"),
         ("kernel", "path"),
         ("kernel", "key"),
         ("cache",),

@@ -52,11 +52,14 @@ def test_nothing_is_run_without_live_and_an_attached_project(project, monkeypatc
 
 
 @pytest.mark.parametrize("include_failed", [False, True])
-def test_a_failed_rehearsal_is_not_repeated_live(project, monkeypatch, include_failed):  # noqa: F811
+@pytest.mark.parametrize("is_altered", [False, True])
+def test_a_failed_rehearsal_is_not_repeated_live(project, monkeypatch, include_failed, is_altered):  # noqa: F811
     (project / FILE).write_text(yaml.safe_dump(raw_settings()))
     rehearsal = project / "reports" / "acceptance-1"
     run_folder(rehearsal, "Harmless")
-    run_folder(rehearsal, "Dangerous", green().mount(3, B).events)
+    dangerous = run_folder(rehearsal, "Dangerous", green().mount(3, B).events)
+    if is_altered:
+        (dangerous / "run.json").write_text('{"scenario": "Dangerous", "sha256": {}}')
     given = []
 
     def run_pytest(project, tests, runs, options):

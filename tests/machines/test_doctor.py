@@ -287,7 +287,8 @@ def test_bootstrap_installs_everything_that_a_bare_host_lacks():
     assert set(named) <= set(installed)
 
 
-def test_examining_the_real_host_is_quick():
+def test_examining_the_real_host_is_quick(monkeypatch):
+    monkeypatch.setenv("FENCELINE_MIRROR", "file:/nonexistent")  # no traffic leaves the host
     before = os.times()
     boot_a_kernel = (libvirt_checks.check_kvm, libvirt_checks.check_time_scale)
     results = run_checks(HostInfo(), [check for check in all_checks() if check not in boot_a_kernel])

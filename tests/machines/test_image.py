@@ -22,6 +22,7 @@ from fenceline.machines.image.guest_image import ImageError, find_image, recipe_
 from fenceline.machines.image.rootfs import read_packages
 from fenceline.machines.kinds import DRIVERS
 from fenceline.machines.uml import kernel as uml_kernel
+from fenceline.machines.uml.kernel import PINNED_KERNEL
 from fenceline.model.guest import Guest
 from fenceline.model.load import load_topology
 from tests.checks import assert_shell
@@ -394,6 +395,7 @@ def test_the_key_of_the_default_guest_is_stable():
     for path in guest_image._recipe_files():
         digest.update(f"{path.relative_to(guest_image.RECIPE).as_posix()}\0{path.stat().st_size}\n".encode())
         digest.update(path.read_bytes())
+    digest.update(f"kernel uml {PINNED_KERNEL.sha256}\n".encode())
     assert recipe_key() == digest.hexdigest()[:16]
 
 

@@ -60,6 +60,11 @@ class Row:
     unobservable: tuple[tuple[str, str], ...] = ()
 
     @property
+    def may_have_failed(self) -> bool:
+        """Whether it is FAIL, or BROKEN: a failed run becomes BROKEN when its files are damaged."""
+        return self.verdict in (Verdict.FAIL, Verdict.BROKEN)
+
+    @property
     def changes(self) -> list[dict[str, Any]]:
         """The recommended changes, each with ``pcs``, ``crm`` and ``is_mechanical``."""
         return list({change["pcs"]: change for cause in self.causes for change in cause["changes"]}.values())
@@ -92,7 +97,7 @@ class LiveRun:
     @property
     def impossible(self) -> list[str]:
         """The skipped scenarios that did not fail in rehearsal. They do not keep the cluster from being accepted."""
-        failed = {row.scenario for row in self.rehearsal if row.verdict is Verdict.FAIL}
+        failed = {row.scenario for row in self.rehearsal if row.may_have_failed}
         return [scenario for scenario in self.skipped if scenario not in failed]
 
 

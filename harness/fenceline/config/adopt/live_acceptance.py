@@ -22,7 +22,6 @@ from fenceline.config.adopt.acceptance import (
     run_pytest,
 )
 from fenceline.core.paths import replace_file
-from fenceline.model.verdict import Verdict
 from fenceline.scenario.live_plan import note_skipped
 
 _FAILED_IN_REHEARSAL = "it failed in rehearsal"
@@ -72,4 +71,4 @@ def _excluded_scenarios(project: Path, include_failed: bool) -> list[str]:
         print("there has been no rehearsal: `fenceline accept --rehearse` finds many failures safely", file=sys.stderr)
     if rehearsal is None or include_failed:
         return []
-    return [row.scenario for row in read_rows(rehearsal, read_adoption(project)) if row.verdict is Verdict.FAIL]
+    return [row.scenario for row in read_rows(rehearsal, read_adoption(project)) if row.may_have_failed]

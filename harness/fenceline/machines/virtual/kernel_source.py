@@ -91,7 +91,7 @@ def apply_patches(patches: Sequence[Path], tree: Path, log: Path) -> list[Path]:
     Only files whose content changes are written, so that make compiles only those. If a patch fails, none changes.
     """
     originals = tree / _ORIGINALS
-    for name in {name for patch in patches for name in re.findall(r"^\+\+\+ b/(\S+)", patch.read_text(), re.M)}:
+    for name in [name for patch in patches for name in re.findall(r"^\+\+\+ b/(\S+)", patch.read_text(), re.M)]:
         if not (originals / name).exists():
             (originals / name).parent.mkdir(parents=True, exist_ok=True)
             (originals / name).write_bytes(_content(tree / name))
