@@ -15,6 +15,7 @@ from fenceline.judge.figures import run_figures
 from fenceline.judge.registry import INVARIANTS, Check, all_invariants
 from fenceline.judge.timeline.events import Step
 from fenceline.judge.timeline.history import History
+from fenceline.judge.timeline.incidents import all_incidents
 from fenceline.judge.timeline.outages import certain_outages, outages
 from fenceline.judge.timeline.requests import degraded_periods
 from fenceline.model.event import Event
@@ -60,12 +61,12 @@ def judge_history(history: History) -> Judgement:
     try:
         reported = tuple(replace(outage, time_scale=history.time_scale) for outage in certain_outages(outages(history)))
         degraded = tuple(period for name in history.topology.services for period in degraded_periods(history, name))
-        figures = run_figures(history, reported)
+        incidents, figures = all_incidents(history), run_figures(history, reported)
     except Exception as error:  # noqa: BLE001 - a missing figure must not cost a proven violation
-        reported, degraded, figures = (), (), {}
+        reported, degraded, incidents, figures = (), (), (), {}
         results.append(_crashed("figures", error))
     worst = max((Verdict.PASS, *(result.verdict for result in results)), key=Tally.SEVERITY.index)
-    return Judgement(Verdict.FAIL if is_unsafe else worst, tuple(results), reported, figures, degraded)
+    return Judgement(Verdict.FAIL if is_unsafe else worst, tuple(results), reported, figures, degraded, incidents)
 
 
 def _isolated(name: str, check: Check, history: History) -> CheckResult:
@@ -108,6 +109,7 @@ def judgement_to_json(judgement: Judgement) -> str:
         "reason": judgement.reason,
         "findings": [{key: getattr(result, key) for key in keys} for result in judgement.results],
         "exemptions": [asdict(use) | {"check": check, "seconds": use.seconds} for check, use in judgement.exemptions],
+        "incidents": [asdict(incident) for incident in judgement.incidents],
         "outages": [asdict(outage) for outage in judgement.outages],
         "degraded": [asdict(period) | {"seconds": period.seconds} for period in judgement.degraded],
         "figures": judgement.figures,

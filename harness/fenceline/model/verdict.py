@@ -89,11 +89,16 @@ class Phase:
 
 @dataclass(frozen=True, slots=True)
 class Outage:
-    """The downtime that a client of ``service`` saw, from the last good reply to the next good reply.
+    """A time in which the reads or the writes of ``service`` failed, from the last good reply until both were steady.
 
-    ``end_ns`` is None if the log ends before a good reply. ``phases`` add up to ``seconds``. ``healing`` is true if the
-    outage began while the faults were being healed after the last step. Such an outage is not a failover time.
-    Each of its seconds lasted ``time_scale`` seconds on the host.
+    Attributes:
+        end_ns: None if the log ends first. ``seconds`` is then a lower bound.
+        seconds: The downtime: the length times ``failed_share``.
+        plus_minus: The error bound of ``seconds``.
+        phases: They add up to ``seconds``.
+        healing: Whether it began while the faults were being healed after the last step.
+        time_scale: How many of the host's seconds each of its seconds lasted.
+        failed_share: Less than 1 for a degraded period, in which the other requests were answered.
     """
 
     service: str
@@ -106,6 +111,24 @@ class Outage:
     owner_after: str | None = None
     healing: bool = False
     time_scale: float = 1.0
+    failed_share: float = 1.0
+
+
+@dataclass(frozen=True, slots=True)
+class Incident(Outage):
+    """All that one fault, or several overlapping ones, did to ``service``. ``seconds`` is the failover time.
+
+    Attributes:
+        outages: Its outages and degraded periods, disjoint and in order. Seconds, errors and phases are their sums.
+        faults: The titles of the faults, such as "hang on rs-01".
+        read_s: The downtime of the reads alone, or None if no client read.
+        write_s: The downtime of the writes alone, or None if no client wrote.
+    """
+
+    outages: tuple[Outage, ...] = ()
+    faults: tuple[str, ...] = ()
+    read_s: float | None = None
+    write_s: float | None = None
 
 
 def time_scale_text(time_scale: float) -> str:
@@ -152,6 +175,7 @@ class Judgement:
     outages: tuple[Outage, ...] = ()
     figures: dict[str, Any] = field(default_factory=dict)
     degraded: tuple[DegradedPeriod, ...] = ()
+    incidents: tuple[Incident, ...] = ()
 
     @property
     def exemptions(self) -> list[tuple[str, ExemptionUse]]:
@@ -160,9 +184,9 @@ class Judgement:
         return sorted(uses, key=lambda entry: entry[1].start_ns)
 
     @property
-    def failovers(self) -> tuple[Outage, ...]:
-        """The outages that the scenario caused, without those that began during the final healing."""
-        return tuple(outage for outage in self.outages if not outage.healing)
+    def failovers(self) -> tuple[Incident, ...]:
+        """The incidents that the scenario caused, without those that began during the final healing."""
+        return tuple(incident for incident in self.incidents if not incident.healing)
 
     @property
     def is_clean(self) -> bool:

@@ -6,20 +6,26 @@ from collections.abc import Iterable, Iterator
 from dataclasses import replace
 
 from fenceline.core.clock import SECOND
+from fenceline.judge.timeline.downtime import Downtime, downtime, gap_downtime
 from fenceline.judge.timeline.events import Request
 from fenceline.judge.timeline.history import History, first_ns, once_per_run
 from fenceline.judge.timeline.intervals import FOREVER, TRUSTED_LATE_NS, Edge, IntervalSet, Span
 from fenceline.judge.timeline.node_states import ON
-from fenceline.judge.timeline.outage_bounds import RequestIndex, begin_error_ns, end_error_ns
 from fenceline.judge.timeline.ownership import interruptions, ownership_intervals, resource_intervals
-from fenceline.judge.timeline.phases import Failover
-from fenceline.judge.timeline.requests import ROUTED, WRITES, availability_requests, outage_gaps, requests_of
+from fenceline.judge.timeline.phases import DEGRADED, Failover
+from fenceline.judge.timeline.requests import DIRECT, ROUTED, WRITES, availability_requests, requests_of
 from fenceline.judge.timeline.resources import ownership_keys, serves_clients, vip_key
 from fenceline.model.topology import Service
-from fenceline.model.verdict import Outage
+from fenceline.model.verdict import Outage, Phase
 
 #: A client waits up to 2 s for the acknowledgement of a write before it sends the next. This adds a margin.
 _IN_FLIGHT_NS = 5 * SECOND // 2
+
+
+@once_per_run
+def service_outages(history: History, service: str) -> list[Outage]:
+    """Return the outages and degraded periods of the reads and writes of ``service``, disjoint and in order."""
+    return [_outage(history, service, down) for down in downtime(history, service, DIRECT, WRITES)]
 
 
 def certain_outages(candidates: Iterable[Outage]) -> tuple[Outage, ...]:
@@ -112,28 +118,35 @@ def _exceeds_client_outages(history: History, outage: Outage) -> bool:
 
 
 def _find_outages(history: History, name: str, requests: list[Request]) -> Iterator[Outage]:
-    service, index = history.topology.services[name], RequestIndex(requests)
-    for gap in outage_gaps(requests, history.end_ns):
-        if gap.until is not None and gap.until.t_ns <= history.ready_ns:
-            continue
-        start_ns = gap.before.t_ns if gap.before else index.first_ns
-        end_ns = gap.until.t_ns if gap.until else max(history.end_ns, start_ns)
-        begin = Edge(start_ns - begin_error_ns(gap, index, start_ns, end_ns), start_ns)
-        end = Edge(end_ns - end_error_ns(gap, index, start_ns, end_ns), end_ns)
-        # A reply may arrive at the very moment when its director loses power.
-        old_owner = _owner(history, service, gap.before, start_ns, gap.before.sent_ns if gap.before else start_ns)
-        new_owner = _owner(history, service, gap.until, end_ns)
-        yield Outage(
-            name,
-            start_ns,
-            end_ns if gap.until else None,
-            (end_ns - start_ns) / SECOND,
-            (begin.error_ns + end.error_ns) / SECOND,
-            Failover(history, name, begin, end, old_owner, new_owner).phases(is_over=gap.until is not None),
-            old_owner,
-            new_owner,
-            healing=start_ns >= first_ns(history.events_of("healing")),
-        )
+    return (_outage(history, name, down) for down in gap_downtime(history, requests))
+
+
+def _outage(history: History, name: str, down: Downtime) -> Outage:
+    """Return ``down`` with its owners and phases."""
+    service, start_ns, end_ns = history.topology.services[name], down.span.start_ns, down.span.end_ns
+    begin, end = Edge(start_ns - down.begin_error_ns, start_ns), Edge(end_ns - down.end_error_ns, end_ns)
+    # A reply may arrive at the very moment when its director loses power.
+    old_owner = _owner(history, service, down.before, start_ns, down.before.sent_ns if down.before else start_ns)
+    new_owner = _owner(history, service, down.until, end_ns)
+    error_s = (begin.error_ns + end.error_ns) / SECOND
+    phases = (
+        Failover(history, name, begin, end, old_owner, new_owner).phases(down.is_over)
+        if down.failed_share == 1
+        else (Phase(DEGRADED, down.seconds, error_s),)
+    )
+    return Outage(
+        name,
+        start_ns,
+        end_ns if down.is_over else None,
+        down.seconds,
+        error_s,
+        phases,
+        old_owner,
+        new_owner,
+        healing=start_ns >= first_ns(history.events_of("healing")),
+        time_scale=history.time_scale,
+        failed_share=down.failed_share,
+    )
 
 
 def _owner(history: History, service: Service, request: Request | None, *times_ns: int) -> str | None:

@@ -22,6 +22,8 @@ from fenceline.model.verdict import Phase
 PHASES = ("detect", "quorum", "stop", "fence", "decide", "storage", "vip", "service", "first reply")
 #: The name of the last phase if the log ends before the outage does.
 NO_REPLY = "no reply"
+#: The only phase of a degraded period.
+DEGRADED = "degraded"
 _START_PHASES = {"mount": "storage", "address": "vip", "listen": "service"}
 
 

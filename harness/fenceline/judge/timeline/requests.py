@@ -54,15 +54,21 @@ def writes_or_probes(history: History, service: str) -> list[Request]:
 
 @once_per_run
 def availability_requests(history: History, service: str) -> list[Request]:
-    """Return the requests that show whether ``service`` was available to its clients.
+    """Return the probes of ``service``, or its writes if it is active on all nodes and has any."""
+    writes = counted_requests(history, service, WRITES) if history.topology.services[service].active == "all" else []
+    return writes or counted_requests(history, service, DIRECT)
 
-    For a service that is active on all nodes these are the writes, if there were any: a node that answers but cannot
-    write is useless. A lost request to one node is left out while other nodes answered at least once a second, because
-    that client would have switched to them.
+
+@once_per_run
+def counted_requests(history: History, service: str, kind: str) -> list[Request]:
+    """Return the requests of ``kind`` that show whether ``service`` was available to its clients.
+
+    For a service that is active on all nodes, a lost request to one node is left out while other nodes answered at
+    least once a second, because that client would have switched to them.
     """
+    requests = requests_of(history, service, kind)
     if history.topology.services[service].active == "one":
-        return requests_of(history, service)
-    requests = writes_or_probes(history, service)
+        return requests
     replies = _GoodReplies([request.t_ns for request in requests if not is_lost(request)], history.end_ns, SLOW_NS)
     return [request for request in requests if not is_lost(request) or not replies.cover(request)]
 

@@ -1,0 +1,90 @@
+"""Incidents: the outages of a service, grouped by their faults. An incident's downtime is the failover time."""
+
+from __future__ import annotations
+
+from bisect import bisect_right
+from collections import defaultdict
+from itertools import groupby
+
+from fenceline.judge.timeline.downtime import downtime
+from fenceline.judge.timeline.fault_records import FaultRecord, fault_records
+from fenceline.judge.timeline.history import History, once_per_run
+from fenceline.judge.timeline.intervals import IntervalSet, Span
+from fenceline.judge.timeline.outages import service_outages
+from fenceline.judge.timeline.requests import DIRECT, WRITES, requests_of
+from fenceline.model.impact import Impact
+from fenceline.model.survivability import coupled_services
+from fenceline.model.verdict import Incident, Outage, Phase
+
+
+def all_incidents(history: History) -> tuple[Incident, ...]:
+    """Return the incidents of all services, in order of their start."""
+    unsorted = (incident for name in history.topology.services for incident in incidents(history, name))
+    return tuple(sorted(unsorted, key=lambda incident: (incident.start_ns, incident.service)))
+
+
+@once_per_run
+def incidents(history: History, service: str) -> list[Incident]:
+    """Return the incidents that the clients of ``service`` saw, in order."""
+    return incidents_of(history, service, service_outages(history, service))
+
+
+def incidents_of(history: History, service: str, outages: list[Outage]) -> list[Incident]:
+    """Group the ordered ``outages`` of ``service`` into incidents.
+
+    A new incident begins with a fault that can harm the service, if that is up and no other such fault is active.
+    One also begins with the healing after the last step.
+    """
+    coupled = coupled_services(history.topology, service)
+    faults = [record for record in fault_records(history) if not record.impact.concerns_only_others(coupled)]
+    # In virtual time, a fault may begin and end in the same instant.
+    harmful = [record.span.widened(after_ns=1) for record in faults if record.begin.impact != Impact()]
+    troubled = IntervalSet([*harmful, *map(history.span_of, outages)])
+    starts_ns = [history.start_ns, *(span.start_ns for span in troubled if any(map(span.touches, harmful)))]
+
+    def beginning(outage: Outage) -> tuple[int, bool]:
+        return starts_ns[bisect_right(starts_ns, outage.start_ns, lo=1) - 1], outage.healing
+
+    return [
+        _incident(history, tuple(group), [record for record in faults if record.span.end_ns >= since_ns])
+        for (since_ns, _), group in groupby(outages, beginning)
+    ]
+
+
+def _incident(history: History, outages: tuple[Outage, ...], faults: list[FaultRecord]) -> Incident:
+    first, last = outages[0], outages[-1]
+    span, seconds = Span(first.start_ns, history.span_of(last).end_ns), sum(outage.seconds for outage in outages)
+
+    def alone_s(kind: str) -> float | None:
+        if not requests_of(history, first.service, kind):
+            return None
+        parts = downtime(history, first.service, kind)
+        return min(sum(((down.span & span).seconds * down.failed_share for down in parts), 0.0), seconds)
+
+    return Incident(
+        first.service,
+        first.start_ns,
+        last.end_ns,
+        seconds,
+        sum(outage.plus_minus for outage in outages),
+        _summed_phases(outages),
+        first.owner_before,
+        last.owner_after,
+        first.healing,
+        history.time_scale,
+        failed_share=seconds / span.seconds if span.length_ns else 1.0,
+        outages=outages,
+        faults=tuple(record.title for record in faults if record.span.start_ns <= span.end_ns),
+        read_s=alone_s(DIRECT),
+        write_s=alone_s(WRITES),
+    )
+
+
+def _summed_phases(outages: tuple[Outage, ...]) -> tuple[Phase, ...]:
+    by_name: dict[str, list[Phase]] = defaultdict(list)
+    for phase in (phase for outage in outages for phase in outage.phases):
+        by_name[phase.name].append(phase)
+    return tuple(
+        Phase(name, sum(phase.seconds for phase in phases), sum(phase.plus_minus for phase in phases))
+        for name, phases in by_name.items()
+    )
