@@ -22,7 +22,7 @@ from pathlib import Path
 from fenceline.judge.verdict import load_run
 from fenceline.model.event import is_event
 from fenceline.model.run_folder import read_run_facts
-from fenceline.model.verdict import VIOLATED_AS_EXPECTED, time_scale_text
+from fenceline.model.verdict import time_scale_text
 
 ROOT = Path(__file__).resolve().parents[1]
 LIST = ROOT / "benchmarks/parity.csv"
@@ -105,8 +105,7 @@ def record(rows: list[Row], runs: Path) -> None:
         violated = sorted(
             result["check"]
             for result in verdict["findings"]
-            if result["verdict"] == "FAIL"
-            or (result["reason"].startswith(VIOLATED_AS_EXPECTED) and result["check"] not in optional)
+            if result["verdict"] == "FAIL" or (result["is_expected_violation"] and result["check"] not in optional)
         )
         result = verdict["verdict"] + (f" ({', '.join(violated)})" if violated else "")
         for row in rows:

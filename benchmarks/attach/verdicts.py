@@ -68,7 +68,7 @@ class Comparison:
 
     def __str__(self) -> str:
         outages = "; ".join(f"{_duration(seen)} (true: {_duration(true)})" for seen, true in self.outage_pairs)
-        checks = [each.reason.partition(":")[0] for each in (self.attached, self.truth) if not each.is_clean]
+        checks = [each.deciding_result.check for each in (self.attached, self.truth) if each.deciding_result]
         line = f"{self.name:22} {self.attached.verdict:7} (true: {self.truth.verdict}) {' / '.join(checks)} {outages}"
         return "\n    ".join([line, *self.problems])
 

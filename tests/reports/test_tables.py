@@ -147,9 +147,8 @@ def test_each_outage_gets_a_line_with_its_phases_and_the_rest_are_counted():
 
 
 def test_a_pass_names_the_expected_violations():
-    from fenceline.model.verdict import VIOLATED_AS_EXPECTED
 
-    results = (CheckResult("single mount", Verdict.PASS, f"{VIOLATED_AS_EXPECTED}: both"),)
+    results = (CheckResult("single mount", Verdict.PASS, "both", is_expected_violation=True),)
     assert "violated as the scenario expected: single mount" in Judgement(Verdict.PASS, results).reason
 
 

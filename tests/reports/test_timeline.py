@@ -284,7 +284,7 @@ def test_a_violation_is_never_cropped_and_is_flagged():
 
 
 def test_an_expected_violation_is_flagged_too():
-    expected = CheckResult("single mount", Verdict.PASS, "violated as expected: twice", at(50))
+    expected = CheckResult("single mount", Verdict.PASS, "twice", at(50), is_expected_violation=True)
     root = picture(judgement=Judgement(Verdict.PASS, (expected, CheckResult("steps", Verdict.PASS, "all", at(50)))))
     assert "violated: single mount" in texts(root) and not any("steps" in text for text in texts(root))
 

@@ -9,7 +9,7 @@ from fenceline.core.progress import Progress
 from fenceline.faults import make_fault
 from fenceline.machines.protocol import Power
 from fenceline.model.load import load_topology
-from fenceline.model.verdict import VIOLATED_AS_EXPECTED, CheckResult, Judgement, Verdict
+from fenceline.model.verdict import CheckResult, Judgement, Verdict
 from fenceline.provision.cluster import ClusterOptions
 from fenceline.provision.snapshots import SavedState, Snapshot
 from fenceline.scenario import pool as pool_module
@@ -275,7 +275,7 @@ def test_an_unhealthy_clusters_placement_is_not_reset(cluster):
     "judgement",
     [
         Judgement(Verdict.FAIL, (CheckResult("single mount", Verdict.FAIL, "both"),)),
-        Judgement(Verdict.PASS, (CheckResult("single mount", Verdict.PASS, f"{VIOLATED_AS_EXPECTED}: both"),)),
+        Judgement(Verdict.PASS, (CheckResult("single mount", Verdict.PASS, "both", is_expected_violation=True),)),
         Judgement(Verdict.BROKEN),
         Judgement(Verdict.INVALID),
         Judgement(Verdict.UNKNOWN),
@@ -346,7 +346,13 @@ def test_a_cluster_is_restored_after_a_clean_run(rig, snapshot):
 
 
 @pytest.mark.parametrize(
-    "judgement", [None, judged(Verdict.FAIL), judged(Verdict.UNKNOWN), judged(Verdict.PASS, VIOLATED_AS_EXPECTED)]
+    "judgement",
+    [
+        None,
+        judged(Verdict.FAIL),
+        judged(Verdict.UNKNOWN),
+        Judgement(Verdict.PASS, (CheckResult("single mount", Verdict.PASS, "both", is_expected_violation=True),)),
+    ],
 )
 def test_no_snapshot_hides_a_bring_up_that_may_have_violated_an_invariant(rig, snapshot, judgement):
     rig.pool.release(rig.acquire(), judgement)

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Collection, Iterable
 from dataclasses import dataclass, replace
 from itertools import islice
-from typing import Any
+from typing import Any, TypedDict, Unpack
 
 from fenceline.judge.exemptions.registry import Exemption
 from fenceline.judge.timeline.events import HostWait
@@ -14,7 +14,7 @@ from fenceline.judge.timeline.host_load import NEGLIGIBLE_S, host_delay_s, starv
 from fenceline.judge.timeline.intervals import IntervalSet, Key, Span, to_ns
 from fenceline.judge.timeline.resources import describe_start
 from fenceline.model.event import Event
-from fenceline.model.verdict import CheckResult, ExemptionUse, Verdict
+from fenceline.model.verdict import CheckResult, ExemptionUse, Problem, Verdict
 
 MAX_EVIDENCE = 12
 _SHOWN_PROBLEMS = 3
@@ -71,6 +71,14 @@ class TimeLimit:
         return [replace(use, end_ns=min(use.end_ns, end_ns)) for use in self.extensions if use.start_ns < end_ns]
 
 
+class ProblemFields(TypedDict, total=False):
+    """The fields by which code tells problems apart (see ``Problem``). Give each violation at least its ``kind``."""
+
+    kind: str
+    service: str | None
+    nodes: tuple[str, ...]
+
+
 class Tally:
     """Collects the problems that the check named ``check`` finds. The earliest of the most severe ones decides.
 
@@ -82,7 +90,7 @@ class Tally:
 
     def __init__(self, check: str, standing: Iterable[ExemptionUse] = ()) -> None:
         self.check, self._standing = check, tuple(standing)
-        self._problems: list[tuple[Verdict, int, str, tuple[Event | None, ...]]] = []
+        self._problems: list[tuple[Verdict, Problem, tuple[Event | None, ...]]] = []
         self._uses: dict[ExemptionUse, None] = {}
 
     def use(self, uses: Iterable[ExemptionUse]) -> bool:
@@ -92,35 +100,64 @@ class Tally:
         return bool(new)
 
     def add(
-        self, verdict: Verdict, at_ns: int, reason: str, *events: Event | None, unless: Iterable[ExemptionUse] = ()
+        self,
+        verdict: Verdict,
+        when: int | Span,
+        reason: str,
+        *events: Event | None,
+        unless: Iterable[ExemptionUse] = (),
+        **fields: Unpack[ProblemFields],
     ) -> None:
-        """Record a problem at ``at_ns``. If there is an exemption in ``unless``, record the first one instead."""
+        """Record a problem at a moment in ns or over a span. If ``unless`` has exemptions, record the first instead."""
         if verdict is Verdict.PASS or self.use(islice(unless, 1)):
             return
-        if not self.use(use for use in self._standing if use.start_ns <= at_ns <= use.end_ns):
-            self._problems.append((verdict, at_ns, reason, events))
+        start_ns, end_ns = (when.start_ns, when.end_ns) if isinstance(when, Span) else (when, when)
+        if not self.use(use for use in self._standing if use.start_ns <= start_ns <= use.end_ns):
+            self._problems.append((verdict, Problem(start_ns, end_ns, reason, **fields), events))
 
-    def fail(self, at_ns: int, reason: str, *events: Event | None, unless: Iterable[ExemptionUse] = ()) -> None:
+    def fail(
+        self,
+        when: int | Span,
+        reason: str,
+        *events: Event | None,
+        unless: Iterable[ExemptionUse] = (),
+        **fields: Unpack[ProblemFields],
+    ) -> None:
         """Record a violation. See ``add``."""
-        self.add(Verdict.FAIL, at_ns, reason, *events, unless=unless)
+        self.add(Verdict.FAIL, when, reason, *events, unless=unless, **fields)
 
     def fail_unless_starved(
-        self, history: History, span: Span, reason: str, *events: Event | None, unless: Iterable[ExemptionUse] = ()
+        self,
+        history: History,
+        span: Span,
+        reason: str,
+        *events: Event | None,
+        unless: Iterable[ExemptionUse] = (),
+        **fields: Unpack[ProblemFields],
     ) -> None:
         """Record an action that the cluster decided on at the start of ``span`` and that took effect at its end.
 
         It is a violation, or UNKNOWN if the host had just starved a member so that it looked lost or faulty.
         """
         doubt = starvation_remark(history, span.start_ns)
-        self.add(Verdict.UNKNOWN if doubt else Verdict.FAIL, span.end_ns, reason + doubt, *events, unless=unless)
+        self.add(
+            Verdict.UNKNOWN if doubt else Verdict.FAIL, span.end_ns, reason + doubt, *events, unless=unless, **fields
+        )
 
     def check_limit(
-        self, history: History, limit: TimeLimit, end_ns: int, reason: str, *events: Event | None, error_s: float = 0.0
+        self,
+        history: History,
+        limit: TimeLimit,
+        end_ns: int,
+        reason: str,
+        *events: Event | None,
+        error_s: float = 0.0,
+        **fields: Unpack[ProblemFields],
     ) -> Verdict:
         """Record a problem if ``end_ns`` is past ``limit``, and the extensions that were used. Return the verdict."""
         verdict, remark = judge_duration(history, [Span(limit.start_ns, end_ns)], limit.seconds, error_s)
         self.use(limit.used_until(end_ns))
-        self.add(verdict, limit.start_ns, reason + remark, *events)
+        self.add(verdict, Span(limit.start_ns, end_ns), reason + remark, *events, **fields)
         return verdict
 
     def require_observed(self, history: History, keys: Collection[Key]) -> str:
@@ -141,14 +178,15 @@ class Tally:
         """
         uses = _merged(self._uses)
         if self._problems:
-            worst = max((problem[0] for problem in self._problems), key=self.SEVERITY.index)
-            problems = sorted((problem for problem in self._problems if problem[0] is worst), key=lambda item: item[1])
+            worst = max((verdict for verdict, _, _ in self._problems), key=self.SEVERITY.index)
+            deciding = [(problem, events) for verdict, problem, events in self._problems if verdict is worst]
+            deciding.sort(key=lambda entry: entry[0].start_ns)
+            problems = tuple(problem for problem, _ in deciding)
             more = len(problems) - _SHOWN_PROBLEMS
-            reason = "; ".join(problem[2] for problem in problems[:_SHOWN_PROBLEMS])
-            evidence = to_evidence(event for problem in problems for event in problem[3])
+            reason = "; ".join(problem.message for problem in problems[:_SHOWN_PROBLEMS])
             reason += f" (and {more} more)" if more > 0 else ""
-            each = tuple((at_ns, text) for _, at_ns, text, _ in problems)
-            return CheckResult(self.check, worst, reason, problems[0][1], evidence, uses, each)
+            evidence = to_evidence(event for _, events in deciding for event in events)
+            return CheckResult(self.check, worst, reason, problems[0].start_ns, evidence, uses, problems)
         if not (pass_reason or uses):
             return CheckResult(self.check, Verdict.NOT_APPLICABLE, otherwise)
         exempt = f"exempt: {', '.join(dict.fromkeys(use.name for use in uses))}" if uses else ""

@@ -14,7 +14,7 @@ from fenceline.judge.observability import with_observability
 from fenceline.judge.registry import INVARIANTS
 from fenceline.judge.timeline.events import Expectation, Step
 from fenceline.judge.timeline.history import History, first
-from fenceline.model.verdict import VIOLATED_AS_EXPECTED, CheckResult, Verdict
+from fenceline.model.verdict import CheckResult, Verdict
 
 
 def check(name: str, history: History) -> CheckResult:
@@ -38,7 +38,8 @@ def apply_expectations(result: CheckResult, history: History) -> CheckResult:
     named = (expectation for expectation in history.of(Expectation) if expectation.invariant)
     expectations = [expectation for expectation in named if current_invariant(expectation.invariant) == result.check]
     if expectations and result.verdict is Verdict.FAIL:
-        return replace(result, verdict=Verdict.PASS, reason=f"{VIOLATED_AS_EXPECTED}: {result.reason}")
+        reason = f"violated as expected: {result.reason}"
+        return replace(result, verdict=Verdict.PASS, reason=reason, is_expected_violation=True)
     if not result.found_nothing or not any(expectation.always for expectation in expectations):
         return result
     tally = Tally(result.check)

@@ -6,7 +6,7 @@ from dataclasses import replace
 
 from fenceline.judge.timeline.history import History
 from fenceline.model.storage import storage_kinds_in
-from fenceline.model.verdict import NOT_OBSERVABLE, CheckResult, Verdict
+from fenceline.model.verdict import CheckResult, Verdict
 
 _NO_WRITES = "no client writes to an attached cluster"
 #: These would apply to nearly every cluster, so the report always lists them.
@@ -33,5 +33,13 @@ def with_observability(result: CheckResult, history: History) -> CheckResult:
     kinds = storage_kinds_in(topology)
     if result.check == "single writer" and kinds and all(kind.promotes for kind in kinds):
         return result  # the nodes report their roles
-    reason = f"{NOT_OBSERVABLE}: {_REASONS[result.check]}"
-    return replace(result, verdict=Verdict.NOT_APPLICABLE, reason=reason, at_ns=None, evidence=(), problems=())
+    reason = f"not observable: {_REASONS[result.check]}"
+    return replace(
+        result,
+        verdict=Verdict.NOT_APPLICABLE,
+        reason=reason,
+        at_ns=None,
+        evidence=(),
+        problems=(),
+        is_unobservable=True,
+    )

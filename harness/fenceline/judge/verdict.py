@@ -103,11 +103,14 @@ def _check_steps(history: History) -> CheckResult:
 
 def judgement_to_json(judgement: Judgement) -> str:
     """Return ``judgement`` as JSON text. Equal judgements give identical text."""
-    keys = "check", "verdict", "reason", "at_ns", "evidence"
+    keys = "check", "verdict", "reason", "at_ns", "evidence", "is_expected_violation", "is_unobservable"
     raw = {
         "verdict": judgement.verdict,
         "reason": judgement.reason,
-        "findings": [{key: getattr(result, key) for key in keys} for result in judgement.results],
+        "findings": [
+            {key: getattr(result, key) for key in keys} | {"problems": list(map(asdict, result.problems))}
+            for result in judgement.results
+        ],
         "exemptions": [asdict(use) | {"check": check, "seconds": use.seconds} for check, use in judgement.exemptions],
         "incidents": [asdict(incident) for incident in judgement.incidents],
         "outages": [asdict(outage) for outage in judgement.outages],

@@ -8,11 +8,6 @@ from typing import Any
 
 from fenceline.core.clock import SECOND
 
-#: The prefix of a check result's reason when the scenario expected a violation and it occurred.
-VIOLATED_AS_EXPECTED = "violated as expected"
-#: The prefix of an N/A result's reason when an attached cluster does not show what the check needs.
-NOT_OBSERVABLE = "not observable"
-
 
 class Verdict(StrEnum):
     """The outcome of a run or of a single check. Only PASS counts as success."""
@@ -46,6 +41,26 @@ class ExemptionUse:
 
 
 @dataclass(frozen=True, slots=True)
+class Problem:
+    """One violation that a check found, or one thing that it could not decide.
+
+    Attributes:
+        end_ns: Equal to ``start_ns`` for a problem of one moment.
+        message: For people. Code decides by the other fields.
+        kind: The way in which the invariant was violated, such as "over-budget". Baselines quote it, so keep it stable.
+        service: The service that was harmed, if the check knows it.
+        nodes: The nodes that did or suffered the harm, in an order that is fixed for each kind.
+    """
+
+    start_ns: int
+    end_ns: int
+    message: str
+    kind: str = "violated"
+    service: str | None = None
+    nodes: tuple[str, ...] = ()
+
+
+@dataclass(frozen=True, slots=True)
 class CheckResult:
     """The result of one check.
 
@@ -56,7 +71,9 @@ class CheckResult:
         at_ns: The moment that decided the verdict.
         evidence: The events that support the verdict.
         exemptions: The exemptions that the check used.
-        problems: (time, description) of every problem with this verdict. ``reason`` shows only the first few.
+        problems: Every problem with this verdict, in time order. ``reason`` shows only the first few.
+        is_expected_violation: The result is PASS because the scenario expected the violation that occurred.
+        is_unobservable: The result is N/A because the run could not collect the evidence for it.
     """
 
     check: str
@@ -65,17 +82,14 @@ class CheckResult:
     at_ns: int | None = None
     evidence: tuple[dict[str, Any], ...] = ()
     exemptions: tuple[ExemptionUse, ...] = ()
-    problems: tuple[tuple[int, str], ...] = ()
+    problems: tuple[Problem, ...] = ()
+    is_expected_violation: bool = False
+    is_unobservable: bool = False
 
     @property
     def found_nothing(self) -> bool:
         """Whether the result is PASS or N/A."""
         return self.verdict in (Verdict.PASS, Verdict.NOT_APPLICABLE)
-
-    @property
-    def is_unobservable(self) -> bool:
-        """Whether the result is N/A because the evidence for it cannot be had."""
-        return self.verdict is Verdict.NOT_APPLICABLE and self.reason.startswith(NOT_OBSERVABLE)
 
 
 @dataclass(frozen=True, slots=True)
@@ -201,18 +215,22 @@ class Judgement:
     @property
     def _has_no_violation(self) -> bool:
         return all(
-            (result.found_nothing or result.verdict is Verdict.INVALID)
-            and not result.reason.startswith(VIOLATED_AS_EXPECTED)
+            (result.found_nothing or result.verdict is Verdict.INVALID) and not result.is_expected_violation
             for result in self.results
         )
 
     @property
+    def deciding_result(self) -> CheckResult | None:
+        """The check result that decided the verdict, or None for a pass."""
+        deciding = (result for result in self.results if result.verdict is self.verdict)
+        return None if self.verdict is Verdict.PASS else next(deciding, None)
+
+    @property
     def reason(self) -> str:
         """The check result that decided the verdict. For a pass: the expected violations, if there were any."""
-        for result in self.results:
-            if result.verdict is self.verdict and result.verdict is not Verdict.PASS:
-                return f"{result.check}: {result.reason}"
-        violated = [result.check for result in self.results if result.reason.startswith(VIOLATED_AS_EXPECTED)]
+        if deciding := self.deciding_result:
+            return f"{deciding.check}: {deciding.reason}"
+        violated = [result.check for result in self.results if result.is_expected_violation]
         unobservable = sum(result.is_unobservable for result in self.results)
         skipped = sum(result.verdict is Verdict.NOT_APPLICABLE for result in self.results) - unobservable
         exemptions = ", ".join(dict.fromkeys(use.name for _, use in self.exemptions))
@@ -220,6 +238,6 @@ class Judgement:
             (f"violated as the scenario expected: {', '.join(violated)}; " if violated else "")
             + f"all {'other ' if violated else ''}applicable invariants hold"
             + (f" ({skipped} of {len(self.results)} checks do not apply)" if skipped else "")
-            + (f"; {unobservable} invariants are {NOT_OBSERVABLE} on an attached cluster" if unobservable else "")
+            + (f"; {unobservable} invariants are not observable on an attached cluster" if unobservable else "")
             + (f"; exemptions used: {exemptions}" if exemptions else "")
         )

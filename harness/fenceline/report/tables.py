@@ -11,7 +11,6 @@ from collections import Counter, defaultdict
 
 from fenceline.core.terminal import printable
 from fenceline.model.verdict import (
-    VIOLATED_AS_EXPECTED,
     CheckResult,
     ExemptionUse,
     Judgement,
@@ -115,18 +114,17 @@ def headline(judgement: Judgement, has_client: bool = True) -> str:
 def violations(judgement: Judgement) -> list[CheckResult]:
     """Return the violated checks, expected or not. Unexpected ones come first, and safety before liveness."""
     failed = [result for result in judgement.results if result.verdict is Verdict.FAIL]
-    return failed + [result for result in judgement.results if result.reason.startswith(VIOLATED_AS_EXPECTED)]
+    return failed + [result for result in judgement.results if result.is_expected_violation]
 
 
 def violation_text(result: CheckResult) -> str:
     """Describe the harm that ``result`` found, such as "50 acknowledged records were lost (invariant: durability)"."""
-    reason = result.reason.removeprefix(f"{VIOLATED_AS_EXPECTED}: ")
-    is_expected = reason != result.reason
+    reason = result.problems[0].message if result.problems else result.reason
     if len(result.problems) > 1:
-        reason = f"{result.problems[0][1]}; and {len(result.problems) - 1} more"
+        reason += f"; and {len(result.problems) - 1} more"
     if result.check == "steps":
         return reason
-    return f"{reason} (invariant: {result.check}{', violated as expected' if is_expected else ''})"
+    return f"{reason} (invariant: {result.check}{', violated as expected' if result.is_expected_violation else ''})"
 
 
 def lead_text(judgement: Judgement, has_client: bool = True) -> str:

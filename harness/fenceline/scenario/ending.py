@@ -30,7 +30,7 @@ from fenceline.model.event import Event
 from fenceline.model.fencing import SCSI
 from fenceline.model.storage import storage_kinds_in
 from fenceline.model.topology import Topology
-from fenceline.model.verdict import VIOLATED_AS_EXPECTED, Judgement, Verdict
+from fenceline.model.verdict import Judgement, Verdict
 from fenceline.observe.log import EventLog
 from fenceline.stacks.capabilities import capabilities_of
 
@@ -194,11 +194,12 @@ def reason_to_skip_recovery(events: list[Event], topology: Topology) -> str | No
     violated = _expected_violations(judgement)
     if violated:
         return f"{', '.join(violated)} was violated, as the scenario expected"
-    return f"the run was {judgement.verdict} before ({judgement.reason.partition(':')[0]})"
+    assert judgement.deciding_result
+    return f"the run was {judgement.verdict} before ({judgement.deciding_result.check})"
 
 
 def _expected_violations(judgement: Judgement) -> list[str]:
-    return [result.check for result in judgement.results if result.reason.startswith(VIOLATED_AS_EXPECTED)]
+    return [result.check for result in judgement.results if result.is_expected_violation]
 
 
 def heal_and_recover(cluster: Any) -> bool:

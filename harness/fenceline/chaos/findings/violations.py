@@ -88,7 +88,9 @@ def violations_of(judgement: Judgement, events: Sequence[Event], topology: Topol
 
 def _problems_of(history: History, result: CheckResult) -> Iterator[_Problem]:
     """Yield the problems of a failed check. Each lasts until the latest time that its text names."""
-    for begin_ns, text in result.problems or [(result.at_ns or history.end_ns, result.reason)]:
+    for begin_ns, text in [(each.start_ns, each.message) for each in result.problems] or [
+        (result.at_ns or history.end_ns, result.reason)
+    ]:
         times_ns = (history.start_ns + to_ns(float(seconds)) for seconds in _TIME.findall(text))
         end_ns = history.end_ns if "to the end" in text else max([begin_ns, *times_ns])
         yield _Problem(result.check, text, begin_ns, end_ns)

@@ -16,7 +16,7 @@ from fenceline.judge.timeline.records import lost_records
 from fenceline.judge.timeline.resources import addresses, exclusive_mounts
 from fenceline.model.event import DECISION_SOURCE, Event
 from fenceline.model.topology import Topology
-from fenceline.model.verdict import VIOLATED_AS_EXPECTED, CheckResult, Judgement
+from fenceline.model.verdict import CheckResult, Judgement
 
 LONG_LOG_S = 30.0  # a longer log is cropped to its interesting part
 WRITES_APART_S = 0.5  # writes at most this far apart are drawn as one bar
@@ -75,7 +75,7 @@ def in_order(events: Iterable[Event]) -> list[Event]:
 
 def is_flagged(result: CheckResult) -> bool:
     """Return whether the timeline marks ``result``: it did not pass, or is an expected violation."""
-    return not result.found_nothing or result.reason.startswith(VIOLATED_AS_EXPECTED)
+    return not result.found_nothing or result.is_expected_violation
 
 
 def window_of(events: Sequence[Event], judgement: Judgement) -> Window:
