@@ -15,7 +15,7 @@ from fenceline.judge.registry import INVARIANTS
 from fenceline.machines.protocol import Power
 from fenceline.model.event import Event, good_reply, is_event, is_fencing
 from fenceline.model.topology import Daemon
-from fenceline.model.verdict import Outage, Verdict
+from fenceline.model.verdict import Verdict
 from fenceline.scenario.context import ScenarioContext
 from fenceline.scenario.step_requirements import needs
 from fenceline.scenario.timed_assertions import DeadlineMissed
@@ -131,13 +131,22 @@ def relocates(context: ScenarioContext, service: str, node: str, seconds: str) -
     name = context.node(node)
     how = "by way of" if context.cluster.topology.services[service].real_servers else "by"
     try:
-        context.since_fault.expect_event(
-            _served_by(context, service, context.moments.fault_injected_ns, name),
-            float(seconds),
-            f"{service} answered {how} {name}",
-        )
+        is_served = _served_by(context, service, context.moments.fault_injected_ns, name)
+        expect_return(context, service, is_served, float(seconds), f"{service} answered {how} {name}")
     except DeadlineMissed as error:
         raise DeadlineMissed(f"{error}{_quick_reboot_hint(context, service)}") from None
+
+
+def expect_return(
+    context: ScenarioContext, service: str, is_served: Callable[[Event], bool], within: float, what: str
+) -> None:
+    """Assert that a reply matches ``is_served``, and that the outage is over, ``within`` seconds after the fault."""
+    reply = context.since_fault.expect_event(is_served, within, what)
+    context.since_fault.expect_in_time(
+        lambda due_ns: context.judge.steady_since_ns(service, reply.t_ns, due_ns),
+        within,
+        f"{what}, with steady reads and writes",
+    )
 
 
 def _served_by(context: ScenarioContext, service: str, since_ns: int, node: str) -> Callable[[Event], bool]:
@@ -370,17 +379,11 @@ def has_recovered(context: ScenarioContext, seconds: str) -> None:
 
 @then(phrase(r"the outage of <service> was at most <seconds>"))
 def outage_at_most(context: ScenarioContext, service: str, seconds: str) -> None:
-    """Assert the length of the longest outage. Wait for a current outage until it ends or exceeds the limit."""
-    context.wait_for_fault_effects()
-    outages: list[Outage] = []
-
-    def is_decided() -> bool:
-        outages[:] = context.judge.outages(service)
-        return all(outage.end_ns is not None or outage.seconds > float(seconds) for outage in outages)
-
-    context.cluster.poll(is_decided, 2 * float(seconds) + 5.0, f"the outage of {service} to end or exceed the limit")
-    longest = max((outage.seconds for outage in outages), default=0.0)
-    assert longest <= float(seconds), f"{service} was down for {longest:.2f} s, at most {seconds} s were allowed"
+    """Assert the failover time of every incident so far, after the faults have had their effects."""
+    worst = context.judge.worst_incident(service, float(seconds))
+    if worst and worst.seconds > float(seconds):
+        bound = "at least " if worst.end_ns is None else ""
+        raise AssertionError(f"{service} was down for {bound}{worst.seconds:.2f} s, at most {seconds} s were allowed")
 
 
 def assert_invariant(context: ScenarioContext, invariant: str, *, may_be_vacuous: bool = False) -> None:

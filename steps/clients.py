@@ -5,6 +5,7 @@ from __future__ import annotations
 from fenceline.model.event import good_reply
 from fenceline.scenario.context import ScenarioContext
 from fenceline.scenario.step_requirements import needs
+from fenceline.steps.assertions import outage_at_most
 from fenceline.steps.patterns import phrase, then
 
 #: Errors that start like this are timeouts, which count as a pause. All others are real errors.
@@ -24,7 +25,7 @@ def answers_routed(context: ScenarioContext, service: str, seconds: str) -> None
 @needs("client")
 def only_a_pause(context: ScenarioContext, service: str, seconds: str) -> None:
     """Assert that, since the scenario began, the client's file system returned no error and paused only briefly."""
-    context.wait_for_fault_effects()
+    outage_at_most(context, service, seconds)
     begin_ns = next(event.t_ns for event in context.run.log.events() if event.kind == "ready")
     errors = [
         event
@@ -38,8 +39,3 @@ def only_a_pause(context: ScenarioContext, service: str, seconds: str) -> None:
     assert not errors, (
         f"{len(errors)} requests of {service}'s client ended with an error, the first with {errors[0].data['error']!r}"
     )
-    outages = context.judge.outages(service)
-    assert not any(outage.end_ns is None for outage in outages), f"{service} has not come back"
-    longest = max((outage.seconds for outage in outages), default=0.0)
-    assert longest <= float(seconds), f"{service} paused for {longest:.2f} s, at most {seconds} s were allowed"
-    context.progress(f"  the longest pause of {service}'s client: {longest:.2f} s")

@@ -8,7 +8,7 @@ from fenceline.model.verdict import Verdict
 from fenceline.scenario.context import ScenarioContext
 from fenceline.scenario.step_requirements import needs
 from fenceline.scenario.vip_tracker import responders
-from fenceline.steps.assertions import assert_invariant, is_fenced, outage_at_most
+from fenceline.steps.assertions import assert_invariant, expect_return, is_fenced, outage_at_most
 from fenceline.steps.patterns import phrase, then
 
 _SPLIT_BRAIN_INVARIANTS = (
@@ -47,7 +47,9 @@ def fails_over(
     new_owner = context.node(node) if node else None
     if new_owner == old_owner:
         raise AssertionError(f"{service} cannot fail over to {new_owner}, where it ran already")
-    context.since_fault.expect_event(
+    expect_return(
+        context,
+        service,
         lambda event: is_good(event) and owner(event) not in (None, old_owner) and new_owner in (None, owner(event)),
         float(seconds),
         f"{service} answered by {new_owner or f'another node than {old_owner}'}",

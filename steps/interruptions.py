@@ -7,6 +7,7 @@ from collections.abc import Iterator
 from fenceline.core.errors import Undecided
 from fenceline.judge.timeline.host_load import host_delay_s
 from fenceline.judge.timeline.intervals import Span
+from fenceline.judge.timeline.requests import SLOW_NS
 from fenceline.model.event import Event
 from fenceline.model.topology import Service
 from fenceline.scenario.context import ScenarioContext
@@ -20,15 +21,14 @@ def not_interrupted(context: ScenarioContext, service: str) -> None:
 
     The result is undecided if the host starved the machines of CPU for most of the time that a client waited.
     """
-    context.wait_for_fault_effects()
+    context.settle()
+    asked, outages = context.from_now, list(_outages(context, service))
+    observations = [*_changes(context, service), *outages]
     undecided_reason, events = None, context.run.log.events()
-    for at_ns, observation, waiting_since_ns in interruptions(context, service):
-        message = (
-            f"{service} was interrupted {(at_ns - context.moments.when_steps_start_ns) / 1e9:.1f} s after the fault: "
-            f"{observation}"
-        )
-        waited_s = (at_ns - waiting_since_ns) / 1e9
-        host_delay = host_delay_s(events, Span(waiting_since_ns, at_ns))
+    for at_ns, observation, until_ns in observations:
+        after_s = max(at_ns - context.moments.when_steps_start_ns, 0) / 1e9
+        message = f"{service} was interrupted {after_s:.1f} s after the fault: {observation}"
+        waited_s, host_delay = (until_ns - at_ns) / 1e9, host_delay_s(events, Span(at_ns, until_ns))
         is_caused_by_host = host_delay > waited_s / 2
         assert is_caused_by_host, message
         undecided_reason = undecided_reason or (
@@ -37,15 +37,21 @@ def not_interrupted(context: ScenarioContext, service: str) -> None:
         )
     if undecided_reason:
         raise Undecided(undecided_reason)
-    context.from_now.expect_reply(service)
+    asked.expect_reply(service)
 
 
-def interruptions(context: ScenarioContext, service: str) -> Iterator[tuple[int, str, int]]:
-    """Yield each interruption of a service since the preceding When step.
+def _outages(context: ScenarioContext, service: str) -> Iterator[tuple[int, str, int]]:
+    """Yield (start in ns, description, end in ns) for each outage since the preceding When step."""
+    for incident in context.judge.incidents(service, context.clock.now_ns() + SLOW_NS):
+        for outage in incident.outages:
+            end_ns = outage.end_ns or context.clock.now_ns()
+            if end_ns > context.moments.when_steps_start_ns:
+                bound = "at least " if outage.end_ns is None else ""
+                yield outage.start_ns, f"it was down for {bound}{outage.seconds:.2f} s", end_ns
 
-    Yields:
-        (time in ns, description, time in ns since which a client had been waiting).
-    """
+
+def _changes(context: ScenarioContext, service: str) -> Iterator[tuple[int, str, int]]:
+    """Like ``_outages``, for each start, stop or move of a resource, and each failed probe on any node."""
     topology, since_ns = context.cluster.topology, context.moments.when_steps_start_ns
     settings = topology.services[service]
     is_unanswered, serving_nodes = failed_reply(service, since_ns), set()
@@ -64,7 +70,7 @@ def interruptions(context: ScenarioContext, service: str) -> Iterator[tuple[int,
         if event.t_ns < since_ns:
             continue
         if is_unanswered(event):
-            yield event.t_ns, f"a client got no answer ({event.data['error']})", event.data["sent_ns"]
+            yield event.data["sent_ns"], f"a client got no answer ({event.data['error']})", event.t_ns
         elif event.kind == "reply" and event.data["service"] == service and event.data["ok"]:
             serving_nodes.add(event.data["from"])
             if len(serving_nodes) > 1 and settings.active == "one" and not settings.real_servers:

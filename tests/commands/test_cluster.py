@@ -70,7 +70,7 @@ def test_a_cluster_from_up_to_down(fake_clusters, tmp_path, capsys, monkeypatch)
         "storage host",
         "web      rs-01  192.168.98.244  rs-01        yes",
         "active faults: none",
-        "outages: none",
+        "incidents: none",
     ):
         assert expected in output
     assert main(["status", "--json"]) == 0

@@ -1,5 +1,6 @@
 """Attacks on the judge with the corpus's real logs.
 
+- Reference: no failover time is below that of an independent calculation, and no PASS exceeds its budget unexempted.
 - Each exemption is needed: without it, some log gets a violation.
 - Mutation: harm that is planted in a passing log must give FAIL, unless a named exemption covers it.
 - Metamorphic: a change that alters nothing of importance must not change the verdict.
@@ -11,6 +12,7 @@ import re
 from collections import Counter, defaultdict
 from collections.abc import Callable, Iterable, Iterator
 from dataclasses import dataclass, field, replace
+from itertools import pairwise
 from pathlib import Path
 from random import Random
 
@@ -18,14 +20,14 @@ from fenceline.core.clock import SECOND
 from fenceline.judge import INVARIANTS, History, check, judge
 from fenceline.judge.exemptions.registry import EXEMPTIONS
 from fenceline.judge.timeline.events import View
-from fenceline.judge.timeline.intervals import Span, to_ns
+from fenceline.judge.timeline.intervals import FOREVER, Span, to_ns
 from fenceline.judge.timeline.resources import all_resource_keys
 from fenceline.model.common_impacts import services_slowed
 from fenceline.model.event import Event
 from fenceline.model.impact import Impact
 from fenceline.model.topology import Topology
 from fenceline.model.verdict import Judgement, Verdict
-from tests.corpus import runs
+from tests.corpus import reference_downtime, runs
 from tests.judge.seeded_defects import DEFECTS, LogSpan, stretched, thinned
 from tests.judge.seeded_defects.__main__ import judge_defect
 from tests.judge.seeded_defects.log_span import shifted
@@ -86,6 +88,7 @@ def attack(archive: Path) -> Results:
     # An expected violation would turn FAIL into PASS.
     events = [event for event in events if not (event.kind == "expect" and "break" in event.data)]
     results, judgement = Results(), judge(events, topology)
+    results.defects += (f"{archive.name}: {text}" for text in flattering_figures(events, topology, judgement))
     results.needed.update(set(_needed_exemptions(events, topology, judgement)))
     log = _with_room(events, topology), topology
     judgement = judge(*log)
@@ -101,6 +104,30 @@ def attack(archive: Path) -> Results:
             if outcome == Verdict.PASS:
                 results.defects.append(f"{archive.name}: PASS in spite of the planted harm {harm!r}")
     return results
+
+
+def flattering_figures(events: list[Event], topology: Topology, judgement: Judgement) -> Iterator[str]:
+    """Yield each way in which ``judgement`` is kinder than the reference calculation over the raw ``events``."""
+    raw = [{"kind": event.kind, "t_ns": event.t_ns, "data": event.data} for event in events]
+    for service, down in reference_downtime.down_intervals(raw).items():
+        incidents = [incident for incident in judgement.incidents if incident.service == service]
+        exempt = [
+            (use.start_ns, use.end_ns)
+            for check_name, use in judgement.exemptions
+            if check_name == _LIVENESS and use.service in (None, service)
+        ]
+        excused = reference_downtime.covered([*down, *reference_downtime.covered(exempt, times=1)], times=2)
+        if down and not incidents:
+            yield f"{service} has no incident, but was down for {reference_downtime.seconds(down):.3f} s"
+        # Every instant of the run counts for one incident.
+        borders_ns = [0, *(incident.start_ns - SECOND // 10 for incident in incidents[1:]), FOREVER]
+        for incident, window in zip(incidents, pairwise(borders_ns), strict=False):
+            certain_s = reference_downtime.seconds(down, *window) - incident.plus_minus
+            if incident.seconds < certain_s:
+                yield f"{service} was down for at least {certain_s:.3f} s, not {incident.seconds:.3f} s"
+            required_s = certain_s - reference_downtime.seconds(excused, *window)
+            if judgement.verdict is Verdict.PASS and required_s > topology.services[service].failover_budget:
+                yield f"PASS, though {service} was down for {required_s:.3f} s outside all exemptions"
 
 
 def _needed_exemptions(events: list[Event], topology: Topology, judgement: Judgement) -> Iterator[str]:

@@ -86,7 +86,7 @@ def timing_hash(event_log: str) -> str:
 
 
 def judged(archive: Path) -> str:
-    """Return one line with a run's verdict, the checks that found something, the outages and the exemptions."""
+    """Return one line with a run's verdict, the checks that found something, the incidents and the exemptions."""
     judgement = judge(*load(archive))
     # An expected violation is a PASS that has a time.
     notable = sorted(
@@ -94,7 +94,10 @@ def judged(archive: Path) -> str:
         for result in judgement.results
         if not result.found_nothing or result.at_ns
     )
-    outages = [f"{outage.service} down {outage.seconds:.3f} s" for outage in judgement.outages]
+    incidents = [
+        f"{incident.service} down {'at least ' * (incident.end_ns is None)}{incident.seconds:.3f} s"
+        for incident in judgement.incidents
+    ]
     exemptions = dict.fromkeys(f"exempt: {use.name}" for _, use in judgement.exemptions)
     applicable = sum(result.verdict is not Verdict.NOT_APPLICABLE for result in judgement.results)
-    return "; ".join([str(judgement.verdict), f"{applicable} checks", *notable, *outages, *exemptions])
+    return "; ".join([str(judgement.verdict), f"{applicable} checks", *notable, *incidents, *exemptions])

@@ -7,7 +7,7 @@ import time
 import pytest
 
 from fenceline.core.clock import SECOND
-from fenceline.judge import History, outages
+from fenceline.judge import History, all_incidents
 from fenceline.judge.timeline.events import Request
 from fenceline.judge.timeline.phases import PHASES
 from fenceline.judge.timeline.requests import outage_gaps
@@ -17,7 +17,7 @@ from tests.judge.logs import A, B, Log, green, ns
 
 
 def outages_of(log: Log) -> tuple[Outage, ...]:
-    return outages(History(log.events, log.topology))
+    return tuple(outage for incident in all_incidents(History(log.events, log.topology)) for outage in incident.outages)
 
 
 def phases(outage: Outage) -> dict[str, float]:
@@ -53,7 +53,7 @@ def base() -> Log:
             base().good(0, 4, A).request(4, 1.5, True, A).good(5.6, 9, A),
             [1.516],
         ),
-        ("one slow answer among quick ones", base().good(0, 10, A).request(4.01, 1.5, True, A), []),
+        ("one slow answer among quick ones", base().good(0, 10, A).request(4.01, 1.5, True, A), [0.01]),
         ("the harness did not probe", base().good(0, 4, A).good(4.6, 10, A), []),
         ("to the end", base().good(0, 4, A).bad(4, 9).end(10), [6.016]),
         ("never answered", base().bad(1, 9).end(10), [9.0]),
@@ -254,15 +254,6 @@ def test_a_long_log_is_processed_quickly():
         log.good(minute * 60, minute * 60 + 50, A).bad(minute * 60 + 50, minute * 60 + 60)
     assert len(log.events) > 60_000
     assert len(outages_of(log)) == 20
-
-
-def test_an_outage_within_its_error_bound_is_not_reported():
-    from fenceline.judge import certain_outages
-    from fenceline.model.verdict import Outage
-
-    candidates = [Outage("web", 0, 7, seconds, error) for seconds, error in ((0.016, 0.02), (0.5, 0.5), (0.5, 0.4999))]
-    open_one = Outage("web", 0, None, 0.1, 5.0)
-    assert certain_outages([*candidates, open_one]) == (candidates[2], open_one)
 
 
 def test_the_last_reply_may_coincide_with_the_power_cut_of_its_director():

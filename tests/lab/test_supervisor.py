@@ -277,7 +277,7 @@ class TestRequests:
 
     def test_status(self, entry):
         status = control.request(entry, "status")
-        assert (status["quorate"], status["coordinator"], status["last_outage"]) == (True, "rs-01", None)
+        assert (status["quorate"], status["coordinator"], status["last_incident"]) == (True, "rs-01", None)
         assert [node["power"] for node in status["nodes"]] == ["on", "on", "on"]
         assert status["services"] == [
             {

@@ -11,15 +11,15 @@ from tests.steps.colours import green, invariant_holds, red
 
 def log(error: str = "no answer within 2 s", kind: str = "append") -> logs.Log:
     """Return a log with an outage of 3.1 s, during which a request of the client ended with ``error``."""
-    run_log = logs.green()
+    run_log = logs.green().append(13, 0, logs.A).append(16.1, 2, logs.B)
     return run_log.add(
-        11.0, "client", None, kind, service="web", id=1, ok=False, sent_ns=logs.ns(10.5), error=error, **{"from": None}
+        14.0, "client", None, kind, service="web", id=1, ok=False, sent_ns=logs.ns(13.5), error=error, **{"from": None}
     )
 
 
 def test_only_a_pause(judged):  # noqa: F811 - the fixture
     green(clients.only_a_pause, judged(log()), "web", "3.5")
-    red(clients.only_a_pause, judged(log()), "web", "3", match=r"web paused for 3\.1\d s, at most 3 s were")
+    red(clients.only_a_pause, judged(log()), "web", "3", match=r"web was down for 3\.1\d s, at most 3 s were")
 
 
 @pytest.mark.parametrize("error", ["status 500", "Connection refused", "connected, then: Connection reset by peer"])
@@ -29,7 +29,7 @@ def test_error_is_not_a_pause(judged, error):  # noqa: F811 - the fixture
 
 def test_unfinished_outage_is_not_a_pause(judged):  # noqa: F811 - the fixture
     gone = logs.Log().baseline().ready(2.0).ticks(0.1, 40, logs.A, logs.B).good(0.1, 20, logs.A).bad(20, 39).end(40)
-    red(clients.only_a_pause, judged(gone), "web", "60", match="web has not come back")
+    red(clients.only_a_pause, judged(gone), "web", "15", match="web was down for at least")
 
 
 def test_a_new_owner_announced_itself(judged):  # noqa: F811 - the fixture

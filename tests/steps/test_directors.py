@@ -93,7 +93,7 @@ def test_resumed_director_still_has_the_vip(tmp_path):
         red(assertions.relocates, context, "web", A, SOON)
         happens("power.resumed", "lb1")
         has("lb2", False)
-        green(assertions.relocates, context, "web", A, "5")
+        green(assertions.relocates, context, "web", A, "15")
 
 
 def test_machine_answers(context, reply):

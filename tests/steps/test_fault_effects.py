@@ -29,11 +29,11 @@ def cut(context):
     return context
 
 
-def reply(context, node: str | None) -> None:
+def reply(context, node: str | None, kind: str = "reply") -> None:
     context.run.log.record(
         "client",
         node,
-        "reply",
+        kind,
         {
             "service": "web",
             "ok": node is not None,
@@ -75,10 +75,40 @@ def test_was_not_interrupted(cut):
         red(interruptions.not_interrupted, cut, "web", match="a client got no answer")
 
 
+def workload(context, reads_fail=lambda t: False, writes_fail=lambda t: False):
+    """Record reads and writes that rs-02 answers, except at the seconds from now at which they fail."""
+    started_at = context.clock.now()
+
+    def request() -> None:
+        for kind, fails in (("reply", reads_fail), ("append", writes_fail)):
+            reply(context, None if fails(context.clock.now() - started_at) else "rs-02", kind)
+
+    request()
+    return context.clock.every(0.05, request)
+
+
+def test_failing_writes_are_downtime(cut):
+    with workload(cut, writes_fail=lambda t: 1 < t < 4):
+        red(assertions.outage_at_most, cut, "web", "2", match=r"down for 3\.")
+        red(interruptions.not_interrupted, cut, "web", match=r"down for 3\.")
+
+
+def test_short_outages_that_keep_coming_add_up(cut):
+    with workload(cut, lambda t: t % 2.5 > 1):
+        red(assertions.outage_at_most, cut, "web", "20", match="at most 20 s were allowed")
+
+
+@pytest.mark.parametrize("stream", ["reads_fail", "writes_fail"])
+def test_a_stray_reply_is_no_relocation(cut, stream):
+    with workload(cut, **{stream: lambda t: 0.2 < t < 8}):
+        red(assertions.relocates, cut, "web", B, "5", match="steady reads and writes: not within 5 s")
+        green(assertions.relocates, cut, "web", B, "9")
+
+
 def test_no_more_than_a_pause(cut):
     cut.run.log.record("scenario", None, "ready", {"service": "web", "roles": {}})
     with answered(cut, 2.0):
-        red(clients.only_a_pause, cut, "web", "1", match="1 requests|requests of web's client ended")
+        red(clients.only_a_pause, cut, "web", "5", match="1 requests|requests of web's client ended")
 
 
 def test_rejoins_waits_until_the_node_has_left(cut):

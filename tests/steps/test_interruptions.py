@@ -99,7 +99,7 @@ def test_request_delayed_by_the_host_is_undecided(context, emit):
         ):
             interruptions.not_interrupted(context, "web")
         reply(context, ok=False, ago=0.5)  # refused at once, so the host cannot be the cause
-        red(interruptions.not_interrupted, context, "web", match="interrupted 4.5 s after the fault")
+        red(interruptions.not_interrupted, context, "web", match=r"interrupted 5\.\d s after the fault")
 
 
 def test_reply_from_a_second_node_is_an_interruption(context):

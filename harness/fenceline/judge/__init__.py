@@ -8,6 +8,7 @@ why an invariant may not be required. ``verdict`` combines the results. Everythi
 from fenceline.judge.expectations import check
 from fenceline.judge.registry import INVARIANTS, all_invariants
 from fenceline.judge.timeline.history import History
+from fenceline.judge.timeline.incidents import all_incidents
 from fenceline.judge.timeline.outages import certain_outages, outages
 from fenceline.judge.verdict import judge, judge_folder, judgement_to_json, load_run
 from fenceline.model.survivability import is_survivable
@@ -15,6 +16,7 @@ from fenceline.model.survivability import is_survivable
 __all__ = [
     "INVARIANTS",
     "History",
+    "all_incidents",
     "all_invariants",
     "certain_outages",
     "check",

@@ -8,7 +8,7 @@ from typing import Any
 
 from fenceline.core.errors import FencelineError
 from fenceline.fencing.bmc import bmc_settings
-from fenceline.judge import History, certain_outages, outages
+from fenceline.judge import History, all_incidents
 from fenceline.lab.control import ClusterInfo
 from fenceline.machines.protocol import HasListCommand, Power
 from fenceline.model.addressing import free_addresses, management_address
@@ -29,7 +29,7 @@ def cluster_status(cluster: Any, log: EventLog, info: ClusterInfo) -> dict[str, 
         state = _best_known_state(cluster)
     except FencelineError as error:
         problem = error.message
-    downtimes = certain_outages(outages(History(log.events(), cluster.topology)))
+    incidents = all_incidents(History(log.events(), cluster.topology))
     return {
         **asdict(info),
         "list_command": cluster.driver.list_command if isinstance(cluster.driver, HasListCommand) else None,
@@ -43,8 +43,8 @@ def cluster_status(cluster: Any, log: EventLog, info: ClusterInfo) -> dict[str, 
         "resources": [asdict(resource) for resource in state.resources] if state else [],
         "services": [_service_status(cluster, service, state) for service in cluster.topology.services],
         "faults": [fault_status(active, cluster.clock.now_ns()) for active in cluster.faults.active],
-        "outages": len(downtimes),
-        "last_outage": asdict(downtimes[-1]) if downtimes else None,
+        "incidents": len(incidents),
+        "last_incident": asdict(incidents[-1]) if incidents else None,
         "events": len(log.events()),
     }
 

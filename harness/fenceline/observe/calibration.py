@@ -24,7 +24,7 @@ from fenceline.core.errors import HostError
 from fenceline.core.wait import poll_until
 from fenceline.host.process import signal_child
 from fenceline.judge.timeline.history import History
-from fenceline.judge.timeline.outages import outages
+from fenceline.judge.timeline.incidents import all_incidents
 from fenceline.model.event import Event
 from fenceline.model.topology import Topology
 from fenceline.model.verdict import Outage
@@ -191,7 +191,7 @@ def lengths_and_pauses(count: int, seed: int) -> tuple[list[float], Callable[[],
 def compare(known: Sequence[KnownOutage], events: Iterable[Event], topology: Topology) -> list[Comparison]:
     """Pair each known outage with the reported outage that overlaps it most."""
     events = list(events)
-    reported = outages(History(events, topology))
+    reported = [outage for incident in all_incidents(History(events, topology)) for outage in incident.outages]
     replies = [event for event in events if event.kind == "reply"]
     # by (service, time of the good reply)
     sent_ns_by_reply: dict[tuple[str, int | None], int] = {

@@ -323,6 +323,10 @@ class ScenarioContext:
         self.run.log.record("fault", None, "fault.unconfirmed", {"id": name, "reason": reason})
         return FaultError(reason)
 
+    def settle(self) -> None:
+        """Wait until timed faults have run their course, and the cluster has had the time to react to all faults."""
+        settle(self.run.log, self.cluster.topology, self.cluster.progress)
+
     def wait_for_fault_effects(self) -> None:
         """Wait until the faults so far have had their effects. Call this before a step that asserts an outcome."""
         wait_for_fault_effects(self.run.log, self.cluster.topology, self.progress)

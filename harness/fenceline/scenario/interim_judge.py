@@ -6,13 +6,22 @@ import contextlib
 from typing import Any
 
 from fenceline.core.aliases import current_invariant
-from fenceline.core.errors import FencelineError
+from fenceline.core.errors import FencelineError, Timeout, Undecided
+from fenceline.core.wait import Deadline
 from fenceline.judge.expectations import check
 from fenceline.judge.registry import INVARIANTS
+from fenceline.judge.timeline.downtime import RECOVERED_AFTER_NS, STEADY_NS
 from fenceline.judge.timeline.history import History
-from fenceline.judge.timeline.outages import certain_outages, client_outages
-from fenceline.model.verdict import CheckResult, Outage, Verdict
+from fenceline.judge.timeline.incidents import incidents
+from fenceline.judge.timeline.requests import DIRECT, SLOW_NS, WRITES
+from fenceline.judge.timeline.resources import serves_clients
+from fenceline.model.event import Event
+from fenceline.model.verdict import CheckResult, Incident, Verdict
+from fenceline.observe.appends import APPEND_TIMEOUT_S
 from fenceline.scenario.timed_assertions import DeadlineMissed
+
+#: The current write may time out, and so may the next one.
+_RESULT_TIMEOUT_S = 3 * APPEND_TIMEOUT_S
 
 
 class InterimJudge:
@@ -51,7 +60,60 @@ class InterimJudge:
         """Return whether the log shows a violation of ``invariant``, expected or not."""
         return self.check(invariant).verdict is Verdict.FAIL
 
-    def outages(self, service: str) -> list[Outage]:
-        """Return the outages of ``service`` so far."""
-        history = History(self._context.run.log.complete_events(), self._context.cluster.topology)
-        return list(certain_outages(client_outages(history, service)))
+    def incidents(self, service: str, known_until_ns: int) -> list[Incident]:
+        """Return the incidents of ``service``, once a read and a write sent after ``known_until_ns`` have ended.
+
+        A request that hangs is in the log only when it has timed out.
+        """
+        log = self._context.run.log
+        kinds = {event.kind for event in log.events() if event.data.get("service") == service}
+        for kind in sorted(kinds & {DIRECT, WRITES}):
+
+            def is_result(event: Event, kind: str = kind) -> bool:
+                is_request = event.kind == kind and event.data["service"] == service
+                return is_request and event.data["sent_ns"] > known_until_ns
+
+            with contextlib.suppress(Timeout):  # the check "evidence" reports a client that has stalled
+                log.wait_for(is_result, _RESULT_TIMEOUT_S, f"a request to {service} to end", known_until_ns)
+        return incidents(History(log.complete_events(), self._context.cluster.topology), service)
+
+    def worst_incident(self, service: str, limit_s: float) -> Incident | None:
+        """Return the incident with the most downtime, once ``service`` has recovered or one exceeds ``limit_s``.
+
+        Raises:
+            Undecided: If no client probes the service, or it keeps failing too few requests to reach the limit.
+        """
+        context = self._context
+        if not serves_clients(context.cluster.topology.services[service]):
+            raise Undecided(f"no client can probe {service}, so its downtime is unknown: give it a port or a probe")
+        context.settle()
+        deadline = Deadline(context.clock, 2 * limit_s + 2 * _RESULT_TIMEOUT_S)
+        while True:
+            asked_ns = context.clock.now_ns()
+            so_far = self.incidents(service, asked_ns + SLOW_NS)
+            worst = max(so_far, key=lambda incident: incident.seconds, default=None)
+            if worst is None or worst.seconds > limit_s:
+                return worst
+            end_ns = so_far[-1].end_ns
+            if end_ns is not None and (end_ns + RECOVERED_AFTER_NS <= asked_ns or not deadline.remaining_s):
+                return worst
+            if not deadline.remaining_s:
+                raise Undecided(f"{service} has been down for {worst.seconds:.2f} s so far, and requests still fail")
+
+    def steady_since_ns(self, service: str, reply_ns: int, due_ns: int) -> int | None:
+        """Return when the outage around a good reply at ``reply_ns`` ended, or None if it lasts beyond ``due_ns``.
+
+        That is later than the reply if it was a stray one, or if writes still failed.
+        """
+        end_ns: int | None = reply_ns
+        while True:
+            asked_ns = self._context.clock.now_ns() if end_ns is None else end_ns
+            ends_ns = [
+                outage.end_ns
+                for incident in self.incidents(service, asked_ns + STEADY_NS)
+                for outage in incident.outages
+                if outage.failed_share == 1 and outage.start_ns < reply_ns + STEADY_NS
+            ]
+            end_ns = None if None in ends_ns else max([reply_ns, *filter(None, ends_ns)])
+            if asked_ns > due_ns or (end_ns is not None and end_ns <= asked_ns):
+                return end_ns

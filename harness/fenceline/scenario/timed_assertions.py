@@ -58,6 +58,21 @@ class TimedAssertions:
         )
         return event
 
+    def expect_in_time(self, happened_ns: Callable[[int], int | None], within: float, what: str) -> None:
+        """Assert that ``what`` happens within ``within`` seconds.
+
+        ``happened_ns`` takes the deadline, waits, and returns the time, or None if the deadline has passed.
+
+        Raises:
+            AssertionError: If it did not happen, or happened too late.
+            Undecided: If the host's load could explain the delay.
+        """
+        due_ns = self.begin_ns + round(within * 1e9)
+        at_ns = happened_ns(due_ns)
+        if at_ns is None or at_ns > due_ns:
+            message = f"{what}: not within {within:g} s of the fault"
+            raise self._lateness_error(message, within, at_ns or self._log.clock.now_ns())
+
     def expect_no_event(self, predicate: Callable[[Event], bool], seconds: float, what: str) -> None:
         """Assert that no matching event has occurred since ``begin_ns``, or occurs in the next ``seconds``.
 

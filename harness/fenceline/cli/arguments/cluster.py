@@ -50,7 +50,7 @@ def add_cluster(commands: Commands) -> None:
     status = commands.add(
         "status",
         lazy("cluster", "status"),
-        "show nodes, quorum, resources, active faults and the last outage",
+        "show nodes, quorum, resources, active faults and the last incident",
     )
     _add_cluster_argument(status)
     add_json(status)

@@ -7,7 +7,7 @@ from collections.abc import Iterable, Sequence
 from dataclasses import asdict, is_dataclass
 from typing import Any
 
-from fenceline.model.verdict import DegradedPeriod, time_scale_text
+from fenceline.model.verdict import time_scale_text
 
 
 def table(head: Sequence[str], rows: Iterable[Sequence[str]]) -> list[str]:
@@ -79,11 +79,11 @@ def status_text(status: dict[str, Any]) -> str:
     lines += [f"failed action: {failure}" for failure in status["failures"]]
     lines += ["", "active faults:" + ("" if status["faults"] else " none")]
     lines += [f"  {fault_text(fault)}" for fault in status["faults"]]
-    if status["last_outage"]:
-        lines.append(f"outages: {status['outages']}, the last:")
-        lines += [f"  {line}" for line in outage_lines(status["last_outage"], "not over yet")]
+    if status["last_incident"]:
+        lines.append(f"incidents: {status['incidents']}, the last:")
+        lines += [f"  {line}" for line in incident_lines(status["last_incident"], "not over yet")]
     else:
-        lines.append("outages: none")
+        lines.append("incidents: none")
     return "\n".join(lines)
 
 
@@ -119,13 +119,15 @@ def fault_text(fault: dict[str, Any]) -> str:
     return f"{fault['id']}: {fault['fault']} {parameters}  ({confirmation})"
 
 
-def outage_lines(outage: dict[str, Any], open_end: str = "not over at the end of the log") -> list[str]:
-    """Format an outage and its phases. ``open_end`` is shown if the outage has not ended."""
-    end = f"{outage['owner_before'] or 'nobody'} -> {outage['owner_after'] or 'nobody'}"
-    if outage["end_ns"] is None:
-        end = open_end
-    lines = [f"{outage['service']}: {_seconds(outage)}{time_scale_text(outage.get('time_scale', 1))}, {end}"]
-    lines += [f"  {phase['name']:<12}{_seconds(phase)}" for phase in outage["phases"] if phase["seconds"] > 0]
+def incident_lines(incident: dict[str, Any], open_end: str = "not over at the end of the log") -> list[str]:
+    """Format an incident's downtime and its phases. ``open_end`` is shown if the incident has not ended."""
+    bound, end = "", f"{incident['owner_before'] or 'nobody'} -> {incident['owner_after'] or 'nobody'}"
+    if incident["end_ns"] is None:
+        bound, end = " at least", open_end
+    if incident["read_s"] is not None and incident["write_s"] is not None:
+        end += f" (reads {incident['read_s']:.3f} s, writes {incident['write_s']:.3f} s)"
+    lines = [f"{incident['service']}:{bound} {_seconds(incident)}{time_scale_text(incident['time_scale'])}, {end}"]
+    lines += [f"  {phase['name']:<12}{_seconds(phase)}" for phase in incident["phases"] if phase["seconds"] > 0]
     return lines
 
 
@@ -134,15 +136,11 @@ def _seconds(figure: dict[str, Any]) -> str:
 
 
 def judgement_text(judgement: dict[str, Any]) -> str:
-    """Format the parsed result of ``judgement_to_json``: the verdict, outages, exemptions and check results."""
+    """Format the parsed result of ``judgement_to_json``: the verdict, incidents, exemptions and check results."""
     lines = [f"verdict {judgement['verdict']}: {judgement['reason']}"]
-    for outage in judgement["outages"]:
-        lines += [
-            "",
-            *(f"outage of {line}" if number == 0 else line for number, line in enumerate(outage_lines(outage))),
-        ]
-    for period in judgement.get("degraded", ()):
-        lines += ["", str(DegradedPeriod(**{key: value for key, value in period.items() if key != "seconds"}))]
+    for incident in judgement["incidents"]:
+        summary, *phases = incident_lines(incident)
+        lines += ["", f"downtime of {summary}", *phases]
     if uses := judgement.get("exemptions"):
         rows = [
             (

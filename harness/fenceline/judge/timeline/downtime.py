@@ -10,6 +10,7 @@ from bisect import bisect_left, bisect_right
 from collections.abc import Iterable, Iterator
 from dataclasses import dataclass, replace
 from itertools import groupby, pairwise
+from math import sqrt
 
 from fenceline.core.clock import SECOND
 from fenceline.judge.timeline.events import Request
@@ -91,7 +92,7 @@ def _full_outages(history: History, service: str, kind: str) -> list[Downtime]:
     full = (
         gap
         for gap, around_ns in zip(gaps, pairwise(pauses_ns), strict=False)
-        if gap.span.length_ns > LONG_GAP_NS or min(around_ns) > RECOVERED_AFTER_NS
+        if gap.span.length_ns > LONG_GAP_NS or min(around_ns) > SLOW_NS
     )
     return [*full, *_register_outages(history, service, WRITE if kind == WRITES else READ)]
 
@@ -176,5 +177,6 @@ def _degraded_periods(history: History, streams: list[_Stream], outages: list[Sp
         if lost:
             is_last = span is pieces[-1] and all(outage < span for outage in outages[-1:])
             is_open = is_last and share >= _MIN_OPEN_SHARE and quiet_ns < STEADY_NS
-            interval_ns = round(span.length_ns * share / lost)
-            yield Downtime(span, end_error_ns=interval_ns, is_over=not is_open, failed_share=share)
+            # The requests are a sample: allow for one more lost request, and two binomial standard deviations.
+            error_ns = round(span.length_ns * share / lost * (1 + 2 * sqrt(lost * (1 - share))))
+            yield Downtime(span, end_error_ns=error_ns, is_over=not is_open, failed_share=share)

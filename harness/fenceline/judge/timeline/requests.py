@@ -70,7 +70,13 @@ def counted_requests(history: History, service: str, kind: str) -> list[Request]
     if history.topology.services[service].active == "one":
         return requests
     replies = _GoodReplies([request.t_ns for request in requests if not is_lost(request)], history.end_ns, SLOW_NS)
-    return [request for request in requests if not is_lost(request) or not replies.cover(request)]
+    # An idle cluster is probed only once a second, but on all nodes together.
+    answered = {request.sent_ns for request in requests if not is_lost(request)}
+    return [
+        request
+        for request in requests
+        if not is_lost(request) or not (request.sent_ns in answered or replies.cover(request))
+    ]
 
 
 class _GoodReplies:

@@ -1,0 +1,134 @@
+"""Tests of the failover time: which requests count, when an outage ends, and which outages form one incident."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from dataclasses import replace
+
+import pytest
+from hypothesis import given, settings
+from hypothesis import strategies as st
+
+from fenceline.judge import History, all_incidents, judge
+from fenceline.model.impact import Impact
+from fenceline.model.verdict import Incident, Verdict
+from tests.corpus.adversary import flattering_figures
+from tests.judge.logs import A, B, Log, ns
+
+HARM = Impact(victims=frozenset({A}))
+Failing = Callable[[float], object]
+
+
+def during(*spans: tuple[float, float], except_every: int = 10**6) -> Failing:
+    return lambda t: any(start <= t < end for start, end in spans) and round(t * 100) % except_every
+
+
+def workload(reads_fail: Failing, writes_fail: Failing | None = None) -> Log:
+    """Return 30 s with a read every 10 ms, and a write every 50 ms if ``writes_fail`` is given."""
+    log = Log().baseline().ready(0.5)
+    for step in range(3000):
+        t = step / 100
+        log.request(t, 0.002, not reads_fail(t), None if reads_fail(t) else A)
+        if writes_fail and step % 5 == 0:
+            log.append(t, step, A, ok=not writes_fail(t))
+    return log.end(30)
+
+
+def incidents_in(log: Log) -> tuple[Incident, ...]:
+    incidents = all_incidents(History(log.events, log.topology))
+    for incident in incidents:
+        assert sum(phase.seconds for phase in incident.phases) == pytest.approx(incident.seconds)
+    return incidents
+
+
+@pytest.mark.parametrize(
+    ("case", "reads", "writes", "downtime_s", "read_s", "write_s"),
+    [
+        ("only writes fail", during(), during((5, 16)), 11, 0, 11),
+        ("only reads fail", during((5, 9)), during(), 4, 4, 0),
+        ("common time counts once", during((5, 9)), during((7, 12)), 7, 4, 5),
+        ("outages add up", during((5, 8), (11, 14), (20, 23)), during(), 9, 9, 0),
+        ("every second read fails", during((5, 15), except_every=2), during(), 5, 5, 0),
+        ("one read in twenty succeeds", during((5, 15), except_every=20), during(), 9.5, 9.5, 0),
+        ("every second write fails", during(), during((5, 15), except_every=10), 5, 0, 5),
+        ("writes stop while reads are degraded", during((5, 15), except_every=2), during((9, 11)), 6, 5, 2),
+    ],
+)
+def test_downtime_covers_reads_and_writes(case, reads, writes, downtime_s, read_s, write_s):
+    (incident,) = incidents_in(workload(reads, writes))
+    figures = incident.seconds, incident.read_s, incident.write_s
+    assert figures == pytest.approx((downtime_s, read_s, write_s), abs=0.07)
+
+
+def test_stray_replies_do_not_end_an_outage():
+    (incident,) = incidents_in(workload(during((5, 8), (8.02, 11), (11.3, 14))))
+    assert [round(outage.seconds, 1) for outage in incident.outages] == [9]
+    assert incident.write_s is None
+
+
+@pytest.mark.parametrize(
+    ("reads", "writes"),
+    [(during((5, 30)), None), (during((5, 8)), during((5, 30))), (during((5, 30), except_every=3), None)],
+)
+def test_an_incident_has_no_end_while_requests_fail(reads, writes):
+    (incident,) = incidents_in(workload(reads, writes))
+    assert incident.end_ns is None
+
+
+def test_writes_that_fail_from_the_first_one_count():
+    log = workload(during()).fault(1, "a fault", A, impact=HARM)
+    for number in range(200):
+        log.append(1.1 + number / 10, number, A, ok=number >= 100)
+    assert incidents_in(log)[0].seconds == pytest.approx(10)
+
+
+@pytest.mark.parametrize(("recipient", "expected"), [(None, [9]), (B, [])])
+def test_failures_of_the_register_workload_count_at_the_vip(recipient, expected):
+    log = workload(during(), during())
+    for t in range(1, 30):
+        operation = {"service": "web", "client": 0, "action": "read", "key": 1, "sent_ns": ns(t), "to": recipient}
+        log.add(t, "client", None, "register.result", result="failed" if 5 <= t < 15 else "ok", **operation)
+    assert [incident.seconds for incident in incidents_in(log)] == expected
+
+
+@pytest.mark.parametrize(
+    ("case", "healed", "second", "impact", "expected"),
+    [
+        ("one after the other", 6, 15, HARM, [3, 4]),
+        ("overlapping", 16, 15, HARM, [7]),
+        ("the second comes during the outage", 6, 7, HARM, [7]),
+        ("the second is harmless", 6, 15, Impact(), [7]),
+    ],
+)
+def test_which_faults_share_an_incident(case, healed, second, impact, expected):
+    log = workload(during((5, 8), (15, 19))).fault(5, "first", A, impact=HARM, healed=healed)
+    log.fault(second, "second", A, id=2, impact=impact, healed=20)
+    assert [round(incident.seconds) for incident in incidents_in(log)] == expected
+
+
+SPANS = st.lists(st.tuples(st.integers(100, 2500), st.integers(1, 300)), max_size=6).map(
+    lambda pairs: [(start / 100, (start + length) / 100) for start, length in pairs]
+)
+
+
+@settings(max_examples=25, deadline=None)
+@given(SPANS, SPANS, st.integers(2, 200))
+def test_downtime_is_never_less_than_that_of_either_client(read_spans, write_spans, except_every):
+    reads, writes = during(*read_spans, except_every=except_every), during(*write_spans)
+    read_s = sum(bool(reads(step / 100)) for step in range(3000)) / 100
+    write_s = sum(bool(writes(step / 100)) for step in range(0, 3000, 5)) / 20
+    incidents = incidents_in(workload(reads, writes))
+    assert sum(incident.seconds + incident.plus_minus for incident in incidents) >= max(read_s, write_s)
+
+
+def test_the_reference_calculation_notices_a_flattering_judge():
+    log = workload(during(), during((5, 20))).fault(5, "a fault", A, impact=HARM)
+    honest = judge(log.events, log.topology)
+
+    def complaints(**changes) -> str:
+        return "".join(flattering_figures(log.events, log.topology, replace(honest, **changes)))
+
+    assert not complaints()
+    assert "no incident" in complaints(incidents=())
+    assert "not 14.000 s" in complaints(incidents=(replace(honest.incidents[0], seconds=14),))
+    assert "outside all exemptions" in complaints(verdict=Verdict.PASS)
