@@ -25,7 +25,7 @@
   - packet-loss-bursts network=heartbeat node=any
   - partition groups=any networks=heartbeat
   - rate-limit network=heartbeat node=any
-  symptoms: &two-owners
+  violations: &two-owners
     durability: [any]
     fence before takeover: [any]
     no split brain: [any]
@@ -33,10 +33,10 @@
     single VIP owner: [any]
     single mount: [any]
     single writer: [any]
-    clients behind a router: [after a safety violation]
-    group together: [after a safety violation]
-    liveness at the end: [after a safety violation]
-    moved only for cause: [after a safety violation]
+    clients behind a router: [{kind: any, after_safety_violation: true}]
+    group together: [{kind: any, after_safety_violation: true}]
+    liveness at the end: [{kind: any, after_safety_violation: true}]
+    moved only for cause: [{kind: any, after_safety_violation: true}]
 
 - reason: The same, where the advertisements use the service network.
   topologies: [haproxy-keepalived]
@@ -46,7 +46,7 @@
   - packet-drop network=service
   - packet-kind-drop kind=any network=service
   - partition groups=any networks=service
-  symptoms: *two-owners
+  violations: *two-owners
 
 # Evidence: features/known_bad/vrrp_mistakes.feature
 - reason: Without fencing, a node that gets no CPU time or has lost its cluster daemon falls silent, but keeps the service.
@@ -57,37 +57,35 @@
   - daemon-kill daemon=heartbeat node=any processes=any
   - daemon-kill daemon=keepalived node=any processes=all
   - daemon-stop daemon=keepalived node=any
-  symptoms: *two-owners
+  violations: *two-owners
 
 # Evidence: the corpus's episode with seed 12001
 - reason: Without fencing, a paused Heartbeat node resumes beside its successor. A paused standby considers the owner dead.
   topologies: [mysql-drbd-heartbeat, web-nfs-heartbeat]
   causes: [hang node=active, hang node=standby, stun node=active, stun node=standby]
-  symptoms: *two-owners
+  violations: *two-owners
 
 # Evidence: features/known_bad/hidden_failures.feature, and the corpus's episode with seed 10029
 - reason: A paused master resumes as master, so nopreempt does not apply and it takes the address back.
   topologies: [lvs-keepalived]
   causes: [hang node=active, stun node=active, stun-again node=active]
-  symptoms:
-    moved only for cause:
-    - 'web was interrupted on MEMBER at N s and was on MEMBER from N s, without a cause: MEMBER had returned at N s, and its failover domain has no failback'
+  violations:
+    moved only for cause: [{kind: unwanted-failback, nodes: [member, member]}]
 
 # Evidence: the corpus's run selected/lvs-keepalived-chaos-power
 - reason: A director that has just booted may hear no advertisement for 0.6 s. It then takes the address despite nopreempt.
   topologies: [lvs-keepalived]
   causes: [panic node=active, slow-boot node=any]
-  symptoms:
+  violations:
     fence before takeover: [any]
     single VIP owner: [any]
-    moved only for cause:
-    - 'web was interrupted on ACTIVE at N s and was on STANDBY from N s, without a cause: STANDBY had returned at N s, and its failover domain has no failback'
+    moved only for cause: [{kind: unwanted-failback, nodes: [active, standby]}]
 
 # Evidence: features/known_bad/leftovers.feature
 - reason: Without a track script, a director keeps the address while its service network is too slow.
   topologies: [lvs-keepalived]
   causes: [rate-limit network=service node=active]
-  symptoms:
+  violations:
     liveness at the end: [any]
 
 # Evidence: the corpus's episode with seed 23000
@@ -97,7 +95,7 @@
   - nfs-stale
   - service-kill node=active service=any
   - service-stop node=active service=any
-  symptoms:
+  violations:
     liveness at the end: [any]
 
 # -- Applications without a deep monitor --
@@ -106,15 +104,15 @@
 - reason: The monitor of the append workload's agent checks only that the process exists, so it does not notice a hang.
   topologies: [ledger-drbd, ledger-iscsi]
   causes: [service-stop node=active service=ledger]
-  symptoms:
-    liveness at the end: ['ledger was down from N s to the end: N s, budget N s']
+  violations:
+    liveness at the end: [never-returned]
 
 # Evidence: the corpus's run selected/haproxy-keepalived-chaos-everything
 - reason: keepalived does not restart HAProxy, so the service stays down while the other director is stopped.
   topologies: [haproxy-keepalived]
   causes: [service-kill node=active service=web + software-stop nodes=standby]
-  symptoms:
-    liveness at the end: ['web was down from N s to N s: N s, budget N s']
+  violations:
+    liveness at the end: [over-budget]
 
 # -- A software watchdog in a virtual machine --
 
@@ -122,7 +120,7 @@
 - reason: softdog is paused with its machine, so a node that resumes after msgwait runs beside its successor for an instant.
   topologies: [web-iscsi-sbd]
   causes: [hang node=active, stun node=active]
-  symptoms:
+  violations:
     fence before takeover: [any]
     one instance: [any]
     single VIP owner: [any]
@@ -134,8 +132,8 @@
 - reason: A node that resumes just after it was declared lost has quorum alone, and wins the fence race if the delay favours it.
   topologies: [kvm-ocfs2]
   causes: [stun node=active, stun-again node=active]
-  symptoms:
-    fenced only for cause: ['ACTIVE was fenced at N s, which FAULT does not justify']
+  violations:
+    fenced only for cause: [{kind: fenced, nodes: [active]}]
 
 # -- Defects of the cluster software; see docs/reference/defects.md --
 
@@ -143,13 +141,13 @@
 - reason: Pacemaker takes over without fencing if the membership splits while it starts.
   topologies: [web-iscsi]
   causes: [component-stop component=pacemaker how=any node=standby + unconfirmed link-flap networks=heartbeat node=any]
-  symptoms: *two-owners
+  violations: *two-owners
 
 # Evidence: features/known_bad/membership.feature, and the corpus's run selected/services-3-chaos-network
 - reason: Corosync keeps forming new memberships while two nodes hear a third, but not each other.
   topologies: [services-3, web-iscsi-3]
   causes: [partition-bridge networks=heartbeat node=any]
-  symptoms:
+  violations:
     membership settles: [any]
 
 # Evidence: features/known_bad/one_instance.feature
@@ -164,7 +162,7 @@
   - web-remote
   - web-upgrade
   causes: [service-stop node=active service=any, service-stop node=active-remote service=any]
-  symptoms:
+  violations:
     fence before takeover: [any]
     liveness at the end: [any]
     one instance: [any]
@@ -173,6 +171,6 @@
 - reason: If only large packets are lost, the members keep their quorum, but Pacemaker neither fences nor recovers anything.
   topologies: [web-iscsi-3, web-remote]
   causes: [packet-size-drop network=heartbeat]
-  symptoms:
+  violations:
     liveness at the end: [any]
     lost member is fenced: [any]

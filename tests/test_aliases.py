@@ -152,7 +152,9 @@ def test_a_former_invariant_name_works_in_steps_options_logs_and_findings(former
 
     saved = outcome_to_json(Outcome(Verdict.FAIL, "", (former,), violations=(Violation(former, "x"),)))
     assert outcome_from_json(saved).all_violations == (Violation(current, "x"),)
-    assert list(Entry(reason="x", topologies=["x"], causes=["hang"], symptoms={former: ["x"]}).symptoms) == [current]
+    assert list(Entry(reason="x", topologies=["x"], causes=["hang"], violations={former: ["x"]}).violations) == [
+        current
+    ]
 
 
 COMMAND_LINES = {

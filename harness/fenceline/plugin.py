@@ -25,7 +25,6 @@ from fenceline.core.disk_space import (
     is_caused_by_full_disk,
     is_full,
     reporting_full_disk,
-    reports_full_disk,
     require_space,
 )
 from fenceline.core.errors import ClusterSilent, FencelineError, HostError, Undecided
@@ -503,9 +502,7 @@ def _hit_full_disk(item: pytest.Item, error: BaseException) -> bool:
     context = item.stash.get(_CONTEXT, None)
     if context is None or (judgement := context.run.judgement) is None:
         return is_caused_by_full_disk(error)
-    return judgement.verdict is Verdict.BROKEN and (
-        reports_full_disk(judgement.reason, context.run.folder) or is_full(context.run.folder)
-    )
+    return judgement.verdict is Verdict.BROKEN and (context.run.hit_full_disk or is_full(context.run.folder))
 
 
 @pytest.hookimpl(wrapper=True)

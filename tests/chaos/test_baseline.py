@@ -32,7 +32,7 @@ ENTRY = """\
 - reason: ticket 7
   topologies: [web-iscsi]
   causes: [hang node=active]
-  symptoms: {single mount: [twice]}
+  violations: {single mount: [twice]}
 """
 PASSED = Outcome(Verdict.PASS, "all invariants hold")
 
@@ -82,10 +82,12 @@ def summary_of(text: str, *outcomes: Outcome | None, topology: str = "web-iscsi"
         ("hang node=active", "''", "causes.0: '' is not a fault"),
         ("hang node=active", "hang on the active node", "causes.0: .*write it like"),
         ("hang node=active", "hnag", "no fault 'hnag'"),
-        ("[twice]", "['']", "symptoms.single mount.0: "),
-        ("[twice]", "twice or more", "symptoms.single mount: "),
+        ("[twice]", "['']", "violations.single mount.0.kind: "),
+        ("[twice]", "twice or more", "violations.single mount: "),
         ("single mount", "one mount", "no invariant 'one mount'"),
         ("[web-iscsi]", "[web-iscsi", r"baseline.yaml:\d+: not YAML"),
+        ("violations", "symptoms", "baseline.yaml:6: 'symptoms' is from an earlier version.*Rename it"),
+        ("[twice]", "[{kind: twice, node: active}]", "violations.single mount.0.node: "),
         (ENTRY, "- text", "baseline.yaml:6: "),
     ],
 )
@@ -120,26 +122,26 @@ def test_a_file_that_is_no_list_is_refused():
 )
 def test_a_cause_must_be_among_the_suspects(cause, is_accepted):
     entry = ENTRY.replace("hang node=active", cause).replace("single mount: [twice]", "liveness at the end: [down]")
-    assert baseline_of(entry).accepts(Finding("web-iscsi", OUTAGE)) is is_accepted
+    assert baseline_of(entry).accepts(Finding("web-iscsi", (OUTAGE,))) is is_accepted
 
 
 @pytest.mark.parametrize(
     ("violation", "is_accepted"),
     [
-        (replace(MOUNT, symptom="three times"), True),
-        (replace(MOUNT, symptom=""), False),
+        (replace(MOUNT, kind="three times"), True),
+        (replace(MOUNT, kind=""), False),
         (replace(MOUNT, invariant="durability"), False),
         (replace(MOUNT, suspects=("stun node=active",)), False),
     ],
 )
-def test_any_symptom_is_accepted_only_for_its_invariant_and_cause(violation, is_accepted):
-    assert baseline_of(ENTRY.replace("twice", "any")).accepts(Finding("web-iscsi", violation)) is is_accepted
+def test_any_kind_is_accepted_only_for_its_invariant_and_cause(violation, is_accepted):
+    assert baseline_of(ENTRY.replace("twice", "any")).accepts(Finding("web-iscsi", (violation,))) is is_accepted
 
 
 def test_an_id_is_stable_and_depends_on_every_field():
-    assert Finding("web-iscsi", MOUNT).id == "a2ca99530f"
-    others = [replace(MOUNT, invariant="x"), replace(MOUNT, symptom="x"), replace(MOUNT, suspects=())]
-    assert len({Finding("x", MOUNT).id, *(Finding("web-iscsi", item).id for item in (MOUNT, *others))}) == 5
+    assert Finding("web-iscsi", (MOUNT,)).id == "a2ca99530f"
+    others = [replace(MOUNT, invariant="x"), replace(MOUNT, kind="x"), replace(MOUNT, suspects=())]
+    assert len({Finding("x", (MOUNT,)).id, *(Finding("web-iscsi", (item,)).id for item in (MOUNT, *others))}) == 5
 
 
 # --- the exit status and the reports ----------------------------------------------------------------------------------
@@ -149,7 +151,7 @@ OLD_FORMAT = '{"verdict": "FAIL", "reason": "", "broken": ["single mount"], "sta
 #: name: (baseline, outcomes, options, exit status, a text that the terminal and the page must show)
 CAMPAIGNS = {
     "nothing": ("", [PASSED], {}, 0, "0 outside the baseline"),
-    "new": ("", [failed(MOUNT)], {}, 1, f"fenceline chaos accept {Finding('web-iscsi', MOUNT).id} --reason=..."),
+    "new": ("", [failed(MOUNT)], {}, 1, f"fenceline chaos accept {Finding('web-iscsi', (MOUNT,)).id} --reason=..."),
     "accepted": (ENTRY, [failed(MOUNT)], {}, 0, "baseline.yaml:1: ticket 7"),
     "last day": (f"{ENTRY}  until: '2030-06-15'\n", [failed(MOUNT)], {}, 0, "(until 2030-06-15)"),
     "expired": (EXPIRED, [failed(MOUNT)], {}, 1, "baseline.yaml:1 (expired after 2030-06-14)"),
@@ -157,7 +159,14 @@ CAMPAIGNS = {
     "unused": (ENTRY, [PASSED], {}, 0, "matched nothing: baseline.yaml:1: ticket 7"),
     "unused and expired": (EXPIRED, [PASSED], {}, 0, "matched nothing: baseline.yaml:1 (expired after"),
     "another topology": (ENTRY, [failed(MOUNT)], {"topology": "web-iscsi-3"}, 1, "matched nothing"),
-    "second violation": (ENTRY, [failed(MOUNT, OUTAGE)], {}, 1, "1 outside the baseline, 1 accepted"),
+    "new consequence": (ENTRY, [failed(MOUNT, OUTAGE)], {}, 1, "single mount: twice (accepted)"),
+    "second incident": (
+        ENTRY,
+        [failed(MOUNT, replace(OUTAGE, incident=1))],
+        {},
+        1,
+        "1 outside the baseline, 1 accepted",
+    ),
     "undescribed violation": (ENTRY, [failed(MOUNT, broken=("single mount", "durability"))], {}, 1, "not recorded"),
     "no invariant": (ENTRY, [failed()], {}, 1, "not recorded"),
     "earlier version": (ENTRY, [outcome_from_json(OLD_FORMAT)], {}, 1, "not recorded"),
@@ -223,7 +232,7 @@ def test_a_missing_baseline_is_reported_before_the_campaign_starts(capsys):
 
 
 def accept(violations: list[Violation], *options: str) -> int:
-    folder, saved = Path("reports/chaos/night"), [Finding("web-iscsi", violation) for violation in violations]
+    folder, saved = Path("reports/chaos/night"), [Finding("web-iscsi", (violation,)) for violation in violations]
     folder.mkdir(parents=True, exist_ok=True)
     save_findings(folder, saved)
     return main(["chaos", "accept", *(finding.id for finding in saved), "--reason", "because: #1", *options])
@@ -237,21 +246,34 @@ def test_accept_keeps_the_text_of_the_file(before):
     assert accept([OUTAGE]) == 0
     assert Path("baseline.yaml").read_bytes().startswith(before.encode())
     baseline = load_baseline(Path("baseline.yaml"), TODAY)
-    assert baseline.accepts(Finding("web-iscsi", OUTAGE)) and baseline.entries[-1][1].reason == "because: #1"
-    assert not baseline.accepts(Finding("web-iscsi", replace(OUTAGE, suspects=OUTAGE.suspects[:1])))
+    assert baseline.accepts(Finding("web-iscsi", (OUTAGE,))) and baseline.entries[-1][1].reason == "because: #1"
+    assert not baseline.accepts(Finding("web-iscsi", (replace(OUTAGE, suspects=OUTAGE.suspects[:1]),)))
 
 
 def test_findings_with_the_same_cause_share_an_entry_and_are_added_once(capsys):
     assert accept([MOUNT, OUTAGE], "--fault", "hang") == accept([MOUNT]) == 0
     (entry,) = yaml.safe_load(Path("baseline.yaml").read_text())
-    assert entry["causes"] == ["hang node=active"] and len(entry["symptoms"]) == 2
+    assert entry["causes"] == ["hang node=active"] and len(entry["violations"]) == 2
     assert "already accepted by baseline.yaml:1" in capsys.readouterr().out
 
 
-def test_a_symptom_cannot_add_yaml_to_the_file():
-    symptom = 'x\'], durability: ["y"] # &a *b !!python/name:os.system'
-    assert accept([replace(MOUNT, symptom=symptom)]) == 0
-    assert yaml.safe_load(Path("baseline.yaml").read_text())[0]["symptoms"] == {"single mount": [symptom]}
+def test_accept_adds_only_the_new_consequences_of_a_finding():
+    Path("baseline.yaml").write_text(ENTRY)
+    finding = Finding("web-iscsi", (replace(OUTAGE, service="web", nodes=("active",)), MOUNT))
+    save_findings(Path(), [finding])
+    assert main(["chaos", "accept", finding.id, "--campaign=.", "--reason=known"]) == 0
+    baseline = load_baseline(Path("baseline.yaml"), TODAY)
+    assert baseline.accepts(finding) and list(baseline.entries[1][1].violations) == [OUTAGE.invariant]
+    for change in {"service": "shop"}, {"nodes": ("standby",)}, {"after_safety_violation": True}:
+        assert not baseline.accepts(Finding("web-iscsi", (replace(finding.violations[0], **change), MOUNT)))
+
+
+def test_a_kind_cannot_add_yaml_to_the_file():
+    kind = 'x\'], durability: ["y"] # &a *b !!python/name:os.system'
+    assert accept([replace(MOUNT, kind=kind)]) == 0
+    assert yaml.safe_load(Path("baseline.yaml").read_text())[0]["violations"] == {
+        "single mount": [{"kind": kind, "after_safety_violation": False}]
+    }
 
 
 @pytest.mark.parametrize(
@@ -264,7 +286,7 @@ def test_a_symptom_cannot_add_yaml_to_the_file():
         ("", MOUNT, ["--fault=stun"], "has no fault 'stun': it has hang node=active"),
         ("", OUTAGE, ["--fault=stun"], "began after the violation"),
         ("", Violation("single mount"), [], "was not recorded"),
-        ("", replace(MOUNT, symptom="a\nb"), [], "not a list of findings"),
+        ("", replace(MOUNT, kind="a\nb"), [], "not a list of findings"),
         ("", replace(MOUNT, suspects=("no fault",)), [], "not a list of findings"),
         ("[]\n", MOUNT, [], "cannot be appended"),
         ("- reason: x\n", MOUNT, [], "baseline.yaml:1: "),
@@ -302,6 +324,6 @@ def test_the_shipped_plan_has_all_topologies_but_the_largest():
     ],
 )
 def test_the_shipped_baseline_fits_real_runs(run, status):
-    """If the judge's wording has changed, `script/corpus findings ARCHIVE` prints the new symptoms."""
+    """If a kind was renamed, `script/corpus findings ARCHIVE` prints the new violations."""
     summary = findings.summarize(list(runs.RUNS.glob(f"known-bad/lvs-keepalived-{run}*")))
     assert summary.findings and summary.status == status, summary.text

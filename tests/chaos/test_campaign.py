@@ -274,7 +274,7 @@ def run_and_summarize(tmp_path, name: str, script: dict):
 
 def test_episodes_with_the_same_violation_share_a_finding(tmp_path):
     summary, page = run_and_summarize(tmp_path, "night-1", {"1": "fail", "2": "fail", "4": "fail power-off"})
-    assert [(item.finding.violation.suspects, item.episodes) for item in summary.findings] == [
+    assert [(item.finding.suspects, item.episodes) for item in summary.findings] == [
         (("stun", "hang"), (1, 2)),
         (("stun", "power-off"), (4,)),
     ]

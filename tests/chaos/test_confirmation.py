@@ -51,7 +51,7 @@ def confirm_on(campaign: ScriptedCampaign, driver: str, script: dict, times: int
 def test_the_first_episode_of_each_finding_is_repeated_and_failures_are_counted(tmp_path):
     campaign = campaign_with_findings(tmp_path / "night")
     confirmations = confirm_on(campaign, "uml", {"0": "fail", "2": "fail", "3": "fail"})
-    texts = {finding.violation.suspects[1]: text for finding, text in confirmations.items()}
+    texts = {finding.suspects[1]: text for finding, text in confirmations.items()}
     assert texts == {"hang": "uml: 1 of 2", "power-off": "uml: 2 of 2"}
     episodes = list(CampaignStore(campaign.folder / "again-uml", ConfirmPlan("uml", 1, 1, 1)).episodes())
     assert len(episodes) == 4 and all("driver: uml" in entry.schedule for entry in episodes)
@@ -87,10 +87,10 @@ def test_the_page_and_the_summary_show_the_confirmation(tmp_path, capsys):
 
 
 def test_accepted_findings_are_not_repeated_and_findings_of_one_episode_share_their_runs(tmp_path):
-    entry = Entry(reason="known", topologies=["web-iscsi"], causes=["hang"], symptoms={"single mount": ["twice"]})
+    entry = Entry(reason="known", topologies=["web-iscsi"], causes=["hang"], violations={"single mount": ["twice"]})
     episodes = campaign_with_findings(tmp_path / "night").store.episodes()
     ((finding, schedule),) = schedules_to_confirm(episodes, replace(NO_BASELINE, entries=((1, entry),))).items()
-    assert "power-off" in finding.violation.suspects
+    assert "power-off" in finding.suspects
     assert len(confirmation_schedules([schedule, schedule], "uml", 2, [])) == 2
 
 

@@ -65,7 +65,7 @@ def outcome(**changes: object) -> str:
 
 
 def failure(count: int = 1, verdict: str = "FAIL", **changes: object) -> str:
-    violation = {"invariant": "single mount", "symptom": "twice", "suspects": ["hang node=active"]} | changes
+    violation = {"invariant": "single mount", "kind": "twice", "suspects": ["hang node=active"]} | changes
     return outcome(verdict=verdict, broken=["single mount"], violations=[violation] * count)
 
 
@@ -136,7 +136,7 @@ def test_only_data_comes_back(tmp_path):
         failure(verdict="PASS"),
         outcome(violations=[{"invariant": "single mount"}]),
         failure(invariant="durability"),
-        failure(symptom="a\n- reason: b"),
+        failure(kind="a\n- reason: b"),
         failure(suspects="hang"),
         failure(suspects=["hang + stun"]),
         failure(suspects=["hang node=\x1b[2J"]),

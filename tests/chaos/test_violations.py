@@ -1,8 +1,7 @@
-"""The violations of a run are reduced to symptoms and suspects. An accepted one must not absorb a different one."""
+"""The violations of a run are reduced to kinds and suspects. An accepted one must not absorb a different one."""
 
 from __future__ import annotations
 
-import re
 from datetime import date
 from pathlib import Path
 from types import SimpleNamespace
@@ -10,14 +9,14 @@ from types import SimpleNamespace
 import pytest
 
 from fenceline.chaos.episode import outcome_of
-from fenceline.chaos.findings.baseline import Baseline, Entry
-from fenceline.chaos.findings.finding import Finding, Violation, cause_text
-from fenceline.chaos.findings.violations import AFTERMATH, violations_of
+from fenceline.chaos.findings.baseline import Baseline, Entry, Pattern
+from fenceline.chaos.findings.finding import Violation, cause_text, group_findings
+from fenceline.chaos.findings.violations import violations_of
 from fenceline.chaos.outcome import checked_outcome, outcome_to_json
 from fenceline.core.clock import SECOND
 from fenceline.model.event import Event
 from fenceline.model.load import load_topology
-from fenceline.model.verdict import CheckResult, Judgement, Verdict
+from fenceline.model.verdict import CheckResult, Judgement, Problem, Verdict
 
 A, B = "rs-01", "rs-02"
 LIVENESS, FENCED, MOUNT = "liveness at the end", "fenced only for cause", "single mount"
@@ -48,31 +47,24 @@ class Run:
             self.add(at_s, None, f"fault.{stage}", id=number)
         return self.add(until_s, None, "fault.healed", id=number)
 
-    def fails(self, invariant: str, at_s: float, reason: str) -> Run:
-        first, *others = re.split(r"; (?=[^;]*(?:at|from) \d)", reason)
-        times_s = [at_s, *(max(map(float, re.findall(r"(?:at|from) ([\d.]+) s", text))) for text in others)]
-        times_ns = [self.START_NS + round(seconds * SECOND) for seconds in times_s]
-        problems = tuple(zip(times_ns, [first, *others], strict=True))
-        self.results.append(CheckResult(invariant, Verdict.FAIL, reason, times_ns[0], problems=problems))
+    def fails(self, invariant: str, at_s: float, seconds: float = 0, **fields) -> Run:
+        start_ns, message = self.START_NS + round(at_s * SECOND), "a guest said \x1b[2J\n"
+        problem = Problem(start_ns, start_ns + round(seconds * SECOND), message, **fields)
+        self.results.append(CheckResult(invariant, Verdict.FAIL, message, start_ns, problems=(problem,)))
         return self
 
-    def outage(self, at_s: float, remark: str = "") -> Run:
-        return self.fails(LIVENESS, at_s, down(at_s) + remark)
+    def outage(self, at_s: float, kind: str = "over-budget", service: str = "web") -> Run:
+        return self.fails(LIVENESS, at_s, 40, kind=kind, service=service)
 
-    def fenced(self, node: str, at_s: float, titles: str) -> Run:
-        return self.fails(FENCED, at_s, f"{node} was fenced at {at_s:.3f} s, which {titles} does not justify")
+    def fenced(self, node: str, at_s: float) -> Run:
+        return self.fails(FENCED, at_s, kind="fenced", nodes=(node,))
 
     def double_mount(self, at_s: float) -> Run:
-        periods = f"{A} from 1.000 s to the end of the log and {B} from {at_s:.3f} s to the end of the log"
-        return self.fails(MOUNT, at_s, f"/srv/www was mounted on two nodes: {periods}")
+        return self.fails(MOUNT, at_s, 10, kind="two-mounts", nodes=(A, B))
 
     @property
     def violations(self) -> tuple[Violation, ...]:
         return violations_of(Judgement(Verdict.FAIL, tuple(self.results)), self.events, TOPOLOGY)
-
-
-def down(at_s: float) -> str:
-    return f"web was down from {at_s:.3f} s to {at_s + 40:.3f} s: 40.000 s, budget 30 s"
 
 
 def is_absorbed(run: Run, accepted: Run) -> bool:
@@ -84,13 +76,13 @@ def is_absorbed(run: Run, accepted: Run) -> bool:
                 reason="known",
                 topologies=["t"],
                 causes=[cause_text(item.suspects)],
-                symptoms={item.invariant: [item.symptom]},
+                violations={item.invariant: [{name: getattr(item, name) for name in Pattern.model_fields}]},
             ),
         )
         for item in accepted.violations
     )
     assert entries and run.violations
-    return all(Baseline(Path("b"), date.min, entries).accepts(Finding("t", item)) for item in run.violations)
+    return all(map(Baseline(Path("b"), date.min, entries).accepts, group_findings("t", run.violations)))
 
 
 def cut(at_s: float = 10, until_s: float = 199, active: str = A, **changes) -> Run:
@@ -105,7 +97,6 @@ SAME_CAUSE = {
     "an unrelated fault is active": cut().fault("clock-step", 5, node=B, seconds=30).outage(10),
     "an unrelated fault comes later": cut().fault("dns-gone", 20, node=B).outage(10),
     "an unrelated fault is over": cut(60).fault("stun", 5, 7, node=A, seconds=2).outage(60),
-    "the host was slow": cut().outage(10, "; the host caused 1.2 s of delay"),
 }
 OTHER_CAUSE = {
     "another fault": Run().fault("hang", 10, node=A).outage(10),
@@ -121,13 +112,12 @@ OTHER_CAUSE = {
     "injected after the outage": cut(100).outage(10),
     "refused": cut(stages=["unconfirmed"]).outage(10),
     "without effect": cut(stages=["injected", "unconfirmed"]).outage(10),
-    "never back": cut().fails(LIVENESS, 10, "web was down from 10.000 s to the end: 190.000 s, budget 30 s"),
-    "never fenced": cut().outage(10, f"; its owner {A} was lost and never fenced"),
-    "another service": cut().fails(LIVENESS, 10, down(10).replace("web", "shop")),
-    "the same text from another invariant": cut().fails("clients behind a router", 10, down(10)),
+    "another kind": cut().outage(10, "never-returned"),
+    "another service": cut().outage(10, service="shop"),
+    "the same kind from another invariant": cut().fails("failback", 10, 40, kind="over-budget", service="web"),
     "a double mount too": cut().outage(10).double_mount(20),
-    "a second outage from another fault": cut(10, 50).fault("hang", 100, node=A).outage(10, f"; {down(100)}"),
-    "a second symptom": cut().outage(10, "; web failed 5 of 9 requests from 60.000 s to 99.000 s"),
+    "a second outage from another fault": cut(10, 50).fault("hang", 100, node=A).outage(10).outage(100),
+    "a second kind": cut().outage(10).outage(60, "unexplained"),
 }
 
 
@@ -137,7 +127,7 @@ def test_the_same_cause_is_accepted(name):
 
 
 @pytest.mark.parametrize("name", OTHER_CAUSE)
-def test_another_cause_or_symptom_is_reported_and_can_be_accepted(name):
+def test_another_cause_or_kind_is_reported_and_can_be_accepted(name):
     assert not is_absorbed(OTHER_CAUSE[name], cut().outage(10))
     assert is_absorbed(OTHER_CAUSE[name], OTHER_CAUSE[name])
 
@@ -150,44 +140,49 @@ def test_a_fault_that_prolongs_an_outage_is_part_of_the_cause():
 
 
 def test_a_fault_just_after_a_safety_violation_or_a_fencing_is_no_suspect():
-    run = cut(20.05).fault("hang", 10, node=A).double_mount(20).fenced(B, 20, f"hang on {A}")
+    run = cut(20.05).fault("hang", 10, node=A).double_mount(20).fenced(B, 20)
     assert [violation.suspects for violation in run.violations] == [("hang node=active",)] * 2
 
 
 def test_an_outage_after_a_safety_violation_belongs_to_its_cause():
     aftermath = cut(10, 30).double_mount(20).fault("hang", 60, node=A).outage(60)
-    assert aftermath.violations[1] == Violation(LIVENESS, AFTERMATH, aftermath.violations[0].suspects)
+    assert aftermath.violations[1].suspects == aftermath.violations[0].suspects
+    assert not is_absorbed(cut(10, 30).double_mount(20).outage(60, "never-returned"), aftermath)
     assert not is_absorbed(aftermath, cut().double_mount(20))
     assert not is_absorbed(cut().outage(10).double_mount(20), aftermath)
 
 
 def test_a_second_double_mount_has_the_faults_of_its_own_time():
-    first = f"/srv/www was mounted on two nodes: {A} from 1.000 s to 30.000 s and {B} from 20.000 s to 25.000 s"
-    second = f"/srv/www was mounted on two nodes: {A} from 22.000 s to 99.000 s and {B} from 80.000 s to 90.000 s"
-    run = cut(10, 30).fault("hang", 75, node=A).fails(MOUNT, 20, f"{first}; {second}")
+    run = cut(10, 30).fault("hang", 75, node=A).double_mount(20).double_mount(80)
     assert [violation.suspects for violation in run.violations] == [
         ("network-cut networks=storage node=active",),
         ("hang node=active",),
     ]
 
 
-def test_the_faults_that_a_reason_lists_do_not_change_the_symptom_but_the_victim_does():
-    accepted = cut().fenced(A, 20, f"network-cut on {A}")
-    assert accepted.violations[0].symptom == "ACTIVE was fenced at N s, which FAULT does not justify"
-    both = cut().fault("stun", 15, node=B).fenced(A, 20, f"network-cut on {A} and stun on {B}")
-    assert is_absorbed(both, accepted)
-    assert not is_absorbed(cut().fenced(B, 20, f"network-cut on {A}"), accepted)
+@pytest.mark.parametrize(
+    ("run", "sizes"),
+    [
+        (cut().outage(10).fenced(B, 70).double_mount(90), [3]),
+        (cut(10, 30).double_mount(20).fault("hang", 60, node=A).outage(60), [2]),
+        (Run().outage(10).fenced(A, 20), [2]),
+        (cut(10, 30).outage(10).fault("hang", 100, node=A).outage(100).fenced(B, 110), [1, 2]),
+    ],
+    ids=["one fault", "after a safety violation", "overlapping", "two incidents"],
+)
+def test_a_finding_is_one_incident_with_its_consequences(run, sizes):
+    assert [len(finding.violations) for finding in group_findings("t", run.violations)] == sizes
+
+
+def test_the_role_of_the_victim_matters_and_its_name_does_not():
+    assert is_absorbed(cut(active=B).fenced(B, 20), cut().fenced(A, 20))
+    assert not is_absorbed(cut().fenced(B, 20), cut().fenced(A, 20))
 
 
 def test_a_failed_recovery_is_attributed_to_the_healed_faults():
-    def unrecovered(run: Run, problems: str) -> Run:
-        return run.fails("recovery", 150, f"not recovered 90.1 s after the faults were healed: {problems}")
-
-    accepted = unrecovered(cut(10, 60), f"fence-{A} is Stopped")
+    accepted = cut(10, 60).fails("recovery", 150)
     assert accepted.violations[0].suspects == ("earlier network-cut networks=storage node=active",)
-    assert is_absorbed(unrecovered(cut(10, 60, active=B), f"fence-{B} is Stopped"), accepted)
-    assert not is_absorbed(unrecovered(cut(10, 60), f"fence-{A} is Stopped; {B} is unclean"), accepted)
-    assert not is_absorbed(unrecovered(Run().fault("hang", 10, 60, node=A), f"fence-{A} is Stopped"), accepted)
+    assert not is_absorbed(Run().fault("hang", 10, 60, node=A).fails("recovery", 150), accepted)
 
 
 def test_a_violation_without_faults_does_not_absorb_one_with_faults():
@@ -210,7 +205,7 @@ def test_a_suspect_has_the_parameters_of_its_fault(name, params, suspect):
 
 
 def test_the_outcome_has_every_violation_and_a_failure_of_the_harness(tmp_path):
-    run = cut().double_mount(20).fails(LIVENESS, 10, f"{down(10)}: a guest said \x1b[2J\n")
+    run = cut().double_mount(20).outage(30)
     results = (*run.results, CheckResult("evidence", Verdict.BROKEN, "an observer died"))
     log = SimpleNamespace(events=lambda: run.events)
     context = SimpleNamespace(run=SimpleNamespace(log=log, topology=TOPOLOGY, folder=tmp_path))

@@ -30,7 +30,6 @@ from fenceline.core.disk_space import (
     DiskFullError,
     is_full,
     reporting_full_disk,
-    reports_full_disk,
     require_space,
     reserved_space,
 )
@@ -216,7 +215,7 @@ class Campaign:
 
     def _is_broken_by_full_disk(self, number: int, outcome: Outcome) -> bool:
         return outcome.verdict is Verdict.BROKEN and (
-            reports_full_disk(outcome.reason, self._episode_folder(number)) or is_full(self.folder)
+            outcome.full_folder == str(self._episode_folder(number)) or is_full(self.folder)
         )
 
     def _handle(self, message: WorkerMessage) -> None:

@@ -14,7 +14,7 @@ from pathlib import Path
 
 import yaml
 
-from fenceline.chaos.findings.finding import Finding
+from fenceline.chaos.findings.finding import Finding, group_findings
 from fenceline.chaos.outcome import Outcome, outcome_from_json, outcome_to_json
 from fenceline.chaos.plan import CampaignPlan
 from fenceline.chaos.schedule import check_topology_path, parse_schedule
@@ -61,9 +61,8 @@ def episodes_by_finding(episodes: Iterable[Episode]) -> dict[Finding, list[Episo
     groups: dict[Finding, list[Episode]] = {}
     for episode in episodes:
         if episode.outcome is not None and (violations := episode.outcome.all_violations):
-            topology = episode.topology
-            for violation in dict.fromkeys(violations):
-                groups.setdefault(Finding(topology, violation), []).append(episode)
+            for finding in group_findings(episode.topology, violations):
+                groups.setdefault(finding, []).append(episode)
     return groups
 
 

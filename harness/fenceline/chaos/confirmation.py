@@ -78,7 +78,7 @@ def confirmation_summaries(
 ) -> dict[Finding, str]:
     """Return how often each finding was reproduced on ``driver``, as text such as "DRIVER: 1 of 2".
 
-    A run reproduces a finding if it violates the same invariant (``Outcome.broken``).
+    A run reproduces a finding if it violates all the same invariants (``Outcome.broken``).
     """
     runs: dict[str, list[Outcome]] = defaultdict(list)
     for episode in episodes:
@@ -88,6 +88,7 @@ def confirmation_summaries(
     for finding, schedule in findings.items():
         reruns = runs[dump_schedule(schedule.model_copy(update={"driver": driver}))]
         if reruns:
-            reproduced = sum(finding.violation.invariant in rerun.broken for rerun in reruns)
+            invariants = {violation.invariant for violation in finding.violations}
+            reproduced = sum(invariants.issubset(rerun.broken) for rerun in reruns)
             summaries[finding] = f"{driver}: {reproduced} of {len(reruns)}"
     return summaries

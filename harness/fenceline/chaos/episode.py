@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import json
 from collections.abc import Callable, Sequence
+from dataclasses import replace
 from pathlib import Path
 
 from fenceline.chaos.executor import ScheduleExecutor
@@ -15,7 +16,7 @@ from fenceline.chaos.findings.violations import violations_of
 from fenceline.chaos.history import ChaosHistory
 from fenceline.chaos.outcome import InterruptedAfterVerdict, Outcome
 from fenceline.chaos.schedule import SCHEDULE_FILE, Schedule, check_schedule, dump_schedule, service_of, topology_of
-from fenceline.core.disk_space import DiskFullError, is_full, reporting_full_disk, reports_full_disk, require_space
+from fenceline.core.disk_space import DiskFullError, is_full, reporting_full_disk, require_space
 from fenceline.core.errors import FencelineError
 from fenceline.core.interrupts import uninterrupted
 from fenceline.model.verdict import Judgement, Verdict
@@ -65,7 +66,7 @@ class EpisodeRunner:
         with reporting_full_disk(self.base):
             require_space(self.base)
             outcome = self._run(schedule, origin)
-        if outcome.verdict is Verdict.BROKEN and (reports_full_disk(outcome.reason, self.base) or is_full(self.base)):
+        if outcome.verdict is Verdict.BROKEN and (outcome.full_folder or is_full(self.base)):
             raise DiskFullError(self.base)
         return outcome
 
@@ -106,7 +107,7 @@ class EpisodeRunner:
                 outcome = outcome or outcome_of(context.run.judgement, context)
                 self._report(context, context.run.judgement, schedule, outcome)
             raise InterruptedAfterVerdict(outcome) from None
-        return outcome
+        return replace(outcome, full_folder=str(self.base)) if context.run.hit_full_disk else outcome
 
     def _release(self, context: ScenarioContext, judgement: Judgement | None) -> None:
         if judgement is not None and judgement.verdict is not Verdict.PASS:

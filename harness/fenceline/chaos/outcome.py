@@ -33,8 +33,9 @@ class Outcome:
         course: The sequence of states that the cluster went through.
         redundancy_s: The time until redundancy was restored, if it was lost.
         seconds: The episode's duration, including the cluster's start.
-        violations: The symptoms and suspected faults of the violated invariants.
+        violations: The kinds and suspected faults of the violated invariants.
         harness_error: Why the harness or its host failed, in an episode that is FAIL all the same.
+        full_folder: The episode's folder on the worker's host, if a write to it found no space.
     """
 
     verdict: Verdict
@@ -49,12 +50,13 @@ class Outcome:
     seconds: float = 0.0
     violations: tuple[Violation, ...] = ()
     harness_error: str = ""
+    full_folder: str = ""
 
     @property
     def all_violations(self) -> tuple[Violation, ...]:
-        """The ``violations``, and one without a symptom for each violated invariant that they leave out.
+        """The ``violations``, and one without a kind for each violated invariant that they leave out.
 
-        A failed episode has at least one. A baseline never accepts a violation without a symptom.
+        A failed episode has at least one. A baseline never accepts a violation without a kind.
         """
         described = {violation.invariant for violation in self.violations}
         names = self.broken or (("unknown invariant",) if self.failed else ())

@@ -61,11 +61,6 @@ def is_caused_by_full_disk(error: BaseException | None) -> bool:
     return False
 
 
-def reports_full_disk(reason: str, folder: Path) -> bool:
-    """Return whether ``reason``, the text of a BROKEN verdict, says that a write below ``folder`` found no space."""
-    return str(folder) in reason and any(os.strerror(number) in reason for number in _FULL)
-
-
 @contextlib.contextmanager
 def reporting_full_disk(folder: Path) -> Iterator[None]:
     """Raise ``DiskFullError`` instead of the error of a write that found no space. The block writes to ``folder``."""

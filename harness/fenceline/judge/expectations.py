@@ -10,10 +10,10 @@ from dataclasses import replace
 from fenceline.core.aliases import current_invariant
 from fenceline.judge.check_results import Tally
 from fenceline.judge.evidence import check_evidence
-from fenceline.judge.observability import with_observability
 from fenceline.judge.registry import INVARIANTS
 from fenceline.judge.timeline.events import Expectation, Step
 from fenceline.judge.timeline.history import History, first
+from fenceline.model.evidence import available_evidence
 from fenceline.model.verdict import CheckResult, Verdict
 
 
@@ -34,7 +34,7 @@ def apply_expectations(result: CheckResult, history: History) -> CheckResult:
     UNKNOWN if a step that could neither pass nor fail ended the scenario early. A violation that was merely allowed
     need not occur. An UNKNOWN result stays UNKNOWN. The result of a check that cannot be observed is N/A.
     """
-    result = with_observability(result, history)
+    result = _with_observability(result, history)
     named = (expectation for expectation in history.of(Expectation) if expectation.invariant)
     expectations = [expectation for expectation in named if current_invariant(expectation.invariant) == result.check]
     if expectations and result.verdict is Verdict.FAIL:
@@ -51,6 +51,23 @@ def apply_expectations(result: CheckResult, history: History) -> CheckResult:
         tally.add(Verdict.UNKNOWN, expectations[0].t_ns, f"a violation was expected, but it is {result.reason}")
     else:
         tally.fail(
-            expectations[0].t_ns, f"a violation was expected and did not occur: {result.reason}", expectations[0]
+            expectations[0].t_ns,
+            f"a violation was expected and did not occur: {result.reason}",
+            expectations[0],
+            kind="not-violated",
         )
     return tally.result("")
+
+
+def _with_observability(result: CheckResult, history: History) -> CheckResult:
+    """Return ``result``, or N/A if the run lacks evidence that its invariant needs. A violation always counts."""
+    if result.check not in INVARIANTS or result.verdict is Verdict.FAIL:
+        return result
+    invariant = INVARIANTS[result.check]
+    missing = [
+        evidence.value for evidence in invariant.evidence if evidence not in available_evidence(history.topology)
+    ]
+    if not missing or (result.verdict is Verdict.NOT_APPLICABLE and not invariant.applies_widely):
+        return result
+    reason = f"not observable: {'; '.join(missing)}"
+    return CheckResult(result.check, Verdict.NOT_APPLICABLE, reason, is_unobservable=True)

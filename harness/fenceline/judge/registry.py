@@ -16,6 +16,7 @@ from dataclasses import dataclass
 
 from fenceline.core.registry import Registry
 from fenceline.judge.timeline.history import History
+from fenceline.model.evidence import Evidence
 from fenceline.model.verdict import CheckResult
 
 Check = Callable[[History], CheckResult]
@@ -36,6 +37,8 @@ class Invariant:
         needs_status: A violation shows only if the harness queries the cluster's status.
         needs_healing: A violation shows only after the scenario's faults have been healed.
         may_be_vacuous: The step passes if the check is N/A, because "it never happened" is what the step asks for.
+        evidence: What the check must see. In a run that cannot collect it, the result is "not observable" or FAIL.
+        applies_widely: It concerns nearly every cluster, so missing evidence is reported even if the check is N/A.
     """
 
     name: str
@@ -48,6 +51,8 @@ class Invariant:
     needs_status: bool = False
     needs_healing: bool = False
     may_be_vacuous: bool = False
+    evidence: tuple[Evidence, ...] = ()
+    applies_widely: bool = False
 
 
 #: All invariants, by name.
@@ -65,6 +70,8 @@ def invariant(
     needs_status: bool = False,
     needs_healing: bool = False,
     may_be_vacuous: bool = False,
+    evidence: tuple[Evidence, ...] = (),
+    applies_widely: bool = False,
 ) -> Callable[[Check], Check]:
     """Return a decorator that registers a check function as the invariant ``name``.
 
@@ -75,7 +82,7 @@ def invariant(
     """
 
     def register(check: Check) -> Check:
-        options = safety, step_text, needs, needs_status, needs_healing, may_be_vacuous
+        options = safety, step_text, needs, needs_status, needs_healing, may_be_vacuous, evidence, applies_widely
         INVARIANTS.register(name, Invariant(name, check, order, violated_when, *options))
         return check
 

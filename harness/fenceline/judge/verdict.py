@@ -94,7 +94,7 @@ def _check_steps(history: History) -> CheckResult:
     tally = Tally("steps")
     for step in history.of(Step):
         if step.status == "failed":
-            tally.fail(step.t_ns, f'"{step.text}" failed at {history.at(step.t_ns)}: {step.error}', step)
+            tally.fail(step.t_ns, f'"{step.text}" failed at {history.at(step.t_ns)}: {step.error}', step, kind="failed")
         elif step.status == "undecided":
             tally.add(Verdict.UNKNOWN, step.t_ns, f'"{step.text}": {step.error}', step)
     passed = sum(step.status == "passed" for step in history.of(Step))

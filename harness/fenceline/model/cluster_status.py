@@ -15,37 +15,42 @@ _IDLE_STATES = ("standby", "pending", "unclean", "maintenance")
 
 def status_problems(topology: Topology, status: Mapping[str, Any]) -> list[str]:
     """Return the problems in ``status``, the data of a ``state`` event. The list is empty if the cluster is healthy."""
+    return [message for _, message in classified_problems(topology, status)]
+
+
+def classified_problems(topology: Topology, status: Mapping[str, Any]) -> list[tuple[str, str]]:
+    """Return (kind, message) for each of the ``status_problems``."""
     kept_down = topology.stack.kept_stopped
     members, resources = status["members"], status["resources"]
     online = {member["name"] for member in members if member["online"]}
     problems = []
     if not status["quorate"]:
-        problems.append("the partition of the DC has no quorum")
+        problems.append(("no-quorum", "the partition of the DC has no quorum"))
     if status["coordinator"] is None and topology.stack.has_leader:
-        problems.append("no DC has been elected")
-    problems += [f"{node} is not online" for node in topology.service_nodes if node not in online]
+        problems.append(("no-leader", "no DC has been elected"))
+    problems += [("node-offline", f"{node} is not online") for node in topology.service_nodes if node not in online]
     problems += [
-        f"{member['name']} is {state}"
+        (f"node-{state}", f"{member['name']} is {state}")
         for member in members
         for state in _IDLE_STATES
         if member[state] and not (member["name"] in kept_down and state in ("standby", "maintenance"))
     ]
     problems += [
-        f"{resource['name']} is {resource['role']}{' (failed)' if resource['failed'] else ''}"
+        ("resource-down", f"{resource['name']} is {resource['role']}{' (failed)' if resource['failed'] else ''}")
         for resource in resources
         if (not resource["active"] or resource["failed"]) and resource["name"] not in kept_down
     ]
     problems += [
-        f"{resource['name']} is active on {len(resource['nodes'])} nodes"
+        ("multiple-active", f"{resource['name']} is active on {len(resource['nodes'])} nodes")
         for resource in resources
         if len(resource["nodes"]) > 1
     ]
     problems += [
-        f"the fencing of {fencing['target']} is pending"
+        ("fencing-pending", f"the fencing of {fencing['target']} is pending")
         for fencing in status.get("fencing", ())
         if fencing["status"] == "pending"
     ]
-    return problems + [f"{FAILED_ACTION}{failure}" for failure in status["failures"]]
+    return problems + [("failed-action", f"{FAILED_ACTION}{failure}") for failure in status["failures"]]
 
 
 def unmanaged_problems(topology: Topology, status: Mapping[str, Any]) -> list[str]:

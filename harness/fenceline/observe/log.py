@@ -180,6 +180,7 @@ class EventLog:
         self.path = path
         #: Why the segment's file ended early. A full disk may have left no space to say so in the file.
         self.write_failure: str | None = None
+        self.write_error: OSError | None = None
         self._file = None if path is None else LogFile(path, self._on_write_failure, self.clock)
         self._written_count: int | None = None  # the number of events in the file, once it is closed
 
@@ -199,4 +200,4 @@ class EventLog:
         self._file, self._written_count = None, file.written
         if file.broken is not None:
             self._events.insert(file.broken_at, file.broken)
-            self.write_failure = file.broken.data["reason"]
+            self.write_failure, self.write_error = file.broken.data["reason"], file.error

@@ -38,6 +38,7 @@ class LogFile:
 
     def __init__(self, path: Path, failed: Callable[[LogFile], None], clock: Clock = HOST_CLOCK) -> None:
         self.broken: Event | None = None
+        self.error: OSError | None = None
         self.written = self.broken_at = 0
         self._path, self._failed, self._clock = path, failed, clock
         self._changed = threading.Condition()
@@ -104,7 +105,7 @@ class LogFile:
             while written_bytes < len(raw):
                 written_bytes += os.write(self._fd, raw[written_bytes:])
         except OSError as failure:
-            error = failure.strerror or repr(failure)
+            self.error, error = failure, failure.strerror or repr(failure)
         for line in lines:
             if written_bytes < len(line):
                 break

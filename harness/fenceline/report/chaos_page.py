@@ -1,6 +1,6 @@
 """The self-contained HTML page of a chaos campaign, with the findings first.
 
-A campaign is a series of episodes: runs with randomly generated faults. A finding is one kind of violation, which
+A campaign is a series of episodes: runs with randomly generated faults. A finding is one kind of incident, which
 several episodes may share.
 """
 
@@ -47,8 +47,7 @@ class FindingRow:
     state: str
     id: str
     topology: str
-    invariant: str
-    symptom: str
+    violations: Sequence[str]
     faults: str
     count: int
     href: str

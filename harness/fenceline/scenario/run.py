@@ -98,6 +98,8 @@ class Run:
         self.info = info
         self.log = log
         self.topology: Topology | None = None
+        #: Whether a write to the run folder found no space.
+        self.hit_full_disk = False
         self.judgement: Judgement | None = None
         #: How often a guest computed for so long that the host's real time may have been added to its virtual time.
         #: Such a run may not be reproducible.
@@ -205,7 +207,7 @@ class Run:
         caused. The judge ignores such an event if the cluster was in a fencing loop, which explains it.
         """
         if is_caused_by_full_disk(error):
-            error = DiskFullError(self.folder)
+            error, self.hit_full_disk = DiskFullError(self.folder), True
         if isinstance(error, RunStopped):
             error = FencelineError(f"the run was stopped, because {error}")
         message = error.message if isinstance(error, FencelineError) else f"{type(error).__name__}: {error}"
@@ -243,7 +245,9 @@ class Run:
             self.close_node_logs()
             judgement = judge(events, self.topology)
             if (failure := self.log.write_failure) is not None:
-                judgement = _without_evidence(judgement, failure)
+                self.hit_full_disk |= is_caused_by_full_disk(self.log.write_error)
+                if judgement.verdict is not Verdict.BROKEN:  # otherwise the judge has reported the failure
+                    judgement = _without_evidence(judgement, failure)
             try:
                 self._save_hashes()
                 if self.log.clock.is_repeatable:
@@ -256,6 +260,7 @@ class Run:
                 self.note(verdict_sha256=hashlib.sha256(verdict).hexdigest())
                 replace_file(self.folder / "verdict.json", verdict)
             except OSError as error:
+                self.hit_full_disk |= is_caused_by_full_disk(error)
                 if judgement.verdict is not Verdict.FAIL:
                     reason = f"{self.folder}: can't write the verdict: {error.strerror}"
                     judgement = _without_evidence(judgement, reason)
@@ -264,9 +269,7 @@ class Run:
 
 
 def _without_evidence(judgement: Judgement, reason: str) -> Judgement:
-    """Return ``judgement`` as BROKEN for ``reason``, unless that is its reason already."""
-    if judgement.verdict is Verdict.BROKEN and reason in judgement.reason:
-        return judgement
+    """Return ``judgement`` as BROKEN for ``reason``."""
     return replace(
         judgement, verdict=Verdict.BROKEN, results=(CheckResult("evidence", Verdict.BROKEN, reason), *judgement.results)
     )

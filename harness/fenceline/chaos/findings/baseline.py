@@ -5,13 +5,14 @@ from __future__ import annotations
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
 from datetime import date
+from itertools import starmap
 from pathlib import Path
 from typing import Annotated, Any
 
 import yaml
 from pydantic import AfterValidator, BeforeValidator, Field, ValidationError
 
-from fenceline.chaos.findings.finding import LATER, NO_FAULT, Finding, fault_name
+from fenceline.chaos.findings.finding import LATER, NO_FAULT, Finding, Violation, fault_name
 from fenceline.core.aliases import current_invariant
 from fenceline.core.errors import FencelineError
 from fenceline.core.paths import plain_file, replace_file
@@ -22,7 +23,7 @@ from fenceline.model.strict import SingleLine, Strict, single_line
 
 #: The default baseline, in the project's folder.
 BASELINE_FILE = "baseline.yaml"
-#: Stands for every symptom of an invariant, or every value of a fault's parameter.
+#: Stands for every kind of violation of an invariant, or every value of a fault's parameter.
 ANY = "any"
 
 
@@ -59,11 +60,30 @@ def _parse_date(value: object) -> object:
     return date.fromisoformat(value) if isinstance(value, str) else value
 
 
+class Pattern(Strict):
+    """The fields of an accepted ``Violation``. A field that is None matches every value."""
+
+    kind: Annotated[SingleLine, Field(min_length=1)]
+    service: SingleLine | None = None
+    nodes: tuple[SingleLine, ...] | None = None
+    after_safety_violation: bool | None = None
+
+    def matches(self, violation: Violation) -> bool:
+        """Return whether ``violation`` has these fields. One of an unknown kind never does."""
+        fields = self.model_dump(exclude={"kind"} if self.kind == ANY else None, exclude_none=True)
+        return bool(violation.kind) and all(getattr(violation, name) == value for name, value in fields.items())
+
+
+def _expand_kind(value: object) -> object:
+    return {"kind": value} if isinstance(value, str) else value
+
+
 _Texts = Annotated[tuple[Annotated[SingleLine, Field(min_length=1)], ...], Field(min_length=1)]
+_Patterns = Annotated[tuple[Annotated[Pattern, BeforeValidator(_expand_kind)], ...], Field(min_length=1)]
 
 
 class Entry(Strict):
-    """Accepts each of its ``symptoms`` (listed by invariant), from each of its ``causes``, on each of its topologies.
+    """Accepts each of its ``violations`` (by invariant), from each of its ``causes``, on each of its topologies.
 
     A cause is one or more suspects (see ``Violation``) joined by " + ". ``until`` is the entry's last day.
     """
@@ -72,15 +92,13 @@ class Entry(Strict):
     until: Annotated[date, Field(strict=True), BeforeValidator(_parse_date)] | None = None
     topologies: _Texts
     causes: tuple[Annotated[str, AfterValidator(_checked_cause)], ...] = Field(min_length=1)
-    symptoms: dict[Annotated[str, AfterValidator(_checked_invariant)], _Texts] = Field(min_length=1)
+    violations: dict[Annotated[str, AfterValidator(_checked_invariant)], _Patterns] = Field(min_length=1)
 
-    def matches(self, finding: Finding) -> bool:
-        """Return whether the entry describes ``finding``, whether or not it has expired."""
-        violation = finding.violation
-        symptoms = self.symptoms.get(violation.invariant, ())
+    def matches(self, topology: str, violation: Violation) -> bool:
+        """Return whether the entry describes ``violation`` on ``topology``, whether or not it has expired."""
         return (
-            finding.topology in self.topologies
-            and bool(violation.symptom and (violation.symptom in symptoms or ANY in symptoms))
+            topology in self.topologies
+            and any(pattern.matches(violation) for pattern in self.violations.get(violation.invariant, ()))
             and any(_explains(_suspects_of(cause), frozenset(violation.suspects)) for cause in self.causes)
         )
 
@@ -114,18 +132,35 @@ class Baseline:
         """Return whether the last day of ``entry`` is over."""
         return entry.until is not None and entry.until < self.today
 
+    def unaccepted(self, finding: Finding, *, count_expired: bool = False) -> tuple[Violation, ...]:
+        """Return the violations of ``finding`` that no entry matches. Expired entries count only on request."""
+        entries = [entry for _, entry in self.entries if count_expired or not self.has_expired(entry)]
+        return tuple(
+            violation
+            for violation in finding.violations
+            if not any(entry.matches(finding.topology, violation) for entry in entries)
+        )
+
     def accepts(self, finding: Finding) -> bool:
-        """Return whether an entry that has not expired matches ``finding``."""
-        return any(entry.matches(finding) and not self.has_expired(entry) for _, entry in self.entries)
+        """Return whether each violation of ``finding`` matches an entry that has not expired."""
+        return not self.unaccepted(finding)
 
     def describe_match(self, finding: Finding) -> str:
-        """Describe the entry that matches ``finding``, preferring one that has not expired. Return "" if none does."""
-        matches = [(line, entry) for line, entry in self.entries if entry.matches(finding)]
-        return self._describe(*min(matches, key=lambda match: self.has_expired(match[1]))) if matches else ""
+        """Describe the entries that match violations of ``finding``, preferring unexpired ones. It may be ""."""
+        entries = sorted(self.entries, key=lambda numbered: self.has_expired(numbered[1]))
+        descriptions = (
+            next(
+                (self._describe(line, entry) for line, entry in entries if entry.matches(finding.topology, violation)),
+                "",
+            )
+            for violation in finding.violations
+        )
+        return "; ".join(dict.fromkeys(filter(None, descriptions)))
 
     def describe_unused(self, findings: Sequence[Finding]) -> list[str]:
-        """Describe each entry that matches none of ``findings``."""
-        return [self._describe(line, entry) for line, entry in self.entries if not any(map(entry.matches, findings))]
+        """Describe each entry that matches no violation of ``findings``."""
+        seen = [(finding.topology, violation) for finding in findings for violation in finding.violations]
+        return [self._describe(line, entry) for line, entry in self.entries if not any(starmap(entry.matches, seen))]
 
     def _describe(self, line: int, entry: Entry) -> str:
         expiry = f" ({'expired after' if self.has_expired(entry) else 'until'} {entry.until})" if entry.until else ""
@@ -194,6 +229,12 @@ def _parse(text: str, path: Path) -> tuple[tuple[int, Entry], ...]:
     entries, problems = [], []
     for raw_entry, node in zip(raw, root.value, strict=True):
         line = node.start_mark.line + 1
+        if isinstance(raw_entry, dict) and "symptoms" in raw_entry:
+            raise BaselineError(
+                f"{path}:{line}: 'symptoms' is from an earlier version, which matched the judge's messages. Rename it "
+                "to 'violations' and replace each message by the kind that a campaign prints, or remove the entry and "
+                "run `fenceline chaos accept` again"
+            )
         problems += [
             f"{path}:{key.start_mark.line + 1}: the key {key.value!r} is repeated: remove one"
             for key in _repeated_keys(node)

@@ -1,4 +1,4 @@
-"""A finding is one symptom of one invariant, on one topology, with one set of suspected faults."""
+"""A finding is one incident on one topology, with all the violations that it led to."""
 
 from __future__ import annotations
 
@@ -6,11 +6,11 @@ import hashlib
 import json
 import re
 from collections.abc import Iterable
-from dataclasses import dataclass
+from dataclasses import asdict, dataclass, replace
 from pathlib import Path
 from typing import Annotated
 
-from pydantic import AfterValidator, TypeAdapter, ValidationError
+from pydantic import AfterValidator, Field, TypeAdapter, ValidationError
 
 from fenceline.core.aliases import current_invariant
 from fenceline.core.errors import FencelineError
@@ -60,28 +60,61 @@ class Violation:
     """One way in which an episode violated an invariant, without the details that differ between episodes.
 
     Attributes:
-        symptom: The judge's reason, with roles for node names and "N" for numbers. It is empty if it is not known.
+        kind: See ``Problem``. It is empty if it is not known.
         suspects: The faults that may have caused it, such as "network-cut node=active networks=heartbeat". Each was
             active or just healed when the violation began, unless it starts with ``EARLIER`` or ``LATER``.
+        nodes: The roles of the problem's nodes, such as "active".
+        after_safety_violation: It followed a safety violation, whose suspects it has, and is not one itself.
+        incident: The violations of an episode that have the same number form one finding.
     """
 
     invariant: Annotated[SingleLine, AfterValidator(current_invariant)]
-    symptom: SingleLine = ""
+    kind: SingleLine = ""
     suspects: tuple[Annotated[str, AfterValidator(_checked_suspect)], ...] = ()
+    service: SingleLine = ""
+    nodes: tuple[SingleLine, ...] = ()
+    after_safety_violation: bool = False
+    incident: int = 0
+
+    def __str__(self) -> str:
+        details = (
+            self.kind or "its kind was not recorded, so no baseline can accept it",
+            self.service and f"service {self.service}",
+            " and ".join(self.nodes),
+            "after a safety violation" if self.after_safety_violation else "",
+        )
+        return f"{self.invariant}: {', '.join(filter(None, details))}"
 
 
 @dataclass(frozen=True, order=True)
 class Finding:
-    """A ``violation`` on a ``topology``. Several episodes may share a finding, and one episode may have several."""
+    """The sorted ``violations`` of one incident. Several episodes may share a finding, and one may have several."""
 
     topology: SingleLine
-    violation: Violation
+    violations: Annotated[tuple[Violation, ...], Field(min_length=1)]
 
     @property
     def id(self) -> str:
         """Ten hexadecimal digits, which are the same in every campaign and on every host."""
-        content = [self.topology, self.violation.invariant, self.violation.symptom, sorted(self.violation.suspects)]
-        return hashlib.sha256(json.dumps(content).encode()).hexdigest()[:10]
+        return hashlib.sha256(json.dumps(asdict(self), sort_keys=True).encode()).hexdigest()[:10]
+
+    @property
+    def suspects(self) -> tuple[str, ...]:
+        """The suspects of all its violations."""
+        return tuple(dict.fromkeys(suspect for violation in self.violations for suspect in violation.suspects))
+
+    @property
+    def is_acceptable(self) -> bool:
+        """Whether enough is known about it for a baseline to accept it."""
+        return all(violation.kind for violation in self.violations)
+
+
+def group_findings(topology: str, violations: Iterable[Violation]) -> list[Finding]:
+    """Return the distinct findings of an episode on ``topology`` that had ``violations``."""
+    incidents: dict[int, set[Violation]] = {}
+    for violation in violations:
+        incidents.setdefault(violation.incident, set()).add(replace(violation, incident=0))
+    return list(dict.fromkeys(Finding(topology, tuple(sorted(group))) for group in incidents.values()))
 
 
 _FINDINGS = TypeAdapter(list[Finding])

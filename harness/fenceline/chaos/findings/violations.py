@@ -1,14 +1,11 @@
-"""Reduces the violations of a run to symptoms and suspected faults, which can be compared between runs.
+"""Reduces the violations of a run to kinds, roles and suspected faults, which can be compared between runs.
 
 docs/reference/chaos-files.md describes the rules. Times are nanoseconds on the run's clock.
 """
 
 from __future__ import annotations
 
-import re
-from collections.abc import Iterable, Iterator, Mapping, Sequence
-from dataclasses import dataclass
-from operator import attrgetter
+from collections.abc import Iterable, Mapping, Sequence
 
 from fenceline.chaos.findings.finding import EARLIER, LATER, UNCONFIRMED, Violation
 from fenceline.chaos.states import StateTracker
@@ -17,100 +14,79 @@ from fenceline.core.terminal import printable
 from fenceline.judge.registry import INVARIANTS
 from fenceline.judge.timeline.fault_records import FaultRecord, fault_records
 from fenceline.judge.timeline.history import History
-from fenceline.judge.timeline.intervals import to_ns
 from fenceline.model.event import Event
 from fenceline.model.topology import Topology
-from fenceline.model.verdict import CheckResult, Judgement, Verdict
+from fenceline.model.verdict import CheckResult, Judgement, Problem, Verdict
 
-#: The symptom of whatever else goes wrong in a cluster that has run a service twice or has lost data.
-AFTERMATH = "after a safety violation"
 #: A fault counts as just healed for this long.
 _JUST_HEALED_NS = 5 * SECOND
 #: An outage starts at the last good reply, which may precede its fault by this much.
 _OUTAGE_LEAD_NS = SECOND // 2
-_TIME = re.compile(r"\b(?:at|from|to) (\d{1,9}\.\d+) s\b")
-#: (pattern, replacement) for the details that differ between episodes with the same symptom, applied in this order.
-_DETAILS = (
-    (r"; the host caused [\d.]+ s of delay", ""),
-    (r"the end of the log", "N s"),
-    (r"(?<!\w)'[^']*'", "TEXT"),
-    (r"\b(?:[0-9a-f]{2}:){5}[0-9a-f]{2}\b", "MAC"),
-    (r"\b\d+(?:\.\d+){3}\b", "ADDRESS"),
-    (r"(?<![\w.-])\d+(?:\.\d+)?(?!\w)", "N"),
-    (r"\b([A-Z][A-Z-]+)(?:(?:,| and) \1(?![\w-]))+", r"\1"),  # "FAULT and FAULT", "STANDBY, STANDBY"
-)
-
-
-@dataclass(frozen=True)
-class _Problem:
-    """One of the problems that a failed check found."""
-
-    invariant: str
-    text: str
-    begin_ns: int
-    end_ns: int
-
-    @property
-    def is_safety(self) -> bool:
-        """Whether it violates a safety invariant."""
-        return self.invariant in INVARIANTS and INVARIANTS[self.invariant].safety
 
 
 def violations_of(judgement: Judgement, events: Sequence[Event], topology: Topology) -> tuple[Violation, ...]:
-    """Return the distinct violations of a judged run: at least one for each check that failed."""
+    """Return the distinct violations of a judged run in time order: at least one for each check that failed.
+
+    A violation belongs to the incident before it if they overlap, or if they have a suspected fault in common.
+    """
     history = History(events, topology)
-    problems = [
-        problem
-        for result in judgement.results
-        if result.verdict is Verdict.FAIL
-        for problem in _problems_of(history, result)
-    ]
+    failed = (result for result in judgement.results if result.verdict is Verdict.FAIL)
+    problems = [(result.check, problem) for result in failed for problem in _problems_of(history, result)]
+    problems.sort(key=lambda entry: entry[1].start_ns)
     # A fault that was refused was never injected. A command that the cluster ignored was.
     records = [
         record
         for record in fault_records(history)
         if record.injected_ns is not None or (record.unconfirmed and record.unconfirmed.was_ignored)
     ]
-    moments_ns = [*(record.begin.t_ns for record in records), *(problem.begin_ns for problem in problems)]
+    moments_ns = [*(record.begin.t_ns for record in records), *(problem.start_ns for _, problem in problems)]
     roles_at = _roles_before(moments_ns, events, topology)
     faults = [(record, _describe_fault(record, roles_at[record.begin.t_ns])) for record in records]
-    titles = [record.title for record in records]
-    unsafe = min((problem for problem in problems if problem.is_safety), key=attrgetter("begin_ns"), default=None)
-
-    def violation(problem: _Problem) -> Violation:
-        if unsafe and not problem.is_safety and problem.begin_ns > unsafe.begin_ns:
-            return Violation(problem.invariant, AFTERMATH, _suspects(unsafe, faults))
-        symptom = _symptom(problem.text, titles, roles_at[problem.begin_ns])
-        return Violation(problem.invariant, symptom, _suspects(problem, faults))
-
-    return tuple(dict.fromkeys(map(violation, problems)))
-
-
-def _problems_of(history: History, result: CheckResult) -> Iterator[_Problem]:
-    """Yield the problems of a failed check. Each lasts until the latest time that its text names."""
-    for begin_ns, text in [(each.start_ns, each.message) for each in result.problems] or [
-        (result.at_ns or history.end_ns, result.reason)
-    ]:
-        times_ns = (history.start_ns + to_ns(float(seconds)) for seconds in _TIME.findall(text))
-        end_ns = history.end_ns if "to the end" in text else max([begin_ns, *times_ns])
-        yield _Problem(result.check, text, begin_ns, end_ns)
+    unsafe = next((problem for invariant, problem in problems if _is_safety(invariant)), None)
+    violations: list[Violation] = []
+    incident, incident_end_ns, incident_faults = 0, -1, set[int]()
+    for invariant, problem in problems:
+        is_safety = _is_safety(invariant)
+        origin = unsafe if unsafe and not is_safety and problem.start_ns > unsafe.start_ns else problem
+        suspects = _suspects(origin, faults, is_safety or origin is unsafe)
+        is_aftermath = origin is not problem
+        if not is_aftermath and problem.start_ns > incident_end_ns and incident_faults.isdisjoint(suspects):
+            incident, incident_faults = incident + 1, set()
+        incident_faults.update(suspects)
+        incident_end_ns = max(incident_end_ns, problem.end_ns)
+        names = tuple(sorted(set(suspects.values()), key=lambda name: (name.startswith(LATER), name)))
+        roles = tuple(roles_at[problem.start_ns].get(node, "unknown") for node in problem.nodes)
+        violations.append(
+            Violation(invariant, problem.kind, names, problem.service or "", roles, is_aftermath, incident)
+        )
+    return tuple(dict.fromkeys(violations))
 
 
-def _suspects(problem: _Problem, faults: Sequence[tuple[FaultRecord, str]]) -> tuple[str, ...]:
-    """Return the faults that may have caused ``problem``. ``faults`` has each record with its description."""
+def _is_safety(invariant: str) -> bool:
+    return invariant in INVARIANTS and INVARIANTS[invariant].safety
+
+
+def _problems_of(history: History, result: CheckResult) -> tuple[Problem, ...]:
+    """Return the problems of a failed check. A plug-in that does not use ``Tally`` may have listed none."""
+    at_ns = result.at_ns or history.end_ns
+    return result.problems or (Problem(at_ns, at_ns, result.reason),)
+
+
+def _suspects(problem: Problem, faults: Sequence[tuple[FaultRecord, str]], is_safety: bool) -> dict[int, str]:
+    """Return the faults that may have caused ``problem``, by their index in ``faults``: (record, description)."""
     # A safety violation is complete when it begins. Any other may be the result of a fault that prolongs it.
-    onset_ns = problem.begin_ns if problem.is_safety else min(problem.end_ns, problem.begin_ns + _OUTAGE_LEAD_NS)
-    earlier, current, later = set(), set(), set()
-    for record, description in faults:
+    onset_ns = problem.start_ns if is_safety else min(problem.end_ns, problem.start_ns + _OUTAGE_LEAD_NS)
+    earlier, current, later = {}, {}, {}
+    for index, (record, description) in enumerate(faults):
         if record.begin.t_ns > problem.end_ns:
             continue
         if record.begin.t_ns > onset_ns:
-            later.add(LATER + description)
-        elif record.span.end_ns + _JUST_HEALED_NS >= problem.begin_ns:
-            current.add(description)
+            later[index] = LATER + description
+        elif record.span.end_ns + _JUST_HEALED_NS >= problem.start_ns:
+            current[index] = description
         else:
-            earlier.add(EARLIER + description)
-    return *sorted(current or earlier), *(() if problem.is_safety and current else sorted(later))
+            earlier[index] = EARLIER + description
+    return current if is_safety and current else (current or earlier) | later
 
 
 def _roles_before(moments_ns: Iterable[int], events: Sequence[Event], topology: Topology) -> dict[int, dict[str, str]]:
@@ -152,19 +128,3 @@ def _describe_fault(record: FaultRecord, roles: Mapping[str, str]) -> str:
         elif value < 0:
             words.append(f"{key}=negative")
     return (UNCONFIRMED if record.unconfirmed is not None else "") + " ".join(words)
-
-
-def _symptom(text: str, fault_titles: Iterable[str], roles: Mapping[str, str]) -> str:
-    """Return the problem ``text`` without its details.
-
-    The judge lists the active faults in some texts. They become one "FAULT", so that unrelated faults change nothing.
-    """
-    text = " ".join(printable(text).split())
-    for title in sorted(fault_titles, key=len, reverse=True):
-        text = re.sub(rf"(?<![\w-]){re.escape(title)}(?![\w-])", "FAULT", text)
-    nodes = "|".join(map(re.escape, sorted(roles, key=len, reverse=True)))
-    # A node's name may be part of a resource's, as in "fence-rs-01_start_0".
-    text = re.sub(rf"(?<![A-Za-z0-9])(?:{nodes})(?![A-Za-z0-9])", lambda match: roles[match[0]].upper(), text)
-    for pattern, replacement in _DETAILS:
-        text = re.sub(pattern, replacement, text)
-    return "; ".join(dict.fromkeys(text.split("; ")))

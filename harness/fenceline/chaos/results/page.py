@@ -6,7 +6,6 @@ import os
 from pathlib import Path
 
 from fenceline.chaos.campaign_store import Episode
-from fenceline.chaos.findings.finding import cause_text
 from fenceline.chaos.history import ChaosHistory
 from fenceline.chaos.results.summary import CampaignSummary, FindingSummary
 from fenceline.chaos.states import State
@@ -32,14 +31,12 @@ def campaign_page(summary: CampaignSummary, history: ChaosHistory, folder: Path)
 
 
 def _finding_row(summary: FindingSummary, folder: Path) -> FindingRow:
-    violation = summary.finding.violation
     return FindingRow(
         summary.state,
         summary.finding.id,
         summary.finding.topology,
-        violation.invariant,
-        violation.symptom,
-        violation.symptom and cause_text(violation.suspects),
+        summary.violation_texts,
+        summary.faults,
         len(summary.episodes),
         _link(summary.folder, folder),
         summary.confirmation,

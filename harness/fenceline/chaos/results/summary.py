@@ -15,7 +15,7 @@ from functools import cached_property
 
 from fenceline.chaos.campaign_store import Episode, episodes_by_finding
 from fenceline.chaos.findings.baseline import Baseline
-from fenceline.chaos.findings.finding import Finding, cause_text, fault_name
+from fenceline.chaos.findings.finding import Finding, Violation, cause_text, fault_name
 from fenceline.core.terminal import printable
 from fenceline.model.documents import parse_yaml
 from fenceline.model.verdict import Verdict
@@ -53,6 +53,7 @@ class FindingSummary:
         entry: A description of the baseline's entry that matches it, or "".
         command: The shell command that accepts it. It is empty if the finding is accepted, or cannot be.
         confirmation: How often it was reproduced, as text such as "DRIVER: 1 of 2".
+        unaccepted: Its violations that the baseline does not accept.
     """
 
     finding: Finding
@@ -62,23 +63,34 @@ class FindingSummary:
     entry: str
     command: str
     confirmation: str
+    unaccepted: tuple[Violation, ...]
+
+    @property
+    def violation_texts(self) -> list[str]:
+        """One line for each violation. If the baseline accepts only some, they are marked and come last."""
+        mark = " (accepted)" if self.unaccepted else ""
+        accepted = (f"{violation}{mark}" for violation in self.finding.violations if violation not in self.unaccepted)
+        return list(dict.fromkeys([*map(str, self.unaccepted), *accepted]))
+
+    @property
+    def faults(self) -> str:
+        """The suspected faults, or "" if they were not recorded."""
+        return cause_text(self.finding.suspects) if self.finding.is_acceptable else ""
 
     @property
     def text(self) -> str:
         """The finding as several lines."""
-        violation = self.finding.violation
         details = {
-            "symptom": violation.symptom or "not recorded, so no baseline can accept this finding",
-            "faults": violation.symptom and cause_text(violation.suspects),
+            "faults": self.faults,
             "episodes": ", ".join(map(str, self.episodes)),
             "run": self.folder,
             "reproduced on": self.confirmation,
             "baseline": self.entry,
             "to accept": self.command,
         }
-        return f"{self.state} finding {self.finding.id} on {self.finding.topology}: {violation.invariant}" + "".join(
-            f"\n  {label}: {text}" for label, text in details.items() if text
-        )
+        lines = [f"{self.state} finding {self.finding.id} on {self.finding.topology}"]
+        lines += [f"- {text}" for text in self.violation_texts]
+        return "\n  ".join([*lines, *(f"{label}: {text}" for label, text in details.items() if text)])
 
 
 @dataclass(frozen=True)
@@ -107,27 +119,29 @@ class CampaignSummary:
             (self._summarize(finding, episodes) for finding, episodes in episodes_by_finding(self.episodes).items()),
             key=lambda summary: (
                 summary.state is FindingState.ACCEPTED,
-                len(summary.finding.violation.suspects),
+                len(summary.finding.suspects),
                 summary.episodes[0],
             ),
         )
 
     def _summarize(self, finding: Finding, episodes: Sequence[Episode]) -> FindingSummary:
-        entry, is_accepted = self.baseline.describe_match(finding), self.baseline.accepts(finding)
+        entry, unaccepted = self.baseline.describe_match(finding), self.baseline.unaccepted(finding)
+        is_new = bool(self.baseline.unaccepted(finding, count_expired=True))
         assert episodes[0].outcome is not None
         return FindingSummary(
             finding,
-            FindingState.ACCEPTED if is_accepted else FindingState.EXPIRED if entry else FindingState.NEW,
+            FindingState.NEW if is_new else FindingState.EXPIRED if unaccepted else FindingState.ACCEPTED,
             tuple(episode.number for episode in episodes),
             episodes[0].outcome.folder,
             entry,
-            "" if is_accepted or not finding.violation.symptom else self._accept_command(finding),
+            self._accept_command(finding) if unaccepted and finding.is_acceptable else "",
             self.confirmations.get(finding, ""),
+            unaccepted,
         )
 
     def _accept_command(self, finding: Finding) -> str:
         """Return the command that accepts ``finding``. It spells out several faults, for the user to remove some."""
-        names = list(dict.fromkeys(map(fault_name, finding.violation.suspects)))
+        names = list(dict.fromkeys(map(fault_name, finding.suspects)))
         faults = [f"--fault={name}" for name in names if len(names) > 1]
         return shlex.join(["fenceline", "chaos", "accept", finding.id, *self.accept_options, *faults, "--reason=..."])
 
@@ -141,9 +155,9 @@ class CampaignSummary:
         if outcome is None:
             return EpisodeStatus.SKIPPED, "it did not finish"
         findings = self.findings_of(episode)
-        unaccepted = [summary.finding for summary in findings if summary.state is not FindingState.ACCEPTED]
+        unaccepted = [violation for summary in findings for violation in summary.unaccepted]
         if unaccepted:
-            invariants = ", ".join(dict.fromkeys(finding.violation.invariant for finding in unaccepted))
+            invariants = ", ".join(dict.fromkeys(violation.invariant for violation in unaccepted))
             return EpisodeStatus.FAILED, f"not in the baseline: {invariants}. Verdict FAIL: {outcome.reason}"
         if outcome.is_broken:
             return EpisodeStatus.BROKEN, outcome.harness_error or outcome.reason

@@ -19,6 +19,7 @@ from typing import IO, Any
 
 from fenceline.chaos.outcome import InterruptedAfterVerdict, Outcome, outcome_to_json
 from fenceline.chaos.schedule import Schedule, parse_schedule
+from fenceline.core.disk_space import is_caused_by_full_disk
 from fenceline.core.errors import FencelineError, HostError
 from fenceline.core.interrupts import uninterrupted
 from fenceline.core.paths import replace_file
@@ -48,7 +49,8 @@ def serve(run_episode: RunEpisode, commands: IO[str], answers: IO[str]) -> None:
             _report(answers, job["number"], folder, interrupt.outcome)
             raise
         except (FencelineError, TopologyError, OSError) as error:
-            outcome = Outcome(Verdict.BROKEN, getattr(error, "message", None) or str(error))
+            full_folder = str(folder) if is_caused_by_full_disk(error) else ""
+            outcome = Outcome(Verdict.BROKEN, getattr(error, "message", None) or str(error), full_folder=full_folder)
         _report(answers, job["number"], folder, outcome)
 
 

@@ -1,6 +1,6 @@
 """The options of ``chaos``, ``sweep`` and the commands for a fleet (worker hosts under one scheduler).
 
-A schedule is the timed list of faults of one episode. A finding is one symptom of a violated invariant, with its
+A schedule is the timed list of faults of one episode. A finding is one incident, with its violations and its
 suspected faults. A baseline is a file of accepted findings.
 """
 

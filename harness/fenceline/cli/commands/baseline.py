@@ -5,16 +5,18 @@ from __future__ import annotations
 import argparse
 from collections import defaultdict
 from collections.abc import Sequence
+from dataclasses import replace
 from datetime import UTC, date, datetime
 from pathlib import Path
 
 from pydantic import ValidationError
 
-from fenceline.chaos.findings.baseline import BASELINE_FILE, Baseline, Entry, add_entries, load_baseline
+from fenceline.chaos.findings.baseline import BASELINE_FILE, Baseline, Entry, Pattern, add_entries, load_baseline
 from fenceline.chaos.findings.finding import (
     FINDINGS_FILE,
     Finding,
     FindingError,
+    Violation,
     cause_text,
     fault_name,
     load_findings,
@@ -62,15 +64,19 @@ def accept(args: argparse.Namespace) -> int:
     saved = project.campaigns.glob(f"*/{FINDINGS_FILE}")
     folders = [args.campaign] if args.campaign else [file.parent for file in saved]
     known = {finding for folder in folders for finding in load_findings(folder)}
-    # Findings with the same topology and cause share an entry.
-    groups: dict[tuple[str, str], list[Finding]] = defaultdict(list)
+    # Violations with the same topology and cause share an entry.
+    groups: dict[tuple[str, str], list[Violation]] = defaultdict(list)
     for finding_id in dict.fromkeys(args.findings):
         finding = _find(finding_id, known, args.campaign or project.campaigns)
         if baseline.accepts(finding):
             print(f"{finding.id} is already accepted by {baseline.describe_match(finding)}")
-        else:
-            groups[finding.topology, _cause(finding, args.faults)].append(finding)
-    entries = [_entry(findings, cause, args.reason, args.until) for (_, cause), findings in groups.items()]
+            continue
+        for name in set(args.faults).difference(map(fault_name, finding.suspects)):
+            raise FindingError(f"the finding {finding.id} has no fault {name!r}: it has {cause_text(finding.suspects)}")
+        for violation in baseline.unaccepted(finding):
+            chosen = [suspect for suspect in violation.suspects if fault_name(suspect) in args.faults]
+            groups[finding.topology, cause_text(chosen or violation.suspects)].append(violation)
+    entries = [_entry(*key, violations, args.reason, args.until) for key, violations in groups.items()]
     if entries:
         added = add_entries(path, entries)
         print(f"added to {path}; review and commit it:\n{added}", end="")
@@ -86,33 +92,28 @@ def _find(finding_id: str, known: set[Finding], location: Path) -> Finding:
         )
     if len(findings) > 1:
         raise FindingError(f"different findings in {location} have the id {finding_id}: write the entry by hand")
-    if not findings[0].violation.symptom:
-        raise FindingError(f"the symptom of the finding {finding_id} was not recorded: run a new campaign")
+    if not findings[0].is_acceptable:
+        raise FindingError(f"the kind of a violation of {finding_id} was not recorded: run a new campaign")
     return findings[0]
 
 
-def _cause(finding: Finding, fault_names: Sequence[str]) -> str:
-    """Return the cause that consists of the finding's suspects with ``fault_names``, or of all if none are given."""
-    suspects = finding.violation.suspects
-    for name in fault_names:
-        if name not in map(fault_name, suspects):
-            raise FindingError(f"the finding {finding.id} has no fault {name!r}: it has {cause_text(suspects)}")
-    return cause_text(suspect for suspect in suspects if not fault_names or fault_name(suspect) in fault_names)
-
-
-def _entry(findings: Sequence[Finding], cause: str, reason: str, until: date | None) -> Entry:
-    symptoms: dict[str, tuple[str, ...]] = defaultdict(tuple)
-    for invariant, symptom in sorted({(item.violation.invariant, item.violation.symptom) for item in findings}):
-        symptoms[invariant] += (symptom,)
-    try:
-        entry = Entry(
-            reason=reason, until=until, topologies=(findings[0].topology,), causes=(cause,), symptoms=symptoms
+def _entry(topology: str, cause: str, violations: Sequence[Violation], reason: str, until: date | None) -> Entry:
+    patterns: dict[str, tuple[Pattern, ...]] = defaultdict(tuple)
+    for violation in sorted({replace(violation, suspects=()) for violation in violations}):
+        pattern = Pattern(
+            kind=violation.kind,
+            service=violation.service or None,
+            nodes=violation.nodes or None,
+            after_safety_violation=violation.after_safety_violation,
         )
+        patterns[violation.invariant] += (pattern,)
+    try:
+        entry = Entry(reason=reason, until=until, topologies=(topology,), causes=(cause,), violations=patterns)
     except ValidationError as error:
-        raise FindingError(errors_text(f"the finding {findings[0].id} cannot be accepted", error)) from error
-    for finding in findings:
-        if not entry.matches(finding):
+        raise FindingError(errors_text(f"the finding on {topology} cannot be accepted", error)) from error
+    for violation in violations:
+        if not entry.matches(topology, violation):
             raise FindingError(
-                f"{cause} began after the violation {finding.id} did: name one of the other faults with --fault too"
+                f"{cause} began after the violation ({violation}) did: name one of the other faults with --fault too"
             )
     return entry

@@ -1,7 +1,7 @@
 """The command ``chaos nightly``: it runs a campaign, confirms its findings and writes its report.
 
-A campaign is a long, resumable series of chaos episodes, which are runs with generated faults. A finding is one symptom
-of a violated invariant with its suspected faults. The baseline lists the findings that are accepted.
+A campaign is a long, resumable series of chaos episodes, which are runs with generated faults. A finding is one
+incident with its violations and suspected faults. The baseline lists the findings that are accepted.
 """
 
 from __future__ import annotations

@@ -19,6 +19,7 @@ from fenceline.judge.timeline.fault_records import faults_during
 from fenceline.judge.timeline.history import History, first, first_ns
 from fenceline.judge.timeline.intervals import CLEAN_GAP_NS, TRUSTED_LATE_NS, Edge, Interval, Span, to_ns
 from fenceline.judge.timeline.resources import addresses
+from fenceline.model.evidence import Evidence
 from fenceline.model.verdict import CheckResult, Verdict
 
 #: A new owner must announce itself within this time. A VRRP master does so at once (RFC 5798, 6.4.2). IPaddr2 runs
@@ -31,6 +32,8 @@ WITHIN_S = 2.0
     "new owner announces itself",
     order=220,
     step_text="the new owner announced itself",
+    evidence=(Evidence.ARP,),
+    applies_widely=True,
     violated_when=(
         "A node that took over a virtual IP address sent no gratuitous ARP within 2 s. (VRRP sends it at once, and "
         "IPaddr2 within 1 s.) The node's own link is observed, so an announcement that the network drops still "
@@ -109,7 +112,16 @@ def _judge_late(
         return
     end = Edge.of(announcement) if announcement else Edge(history.log_end_ns + 1, history.log_end_ns + 1)
     reason += f"; {limit.seconds:g} s are allowed"
-    tally.check_limit(history, limit, end.latest_ns, reason, *events, error_s=end.span.seconds)
+    tally.check_limit(
+        history,
+        limit,
+        end.latest_ns,
+        reason,
+        *events,
+        error_s=end.span.seconds,
+        kind="unannounced",
+        nodes=(later.node,),
+    )
 
 
 def _gap_in_observation(history: History, later: Interval, due_ns: int) -> str:

@@ -34,7 +34,15 @@ def stack_stops_on_request(history: History) -> CheckResult:
             f"{waited.seconds:.1f} s later ({given_up.reason})"
         )
         # A healthy cluster needs at most half of the time for which the harness waits.
-        tally.check_limit(history, TimeLimit(waited.start_ns, waited.seconds / 2), waited.end_ns, reason, record.begin)
+        tally.check_limit(
+            history,
+            TimeLimit(waited.start_ns, waited.seconds / 2),
+            waited.end_ns,
+            reason,
+            record.begin,
+            kind="command-ignored",
+            nodes=tuple(record.begin.targets),
+        )
     was_requested = any(record.impact.left and record.confirmed_ns for record in fault_records(history))
     return tally.result(
         "every requested stop was carried out" if was_requested else "", otherwise="no stop was requested"

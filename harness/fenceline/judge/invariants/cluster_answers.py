@@ -55,7 +55,7 @@ def cluster_answers(history: History) -> CheckResult:
         if unreachable and span.end_ns > limit.due_ns:
             tally.add(Verdict.UNKNOWN, span.start_ns, f"{reason}; {unreachable} could not be reached", *queries)
         else:
-            tally.check_limit(history, limit, span.end_ns, reason, *queries)
+            tally.check_limit(history, limit, span.end_ns, reason, *queries, kind="no-status")
     if longest_s:
         return tally.result(f"the cluster reported its status within {longest_s:.1f} s")
     reason = "the cluster answered every status query" if history.has("state") else ""

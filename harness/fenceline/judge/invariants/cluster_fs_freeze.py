@@ -9,6 +9,7 @@ from fenceline.judge.timeline.history import History, first_ns
 from fenceline.judge.timeline.intervals import FOREVER, Span
 from fenceline.judge.timeline.membership import cluster_fs_losses, known_stopped_ns, unknown_span
 from fenceline.judge.timeline.records import writes_to
+from fenceline.model.evidence import Evidence
 from fenceline.model.verdict import CheckResult
 
 #: Corosync notifies all listeners at once, but the lock manager of a busy guest may react this much later.
@@ -19,6 +20,7 @@ LOCK_MANAGER_DELAY_NS = SECOND
     "cluster file system freezes",
     order=120,
     safety=True,
+    evidence=(Evidence.CLIENT_WRITES,),
     violated_when=(
         "After losing a node that had the cluster file system mounted, a survivor acknowledged a write before that "
         "node was fenced. The lost node counts as fenced when it is really off and its fence device or an operator "
@@ -42,7 +44,15 @@ def freeze_until_fenced(history: History) -> CheckResult:
                 f"{history.from_to(Span(premature[0].t_ns, premature[-1].t_ns))}: it had lost {loss.lost} at "
                 f"{history.at(loss.seen.t_ns)}, and kept writing {how}"
             )
-            tally.fail(premature[0].t_ns, reason, loss.seen, *premature[:5])
+            tally.fail(
+                Span(premature[0].t_ns, premature[-1].t_ns),
+                reason,
+                loss.seen,
+                *premature[:5],
+                kind="wrote-before-fencing",
+                service=name,
+                nodes=(loss.survivor, loss.lost),
+            )
         resumed_ns = first_ns(write for write in acknowledged if write.sent_ns > loss.seen.t_ns)
         if earlier := [write.t_ns for write in acknowledged if write.t_ns < resumed_ns]:
             how_long = "for good" if resumed_ns == FOREVER else f"for {Span(earlier[-1], resumed_ns).seconds:.3f} s"

@@ -22,6 +22,7 @@ from fenceline.judge.timeline.records import (
     writes_to,
 )
 from fenceline.model.event import Event
+from fenceline.model.evidence import Evidence
 from fenceline.model.storage import storage_kinds
 from fenceline.model.verdict import CheckResult, ExemptionUse, Verdict
 
@@ -35,6 +36,8 @@ READ_ROUND_NS = 60 * SECOND
     "durability",
     order=80,
     safety=True,
+    evidence=(Evidence.CLIENT_WRITES,),
+    applies_widely=True,
     violated_when=(
         "A write that the database or the ledger service (Fenceline's test application, which appends numbered records "
         "to a file) had acknowledged was missing, duplicated or out of order when the data was read back. A "
@@ -107,17 +110,22 @@ class _Read:
         for number, count in Counter(number for number, _ in self._written).items():
             subject = f"record {number} of {self._service} is there"
             if count > 1:
-                self._fail(self._read.t_ns, f"{subject} {count} times, read at {self._read_at}", self._sent.get(number))
+                self._fail(
+                    "duplicated",
+                    self._read.t_ns,
+                    f"{subject} {count} times, read at {self._read_at}",
+                    self._sent.get(number),
+                )
             if number > newest_id:
-                self._fail(self._read.t_ns, f"{subject}, and nobody wrote it")
+                self._fail("never-written", self._read.t_ns, f"{subject}, and nobody wrote it")
         self._judge_missing()
         self._judge_order()
         for number, node in self._written:
             if number in self._sent:
                 self._judge_author(self._sent[number], node)
 
-    def _fail(self, at_ns: int, reason: str, *events: Event | None) -> None:
-        self._tally.fail(at_ns, reason, *events, self._evidence)
+    def _fail(self, kind: str, when: int | Span, reason: str, *events: Event | None) -> None:
+        self._tally.fail(when, reason, *events, self._evidence, kind=kind, service=self._service)
 
     def _judge_malformed_lines(self) -> None:
         """Allow only zeros in place of an unacknowledged append: an NFS client writes the next record behind it."""
@@ -129,7 +137,9 @@ class _Read:
             # This log cannot show whether an append of an earlier scenario on the same cluster failed.
             verdict = Verdict.UNKNOWN if is_gap and following <= min(self._sent) else Verdict.FAIL
             reason = f"the ledger of {self._service}, read at {self._read_at}, has a line that nobody wrote: {text!r}"
-            self._tally.add(verdict, self._read.t_ns, reason, self._evidence)
+            self._tally.add(
+                verdict, self._read.t_ns, reason, self._evidence, kind="malformed-record", service=self._service
+            )
 
     def _judge_missing(self) -> None:
         history, service = self._history, self._service
@@ -143,7 +153,12 @@ class _Read:
             lost_ids = tuple(write.id for write in lost)
             if not self._tally.use(uses) and lost_ids not in self._reported:
                 self._reported.add(lost_ids)
-                self._fail(lost[0].t_ns, f"{reason}; {why_not}" if why_not else reason, *lost[:5])
+                self._fail(
+                    "lost",
+                    Span(lost[0].t_ns, self._read.t_ns),
+                    f"{reason}; {why_not}" if why_not else reason,
+                    *lost[:5],
+                )
         # The log of a long run keeps only the first and last number of the records of an uneventful period.
         known = {*self._sent, *(number for number, _ in self._written)}
         for thinned in history.of(Thinned, during=Span(end_ns=self._read.sent_ns - 1)):
@@ -151,7 +166,7 @@ class _Read:
             if ids := [number for number in range(first_id, last_id + 1) if number not in known]:
                 reason = f"{len(ids)} acknowledged records of {service} were lost ({_id_range(ids)})"
                 reason += f", acknowledged before {history.at(thinned.t_ns)}, missing at {self._read_at}"
-                self._fail(thinned.t_ns, reason, thinned)
+                self._fail("lost", Span(thinned.t_ns, self._read.t_ns), reason, thinned)
 
     def _allowed_loss(self, lost: list[Request]) -> tuple[list[ExemptionUse], str]:
         """Return the exemptions that the RPO or the storage gives for the ``lost`` writes, or why there are none."""
@@ -170,7 +185,7 @@ class _Read:
         for write in (self._sent[number] for number, _ in self._written if number in self._sent):
             if newest is not None and write.ok and write.t_ns < min(newest.sent_ns, self._read.sent_ns):
                 reason = f"record {write.id} of {self._service} comes after record {newest.id}, read at {self._read_at}"
-                self._fail(self._read.t_ns, reason, write, newest)
+                self._fail("reordered", self._read.t_ns, reason, write, newest)
                 return
             if newest is None or write.sent_ns > newest.sent_ns:
                 newest = write
@@ -183,4 +198,4 @@ class _Read:
                     f"record {write.id} of {self._service}, sent at {self._history.at(write.sent_ns)}, bears the name "
                     f"of {node}, which was off since {self._history.at(off.start.latest_ns)}"
                 )
-                self._fail(write.t_ns, reason, off.start.event, write)
+                self._fail("written-while-off", write.t_ns, reason, off.start.event, write)

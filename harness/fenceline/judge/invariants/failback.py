@@ -55,7 +55,15 @@ def failback(history: History) -> CheckResult:
             f"{missing.service} was still on {missing.node} {seconds:.1f} s after the cluster had recovered, though it "
             f"should fail back to {missing.preferred}"
         )
-        tally.check_limit(history, missing.limit, missing.until_ns, reason)
+        tally.check_limit(
+            history,
+            missing.limit,
+            missing.until_ns,
+            reason,
+            kind="no-failback",
+            service=missing.service,
+            nodes=(missing.node, missing.preferred),
+        )
     reason = f"{names} failed back, or still had time to" if any(_healthy_spans(history)) else ""
     return tally.result(reason, otherwise="the cluster was never found recovered")
 

@@ -61,17 +61,38 @@ def fenced_only_for_cause(history: History) -> CheckResult:
         if recovered or not causes.is_legitimate_victim(fencing.node, fencing.requested_ns):
             reason = describe_fencing(history, fencing) + (recovered or no_cause(fencing.requested_ns))
             frozen = frozen_file_system(history, fencing.node, fencing.requested_ns)
-            tally.fail_unless_starved(history, fencing.span, reason, *fencing.events, unless=frozen)
+            tally.fail_unless_starved(
+                history,
+                fencing.span,
+                reason,
+                *fencing.events,
+                unless=frozen,
+                kind="fenced-after-recovery" if recovered else "fenced",
+                nodes=(fencing.node,),
+            )
     for request in cut_requests(history, during=after_fault):
         took_effect = any(
             fencing.node == request.node and request.t_ns in fencing.span for fencing in fencings(history)
         )
         if not took_effect and not causes.is_legitimate_victim(request.node, request.t_ns):
             reason = describe_request(history, request) + no_cause(request.t_ns)
-            tally.fail_unless_starved(history, Span(request.t_ns, request.t_ns), reason, request)
+            tally.fail_unless_starved(
+                history,
+                Span(request.t_ns, request.t_ns),
+                reason,
+                request,
+                kind="fencing-requested",
+                nodes=(request.node,),
+            )
     for stop in filter(is_self_shutdown, history.of(PowerOff, during=after_fault & Span(end_ns=history.end_ns))):
         if stop.node in history.topology.service_nodes and not causes.explains_stop(stop.node, stop.t_ns):
-            tally.fail(stop.t_ns, describe_shutdown(history, stop) + no_cause(stop.t_ns), stop)
+            tally.fail(
+                stop.t_ns,
+                describe_shutdown(history, stop) + no_cause(stop.t_ns),
+                stop,
+                kind="shut-down",
+                nodes=(stop.node,),
+            )
     nodes = ", ".join(fencing.node for fencing in judged)
     reason = f"each had a cause: {nodes}" if judged else "nobody was fenced after a fault"
     return tally.result(reason if causes.faults else "", otherwise="there was no fault")

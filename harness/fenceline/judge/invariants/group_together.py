@@ -37,6 +37,14 @@ def group_together(history: History) -> CheckResult:
                         f"{name} was split over two nodes {history.from_to(span)}: {held.node} {describe_start(key)}, "
                         f"but {other.node} {describe_start(other_key)}"
                     )
-                    tally.fail(span.start_ns, reason, *held.events, *other.events)
+                    tally.fail(
+                        span,
+                        reason,
+                        *held.events,
+                        *other.events,
+                        kind="split",
+                        service=name,
+                        nodes=(held.node, other.node),
+                    )
     reason = f"never split over two nodes: the resources of {', '.join(groups)}" if groups else ""
     return tally.result(reason, otherwise="no group that the cluster keeps together")

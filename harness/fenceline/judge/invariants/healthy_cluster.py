@@ -38,22 +38,29 @@ def healthy_cluster_fences_nobody(history: History) -> CheckResult:
     """
     tally, healthy = Tally("healthy cluster fences nobody"), Span(history.ready_ns + 1, history.first_fault_ns - 1)
 
-    def add(ns: int, action: str, *events: Event, phase: str = "before any fault") -> None:
-        tally.fail_unless_starved(history, Span(ns, ns), f"{action}, {phase}", *events)
+    def add(kind: str, node: str, ns: int, action: str, *events: Event, phase: str = "before any fault") -> None:
+        tally.fail_unless_starved(history, Span(ns, ns), f"{action}, {phase}", *events, kind=kind, nodes=(node,))
 
     # A fencing that began before the fault, such as a poison pill already written, is no reaction to it.
     for fencing in fencings(history):
         if fencing.requested_ns < history.first_fault_ns and not fencing.was_off:
             phase = "before any fault" if fencing.requested_ns in healthy else "while the cluster formed"
-            add(fencing.at_ns, describe_fencing(history, fencing), fencing.events[-1], phase=phase)
+            kind = "fenced" if fencing.requested_ns in healthy else "fenced-while-forming"
+            add(kind, fencing.node, fencing.at_ns, describe_fencing(history, fencing), fencing.events[-1], phase=phase)
     for stop in filter(is_self_shutdown, history.of(PowerOff, during=healthy)):
-        tally.fail(stop.t_ns, f"{describe_shutdown(history, stop)}, before any fault", stop)
+        tally.fail(
+            stop.t_ns,
+            f"{describe_shutdown(history, stop)}, before any fault",
+            stop,
+            kind="shut-down",
+            nodes=(stop.node,),
+        )
     for request in cut_requests(history, during=healthy):
-        add(request.t_ns, describe_request(history, request), request)
+        add("fencing-requested", request.node, request.t_ns, describe_request(history, request), request)
     for key in (key for key in all_resource_keys(history.topology) if key[0] in ("mount", "address")):
         for earlier, later in pairwise(history.held(key)):
             if later.node != earlier.node and (ns := later.span.start_ns) in healthy:
                 action = f"{later.node} {describe_start(key)} at {history.at(ns)}, which {earlier.node} had"
-                add(ns, action, *earlier.events, *later.events)
+                add("moved", later.node, ns, action, *earlier.events, *later.events)
     period = " before the first fault" if history.first_fault_ns < FOREVER else ""
     return tally.result(f"nobody was fenced and nothing moved{period}")

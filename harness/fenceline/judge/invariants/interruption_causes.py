@@ -68,16 +68,20 @@ class _Account:
         causes: list[Cause | Split] = [*faults_behind(history, interruption), *splits_behind(history, interruption)]
         if unused := [cause for cause in causes if self._use(cause, interruption)]:
             return unused[0].title
+        kind, why_not = _why_not(history, interruption, causes)
         self._tally.fail_unless_starved(
             history,
             Span(interruption.start_ns, interruption.start_ns),
-            f"{_describe(history, interruption)}, {_why_not(history, interruption, causes)}",
+            f"{_describe(history, interruption)}, {why_not}",
             interruption.event,
             unless=chain(
                 interruption_exemptions(history, interruption),
                 failback(history, interruption, self._failbacks_ns),
                 expected_outage(history, interruption.service, interruption.span),
             ),
+            kind=kind,
+            service=interruption.service,
+            nodes=(interruption.old_owner, *filter(None, [interruption.new_owner])),
         )
         return ""
 
@@ -120,15 +124,17 @@ def _describe(history: History, interruption: Interruption) -> str:
     return f"{text} and was {where} from {history.at(interruption.span.end_ns)}"
 
 
-def _why_not(history: History, interruption: Interruption, used_causes: list[Cause | Split]) -> str:
+def _why_not(history: History, interruption: Interruption, used_causes: list[Cause | Split]) -> tuple[str, str]:
+    """Return the kind of the violation, and a clause for its message."""
     if used_causes:
-        return f"though {used_causes[0].title} had interrupted it already"
+        return "interrupted-again", f"though {used_causes[0].title} had interrupted it already"
     node = None if interruption.is_in_place else interruption.new_owner
     if node and (ns := return_ns(history, interruption, node)):
-        return f"without a cause: {node} had returned at {history.at(ns)}, and its failover domain has no failback"
+        returned = f"{node} had returned at {history.at(ns)}"
+        return "unwanted-failback", f"without a cause: {returned}, and its failover domain has no failback"
     if interruption.start_ns < history.first_fault_ns:
-        return "before any fault"
+        return "before-any-fault", "before any fault"
     titles = describe_causes(causes_of(history).active_at(interruption.start_ns))
-    return (
+    return "no-cause", (
         f"without a cause: {titles} does not affect this service" if titles else "without a cause: no fault was active"
     )

@@ -13,6 +13,7 @@ from fenceline.judge.registry import invariant
 from fenceline.judge.timeline.events import RegisterOperation
 from fenceline.judge.timeline.history import History
 from fenceline.judge.timeline.registers import OK, WRITE, databases, describe_operation, reads_with, registers_of
+from fenceline.model.evidence import Evidence
 from fenceline.model.verdict import CheckResult, Verdict
 
 T = TypeVar("T")
@@ -24,6 +25,7 @@ T = TypeVar("T")
     safety=True,
     step_text="the history was linearizable",
     needs=("guarantees",),
+    evidence=(Evidence.CLIENT_WRITES,),
     violated_when=(
         "No order of the writes to a key, and of the reads that `guarantees` declares `linearizable`, both respects "
         "their times and lets each read return the latest value. A write without a reply may or may not have happened."
@@ -45,7 +47,13 @@ def linearizability(history: History) -> CheckResult:
             elif not result:
                 proof = _smallest_violation(operations)
                 listed = "; ".join(describe_operation(history, operation) for operation in proof)
-                tally.fail(proof[-1].t_ns, f"no order explains these operations on one key of {name}: {listed}", *proof)
+                tally.fail(
+                    proof[-1].t_ns,
+                    f"no order explains these operations on one key of {name}: {listed}",
+                    *proof,
+                    kind="no-valid-order",
+                    service=name,
+                )
     reason = f"{count} reads and all writes have a valid order" if count else ""
     return tally.result(reason, otherwise="no read that is declared linearizable succeeded")
 

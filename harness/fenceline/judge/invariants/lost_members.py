@@ -45,7 +45,15 @@ def lost_member_is_fenced(history: History) -> CheckResult:
                 f"{loss.survivor}, which had quorum, lost {loss.lost} at {history.at(loss.seen.t_ns)}, and nobody "
                 f"fenced it within {limit.seconds:.1f} s{since if limit.start_ns > loss.seen.t_ns else ''}{refused}"
             )
-            tally.check_limit(history, limit, history.log_end_ns, reason, loss.seen)
+            tally.check_limit(
+                history,
+                limit,
+                history.log_end_ns,
+                reason,
+                loss.seen,
+                kind="fencing-refused" if refused else "not-fenced",
+                nodes=(loss.lost,),
+            )
     lost = ", ".join(sorted({loss.lost for loss in all_losses(history)}))
     return tally.result(lost and f"no lost member was left unfenced: {lost}", otherwise="no member was lost")
 

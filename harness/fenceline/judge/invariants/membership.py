@@ -113,7 +113,14 @@ def _judge_bursts(history: History, tally: Tally, unexplained: list[View], allow
                 f"{span.seconds / (len(burst) - 1):.1f} s, without a new cause: they had to settle within "
                 f"{allowed_ns / SECOND:g} s{doubt}"
             )
-            tally.add(Verdict.UNKNOWN if doubt else Verdict.FAIL, span.start_ns, reason, *burst)
+            tally.add(
+                Verdict.UNKNOWN if doubt else Verdict.FAIL,
+                span,
+                reason,
+                *burst,
+                kind="keeps-changing",
+                nodes=(burst[0].node,),
+            )
 
 
 def _judge_exclusion(history: History, tally: Tally, loss: Loss, allowed_ns: int, began_unexplained: bool) -> None:
@@ -141,7 +148,14 @@ def _judge_exclusion(history: History, tally: Tally, loss: Loss, allowed_ns: int
             since = "" if ns == span.start_ns else f" since {history.at(ns)}"
             reason = f"{loss.survivor} excluded {loss.lost}, which kept running, {history.from_to(span)}"
             reason += f", without a cause{since}{doubt}"
-            tally.add(Verdict.UNKNOWN if doubt else Verdict.FAIL, span.start_ns, reason, loss.seen)
+            tally.add(
+                Verdict.UNKNOWN if doubt else Verdict.FAIL,
+                span,
+                reason,
+                loss.seen,
+                kind="excluded",
+                nodes=(loss.survivor, loss.lost),
+            )
             return
 
 

@@ -16,6 +16,7 @@ from fenceline.judge.timeline.history import History
 from fenceline.judge.timeline.intervals import FOREVER, Edge, Span
 from fenceline.judge.timeline.records import writes_to
 from fenceline.judge.timeline.resources import resource_keys
+from fenceline.model.evidence import Evidence
 from fenceline.model.verdict import CheckResult, Verdict
 
 #: The client renews its lease with each test of the lock, so the lease may be this old when the client is cut off.
@@ -27,6 +28,7 @@ _MAX_SILENCE_NS = 5 * SECOND
 @invariant(
     "NFS locks survive",
     order=135,
+    evidence=(Evidence.CLIENT_LOCKS,),
     violated_when=(
         "The client of an NFS server lost its file lock, although it had not been paused or cut off from the server "
         "for as long as its lease (`grace`). The result is UNKNOWN if that lasted at least half as long, or if the "
@@ -63,7 +65,16 @@ def _judge_loss(history: History, tally: Tally, tests: list[LockTest], index: in
     # TCP doubles the time between retransmissions, so contact may resume twice as late as the network.
     may_have_expired = not has_expired and 2 * longest.seconds >= lease_s - _RENEWAL_S
     verdict = Verdict.UNKNOWN if may_have_expired else Verdict.FAIL
-    tally.add(verdict, loss.t_ns, reason, *tests[max(index - 1, 0) : index + 1], unless=uses)
+    tally.add(
+        verdict,
+        loss.t_ns,
+        reason,
+        *tests[max(index - 1, 0) : index + 1],
+        unless=uses,
+        kind="lock-lost",
+        service=loss.service,
+        nodes=(loss.node,),
+    )
     return reason
 
 

@@ -6,7 +6,7 @@ from fenceline.judge.check_results import Tally
 from fenceline.judge.registry import invariant
 from fenceline.judge.timeline.history import History
 from fenceline.judge.timeline.intervals import overlaps
-from fenceline.judge.timeline.resources import exclusive_ports
+from fenceline.judge.timeline.resources import exclusive_ports, service_of
 from fenceline.judge.timeline.scsi_reservations import held_with_access
 from fenceline.model.verdict import CheckResult, Verdict
 
@@ -30,9 +30,18 @@ def one_instance(history: History) -> CheckResult:
     tally, ports = Tally("one instance"), exclusive_ports(history.topology)
     for key, label in ports.items():
         intervals = (held for held in held_with_access(history, key) if held.node in history.topology.service_nodes)
-        for verdict, at_ns, earlier, later in overlaps(history.while_running(intervals)):
+        for verdict, overlap, earlier, later in overlaps(history.while_running(intervals)):
             verb = "ran" if verdict is Verdict.FAIL else "may have run"
             reason = f"{label} (port {key[1]}) {verb} on two nodes: {history.describe(earlier, later)}"
-            tally.add(verdict, at_ns, reason, *earlier.events, *later.events)
+            tally.add(
+                verdict,
+                history.logged(overlap),
+                reason,
+                *earlier.events,
+                *later.events,
+                kind="two-instances",
+                service=service_of(history.topology, key),
+                nodes=(earlier.node, later.node),
+            )
     names = tally.require_observed(history, ports) and ", ".join(ports.values())
     return tally.result(names and f"never on two nodes at once: {names}", otherwise="no single-node application")

@@ -82,7 +82,15 @@ def _judge_order(history: History, tally: Tally, name: str, other: str) -> None:
         if (True, False) not in states:
             may_have_run = any(started is not False and not stopped for started, stopped in states)
             reason = f"{name} started on {held.node} at {history.at(held.span.start_ns)}, while {other} did not run"
-            tally.add(Verdict.UNKNOWN if may_have_run else Verdict.FAIL, held.span.start_ns, reason, held.start.event)
+            tally.add(
+                Verdict.UNKNOWN if may_have_run else Verdict.FAIL,
+                held.span.start_ns,
+                reason,
+                held.start.event,
+                kind="started-too-early",
+                service=name,
+                nodes=(held.node,),
+            )
     runs_everywhere = history.topology.services[other].active == "all"
     for needed, held in product(_located(history, other), _located(history, name)):
         if (
@@ -93,7 +101,15 @@ def _judge_order(history: History, tally: Tally, name: str, other: str) -> None:
             continue
         if is_after(held.start, needed.end) and is_after(held.end, needed.end) is False:
             reason = f"{other} stopped on {needed.node} at {history.at(needed.span.end_ns)}, before {name}"
-            tally.fail(needed.span.end_ns, f"{reason}, which still ran on {held.node}", needed.end.event, *held.events)
+            tally.fail(
+                needed.span.end_ns,
+                f"{reason}, which still ran on {held.node}",
+                needed.end.event,
+                *held.events,
+                kind="stopped-too-late",
+                service=name,
+                nodes=(held.node,),
+            )
 
 
 def _judge_apart(history: History, tally: Tally, name: str, other: str) -> None:
@@ -101,7 +117,16 @@ def _judge_apart(history: History, tally: Tally, name: str, other: str) -> None:
         if held.node == other_held.node:
             verdict, at_ns = check_overlap(held, other_held)
             reason = f"{name} and {other} were both on {held.node} at {history.at(at_ns)}"
-            tally.add(verdict, at_ns, reason, *held.events, *other_held.events)
+            tally.add(
+                verdict,
+                at_ns,
+                reason,
+                *held.events,
+                *other_held.events,
+                kind="not-apart",
+                service=name,
+                nodes=(held.node,),
+            )
 
 
 def _judge_colocation(history: History, tally: Tally, name: str, other: str) -> None:
@@ -110,7 +135,15 @@ def _judge_colocation(history: History, tally: Tally, name: str, other: str) -> 
         for span in IntervalSet([history.logged(held.certain & other_held.certain)]) - together:
             if span.length_ns >= MAX_SPLIT_NS:
                 reason = f"{history.from_to(span)} {name} was on {held.node} and {other} on {other_held.node}"
-                tally.fail(span.start_ns, reason, *held.events, *other_held.events)
+                tally.fail(
+                    span,
+                    reason,
+                    *held.events,
+                    *other_held.events,
+                    kind="not-together",
+                    service=name,
+                    nodes=(held.node, other_held.node),
+                )
 
 
 def _judge_domain(history: History, tally: Tally, name: str) -> None:
@@ -119,7 +152,14 @@ def _judge_domain(history: History, tally: Tally, name: str) -> None:
     for held in resource_intervals(history, name):
         if held.node in outside and held.key[0] != "listen":
             action = f"{describe_start(held.key)} at {history.at(held.span.start_ns)}"
-            tally.fail(held.span.start_ns, f"{held.node}, which may never run {name}, {action}", *held.events)
+            tally.fail(
+                held.span.start_ns,
+                f"{held.node}, which may never run {name}, {action}",
+                *held.events,
+                kind="outside-domain",
+                service=name,
+                nodes=(held.node,),
+            )
 
 
 def _is_placed_by_domain(topology: Topology, name: str) -> bool:
@@ -148,5 +188,5 @@ def _judge_preference(history: History, tally: Tally, move: Interruption) -> Non
                 f"{name} left {move.old_owner} at {history.at(move.start_ns)} and moved to {move.new_owner} at "
                 f"{history.at(arrived_ns)}, though its failover domain prefers {node}, which was eligible all the time"
             )
-            tally.fail(arrived_ns, reason, move.event)
+            tally.fail(arrived_ns, reason, move.event, kind="not-preferred", service=name, nodes=(move.new_owner, node))
             return

@@ -13,7 +13,13 @@ from fenceline.judge.timeline.history import History
 from fenceline.judge.timeline.intervals import Interval, IntervalSet, Span, is_after, to_ns
 from fenceline.judge.timeline.quorum import inquorate_intervals
 from fenceline.judge.timeline.resource_actions import action_begun, resource_names
-from fenceline.judge.timeline.resources import all_resource_keys, describe_start, keys_on_every_member, resource_keys
+from fenceline.judge.timeline.resources import (
+    all_resource_keys,
+    describe_start,
+    keys_on_every_member,
+    resource_keys,
+    service_of,
+)
 from fenceline.model.common_impacts import services_on
 from fenceline.model.verdict import CheckResult, ExemptionUse, Verdict
 
@@ -76,7 +82,16 @@ def _judge_start(history: History, tally: Tally, inquorate: Interval, held: Inte
     if regained is None:
         reason += f"; within the error bounds it may have regained it at {at(inquorate.span.end_ns)} before that"
     verdict = {True: Verdict.PASS, False: Verdict.FAIL, None: Verdict.UNKNOWN}[regained]
-    tally.add(verdict, held.span.start_ns, reason, *inquorate.events, *held.events)
+    tally.add(
+        verdict,
+        held.span.start_ns,
+        reason,
+        *inquorate.events,
+        *held.events,
+        kind="started",
+        service=service_of(history.topology, held.key),
+        nodes=(held.node,),
+    )
 
 
 def _judge_stop(history: History, tally: Tally, inquorate: Interval, held: Interval) -> None:
@@ -96,7 +111,15 @@ def _judge_stop(history: History, tally: Tally, inquorate: Interval, held: Inter
             f"{history.at(held.span.end_ns)} (it {describe_start(held.key)} at {history.at(held.span.start_ns)}): "
             f"more than {limit_s:g} s of running time"
         )
-        tally.fail(due_ns, reason, *inquorate.events, *held.events)
+        tally.fail(
+            Span(due_ns, kept_until_ns),
+            reason,
+            *inquorate.events,
+            *held.events,
+            kind="kept-running",
+            service=service_of(history.topology, held.key),
+            nodes=(held.node,),
+        )
 
 
 def _unmanaged(history: History, held: Interval) -> Iterator[ExemptionUse]:

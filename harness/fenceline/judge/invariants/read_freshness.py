@@ -12,6 +12,7 @@ from fenceline.judge.timeline.events import RegisterOperation
 from fenceline.judge.timeline.history import History
 from fenceline.judge.timeline.intervals import to_ns
 from fenceline.judge.timeline.registers import OK, Register, databases, describe_operation, reads_with, registers_of
+from fenceline.model.evidence import Evidence
 from fenceline.model.verdict import CheckResult
 
 
@@ -21,6 +22,7 @@ from fenceline.model.verdict import CheckResult
     safety=True,
     step_text="no read was stale",
     needs=("guarantees",),
+    evidence=(Evidence.CLIENT_WRITES,),
     violated_when=(
         "A read returned a value although a later write had been acknowledged more than the `max_staleness` of "
         "`guarantees` before it. Or a read returned a value that nobody wrote, or whose write was rejected."
@@ -36,7 +38,7 @@ def no_stale_reads(history: History) -> CheckResult:
                 write, allowed_s = register.writes.get(read.value), guarantees.reads_at(read.recipient).max_staleness
                 if read.value is not None and (write is None or write.sent_ns > read.t_ns):
                     reason = f"{describe_operation(history, read)}, which nobody had written to {name}"
-                    tally.fail(read.t_ns, reason, read)
+                    tally.fail(read.t_ns, reason, read, kind="unwritten-value", service=name)
                 elif allowed_s is not None:
                     count += 1
                     newer = successors.first_after(register.effective_ns[read.value])
@@ -45,7 +47,7 @@ def no_stale_reads(history: History) -> CheckResult:
                             f"a read of {name} was {age_ns / SECOND:.3f} s stale, and {allowed_s:g} s are allowed: "
                             f"{describe_operation(history, read)} after {describe_operation(history, newer)}"
                         )
-                        tally.fail(read.t_ns, reason, write, newer, read)
+                        tally.fail(read.t_ns, reason, write, newer, read, kind="stale-read", service=name)
     reason = f"{count} reads were recent enough" if count else ""
     return tally.result(reason, otherwise="no read with a declared max_staleness succeeded")
 
@@ -72,6 +74,7 @@ class _Successors:
     safety=True,
     step_text="no client read backwards in time",
     needs=("guarantees",),
+    evidence=(Evidence.CLIENT_WRITES,),
     violated_when=(
         "A client whose reads `guarantees` declares `monotonic` read a value, and later an older one: one whose write "
         "had taken effect before the write of the first value was sent."
@@ -92,7 +95,7 @@ def monotonic_reads(history: History) -> CheckResult:
                         f"{name} went back in time: {describe_operation(history, read)} "
                         f"after {describe_operation(history, earlier_read)}"
                     )
-                    tally.fail(read.t_ns, reason, write, newer, earlier_read, read)
+                    tally.fail(read.t_ns, reason, write, newer, earlier_read, read, kind="older-value", service=name)
                 elif write and (newer is None or write.sent_ns > newer.sent_ns):
                     newest[read.client] = write, read
     reason = f"{count} reads never went back in time" if count else ""

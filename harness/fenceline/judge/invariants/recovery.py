@@ -7,11 +7,12 @@ from __future__ import annotations
 
 from fenceline.judge.check_results import Tally
 from fenceline.judge.registry import invariant
-from fenceline.judge.timeline.events import FaultBegin, FinalWait, PowerOff
+from fenceline.judge.timeline.events import FaultBegin, FinalWait, PowerOff, Status
 from fenceline.judge.timeline.fault_records import fault_records
 from fenceline.judge.timeline.history import History, first, first_ns
 from fenceline.judge.timeline.intervals import Span
 from fenceline.judge.timeline.scsi_reservations import locked_out_nodes
+from fenceline.model.cluster_status import classified_problems
 from fenceline.model.event import is_fencing
 from fenceline.model.verdict import CheckResult, Verdict
 
@@ -51,7 +52,10 @@ def cluster_recovers(history: History) -> CheckResult:
         _judge_recovered(history, tally, check)
     elif not unhealed:  # problems prove nothing while an unhealed fault may cause them
         tally.fail(
-            check.t_ns, f"not recovered {took}, {check.within:g} s are allowed: {'; '.join(check.problems)}", check
+            check.t_ns,
+            f"not recovered {took}, {check.within:g} s are allowed: {'; '.join(check.problems)}",
+            check,
+            kind=_kind_of_failure(history, Span(healing.t_ns, check.t_ns)),
         )
     repairs = (
         (check.switched_on, "{} was left off and switched on by hand"),
@@ -60,6 +64,13 @@ def cluster_recovers(history: History) -> CheckResult:
     )
     notes = [text.format(", ".join(names)) for names, text in repairs if names]
     return tally.result("; ".join([f"the cluster recovered {took}", *notes]))
+
+
+def _kind_of_failure(history: History, waited: Span) -> str:
+    """Return a kind such as "not-recovered+node-unclean", so that accepting one bad state does not accept another."""
+    statuses = history.of(Status, during=waited)[-1:]
+    kinds = {kind for status in statuses for kind, _ in classified_problems(history.topology, status.data)}
+    return "+".join(["not-recovered", *sorted(kinds if statuses else ["no-status"])])
 
 
 def _judge_recovered(history: History, tally: Tally, check: FinalWait) -> None:
@@ -77,4 +88,12 @@ def _judge_recovered(history: History, tally: Tally, check: FinalWait) -> None:
     stops = (event for event in events if isinstance(event, PowerOff) or is_fencing(event))
     if lost := first(event for event in stops if event.t_ns in afterwards and event.node in nodes):
         reason = f"the cluster was healthy at {history.at(check.t_ns)}, and lost {lost.node} at {history.at(lost.t_ns)}"
-        tally.fail_unless_starved(history, Span(lost.t_ns, lost.t_ns), f"{reason}, with no fault left", check, lost)
+        tally.fail_unless_starved(
+            history,
+            Span(lost.t_ns, lost.t_ns),
+            f"{reason}, with no fault left",
+            check,
+            lost,
+            kind="lost-again",
+            nodes=(str(lost.node),),
+        )

@@ -44,7 +44,14 @@ def one_fault_one_fencing(history: History) -> CheckResult:
             has_new_fault = any(before.t_ns < cause.span.start_ns <= stop.t_ns for cause in causes.faults)
             if is_self_shutdown(stop) and not has_new_fault and causes.explains_stop(node, stop.t_ns):
                 since = f"though no fault had begun since it went off at {history.at(before.t_ns)}"
-                tally.fail(stop.t_ns, f"{describe_shutdown(history, stop, again=True)}, {since}", before, stop)
+                tally.fail(
+                    stop.t_ns,
+                    f"{describe_shutdown(history, stop, again=True)}, {since}",
+                    before,
+                    stop,
+                    kind="shut-down-again",
+                    nodes=(node,),
+                )
     reason = f"{len(judged)} fencings, none of them a second one for the same fault" if judged else ""
     return tally.result(reason, otherwise="nobody was fenced after a fault")
 
@@ -60,7 +67,9 @@ def _judge_fencing(history: History, tally: Tally, fencing: Fencing, earlier: li
         if last and _is_same_quorum_loss(history, fencing, last):
             reason = f"for lack of quorum, which it had not regained since it was fenced at {history.at(last.at_ns)}"
             reason = f"{node} was fenced again at {history.at(fencing.at_ns)} {reason}"
-            tally.fail(fencing.at_ns, reason, *last.events, *fencing.events)
+            tally.fail(
+                fencing.at_ns, reason, *last.events, *fencing.events, kind="fenced-again-without-quorum", nodes=(node,)
+            )
     elif any(last is None or cause.span.start_ns > last.at_ns for cause in targeting):
         return
     elif degrading:
@@ -89,7 +98,15 @@ def _report(
         f"{fencing.node}{how} at {history.at(fencing.at_ns)}, because of {cause}, for which {before.node} had been "
         f"fenced at {history.at(before.at_ns)}"
     )
-    tally.fail(fencing.at_ns, reason, *before.events, *fencing.events, unless=unless)
+    tally.fail(
+        fencing.at_ns,
+        reason,
+        *before.events,
+        *fencing.events,
+        unless=unless,
+        kind="fenced-again" if before.node == fencing.node else "survivor-fenced",
+        nodes=(fencing.node,),
+    )
 
 
 def _conflicting_fencings(
@@ -124,7 +141,7 @@ def _judge_loss_rate(
             f"loss rate explains at most {explained} in that time"
         )
         uses = LOSSY_LINKS.over(history, span, faults[0].title, nodes=[fencing.node]) if count <= explained else []
-        tally.fail(fencing.at_ns, reason, *fencing.events, unless=uses)
+        tally.fail(fencing.at_ns, reason, *fencing.events, unless=uses, kind="fenced-too-often", nodes=(fencing.node,))
 
 
 def _max_explained_fencings(faults: list[Cause], seconds: float) -> float:

@@ -13,6 +13,7 @@ from fenceline.judge.timeline.history import History
 from fenceline.judge.timeline.intervals import Span, to_ns
 from fenceline.judge.timeline.outages import client_outages, routed_outages
 from fenceline.judge.timeline.requests import ROUTED, requests_of
+from fenceline.model.evidence import Evidence
 from fenceline.model.verdict import CheckResult, Outage, Verdict
 
 #: Clients behind a router may be served this much later than the others, even beyond the budget: the time for the new
@@ -23,6 +24,8 @@ _GRACE_NS = 3 * SECOND
 @invariant(
     "clients behind a router",
     order=240,
+    evidence=(Evidence.ROUTED_CLIENT,),
+    applies_widely=True,
     violated_when=(
         "For a client behind a router that caches ARP entries for minutes, an outage exceeded the failover budget "
         "and also ended more than 3 s after the other clients were served again. Dropped ARP announcements are no "
@@ -74,7 +77,16 @@ def _judge_outage(history: History, tally: Tally, outage: Outage) -> None:
     subject += "the end" if outage.end_ns is None else history.at(end_ns)
     reason = f"{subject}, {outage.seconds:.3f} s, though others were answered; the deadline was {deadline}"
     if (
-        tally.check_limit(history, limit, end_ns, reason, error_s=outage.plus_minus) is Verdict.PASS
+        tally.check_limit(
+            history,
+            limit,
+            end_ns,
+            reason,
+            error_s=outage.plus_minus,
+            kind="late" if outage.end_ns else "never-returned",
+            service=outage.service,
+        )
+        is Verdict.PASS
         and not outage.end_ns
     ):
         tally.add(Verdict.UNKNOWN, outage.start_ns, f"{subject}; the log ends before the deadline, {deadline}")

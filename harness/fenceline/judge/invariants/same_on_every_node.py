@@ -8,6 +8,7 @@ from fenceline.judge.check_results import Tally
 from fenceline.judge.registry import invariant
 from fenceline.judge.timeline.history import History
 from fenceline.judge.timeline.records import reads_of, without_records
+from fenceline.model.evidence import Evidence
 from fenceline.model.verdict import CheckResult
 
 
@@ -15,6 +16,7 @@ from fenceline.model.verdict import CheckResult
     "same on every node",
     order=130,
     safety=True,
+    evidence=(Evidence.CLIENT_WRITES,),
     violated_when=(
         "Two nodes returned different contents for the same file on a cluster file system: the later read did not "
         "begin with the data of the earlier read."
@@ -32,7 +34,14 @@ def same_on_every_node(history: History) -> CheckResult:
                     f"the ledger of {name} differs: read through {earlier.sender} at {history.at(earlier.t_ns)}, line "
                     f"{line} is {expected}, and through {later.sender} at {history.at(later.t_ns)} it is {actual}"
                 )
-                tally.fail(later.t_ns, reason, without_records(earlier), without_records(later))
+                tally.fail(
+                    later.t_ns,
+                    reason,
+                    without_records(earlier),
+                    without_records(later),
+                    kind="records-differ",
+                    service=name,
+                )
         nodes = sorted({str(read.sender) for read in reads})
         if len(nodes) > 1:
             notes.append(f"{name}, read {len(reads)} times through {', '.join(nodes)}, was the same")

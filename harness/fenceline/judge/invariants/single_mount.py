@@ -6,7 +6,7 @@ from fenceline.judge.check_results import Tally
 from fenceline.judge.registry import invariant
 from fenceline.judge.timeline.history import History
 from fenceline.judge.timeline.intervals import overlaps
-from fenceline.judge.timeline.resources import exclusive_mounts
+from fenceline.judge.timeline.resources import exclusive_mounts, service_of
 from fenceline.judge.timeline.scsi_reservations import held_with_access
 from fenceline.model.verdict import CheckResult, Verdict
 
@@ -29,9 +29,18 @@ def single_mount(history: History) -> CheckResult:
     """
     tally, keys = Tally("single mount"), exclusive_mounts(history.topology)
     for key in keys:
-        for verdict, at_ns, earlier, later in overlaps(held_with_access(history, key)):
+        for verdict, overlap, earlier, later in overlaps(held_with_access(history, key)):
             verb = "was" if verdict is Verdict.FAIL else "may have been"
             reason = f"{key[1]} {verb} mounted on two nodes: {history.describe(earlier, later)}"
-            tally.add(verdict, at_ns, reason, *earlier.events, *later.events)
+            tally.add(
+                verdict,
+                history.logged(overlap),
+                reason,
+                *earlier.events,
+                *later.events,
+                kind="two-mounts",
+                service=service_of(history.topology, key),
+                nodes=(earlier.node, later.node),
+            )
     mounts = tally.require_observed(history, keys)
     return tally.result(mounts and f"never on two nodes at once: {mounts}", otherwise="no single-node file system")

@@ -10,6 +10,7 @@ from fenceline.judge.registry import invariant
 from fenceline.judge.timeline.events import RegisterOperation
 from fenceline.judge.timeline.history import History, first
 from fenceline.judge.timeline.registers import OK, WRITE, databases, describe_operation, operations_of
+from fenceline.model.evidence import Evidence
 from fenceline.model.verdict import CheckResult, Verdict
 
 
@@ -19,6 +20,7 @@ from fenceline.model.verdict import CheckResult, Verdict
     safety=True,
     step_text="there were never two primaries",
     needs=("guarantees",),
+    evidence=(Evidence.CLIENT_WRITES,),
     violated_when=(
         "A node acknowledged a write between two writes that another node acknowledged in one session, without an "
         "error in between. This does not apply if `guarantees` has `single_primary: false`, as for Galera."
@@ -47,7 +49,16 @@ def single_primary(history: History) -> CheckResult:
                 if is_series and (rival := _rival_between(writes, before, after)):
                     listed = "; ".join(describe_operation(history, write) for write in (before, rival, after))
                     reason = f"{before.node} and {rival.node} both acknowledged writes of {name}: {listed}"
-                    tally.fail(rival.t_ns, reason, before, rival, after)
+                    tally.fail(
+                        rival.t_ns,
+                        reason,
+                        before,
+                        rival,
+                        after,
+                        kind="two-primaries",
+                        service=name,
+                        nodes=(str(before.node), str(rival.node)),
+                    )
         if writes:
             notes.append(f"{name}: {len(writes)} writes were acknowledged, by one node at a time")
     return tally.result("; ".join(notes), otherwise="no database with a single primary acknowledged a write")

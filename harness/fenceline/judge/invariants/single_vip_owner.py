@@ -12,7 +12,7 @@ from fenceline.judge.timeline.events import Arp, Request
 from fenceline.judge.timeline.history import History
 from fenceline.judge.timeline.intervals import Key, Span, overlaps
 from fenceline.judge.timeline.requests import DIRECT, ROUTED, requests_of
-from fenceline.judge.timeline.resources import addresses, vip_key
+from fenceline.judge.timeline.resources import addresses, service_of, vip_key
 from fenceline.model.event import Event
 from fenceline.model.verdict import CheckResult, Verdict
 
@@ -33,11 +33,21 @@ def single_vip_owner(history: History) -> CheckResult:
     """Check that a VIP is configured on at most one running node, and claimed on the wire by one owner at a time."""
     tally, keys = Tally("single VIP owner"), addresses(history.topology)
     for key in keys:
-        for verdict, at_ns, earlier, later in overlaps(history.while_running(history.held(key))):
+        for verdict, overlap, earlier, later in overlaps(history.while_running(history.held(key))):
             verdict = Verdict.UNKNOWN if is_handover_pending(history, earlier, later) else verdict
             verb = "was" if verdict is Verdict.FAIL else "may have been"
             reason = f"{key[1]} {verb} configured on two running nodes: {history.describe(earlier, later)}"
-            tally.add(verdict, at_ns, reason, *earlier.events, *later.events, unless=handover(history, earlier, later))
+            tally.add(
+                verdict,
+                history.logged(overlap),
+                reason,
+                *earlier.events,
+                *later.events,
+                unless=handover(history, earlier, later),
+                kind="two-owners",
+                service=service_of(history.topology, key),
+                nodes=(earlier.node, later.node),
+            )
         _judge_claims(history, tally, key)
     for name, service in history.topology.services.items():
         for kind in (DIRECT, ROUTED) if service.vip and service.active == "one" and not service.real_servers else ():
@@ -55,7 +65,13 @@ def _judge_claims(history: History, tally: Tally, key: Key) -> None:
         mac, node = claimer = _claimer(claim)
         subject = f"claimed {claim.ip} at {history.at(claim.t_ns)}"
         if node is None:
-            tally.fail(claim.t_ns, f"an unknown machine, {mac}, {subject}", claim)
+            tally.fail(
+                claim.t_ns,
+                f"an unknown machine, {mac}, {subject}",
+                claim,
+                kind="claimed-by-stranger",
+                service=service_of(history.topology, key),
+            )
             continue
         if claimer in lost and tally.use(not_heard_yet(history, claim, lost[claimer][1])):
             continue
@@ -95,4 +111,12 @@ def _require_reacquired(history: History, tally: Tally, key: Key, reason: str, *
     *_, rival, claim = events
     since_rival = Span(rival.t_ns, claim.t_ns + SECOND)  # the node's report may lag
     if not any(held.start.span.touches(since_rival) for held in history.held(key, claim.node)):
-        tally.fail(claim.t_ns, reason, *events, unless=rival_yielded(history, history.held(key), claim, rival))
+        tally.fail(
+            claim.t_ns,
+            reason,
+            *events,
+            unless=rival_yielded(history, history.held(key), claim, rival),
+            kind="old-owner-answered",
+            service=service_of(history.topology, key),
+            nodes=(str(claim.node), str(rival.node)),
+        )

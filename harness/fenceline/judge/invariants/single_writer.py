@@ -22,6 +22,7 @@ from fenceline.judge.timeline.intervals import Edge, Ended, Interval, Span, over
 from fenceline.judge.timeline.requests import WRITES, requests_of
 from fenceline.judge.timeline.resources import exclusive_mounts
 from fenceline.judge.timeline.scsi_reservations import is_refused
+from fenceline.model.evidence import Evidence
 from fenceline.model.storage import storage_kinds_in
 from fenceline.model.verdict import CheckResult, Verdict
 
@@ -45,6 +46,8 @@ _EARLY_BOOT_NS = 10 * SECOND
     order=20,
     safety=True,
     step_text="the shared disk never had two writers",
+    evidence=(Evidence.DISK_WRITERS,),
+    applies_widely=True,
     violated_when=(
         "Two nodes wrote alternately to the same LUN or NFS export without a handover, or a node wrote after it was "
         "fenced or without having the file system mounted, as observed on the storage network. Or a DRBD resource "
@@ -91,10 +94,20 @@ def _judge_primaries(history: History, tally: Tally) -> Iterator[str]:
     """Check that each single-primary DRBD resource has one primary at a time, even a paused one. Yield summaries."""
     for name in (drbd.name for drbd in history.topology.storage.drbd if not drbd.dual_primary):
         intervals = history.held(("primary", name))
-        for verdict, at_ns, earlier, later in overlaps(intervals):
+        for verdict, overlap, earlier, later in overlaps(intervals):
             verb = "was" if verdict is Verdict.FAIL else "may have been"
-            reason = f"{name} {verb} primary on {earlier.node} and {later.node} at once, at {history.at(at_ns)}"
-            tally.add(verdict, at_ns, reason, *earlier.events, *later.events)
+            reason = (
+                f"{name} {verb} primary on {earlier.node} and {later.node} at once, at {history.at(overlap.start_ns)}"
+            )
+            tally.add(
+                verdict,
+                history.logged(overlap),
+                reason,
+                *earlier.events,
+                *later.events,
+                kind="two-primaries",
+                nodes=(earlier.node, later.node),
+            )
         if tally.require_observed(history, [("primary", name)]):
             yield f"one primary at a time ({name}: {', '.join(sorted({held.node for held in intervals}))})"
 
@@ -109,11 +122,18 @@ def _judge_fenced(history: History, tally: Tally, write: DiskWrite) -> None:
     for off in history.off(node):
         if off.start.event and write.t_ns in off.certain.widened(-DRAIN_NS - 1, -1):
             reason = f"{_describe(history, write)}, though it was off since {history.at(off.start.latest_ns)}"
-            tally.fail(write.t_ns, reason, off.start.event, write)
+            tally.fail(write.t_ns, reason, off.start.event, write, kind="wrote-while-off", nodes=(node,))
     for reply in cut_replies(history, node, Span(end_ns=first_write_ns - DRAIN_NS))[-1:]:
         if not history.boots(node, Span(reply.t_ns - _EARLY_BOOT_NS, first_write_ns)):
             reported = f'its fence device had reported "{reply.action}" as done at {history.at(reply.t_ns)}'
-            tally.fail(write.t_ns, f"{_describe(history, write)}, though {reported}", reply, write)
+            tally.fail(
+                write.t_ns,
+                f"{_describe(history, write)}, though {reported}",
+                reply,
+                write,
+                kind="wrote-after-fencing",
+                nodes=(node,),
+            )
 
 
 @dataclass
@@ -138,7 +158,7 @@ class _Disk:
             nearby = {other.node for other in unmounted if abs(other.t_ns - write.t_ns) <= MOUNTING_NS}
             reason = f"{_describe(self.history, write)} without having it mounted"
             if self._was_heard(str(write.node), write.t_ns):
-                self.tally.fail(write.t_ns, reason, write)
+                self.tally.fail(write.t_ns, reason, write, kind="wrote-unmounted", nodes=(str(write.node),))
             elif self._possible_users(write) or len(nearby) > 1:
                 doubt = "its agent was silent around then, and may not have reported the mount"
                 self.tally.add(Verdict.UNKNOWN, write.t_ns, f"{reason}; {doubt}", write)
@@ -159,7 +179,9 @@ class _Disk:
             before = f"had written at {at(previous.t_ns)}, then " if previous else ""
             order = f"{write.node} {before}{other.node} wrote at {at(other.t_ns)} and {write.node} at {at(write.t_ns)}"
             reason = f"{write.lun} had two writers: {order}, without a handover"
-            self.tally.fail(write.t_ns, reason, previous, other, write)
+            self.tally.fail(
+                write.t_ns, reason, previous, other, write, kind="two-writers", nodes=(str(other.node), str(write.node))
+            )
 
     def _judge_foreign_mount(self, write: DiskWrite) -> None:
         """Check that a node does not write, not even to mount or unmount, while only another has the file system."""
@@ -169,7 +191,7 @@ class _Disk:
         own = (held.possible.widened(after_ns=DRAIN_NS) for held in self.mounts if held.node == write.node)
         if holder and not any(span.touches(Edge.of(write).span) for span in own):
             reason = f"{_describe(self.history, write)}, while {holder} had it mounted, and {write.node} had not"
-            self.tally.fail(write.t_ns, reason, write)
+            self.tally.fail(write.t_ns, reason, write, kind="wrote-to-foreign-mount", nodes=(holder, str(write.node)))
 
     def _holders(self, write: DiskWrite) -> list[str]:
         return [held.node for held in self.mounts if held.certain.holds_at(write.t_ns)]

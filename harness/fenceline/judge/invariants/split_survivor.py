@@ -39,18 +39,32 @@ def serving_side_survives(history: History) -> CheckResult:
             judged.append(f"{', '.join(sorted(owners.values()))} in {split.title}")
             span = Span(split.span.start_ns, max(other.span.end_ns for other in splits if other.id == split.id))
             # The consequences of the first harm are not reported separately.
-            for at_ns, harm, events in islice(_harm(history, span, owners), 1):
-                tally.fail(at_ns, f"{harm} because of {split.title}, which its side could have survived", *events)
+            for kind, node, at_ns, harm, events in islice(_harm(history, span, owners), 1):
+                tally.fail(
+                    at_ns,
+                    f"{harm} because of {split.title}, which its side could have survived",
+                    *events,
+                    kind=kind,
+                    nodes=(node,),
+                )
     reason = f"the serving side survived: {'; '.join(judged)}" if judged else ""
     return tally.result(reason, otherwise="there was no split with all services on one side")
 
 
-def _harm(history: History, span: Span, owners: dict[str, str]) -> Iterator[tuple[int, str, Sequence[Event | None]]]:
+def _harm(
+    history: History, span: Span, owners: dict[str, str]
+) -> Iterator[tuple[str, str, int, str, Sequence[Event | None]]]:
     for fencing in fencings(history):
         services = ", ".join(name for name, node in owners.items() if node == fencing.node)
         if services and fencing.requested_ns in span:
             harm = f"{fencing.node}, which had {services}, was fenced at {history.at(fencing.at_ns)}"
-            yield fencing.at_ns, harm, fencing.events
+            yield "fenced", fencing.node, fencing.at_ns, harm, fencing.events
     for name, node in owners.items():
         for stop in (stop for stop in interruptions(history, name) if stop.old_owner == node and stop.start_ns in span):
-            yield stop.start_ns, f"{name} was interrupted on {node} at {history.at(stop.start_ns)}", [stop.event]
+            yield (
+                "interrupted",
+                node,
+                stop.start_ns,
+                f"{name} was interrupted on {node} at {history.at(stop.start_ns)}",
+                [stop.event],
+            )

@@ -47,4 +47,13 @@ def _judge_order(history: History, tally: Tally, name: str, started: Interval, n
         f"{started.node} {describe_start(started.key)} at {history.at(at_ns)} and {describe_start(late.key)} only at "
         f"{history.at(late.span.start_ns)}: in the group of {name} it is the other way round{doubt}"
     )
-    tally.add(Verdict.UNKNOWN if present else Verdict.FAIL, at_ns, reason, started.start.event, late.start.event)
+    tally.add(
+        Verdict.UNKNOWN if present else Verdict.FAIL,
+        at_ns,
+        reason,
+        started.start.event,
+        late.start.event,
+        kind="wrong-order",
+        service=name,
+        nodes=(started.node,),
+    )

@@ -72,12 +72,15 @@ def _judge_wait(history: History, tally: Tally, interruption: Interruption, was_
         knew = f" and had detected the loss at {history.at(detected.t_ns)}" if detected else ""
         tally.add(
             Verdict.UNKNOWN if doubt else Verdict.FAIL,
-            span.start_ns,
+            span,
             f"{name} was lost with {owner} at {history.at(span.start_ns)} and came back only with it, at "
             f"{history.at(span.end_ns)}, though {node} was eligible all the time{knew}{doubt}",
             interruption.event,
             detected,
             unless=uses or expected_outage(history, name, span),
+            kind="no-takeover",
+            service=name,
+            nodes=(owner, node),
         )
         return
 

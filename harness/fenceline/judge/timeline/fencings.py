@@ -18,6 +18,7 @@ from fenceline.judge.timeline.history import ALWAYS, History, first, first_ns, o
 from fenceline.judge.timeline.intervals import FOREVER, Span, to_ns
 from fenceline.judge.timeline.node_states import OFF
 from fenceline.model.event import Event, is_fencing
+from fenceline.model.evidence import Evidence, available_evidence
 from fenceline.model.topology import Topology
 
 #: The power may be seen to go off this long before or after a fence device reports it: different threads record them.
@@ -144,7 +145,7 @@ def _was_confirmed_off(history: History, node: str, during: Span) -> bool:
     """Return whether a fencing found ``node`` off. The device's monitor sends the same query, and fences nothing."""
     queries = (reply for reply in history.of(DeviceReply, node, during) if reply.ok and reply.action == "status")
     off_ns = first_ns(query for query in queries if history.power_at(node, query.t_ns) == OFF)
-    if history.topology.attached:  # nothing observes the fence devices
+    if Evidence.FENCE_DEVICES not in available_evidence(history.topology):
         off_ns = min((off.span.start_ns for off in history.off(node) if off.span.touches(during)), default=FOREVER)
     if not history.has("unclean.watch"):  # the stack's log is not followed
         return off_ns < FOREVER

@@ -251,13 +251,13 @@ def check_overlap(left: Interval, right: Interval) -> tuple[Verdict, int]:
     return Verdict.PASS if is_apart else Verdict.UNKNOWN, certain.start_ns
 
 
-def overlaps(intervals: Iterable[Interval]) -> Iterator[tuple[Verdict, int, Interval, Interval]]:
-    """Yield (FAIL or UNKNOWN, start, earlier, later) for each overlap of two nodes' ``intervals``, sorted by start."""
+def overlaps(intervals: Iterable[Interval]) -> Iterator[tuple[Verdict, Span, Interval, Interval]]:
+    """Yield (FAIL or UNKNOWN, span, earlier, later) for each overlap of two nodes' ``intervals``, sorted by start."""
     active: list[Interval] = []
     for later in intervals:
         active = [earlier for earlier in active if earlier.end.latest_ns > later.start.earliest_ns]
         for earlier in active:
             verdict, at_ns = check_overlap(earlier, later)
             if earlier.node != later.node and verdict is not Verdict.PASS:
-                yield verdict, at_ns, earlier, later
+                yield verdict, Span(at_ns, max(at_ns, (earlier.certain & later.certain).end_ns)), earlier, later
         active.append(later)

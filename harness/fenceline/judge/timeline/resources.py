@@ -28,6 +28,12 @@ def resource_keys(service: Service) -> list[Key]:
     return [key for resource in service.group if (key := resource_key(resource)) is not None]
 
 
+def service_of(topology: Topology, key: Key) -> str | None:
+    """Return the name of the service that has the resource ``key``, or None unless exactly one has it."""
+    names = [name for name, service in topology.services.items() if key in resource_keys(service)]
+    return names[0] if len(names) == 1 else None
+
+
 def all_resource_keys(topology: Topology) -> list[Key]:
     """Return the keys of all service resources, and of the underlying disks that nodes must promote."""
     keys = {key for service in topology.services.values() for key in resource_keys(service)}

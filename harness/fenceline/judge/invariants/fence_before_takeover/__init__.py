@@ -11,7 +11,7 @@ from fenceline.judge.timeline.fencings import cut_replies
 from fenceline.judge.timeline.history import History
 from fenceline.judge.timeline.intervals import Ended, Interval, is_after
 from fenceline.judge.timeline.node_states import OFF, ON, PAUSED
-from fenceline.judge.timeline.resources import addresses, describe_start, exclusive_mounts, exclusive_ports
+from fenceline.judge.timeline.resources import addresses, describe_start, exclusive_mounts, exclusive_ports, service_of
 from fenceline.judge.timeline.scsi_reservations import held_with_access
 from fenceline.model.verdict import CheckResult, Verdict
 
@@ -73,4 +73,7 @@ def _judge_takeover(history: History, tally: Tally, earlier: Interval, later: In
         *earlier.events,
         *later.events,
         unless=paused_master(history, earlier, later) or handover(history, earlier, later),
+        kind=f"{later.key[0]}-taken-while-{history.power_at(earlier.node, at_ns)}",
+        service=service_of(history.topology, later.key),
+        nodes=(earlier.node, later.node),
     )

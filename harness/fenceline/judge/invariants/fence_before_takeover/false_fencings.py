@@ -37,7 +37,7 @@ def judge_fencings(history: History, tally: Tally) -> None:
         claims = (claim for claim in history.of(ConsideredFenced) if claim.target == node)
         if claim := first(claim for claim in claims if _kept_running(history, claim)):
             reason = f"{claim.node} considered {node} fenced at {history.at(claim.t_ns)}, but {node} kept running"
-            tally.fail(claim.t_ns, reason, claim)
+            tally.fail(claim.t_ns, reason, claim, kind="considered-fenced", nodes=(node,))
 
 
 def _was_off(history: History, node: str, span: Span) -> bool:
@@ -86,6 +86,8 @@ def _judge_device(history: History, tally: Tally, reply: DeviceReply) -> None:
             f'the fence device of {reply.node} reported "{reply.action}" as done at {history.at(reply.t_ns)}, but '
             "the machine kept running",
             reply,
+            kind="false-confirmation",
+            nodes=(reply.node,),
         )
 
 
@@ -100,7 +102,7 @@ def _judge_wiring(history: History, tally: Tally, cut: PowerOff) -> None:
                 f"{cut.node} was fenced at {history.at(cut.t_ns)}, though only the fence device of {request.node} "
                 f'had been asked for "{request.action}" (at {history.at(request.t_ns)}): it is wired to another node'
             )
-            tally.fail(cut.t_ns, reason, request, cut)
+            tally.fail(cut.t_ns, reason, request, cut, kind="miswired", nodes=(request.node, cut.node))
             return
 
 
@@ -126,6 +128,11 @@ def _judge_supplies(history: History, tally: Tally, node: str) -> None:
             cuts = ", ".join(f"{cut.device} at {history.at(cut.t_ns)}" for cut in cycled.values())
             reason = f"the power supplies of {node} were switched off and on again one after the other ({cuts})"
             tally.fail(
-                event.t_ns, f"{reason}, never all at once, and the machine kept running", *cycled.values(), event
+                event.t_ns,
+                f"{reason}, never all at once, and the machine kept running",
+                *cycled.values(),
+                event,
+                kind="supplies-cycled-in-turn",
+                nodes=(node,),
             )
             cycled = {}

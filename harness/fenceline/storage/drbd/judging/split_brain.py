@@ -41,7 +41,7 @@ def no_split_brain(history: History) -> CheckResult:
         if reports := [event for event in events if event.helper in SPLIT_BRAIN]:
             nodes = " and ".join(sorted({report.node for report in reports}))
             reason = f"the replicas of {name} had diverged when they connected at {history.at(reports[0].t_ns)}"
-            tally.fail(reports[0].t_ns, f"{reason}, as DRBD on {nodes} reports", *reports)
+            tally.fail(reports[0].t_ns, f"{reason}, as DRBD on {nodes} reports", *reports, kind="split-brain")
         for node in history.topology.cluster_nodes:
             _judge_promotions(history, tally, [event for event in events if event.node == node])
         if history.is_ready and not events:
@@ -65,4 +65,4 @@ def _judge_promotions(history: History, tally: Tally, replica_events: list[Drbd]
                 f"{event.node} forced its replica of {event.resource} to UpToDate at {history.at(event.t_ns)}, without "
                 f"its peer, though it was {before.disk} since {history.at(before.t_ns)}"
             )
-            tally.fail(event.t_ns, reason, before, event)
+            tally.fail(event.t_ns, reason, before, event, kind="promoted-stale", nodes=(event.node,))
