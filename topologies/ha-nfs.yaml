@@ -42,7 +42,9 @@ services:
     group:
       - {kind: filesystem, lun: data, mountpoint: /srv/nfs}
       # Each monitor operation costs the resource agent a second of CPU time.
-      - {kind: daemon, name: nfs-server, monitor: 5s}
+      # The grace period begins before the address is up, so locks are lost if it is shorter than the rest of a
+      # takeover. It ends early once all clients have reclaimed their state.
+      - {kind: daemon, name: nfs-server, monitor: 5s, grace: 45s}
       - {kind: export}
       # Without nic, a stop leaves the address on an interface that is down.
       - {kind: vip, address: 192.168.72.244, extra: {parameters: {nic: eth1}}}

@@ -41,7 +41,8 @@ services:
       - {kind: filesystem, drbd: r, mountpoint: /data}
       # Without nic, a stop leaves the address on an interface that is down.
       - {kind: vip, address: 192.168.62.150, extra: {parameters: {nic: eth1}}}
-      - {kind: daemon, name: mariadb}
+      # The plain monitor sees only that the process exists. The agent kills a hung server 5 s before the stop times out.
+      - {kind: daemon, name: mariadb, deep_monitor: 10s, extra: {operations: {stop: {timeout: 20s}}}}
     domain: {nodes: [node1, node2], ordered: true, failback: false}
     # As in ledger-drbd, a fenced node that rejoins within seconds delays the recovery.
     failover_budget: 45s

@@ -41,6 +41,7 @@ services:
       # Without nic, a stop leaves the address on an interface that is down.
       - {kind: vip, address: 192.168.61.150, extra: {parameters: {nic: eth1}}}
       - {kind: filesystem, lun: data, mountpoint: /data}
-      - {kind: daemon, name: mariadb}
+      # The plain monitor sees only that the process exists. The agent kills a hung server 5 s before the stop times out.
+      - {kind: daemon, name: mariadb, deep_monitor: 7s, extra: {operations: {stop: {timeout: 15s}}}}
     domain: {nodes: [node1, node2], ordered: true, failback: false}
     failover_budget: 30s

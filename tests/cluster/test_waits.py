@@ -48,7 +48,7 @@ def test_an_nfs_cluster_is_not_ready_without_the_clients_lock(nfs):
     nfs.waits.workload()
 
 
-@pytest.mark.parametrize(("is_answering", "reports_s", "wait_s"), [(True, [0.1, 9], 9), (True, [], 30), (False, [], 0)])
+@pytest.mark.parametrize(("is_answering", "reports_s", "wait_s"), [(True, [0.1, 9], 9), (True, [], 65), (False, [], 0)])
 def test_the_log_ends_only_after_a_new_test_of_the_lock(nfs, is_answering, reports_s, wait_s):
     nfs.answering["nfs"], start_s = is_answering, nfs.clock.now()
     for after_s in reports_s:

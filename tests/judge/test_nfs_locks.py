@@ -7,11 +7,13 @@ import pytest
 from fenceline.judge import History
 from fenceline.judge.invariants.nfs_locks import nfs_locks_survive
 from fenceline.model.impact import Impact
-from fenceline.model.load import load_topology
+from fenceline.model.load import load_topology, parse_topology
 from fenceline.model.verdict import CheckResult, Verdict
 from tests.judge.logs import Log, green, ns
 
-TOPOLOGY = load_topology("ha-nfs")
+_SHIPPED = load_topology("ha-nfs").model_dump(mode="json", exclude_unset=True)
+_SHIPPED["services"]["nfs"]["group"][1]["grace"] = "10s"
+TOPOLOGY = parse_topology(_SHIPPED, "a test")
 CLIENT, OLD, NEW = "app-01", "nfs-01", "nfs-02"
 CUT_OFF = Impact(ineligible=frozenset({CLIENT}))
 
