@@ -102,7 +102,7 @@
 
 # Evidence: the corpus's run selected/ledger-iscsi-chaos-everything
 - reason: The monitor of the append workload's agent checks only that the process exists, so it does not notice a hang.
-  topologies: [ledger-drbd, ledger-iscsi]
+  topologies: [ledger-drbd, ledger-iscsi, ledger-multipath]
   causes: [service-stop node=active service=ledger]
   violations:
     liveness at the end: [never-returned]

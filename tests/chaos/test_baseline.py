@@ -139,7 +139,7 @@ def test_any_kind_is_accepted_only_for_its_invariant_and_cause(violation, is_acc
 
 
 def test_an_id_is_stable_and_depends_on_every_field():
-    assert Finding("web-iscsi", (MOUNT,)).id == "a2ca99530f"
+    assert Finding("web-iscsi", (MOUNT,)).id == "60a4dd5e08"
     others = [replace(MOUNT, invariant="x"), replace(MOUNT, kind="x"), replace(MOUNT, suspects=())]
     assert len({Finding("x", (MOUNT,)).id, *(Finding("web-iscsi", (item,)).id for item in (MOUNT, *others))}) == 5
 
