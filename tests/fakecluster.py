@@ -80,6 +80,7 @@ class FakeCluster:
         )
         self.append_client = SimpleNamespace(
             services=("web",),
+            read_inherited=lambda: None,
             read_back=lambda service: log.record(
                 "client", None, "ledger.unread", {"service": service, "error": "a fake"}
             ),

@@ -244,6 +244,9 @@ class FakeObserver:
     def wait_acknowledged(self, within: float) -> None:
         """Do nothing."""
 
+    def read_inherited(self) -> None:
+        """Do nothing."""
+
     def wait_for_lost_probes(self) -> None:
         """Do nothing."""
 

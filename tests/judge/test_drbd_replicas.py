@@ -188,13 +188,16 @@ def test_there_is_no_split_brain_without_drbd():
 # -- what a protocol may lose --------------------------------------------------------------------------------------
 
 
-def failed_over(protocol: str, kept: int = 7, power: bool = True, cut: float = 5.5, **changes) -> Log:
+def failed_over(
+    protocol: str, kept: int = 7, power: bool = True, cut: float = 5.5, successor: str = SECOND, **changes
+) -> Log:
     """Ten records, one each 100 ms from 4.5 s on; node1's power is cut; node2 has the first ``kept``."""
     run_log = log(protocol=protocol, **changes)
     for number in range(1, 11):
         appended(run_log, 4.4 + number / 10, number)
     if power:
         run_log.off(cut, FIRST, "power_off")
+    role(run_log.power(8.4, successor, "on"), 8.5, successor, "Primary")
     return read(run_log, 9, *range(1, kept + 1)).end(10)
 
 
@@ -226,6 +229,10 @@ def test_protocol_c_must_not_lose_records():
 def test_protocol_a_must_not_lose_records_without_a_power_cut():
     result = result_of(failed_over("A", power=False))
     assert result.verdict is Verdict.FAIL and "may lose none while node1 has power" in result.reason
+
+
+def test_protocol_a_must_not_lose_records_without_a_promotion():
+    assert result_of(failed_over("A", successor=FIRST)).verdict is Verdict.FAIL
 
 
 def test_protocol_a_may_lose_no_more_than_its_timeout():

@@ -7,14 +7,15 @@ from random import Random
 
 import pytest
 
-from fenceline.judge import History
+from fenceline.judge import History, check
 from fenceline.judge.invariants import linearizability
 from fenceline.judge.linearization import Call, is_linearizable
 from fenceline.judge.timeline.records import recovery_point
 from fenceline.model.verdict import Verdict
 from fenceline.report.jepsen_history import jepsen_lines
-from tests.judge.logs import A, B, pass_if_not_applicable
-from tests.judge.register_logs import STRICT, RegisterLog, back_in_time, consistent, two_primaries
+from tests.corpus import runs
+from tests.judge.logs import A, B, Log, pass_if_not_applicable
+from tests.judge.register_logs import STRICT, RegisterLog, back_in_time, consistent, replicated, two_primaries
 
 PASS, FAIL = Verdict.PASS, Verdict.FAIL
 PRIMARY, STALE, MONOTONIC, LINEAR = "single primary", "no stale reads", "monotonic reads", "linearizability"
@@ -157,6 +158,45 @@ def test_only_a_failover_may_lose_the_writes_of_the_rpo(case, rpo_s, moves, verd
     assert result.verdict is verdict, result.reason
     assert [use.name for use in result.exemptions] == (["within the RPO"] if verdict is PASS else [])
     assert recovery_point(History(log.events, log.topology), "web") == {"writes": 3, "seconds": 2.0}
+
+
+@pytest.mark.parametrize(
+    ("successor", "kept", "verdict"),
+    [
+        (B, [1, 2, 6, 7], PASS),
+        (A, [1, 2, 6, 7], FAIL),
+        (B, [6, 7], FAIL),
+        (B, [1, 2, 3, 4, 5, 7], FAIL),
+        (B, [1, 2, 7], FAIL),
+        (B, [1, 2, 5, 6, 7], FAIL),
+    ],
+    ids=["a suffix", "restarted in place", "everything", "the successor's write", "across the promotion", "a hole"],
+)
+def test_the_rpo_covers_only_the_last_writes_before_a_promotion(successor, kept, verdict):
+    log = RegisterLog(rpo=60).off(5.5, A, "power_off").power(6, A, "on").vip(8, successor)
+    writers = dict.fromkeys(range(1, 6), A) | dict.fromkeys((6, 7), successor)
+    for number, node in writers.items():
+        log.append(number if number < 6 else number + 3, number, node)
+    log.read_back(11, *([number, writers[number], number] for number in kept), node=successor).end(12)
+    assert log.check("durability").verdict is verdict
+
+
+def test_the_rpo_does_not_cover_writes_from_before_the_cluster_was_ready():
+    log = Log(replicated(rpo=60)).baseline().append(1, 1, A).append(2, 2, A).ready(5).off(6, A, "power_off").vip(8, B)
+    assert log.read_back(11, [1, A, 1], node=B).end(12).check("durability").verdict is FAIL
+
+
+@pytest.mark.parametrize(("kept", "verdict"), [([1, 3, 4], PASS), ([3, 4], FAIL)])
+def test_the_records_of_an_earlier_run_must_survive(kept, verdict):
+    log = RegisterLog(rpo=60).add(0.4, "client", A, "ledger.inherited", service="web", records=[[1, A, 1], [3, A, 2]])
+    log.append(1, 4, A).read_back(2, *([number, A, number] for number in kept), node=A).end(3)
+    assert log.check("durability").verdict is verdict
+
+
+def test_a_real_database_that_was_wiped_has_lost_its_records():
+    (archive,) = runs.RUNS.glob("cases/redis-sentinel-a-young-database-is-wiped-*")
+    result = check("durability", History(*runs.load(archive)))
+    assert (result.verdict, [problem.kind for problem in result.problems], result.exemptions) == (FAIL, ["lost"], ())
 
 
 def test_the_export_is_a_jepsen_history():

@@ -35,6 +35,7 @@ reply              client    {service, ok, sent_ns, from: node name or None, sta
 reply.routed       client    the same for a client behind a router, which learns of a new owner only from announcements
 append             client    {service, id, ok, sent_ns, from, error, to}: record id was acknowledged, or got no answer
 ledger.read        client    {service, sent_ns, from, to, records: [[id, node, sequence], ...]}: all stored records
+ledger.inherited   client    the same, at the start of a run on a reused or restored cluster
 ledger.unread      client    {service, error, to}: the records could not be read
 register.invoke    client    {service, client, to, action: write, key, value, sent_ns}: a concurrent client sends a
                              write to a node's own address or, if ``to`` is None, to the VIP

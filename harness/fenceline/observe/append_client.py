@@ -129,7 +129,16 @@ class AppendClient:
         """
         return any([self._read(target, writer, within) for target, writer in self._writers[service].items()])
 
-    def _read(self, target: Target, writer: Writer, within: float) -> bool:
+    def read_inherited(self, within: float = 10.0) -> None:
+        """Record ``ledger.inherited`` for each service that was written to before this log began."""
+        appends = (event.data for event in self._log.events() if event.kind == "append")
+        fresh = {append["service"] for append in appends if append["id"] == 1}
+        for service, writers in self._writers.items():
+            if service not in fresh:
+                target, writer = next(iter(writers.items()))
+                self._read(target, writer, within, "ledger.inherited")
+
+    def _read(self, target: Target, writer: Writer, within: float, kind: str = "ledger.read") -> bool:
         sent_ns = self._log.clock.now_ns()
         try:
             node, records = writer.read(within)
@@ -144,7 +153,7 @@ class AppendClient:
         self._log.record(
             "client",
             node if node in self._nodes else None,
-            "ledger.read",
+            kind,
             {"service": target.service, "sent_ns": sent_ns, "from": node, "records": records} | target_fields(target),
         )
         return True

@@ -88,6 +88,7 @@ class ScenarioContext:
         self.run.note(reused=self.pool.reused > reused_before, given={"topology": self.given[0], "changes": changes})
         self._cluster.waits.first_probes(_CLIENT_TIMEOUT_S)
         self._cluster.waits.workload()  # the cluster may be a reused one, or its services may just have been moved
+        self._cluster.append_client.read_inherited()
         self._cluster.waits.routed_replies(_CLIENT_TIMEOUT_S)
         self.run.start_captures(self._cluster)
         self._assign_roles(topology, service)

@@ -7,14 +7,14 @@ from fenceline.judge.timeline.events import Request
 from fenceline.judge.timeline.history import History
 from fenceline.judge.timeline.intervals import Span
 from fenceline.judge.timeline.ownership import interruptions_during
-from fenceline.judge.timeline.records import loss_windows
+from fenceline.judge.timeline.records import lost_series
 from fenceline.model.verdict import ExemptionUse
 
 WITHIN_RPO = Exemption(
     "within the RPO",
     "With asynchronous replication, a failover loses the writes that had not reached the new primary.",
-    "The service declares an `rpo`. Each series of lost writes spans no more than that, and the service was "
-    "interrupted or moved between the series and the next write that survived.",
+    "The service declares an `rpo`. Each series of lost writes spans no more than that, and ends with the last write "
+    "before another node was promoted. The data from before the run has survived.",
 )
 
 
@@ -23,10 +23,21 @@ def within_rpo(
 ) -> tuple[list[ExemptionUse], str]:
     """Return an exemption for each series of the ``lost`` writes, or no exemption and the reason."""
     uses = []
-    for window, next_write_ns in loss_windows(lost, acknowledged):
+    for series, survivor in lost_series(lost, acknowledged):
+        window = Span(series[0].t_ns, series[-1].t_ns)
         if window.seconds > rpo_s:
             return [], f"they span {window.seconds:.3f} s, and the RPO is {rpo_s:g} s"
-        if not interruptions_during(history, service, Span(window.start_ns, next_write_ns)):
-            return [], "the RPO does not cover this, because there was no failover"
+        if not _ends_with_promotion(history, series, survivor):
+            return [], "the RPO covers only the last writes before another node was promoted"
         uses += WITHIN_RPO.over(history, window, f"up to {rpo_s:g} s are allowed", service=service)
     return uses, ""
+
+
+def _ends_with_promotion(history: History, series: list[Request], survivor: Request | None) -> bool:
+    """Return whether another node took over between the lost ``series`` and the next write that survived."""
+    last, until_ns = series[-1], survivor.t_ns if survivor else history.log_end_ns
+    interruptions = interruptions_during(history, last.service, Span(series[0].t_ns, until_ns))
+    moves = [move for move in interruptions if move.new_owner and not move.is_in_place]
+    if survivor and last.sender and survivor.sender not in (None, last.sender):
+        return bool(interruptions)  # the clients may reach the new primary before it is seen to own the service
+    return any(last.sender in (None, move.old_owner) and last.sent_ns <= move.span.end_ns <= until_ns for move in moves)

@@ -30,6 +30,8 @@ from fenceline.model.verdict import CheckResult, ExemptionUse, Verdict
 SLACK_NS = SECOND // 10
 #: A shared ledger is read through each node in turn, within this time.
 READ_ROUND_NS = 60 * SECOND
+#: A write that was acknowledged this long before the cluster was ready has reached the replicas.
+_REPLICATED_NS = SECOND
 
 
 @invariant(
@@ -41,7 +43,8 @@ READ_ROUND_NS = 60 * SECOND
     violated_when=(
         "A write that the database or the ledger service (Fenceline's test application, which appends numbered records "
         "to a file) had acknowledged was missing, duplicated or out of order when the data was read back. A "
-        "database whose `guarantees` have an `rpo` may lose the writes of that time in a failover."
+        "database whose `guarantees` have an `rpo` may lose the last writes of that time when another node is "
+        "promoted. Data from before the run must always survive."
     ),
 )
 def durability(history: History) -> CheckResult:
@@ -119,6 +122,7 @@ class _Read:
             if number > newest_id:
                 self._fail("never-written", self._read.t_ns, f"{subject}, and nobody wrote it")
         self._judge_missing()
+        self._judge_inherited()
         self._judge_order()
         for number, node in self._written:
             if number in self._sent:
@@ -145,6 +149,8 @@ class _Read:
         history, service = self._history, self._service
         if lost := missing_from(history, self._read):
             uses, why_not = self._allowed_loss(lost)
+            if uses and self._predates_faults(lost[0]):
+                uses, why_not = [], "data from before the run must survive"
             nodes = ", ".join(sorted({str(write.sender) for write in lost}))
             reason = (
                 f"{len(lost)} acknowledged records of {service} were lost ({_ids(lost)}), acknowledged by {nodes} "
@@ -167,6 +173,22 @@ class _Read:
                 reason = f"{len(ids)} acknowledged records of {service} were lost ({_id_range(ids)})"
                 reason += f", acknowledged before {history.at(thinned.t_ns)}, missing at {self._read_at}"
                 self._fail("lost", Span(thinned.t_ns, self._read.t_ns), reason, thinned)
+
+    def _predates_faults(self, write: Request) -> bool:
+        """Return whether ``write`` is the run's first, or had time to be replicated before the cluster was ready."""
+        history = self._history
+        is_first = write.id == acknowledged_before(history, self._read)[0].id
+        return is_first or (history.is_ready and write.t_ns < history.ready_ns - _REPLICATED_NS)
+
+    def _judge_inherited(self) -> None:
+        """Check that the records that a reused or restored cluster had at the start are still there."""
+        present, first_id = {number for number, _, _ in self._read.records}, min(self._sent)
+        for earlier in reads_of(self._history, self._service, "ledger.inherited")[:1]:
+            inherited = {number for number, _, _ in earlier.records if number is not None and number < first_id}
+            if (ids := sorted(inherited - present)) and tuple(ids) not in self._reported:
+                self._reported.add(tuple(ids))
+                reason = f"{len(ids)} records of {self._service} from before the run were lost ({_id_range(ids)})"
+                self._fail("lost", Span(earlier.t_ns, self._read.t_ns), f"{reason}, missing at {self._read_at}")
 
     def _allowed_loss(self, lost: list[Request]) -> tuple[list[ExemptionUse], str]:
         """Return the exemptions that the RPO or the storage gives for the ``lost`` writes, or why there are none."""

@@ -323,7 +323,7 @@ class Request(Event):
         return self.data.get("connect_ns", 0) is None
 
 
-@event_type("ledger.read", "ledger.unread")
+@event_type("ledger.read", "ledger.unread", "ledger.inherited")
 class ReadBack(Event):
     """An attempt to read back all records that a client has written."""
 

@@ -10,7 +10,7 @@ from dataclasses import replace
 from itertools import groupby, pairwise
 
 from fenceline.judge.timeline.events import ReadBack, Request
-from fenceline.judge.timeline.history import History, first_ns
+from fenceline.judge.timeline.history import History, first
 from fenceline.judge.timeline.intervals import Span
 from fenceline.judge.timeline.requests import WRITES
 
@@ -41,18 +41,11 @@ def lost_records(history: History, service: str) -> list[Request]:
     return [write for read in reads_of(history, service)[-1:] for write in missing_from(history, read)]
 
 
-def loss_windows(lost: list[Request], acknowledged: list[Request]) -> list[tuple[Span, int]]:
-    """Return (window, next write) for each unbroken series of ``lost`` writes among the ``acknowledged`` ones.
-
-    The window lasts from the acknowledgement of the series' first write to that of its last: its length is the
-    recovery point that the database achieved. The next write is the time of the first one that survived, or FOREVER.
-    """
-    lost_ids, windows = {write.id for write in lost}, []
+def lost_series(lost: list[Request], acknowledged: list[Request]) -> list[tuple[list[Request], Request | None]]:
+    """Return each unbroken series of ``lost`` writes among the ``acknowledged`` ones, with the write after it."""
+    lost_ids = {write.id for write in lost}
     series = [(is_lost, list(writes)) for is_lost, writes in groupby(acknowledged, lambda write: write.id in lost_ids)]
-    for (is_lost, writes), (_, following) in pairwise([*series, (False, [])]):
-        if is_lost:
-            windows.append((Span(writes[0].t_ns, writes[-1].t_ns), first_ns(following)))
-    return windows
+    return [(writes, first(after)) for (is_lost, writes), (_, after) in pairwise([*series, (False, [])]) if is_lost]
 
 
 def recovery_point(history: History, service: str) -> dict[str, float] | None:
@@ -62,8 +55,9 @@ def recovery_point(history: History, service: str) -> dict[str, float] | None:
     """
     for read in reads_of(history, service)[-1:]:
         lost = missing_from(history, read)
-        windows = loss_windows(lost, acknowledged_before(history, read))
-        return {"writes": len(lost), "seconds": max((window.seconds for window, _ in windows), default=0.0)}
+        series = lost_series(lost, acknowledged_before(history, read))
+        windows = [Span(writes[0].t_ns, writes[-1].t_ns) for writes, _ in series]
+        return {"writes": len(lost), "seconds": max((window.seconds for window in windows), default=0.0)}
     return None
 
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 from fenceline.core.clock import SECOND
 from fenceline.judge.exemptions.registry import Exemption
 from fenceline.judge.timeline.events import PowerOff, Request
-from fenceline.judge.timeline.history import History, first_ns
+from fenceline.judge.timeline.history import History, first, first_ns
 from fenceline.judge.timeline.intervals import FOREVER, Span, to_ns
 from fenceline.model.verdict import ExemptionUse
 from fenceline.storage.drbd.model import Drbd
@@ -14,7 +14,8 @@ ASYNCHRONOUS_REPLICATION = Exemption(
     "asynchronous replication",
     "DRBD's protocol A may lose what a primary acknowledged just before its power was cut. Protocol B may do so if the "
     "peer lost power too.",
-    "The lost writes are the last ones before a power cut, within DRBD's `timeout` plus one second, without a gap.",
+    "The lost writes are the last ones before a power cut, within DRBD's `timeout` plus one second, without a gap. "
+    "The peer was promoted next.",
 )
 #: The tolerance for timestamps, added to DRBD's timeout, after which a primary knows that its peer is behind.
 _SLACK_NS = SECOND
@@ -43,6 +44,9 @@ def allowed_loss(
             node
         }:
             return [], "protocol B may lose none while the peer has power"
+        successor = first(held for held in history.held(("primary", drbd.name)) if held.span.end_ns > span.end_ns)
+        if successor is None or successor.node == node:
+            return [], f"they were on the disk of {node}, and its peer was not promoted"
         detail = f"protocol {drbd.protocol} lost the last {len(times_ns)} records that {node} acknowledged"
         uses += ASYNCHRONOUS_REPLICATION.over(history, span, detail, service=service, nodes=[node])
     return uses, ""
