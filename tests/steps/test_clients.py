@@ -11,9 +11,9 @@ from tests.steps.colours import green, invariant_holds, red
 
 def log(error: str = "no answer within 2 s", kind: str = "append") -> logs.Log:
     """Return a log with an outage of 3.1 s, during which a request of the client ended with ``error``."""
-    run_log = logs.green().append(13, 0, logs.A).append(16.1, 2, logs.B)
+    run_log = logs.green().append(7.1, 0, logs.A).append(10.2, 2, logs.B)
     return run_log.add(
-        14.0, "client", None, kind, service="web", id=1, ok=False, sent_ns=logs.ns(13.5), error=error, **{"from": None}
+        9.5, "client", None, kind, service="web", id=1, ok=False, sent_ns=logs.ns(7.5), error=error, **{"from": None}
     )
 
 
