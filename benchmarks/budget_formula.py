@@ -92,7 +92,7 @@ VARIANTS = {
 
 
 def measure(files: dict[str, str]) -> tuple[float, float, Verdict]:
-    """Return (the budget, the longest outage, the verdict) for one cluster. Times are in seconds."""
+    """Return (the budget, the failover time, the verdict) for one cluster. Times are in seconds."""
     project = make_project(classify_sources([Source(name, text) for name, text in files.items()]))
     with TemporaryDirectory() as name:
         folder = Path(name)
@@ -101,7 +101,7 @@ def measure(files: dict[str, str]) -> tuple[float, float, Verdict]:
             folder, folder, ["-qq", "--fenceline-driver=virtual", "--fenceline-seed=1", "-k", "active_node_hangs"]
         )
         judgement = judge_folder(min((folder / "runs").glob("*/events.jsonl")).parent)
-    return project.budget.node_loss, max(outage.seconds for outage in judgement.outages), judgement.verdict
+    return project.budget.node_loss, max(incident.seconds for incident in judgement.failovers), judgement.verdict
 
 
 def main() -> int:

@@ -99,7 +99,7 @@ def measure(driver: str) -> dict[str, float] | None:
             "start to answering (s)": (first_event_ns("reply", ok=True) - start_ns) / 1e9,
             "start to verdict (s)": (first_event_ns("scenario.end") - start_ns) / 1e9,
             "whole command (s)": total_s,
-            "outage seen by the client (s)": max(outage["seconds"] for outage in verdict["outages"]),
+            "outage seen by the client (s)": max(incident["seconds"] for incident in verdict["incidents"]),
             "cut to fenced (s)": (first_event_ns("power.off", why="fence") - first_event_ns("fault.begin")) / 1e9,
             "harness CPU (s)": harness_usage["cpu_s"],
             "harness peak memory (MiB)": harness_usage["peak_kib"] / 1024,

@@ -162,8 +162,8 @@ def _add_run_figures(folder: Path, figures: Figures) -> None:
     judgement = json.loads((folder / "verdict.json").read_text())
     if judgement["verdict"] != "PASS":
         figures.failures[name][f"{judgement['verdict']}: {judgement['reason']}"] += 1
-    if judgement["figures"]["longest_outage_s"]:
-        figures.seconds[name].append(judgement["figures"]["longest_outage_s"])
+    if downtimes_s := [incident["seconds"] for incident in judgement["incidents"] if not incident["healing"]]:
+        figures.seconds[name].append(max(downtimes_s))
     events = [json.loads(line) for line in (folder / "events.jsonl").read_text().splitlines()]
     replies = [event for event in events if event["kind"] == "reply"]
     if replies and not replies[0]["data"]["ok"]:  # otherwise the cluster was reused

@@ -26,7 +26,7 @@ from benchmarks.attach.site import Site, running_site
 from fenceline.judge import judge, judge_folder, load_run
 from fenceline.model.addressing import address
 from fenceline.model.event import Event
-from fenceline.model.verdict import Judgement, Outage, Verdict
+from fenceline.model.verdict import Incident, Judgement, Verdict
 
 CASES = GOOD | KNOWN_BAD
 _SCENARIO_TIMEOUT_S = 600
@@ -45,11 +45,11 @@ class Comparison:
     truth: Judgement
 
     @property
-    def outage_pairs(self) -> list[tuple[Outage | None, Outage]]:
-        """(the attached run's outage or None, the true one) for each true outage during that run."""
+    def incident_pairs(self) -> list[tuple[Incident | None, Incident]]:
+        """(the attached run's incident or None, the true one) for each true incident during that run."""
         return [
-            (next((seen for seen in self.attached.outages if _overlap(seen, true)), None), true)
-            for true in self.truth.outages
+            (next((seen for seen in self.attached.incidents if _overlap(seen, true)), None), true)
+            for true in self.truth.incidents
             if true.seconds >= _MIN_OUTAGE_S
         ]
 
@@ -61,24 +61,24 @@ class Comparison:
             problems.append(f"the truth is not as intended: {self.truth.reason}")
         if self.attached.verdict not in (self.truth.verdict, Verdict.UNKNOWN):
             problems.append(f"wrong verdict: {self.attached.reason}")
-        for seen, true in self.outage_pairs:
+        for seen, true in self.incident_pairs:
             if seen is None or abs(seen.seconds - true.seconds) > seen.plus_minus + true.plus_minus:
-                problems.append(f"the outage of {_duration(true)} was measured as {_duration(seen)}")
+                problems.append(f"the downtime of {_duration(true)} was measured as {_duration(seen)}")
         return problems
 
     def __str__(self) -> str:
-        outages = "; ".join(f"{_duration(seen)} (true: {_duration(true)})" for seen, true in self.outage_pairs)
+        incidents = "; ".join(f"{_duration(seen)} (true: {_duration(true)})" for seen, true in self.incident_pairs)
         checks = [each.deciding_result.check for each in (self.attached, self.truth) if each.deciding_result]
-        line = f"{self.name:22} {self.attached.verdict:7} (true: {self.truth.verdict}) {' / '.join(checks)} {outages}"
+        line = f"{self.name:22} {self.attached.verdict:7} (true: {self.truth.verdict}) {' / '.join(checks)} {incidents}"
         return "\n    ".join([line, *self.problems])
 
 
-def _overlap(first: Outage, second: Outage) -> bool:
+def _overlap(first: Incident, second: Incident) -> bool:
     return max(first.start_ns, second.start_ns) < min(first.end_ns or sys.maxsize, second.end_ns or sys.maxsize)
 
 
-def _duration(outage: Outage | None) -> str:
-    return f"{outage.seconds:.2f} s ± {outage.plus_minus:.2f} s" if outage else "none"
+def _duration(incident: Incident | None) -> str:
+    return f"{incident.seconds:.2f} s ± {incident.plus_minus:.2f} s" if incident else "none"
 
 
 def ground_truth(own_run: Path, attached_run: Path) -> Judgement:
@@ -97,7 +97,7 @@ def ground_truth(own_run: Path, attached_run: Path) -> Judgement:
     actions = [with_own_names(event) for event in events if event.source == "fault" or event.kind in _CONTROLLER_KINDS]
     truth = judge(sorted([*own_events, *actions], key=lambda event: event.t_ns), topology)
     end_ns = max(event.t_ns for event in events)
-    return replace(truth, outages=tuple(each for each in truth.outages if each.end_ns and each.end_ns < end_ns))
+    return replace(truth, incidents=tuple(each for each in truth.incidents if each.end_ns and each.end_ns < end_ns))
 
 
 def attach_as_user_would(site: Site) -> None:

@@ -243,7 +243,12 @@ def pytest_bdd_apply_tag(tag: str, function: Callable[..., object]) -> bool | No
 
 def pytest_terminal_summary(terminalreporter: pytest.TerminalReporter, config: pytest.Config) -> None:
     """Print the distribution of failover times for each scenario that ran more than once."""
-    lines = failover_times(terminalreporter.getreports("passed"), option(config, "seed"))
+    reports = (
+        report
+        for outcome in ("passed", "failed", "xpassed", "xfailed")
+        for report in terminalreporter.getreports(outcome)
+    )
+    lines = failover_times(reports, option(config, "seed"))
     if lines:
         terminalreporter.section("failover times")
     for line in lines:

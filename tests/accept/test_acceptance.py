@@ -118,7 +118,7 @@ def adoption(errors=0, **changes):
             [row(Verdict.PASS, 12.3)],
             1,
             adoption(),
-            "The longest outage of the cluster pair was 12.3 s. It passed all 1 scenarios, which shows only that it "
+            "The longest downtime of the cluster pair was 12.3 s. It passed all 1 scenarios, which shows only that it "
             "works as configured: the limit of 45 s comes from its own timeouts",
         ),
         ([row(Verdict.PASS, 12.3)], 1, adoption(is_budget_explicit=True), "scenarios within the required 45 s."),

@@ -129,7 +129,7 @@ def test_only_data_comes_back(tmp_path):
         outcome(hits=[["a"]]),
         outcome(seconds=float("nan")),
         outcome(seconds=1e308),
-        outcome(failovers_s=["x"]),
+        outcome(failovers=[["x", True]]),
         outcome(verdict="FAIL"),
         outcome(course=["\x1b[2J"]),
         outcome(reason="\ud800"),

@@ -113,10 +113,9 @@ def test_an_outage_during_healing_has_a_budget_but_is_not_a_failover():
         return log.bad(22, until, took=0.001).good(until, 45, A).end(45)
 
     judgement = judge(log(24).events, topology())
-    (outage,) = judgement.outages
+    (outage,) = judgement.incidents
     assert outage.healing and judgement.failovers == ()
-    assert judgement.figures["longest_outage_s"] == 0.0 and judgement.figures["outages"] == 0
-    assert judgement.figures["healing_outage_s"] == pytest.approx(2, abs=0.1)
+    assert outage.seconds == pytest.approx(2, abs=0.1)
     late = judge(log(40).events, topology())
     assert {result.check: result.verdict for result in late.results}["liveness at the end"] is FAIL
 

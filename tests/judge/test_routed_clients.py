@@ -110,8 +110,8 @@ def test_dropped_announcements_grant_no_exemption():
 def test_routed_outages_have_separate_figures():
     without, with_it = moved().end(60), moved().routed_replies(10, 15, None).routed_replies(15.2, 60, B).end(60)
     first, second = (judge(log.events, log.topology) for log in (without, with_it))
-    assert first.outages == second.outages
-    for name in ("requests", "requests_failed", "outages", "longest_outage_s"):
+    assert first.incidents == second.incidents
+    for name in ("requests", "requests_failed"):
         assert first.figures[name] == second.figures[name]
     (figure,) = second.figures["routed_outages"]
     assert figure["service"] == "web" and figure["is_over"] and 5 < figure["seconds"] < 5.7

@@ -292,8 +292,7 @@ def test_a_log_without_an_end_is_broken_but_hides_no_violation():
 
 def test_the_figures():
     figures = judged(green()).figures
-    assert (figures["requests"], figures["requests_failed"], figures["outages"]) == (1150, 155, 1)
-    assert figures["longest_outage_s"] == pytest.approx(3.12)
+    assert (figures["requests"], figures["requests_failed"]) == (1150, 155)
     assert figures["fenced"] == [{"node": A, "at_s": 7.1}]
     assert figures["faults"] == [
         {"id": "1", "fault": "network-cut", "targets": [A], "begin_s": 5.0, "confirmed_s": 5.4, "healed_s": 12.0}

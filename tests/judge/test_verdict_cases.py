@@ -21,7 +21,7 @@ def judged(title: str) -> Judgement:
 
 
 def longest_phase(title: str, service: str) -> tuple[str, int]:
-    outage = max((outage for outage in judged(title).outages if outage.service == service), key=attrgetter("seconds"))
+    outage = max((outage for outage in judged(title).incidents if outage.service == service), key=attrgetter("seconds"))
     phase = max(outage.phases, key=lambda phase: phase.seconds)
     return phase.name, int(phase.seconds)
 

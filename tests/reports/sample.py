@@ -5,12 +5,13 @@ The times were measured on real machines: 11.6 s from the cut to the fencing, an
 
 from __future__ import annotations
 
+from dataclasses import replace
 from typing import Any
 
 from fenceline.model.event import Event
 from fenceline.model.load import load_topology
 from fenceline.model.topology import Topology
-from fenceline.model.verdict import CheckResult, Judgement, Outage, Phase, Verdict
+from fenceline.model.verdict import CheckResult, Incident, Judgement, Phase, Verdict
 
 SECOND = 1_000_000_000
 ZERO_NS = 5_000 * SECOND  # CLOCK_MONOTONIC never starts at 0 in a real run
@@ -124,8 +125,8 @@ def heartbeat_cut() -> list[Event]:
     return sorted(log, key=lambda entry: entry.t_ns)
 
 
-def web_outage() -> Outage:
-    """Return the outage of ``heartbeat_cut``: 19.2 s in seven phases that add up."""
+def web_incident(**changes: Any) -> Incident:
+    """Return the incident of ``heartbeat_cut``: 19.2 s in seven phases that add up."""
     seconds = {
         "detect": 1.2,
         "quorum": 0.0,
@@ -135,7 +136,7 @@ def web_outage() -> Outage:
         "service": 1.9,
         "first reply": 1.8,
     }
-    return Outage(
+    outage = Incident(
         "web",
         at(CUT_S + 3.1),
         at(FIRST_REPLY_S),
@@ -145,6 +146,7 @@ def web_outage() -> Outage:
         "rs-01",
         "rs-02",
     )
+    return replace(outage, **changes, outages=(replace(outage, **changes),))
 
 
 def passed() -> Judgement:
@@ -158,7 +160,7 @@ def passed() -> Judgement:
             CheckResult("fence before takeover", Verdict.PASS, "rs-01 was off at 45.60 s, rs-02 mounted at 50.20 s"),
             CheckResult("liveness of web", Verdict.PASS, "back after 19.20 s, 30 s are allowed"),
         ),
-        (web_outage(),),
+        (web_incident(),),
     )
 
 
@@ -168,4 +170,4 @@ def failed() -> Judgement:
     bad = CheckResult(
         "single mount", Verdict.FAIL, "/srv/www was mounted on rs-01 and rs-02 from 50.20 s to 51.00 s", at(50.2)
     )
-    return Judgement(Verdict.FAIL, (good.results[0], bad, *good.results[2:]), good.outages)
+    return Judgement(Verdict.FAIL, (good.results[0], bad, *good.results[2:]), good.incidents)

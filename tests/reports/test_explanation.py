@@ -92,7 +92,7 @@ def test_a_slow_failover_names_the_operations_that_took_the_time(tmp_path):
     decide(log, 29.9, "operation.end", action="start", resource="web-daemon", result="ok", seconds=17.0)
     decide(log, 12.5, "operation.end", action="start", resource="web-vip", result="ok", seconds=0.1)
     assert texts(saved(tmp_path, log))[-1] == (
-        "Of the outage of 25.0 s, the start of web-daemon took 17.0 s, the fencing of rs-01 took 5.0 s."
+        "Of the downtime of 25.0 s, the start of web-daemon took 17.0 s, the fencing of rs-01 took 5.0 s."
     )
 
 

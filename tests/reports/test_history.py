@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import re
 import shutil
 import sqlite3
 from pathlib import Path
@@ -10,6 +11,7 @@ from pathlib import Path
 import pytest
 
 from fenceline.cli import main
+from fenceline.model.run_folder import record_name
 from fenceline.report import history
 from fenceline.report.compare import compare, comparison_text
 from fenceline.report.history_page import history_page
@@ -27,6 +29,7 @@ def make_run(
     origin="x.feature",
     driver="uml",
     phases=None,
+    end_ns=2,
     **versions,
 ):
     folder = base / f"202601{number:02d}-run"
@@ -48,14 +51,15 @@ def make_run(
         )
     )
     (folder / "topology.yaml").write_text("name: web\n")
-    outages = (
+    record_name(folder)
+    incidents = (
         [
             {
                 "service": "web",
                 "seconds": seconds,
                 "plus_minus": plus_minus,
                 "start_ns": 1,
-                "end_ns": 2,
+                "end_ns": end_ns,
                 "phases": [
                     {"name": name, "seconds": took, "plus_minus": 0.02}
                     for name, took in (phases or {"detect": seconds / 2, "fence": seconds / 2}).items()
@@ -70,8 +74,8 @@ def make_run(
             {
                 "verdict": verdict,
                 "reason": "every <promise> was kept",
-                "outages": outages,
-                "figures": {"longest_outage_s": seconds, "longest_outage_plus_minus_s": plus_minus, "seconds": 60.0},
+                "incidents": incidents,
+                "figures": {"seconds": 60.0},
             }
         )
     )
@@ -92,7 +96,7 @@ def test_a_run_is_recorded_once(tmp_path):
         assert history.record_new_runs(db, tmp_path / "runs") == 0
         (run,) = history.runs(db)
     assert (run.series.topology, run.series.scenario, run.series.driver) == ("web", "Power-off", "uml")
-    assert (run.outage, run.verdict, run.host, run.versions) == (
+    assert (run.downtime_s, run.verdict, run.host, run.versions) == (
         4.0,
         "PASS",
         "box",
@@ -164,11 +168,71 @@ def test_a_change_within_the_error_bound_is_not_slower(tmp_path):
     assert comparison.p_slower < 0.05 and comparison.outcome == "same"
 
 
-def test_runs_that_did_not_pass_have_no_failover_time(tmp_path):
-    (comparison,) = compare(
-        make_runs(tmp_path / "a", OLD), make_runs(tmp_path / "b", [value + 1 for value in OLD], verdict="FAIL")
-    )
+@pytest.mark.parametrize(
+    ("slow_runs", "verdict"), [(20, "FAIL"), (10, "FAIL"), (10, "UNKNOWN"), (5, "FAIL"), (5, "PASS")]
+)
+def test_slow_runs_count_whatever_their_verdict_and_even_as_a_minority(tmp_path, slow_runs, verdict):
+    make_runs(tmp_path / "a", [14.6] * 20)
+    make_runs(tmp_path / "b", [40.0] * slow_runs, verdict=verdict)
+    for number in range(slow_runs + 1, 21):
+        make_run(tmp_path / "b", number, 14.5)
+    assert main(["compare", str(tmp_path / "a"), str(tmp_path / "b")]) == 1
+
+
+def test_downtime_where_there_was_none_is_slower(tmp_path):
+    (comparison,) = compare(make_runs(tmp_path / "a", [0] * 6), make_runs(tmp_path / "b", OLD))
+    assert comparison.outcome == "slower"
+
+
+def test_a_run_that_failed_before_any_downtime_is_not_fast(tmp_path):
+    (comparison,) = compare(make_runs(tmp_path / "a", OLD), make_runs(tmp_path / "b", [0] * 6, verdict="FAIL"))
     assert (comparison.outcome, comparison.failed_after, comparison.after) == ("too few", 6, None)
+
+
+def test_one_imprecise_run_hides_no_slowdown(tmp_path):
+    make_run(tmp_path / "b", 9, 5.0, plus_minus=3.0)
+    (comparison,) = compare(make_runs(tmp_path / "a", OLD), make_runs(tmp_path / "b", [value + 1 for value in OLD]))
+    assert comparison.outcome == "slower"
+
+
+@pytest.mark.parametrize("transfer", [shutil.copytree, shutil.move])
+def test_runs_in_another_place_are_the_same_runs(tmp_path, transfer):
+    make_runs(tmp_path / "a" / "runs", OLD)
+    with history.opened(tmp_path / "a" / history.NAME) as db:
+        history.record_new_runs(db, tmp_path / "a" / "runs")
+    transfer(tmp_path / "a", tmp_path / "b")
+    base = tmp_path / "b" / "runs"
+    transfer(base / "20260101-run", base / "keep")
+    with history.opened(tmp_path / "b" / history.NAME) as db:
+        assert history.record_new_runs(db, base) == 0
+        assert [Path(run.folder).parent for run in history.runs(db)] == [base] * len(OLD)
+
+
+def test_a_verdict_without_incidents_is_kept_apart(tmp_path, capsys):
+    make_runs(tmp_path / "a", OLD)
+    for path in tmp_path.glob("a/*/verdict.json"):
+        path.write_text(path.read_text().replace('"incidents"', '"outages"'))
+    runs = history.load(tmp_path / "a") + make_runs(tmp_path / "b", OLD)
+    assert len(history.by_series(runs)) == 2 and "old definition" in history_page(runs, tmp_path)
+    assert main(["compare", str(tmp_path / "a"), str(tmp_path / "b")]) == 3
+    assert "6 runs are left out" in capsys.readouterr().err
+
+
+def test_an_old_history_file_keeps_its_runs_apart_and_loses_its_duplicates(tmp_path):
+    path = tmp_path / history.NAME
+    with history.opened(path) as db:
+        for number in (1, 2):
+            history.record_run(db, make_run(tmp_path, number))
+        db.execute("ALTER TABLE run DROP COLUMN name")
+        db.execute("ALTER TABLE run DROP COLUMN has_old_definition")
+        db.execute(
+            "UPDATE run SET (folder, begun) = (SELECT '/copy' || folder, begun FROM run WHERE id = 1) WHERE id = 2"
+        )
+    content = path.read_bytes()
+    assert len(history.load(path)) == 1 and path.read_bytes() == content
+    with history.opened(path) as db:
+        history.record_run(db, make_run(tmp_path, 3))
+        assert [run.series.has_old_definition for run in history.runs(db)] == [True, False]
 
 
 def test_versions_form_separate_series_that_can_be_compared(tmp_path):
@@ -213,14 +277,19 @@ def test_hosts_are_not_compared_unless_asked_for(tmp_path, capsys):
     assert "slower" in capsys.readouterr().out
 
 
-def test_an_open_outage_has_no_failover_time(tmp_path):
-    make_runs(tmp_path, OLD)
-    path = make_run(tmp_path, 9, 60.0) / "verdict.json"
-    path.write_text(path.read_text().replace('"end_ns": 2', '"end_ns": null'))
-    records = history.load(tmp_path)
-    assert [run.failover for run in records] == [*OLD, None]
-    assert compare(records, records)[0].before.n == 6
-    assert "60.00</td>" not in history_page(records, tmp_path)
+def test_a_service_that_never_returned_gives_a_lower_bound(tmp_path):
+    make_run(tmp_path / "b", 9, 60.0, end_ns=None)
+    before, after = make_runs(tmp_path / "a", OLD), make_runs(tmp_path / "b", OLD)
+    (comparison,) = compare(before, after)
+    assert comparison.outcome == "slower" and " 4.30 (p95 ≥ 43.35, n=7)" in comparison_text([comparison])
+    assert compare(after, after)[0].outcome == "same"
+    assert not re.search(r"(?<!≥ )60\.00", history_page(after, tmp_path))
+
+
+def test_a_lower_bound_never_proves_a_speedup(tmp_path):
+    finished, unfinished = make_runs(tmp_path / "a", OLD), make_runs(tmp_path / "b", [1.0] * 6, end_ns=None)
+    assert compare(finished, unfinished)[0].outcome == "slower"
+    assert compare(unfinished, finished)[0].outcome == "same"
 
 
 def test_the_commands(tmp_path, capsys, monkeypatch):

@@ -4,7 +4,15 @@ from __future__ import annotations
 
 import pytest
 
-from fenceline.report.stats import bootstrap, cliffs_delta, distribution, percentile, rank_test
+from fenceline.report.stats import (
+    Duration,
+    bootstrap,
+    cliffs_delta,
+    distribution,
+    percentile,
+    rank_test,
+    run_failover_time,
+)
 
 
 def test_percentile():
@@ -24,7 +32,7 @@ def test_bootstrap_is_seeded_and_holds_the_median():
 
 
 def test_distribution():
-    known = distribution([1.0, 2.0, 3.0])
+    known = distribution([Duration(1.0), Duration(2.0), Duration(3.0)])
     assert (known.n, known.median, known.minimum, known.maximum) == (3, 2.0, 1.0, 3.0)
 
 
@@ -46,3 +54,13 @@ def test_rank_test_with_ties_is_an_approximation():
     assert rank_test([1, 1, 1, 1], [1, 1, 1, 1]) == 1.0
     assert rank_test([1, 1, 2, 2, 3] * 4, [3, 4, 4, 5, 5] * 4) < 0.001
     assert rank_test(list(range(30)), list(range(30))) == pytest.approx(0.5, abs=0.02)
+
+
+def test_a_statistic_is_a_lower_bound_if_an_unfinished_time_could_raise_it():
+    finished = [Duration(seconds) for seconds in (1.0, 2.0, 3.0, 4.0)]
+    late, early = (distribution([*finished, Duration(seconds, is_over=False)]) for seconds in (9.0, 0.5))
+    assert (late.text("median"), late.text("p95"), early.text("median")) == ("3.00", "≥ 8.00", "≥ 2.00")
+
+
+def test_a_short_unfinished_failover_does_not_hide_a_long_one():
+    assert run_failover_time([Duration(99.0), Duration(3.0, is_over=False)], has_passed=False) == (99.0, False)

@@ -3,17 +3,16 @@
 from __future__ import annotations
 
 import re
-from dataclasses import replace
 from html.parser import HTMLParser
 
 import pytest
 
-from fenceline.model.verdict import CheckResult, Judgement, Outage, Phase, Verdict
+from fenceline.model.verdict import CheckResult, Incident, Judgement, Outage, Phase, Verdict
 from fenceline.report.pages import phases_html, results_html
 from fenceline.report.tables import (
     closing_text,
+    downtime_text,
     headline,
-    outages_text,
     phases_gap,
     results_table_text,
     shown_seconds,
@@ -52,14 +51,14 @@ class Cells(HTMLParser):
 def outage(*seconds: float, total: float | None = None) -> Judgement:
     phases = tuple(Phase(f"phase {number}", value, 0.01) for number, value in enumerate(seconds))
     total_s = sum(seconds) if total is None else total
-    return Judgement(Verdict.PASS, (), (Outage("web", 0, round(total_s * 1e9), total_s, 0.02, phases),))
+    return Judgement(Verdict.PASS, (), (Incident("web", 0, round(total_s * 1e9), total_s, 0.02, phases),))
 
 
 def test_the_phases_have_bounds_and_the_sum():
     rows = [row for row in Cells(phases_html(sample.passed())).rows if row]
     assert rows[0] == ["detect", "1.20", "± 0.25"] and rows[-1] == ["down", "19.20", "± 0.02"]
     assert sum(float(row[1]) for row in rows[:-1]) == pytest.approx(float(rows[-1][1]))
-    text = outages_text(sample.passed())
+    text = downtime_text(sample.passed())
     assert text.startswith("web was down for 19.20 s ± 0.02 s (rs-01 → rs-02)") and "fence 7.30" in text
 
 
@@ -69,33 +68,33 @@ def test_rounded_phases_add_up_to_the_total():
     assert sum(shown[:-1]) == pytest.approx(shown[-1])
     assert all(
         abs(duration - phase.seconds) <= 0.01
-        for duration, phase in zip(shown_seconds(judgement.outages[0]), judgement.outages[0].phases, strict=True)
+        for duration, phase in zip(shown_seconds(judgement.incidents[0]), judgement.incidents[0].phases, strict=True)
     )
 
 
 def test_phases_that_do_not_add_up_are_noticed():
     wrong = outage(1.0, 2.0, total=3.5)
-    assert phases_gap(wrong.outages[0]) == pytest.approx(-0.5)
+    assert phases_gap(wrong.incidents[0]) == pytest.approx(-0.5)
     assert "do not add up: they miss the outage by -0.500 s" in phases_html(wrong)
     right = outage(1.0, 2.0)
     assert "add up" not in phases_html(right)
-    assert phases_gap(outage().outages[0]) == 0.0
+    assert phases_gap(outage().incidents[0]) == 0.0
 
 
 def test_no_outage_and_an_outage_without_an_end():
-    assert outages_text(Judgement(Verdict.PASS)) == "no outage was seen by the client"
+    assert downtime_text(Judgement(Verdict.PASS)) == "no outage was seen by the client"
     assert "no outage" in phases_html(Judgement(Verdict.PASS))
-    endless = Judgement(Verdict.FAIL, (), (replace(sample.web_outage(), end_ns=None, owner_after=None),))
-    assert outages_text(endless).startswith("web did not come back: down for at least 19.20 s (rs-01 → ?)")
+    endless = Judgement(Verdict.FAIL, (), (sample.web_incident(end_ns=None, owner_after=None),))
+    assert downtime_text(endless).startswith("web did not come back: down for at least 19.20 s (rs-01 → ?)")
     assert "down so far" in phases_html(endless)
     assert "so far" not in phases_html(sample.passed())
 
 
 def test_the_headline_is_the_worst_outage():
-    short = replace(sample.web_outage(), seconds=99.0, phases=())
-    endless = replace(sample.web_outage(), end_ns=None, seconds=3.0)
+    short = sample.web_incident(seconds=99.0, phases=())
+    endless = sample.web_incident(end_ns=None, seconds=3.0)
     assert headline(Judgement(Verdict.FAIL, (), (short, endless))).startswith("web did not come back")
-    assert headline(Judgement(Verdict.FAIL, (), (short, endless))).endswith("and 1 more outage")
+    assert headline(Judgement(Verdict.FAIL, (), (short, endless))).endswith("and 1 more incident")
     assert "unknown" in headline(Judgement(Verdict.PASS), has_client=False)
 
 
@@ -117,11 +116,11 @@ def test_a_run_without_checks_says_so():
 
 def test_hostile_text_neither_becomes_markup_nor_moves_the_cursor():
     result = CheckResult(NASTY, Verdict.FAIL, NASTY)
-    bad = Outage(NASTY, 0, 1, 1.0, 0.1, (Phase(NASTY, 1.0, 0.1),), NASTY, NASTY)
+    bad = Incident(NASTY, 0, 1, 1.0, 0.1, (Phase(NASTY, 1.0, 0.1),), NASTY, NASTY)
     judgement = Judgement(Verdict.FAIL, (result,), (bad,))
     for html in (results_html(judgement), phases_html(judgement)):
         assert "script" not in Cells(html).tags and "&lt;script&gt;" in html
-    for text in (results_table_text(judgement), outages_text(judgement)):
+    for text in (results_table_text(judgement), downtime_text(judgement)):
         assert "\x1b" not in text
 
 
@@ -131,19 +130,19 @@ def test_long_reasons_are_wrapped_below_each_other():
 
 
 def test_each_outage_gets_a_line_with_its_phases_and_the_rest_are_counted():
-    from fenceline.report.tables import outages_text
-
     outages = tuple(
-        Outage("web", 0, 1, seconds, 0.02, (Phase("detect", seconds, 0.02), Phase("fence", 0.0, 0.0)), "rs-01", "rs-02")
+        Incident(
+            "web", 0, 1, seconds, 0.02, (Phase("detect", seconds, 0.02), Phase("fence", 0.0, 0.0)), "rs-01", "rs-02"
+        )
         for seconds in (3.0, 1.0, 2.0)
     )
-    text = outages_text(Judgement(Verdict.PASS, (), outages), limit=2)
+    text = downtime_text(Judgement(Verdict.PASS, (), outages), limit=2)
     assert text.splitlines() == [
         "web was down for 3.00 s ± 0.02 s (rs-01 → rs-02): detect 3.00",
         "web was down for 2.00 s ± 0.02 s (rs-01 → rs-02): detect 2.00",
         "and 1 shorter",
     ]
-    assert outages_text(Judgement(Verdict.PASS, (), ())) == "no outage was seen by the client"
+    assert downtime_text(Judgement(Verdict.PASS, (), ())) == "no outage was seen by the client"
 
 
 def test_a_pass_names_the_expected_violations():
@@ -153,10 +152,10 @@ def test_a_pass_names_the_expected_violations():
 
 
 def test_outages_during_healing_are_marked():
-    healing = Outage("web", 0, 1, 9.0, 0.02, (), "rs-02", "rs-01", True)
-    both = Judgement(Verdict.PASS, (), (*outage(1.0, 2.0).outages, healing))
+    healing = Incident("web", 0, 1, 9.0, 0.02, (), "rs-02", "rs-01", True)
+    both = Judgement(Verdict.PASS, (), (*outage(1.0, 2.0).incidents, healing))
     assert headline(both) == "web was down for 3.00 s ± 0.02 s"
-    assert "while the faults were healed, web was down for 9.00 s" in outages_text(both)
+    assert "while the faults were healed, web was down for 9.00 s" in downtime_text(both)
     assert headline(Judgement(Verdict.PASS, (), (healing,))) == "no outage was seen by the client"
 
 
@@ -188,8 +187,6 @@ def test_the_end_of_the_scenario_is_described(figures, text):
 
 
 def test_routed_outages_are_listed_with_the_others():
-    from fenceline.report.tables import outages_text
-
     figures = {
         "routed_outages": [
             {"service": "web", "start_s": 10.0, "seconds": 14.98, "plus_minus": 0.31, "is_over": True},
@@ -197,14 +194,25 @@ def test_routed_outages_are_listed_with_the_others():
         ]
     }
     judgement = Judgement(Verdict.PASS, (), (), figures)
-    text = outages_text(judgement)
+    text = downtime_text(judgement)
     assert text.splitlines()[1:] == [
         "web was down for 14.98 s ± 0.31 s for clients behind a router",
         "<b> is down, for at least 60.00 s ± 0.25 s for clients behind a router",
     ]
-    assert outages_text(judgement, limit=1).splitlines()[1:] == [
+    assert downtime_text(judgement, limit=1).splitlines()[1:] == [
         text.splitlines()[2],
         "and 1 shorter for clients behind a router",
     ]
     page = phases_html(judgement)
     assert "web was down for 14.98 s" in page and "&lt;b&gt;" in page and "<b>" not in page
+
+
+def test_reads_writes_and_degraded_periods_are_detail_of_the_one_figure():
+    parts = Outage("db", 0, 10**10, 9.0, 0.1, failed_share=0.9), Outage("db", 10**10, 2 * 10**10, 10.0, 0.1)
+    incident = Incident("db", 0, 2 * 10**10, 19.0, 0.2, outages=parts, read_s=0.0, write_s=19.0)
+    figures = {"data_loss": {"db": {"writes": 3, "seconds": 0.5}}}
+    judgement = Judgement(Verdict.PASS, incidents=(incident,), figures=figures)
+    for text in (downtime_text(judgement), phases_html(judgement)):
+        assert "db was down for 19.00 s" in text and "reads 0.00 s, writes 19.00 s" in text
+        assert "90 % of the requests failed for 10.00 s" in text
+    assert downtime_text(judgement).endswith("db: data loss 3 writes in 0.50 s")

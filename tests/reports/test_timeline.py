@@ -9,8 +9,9 @@ from dataclasses import replace
 
 import pytest
 
+from fenceline.judge import History
 from fenceline.judge.timeline.phases import PHASES
-from fenceline.model.verdict import CheckResult, Judgement, Phase, Verdict
+from fenceline.model.verdict import CheckResult, Judgement, Outage, Phase, Verdict
 from fenceline.report import timeline
 from fenceline.report.drawing import lanes, palette
 from fenceline.report.drawing.frame import LEFT, RIGHT_EDGE, WIDTH, Frame
@@ -26,6 +27,10 @@ NASTY = "<script>alert(1)</script> & \" ' \x00 \x1b[31m \ud800"
 def picture(events=None, judgement=None) -> ElementTree.Element:
     events = sample.heartbeat_cut() if events is None else events
     return ElementTree.fromstring(timeline_svg(events, sample.web_iscsi(), judgement or sample.passed()))
+
+
+def history(events) -> History:
+    return History([*events, event(9, "scenario.end")], sample.web_iscsi())
 
 
 def texts(root: ElementTree.Element) -> list[str]:
@@ -73,8 +78,7 @@ def busy() -> tuple[list, Judgement]:
         if number % 3:
             events.append(event(t + 4, "fault.healed", id=f"c{number}"))
         outages.append(
-            replace(
-                sample.web_outage(),
+            sample.web_incident(
                 start_ns=at(t),
                 end_ns=at(t + 1),
                 seconds=1.0,
@@ -109,7 +113,7 @@ def test_the_phases_are_drawn_and_their_sum_is_written():
 
 
 def test_phases_that_do_not_add_up_are_not_written_as_a_sum():
-    outage = sample.web_outage()
+    outage = sample.web_incident()
     wrong = replace(outage, phases=(*outage.phases[:-1], Phase("first reply", 4.0, 0.05)))
     shown = texts(picture(judgement=Judgement(Verdict.PASS, (), (wrong,))))
     assert "≠ 19.20 s ± 0.02 s" in shown and "= 19.20 s ± 0.02 s" not in shown
@@ -139,9 +143,17 @@ def test_states_match_the_log():
 
 def test_an_agent_restart_invalidates_earlier_state():
     log = [event(0, "mount", "rs-01", mountpoint="/srv/www", mounted=True), event(5, "agent.start", "rs-01")]
-    assert lanes.guest_spans(log, "rs-01", "mount", "mountpoint", "/srv/www", at(9)) == [
-        lanes.Span(at(0), at(5), "yes")
-    ]
+    assert lanes.resource_spans(history(log), "rs-01", ("mount", "/srv/www")) == [lanes.Span(at(0), at(5), "yes")]
+
+
+def test_a_late_report_from_a_dead_machine_is_ignored_as_the_judge_ignores_it():
+    late = event(45.7, "mount", "rs-01", mountpoint="/srv/www", mounted=True)
+    assert tips(picture([*sample.heartbeat_cut(), late])) == tips(picture())
+
+
+def test_a_degraded_period_is_drawn_at_its_full_length():
+    period = Outage("web", at(0), at(10), 2.0, 0.1, (Phase("degraded", 2.0, 0.1),), failed_share=0.2)
+    assert list(lanes.phase_times(period)) == [(period.phases[0], at(0), at(10))]
 
 
 def test_writes_near_each_other_are_one_bar_and_every_disk_has_a_lane():
@@ -175,7 +187,7 @@ def test_replicas_have_a_lane_if_present():
         event(5, "drbd.role", "rs-01", resource="r1", role="Primary"),
         event(6, "drbd.role", "rs-01", resource="r0", role="Unconfigured"),
     ]
-    assert [(span.start_ns, span.state, span.label) for span in lanes.drbd_spans(log, "rs-01", "r0", at(9))] == [
+    assert [(span.start_ns, span.state, span.label) for span in lanes.drbd_spans(history(log), "rs-01", "r0")] == [
         (at(1), "secondary", "secondary"),
         (at(2), "primary", "primary"),
         (at(3), "primary", "primary, Connecting"),
@@ -198,10 +210,10 @@ def test_acknowledged_appends_are_shown():
 
 def test_a_pause_is_neither_on_nor_off():
     log = [event(0, "power.on", "n"), event(2, "power.paused", "n"), event(3, "power.resumed", "n")]
-    assert [(span.state, span.start_ns, span.end_ns) for span in lanes.power_spans(log, "n", at(5))] == [
+    assert [(span.state, span.start_ns, span.end_ns) for span in lanes.power_spans(history(log), "n")] == [
         ("on", at(0), at(2)),
         ("paused", at(2), at(3)),
-        ("on", at(3), at(5)),
+        ("on", at(3), at(9)),
     ]
 
 
@@ -233,24 +245,26 @@ def test_fault_bands_lie_behind_everything_and_merge():
     assert svg.index('fill="url(#fault)"') < svg.index("<text")
     root = ElementTree.fromstring(
         timeline_svg(
-            sample.heartbeat_cut() + [event(40, "fault.injected", id="f2")], sample.web_iscsi(), sample.passed()
+            sample.heartbeat_cut() + [event(40, "fault.begin", id="f2", fault="hang")],
+            sample.web_iscsi(),
+            sample.passed(),
         )
     )
     bands = [
         node for node in root.iter(f"{SVG}rect") if node.get("fill") == "url(#fault)" and node.get("height") != "10"
     ]  # 10 of them belong to the legend
     assert len(bands) == 1  # one is nested in the other
-    frame = Frame(lanes.window_of(lanes.in_order(sample.heartbeat_cut()), sample.passed()))
-    assert float(bands[0].get("x")) == pytest.approx(frame.x(at(34)), abs=0.1)
+    frame = Frame(lanes.window_of(sample.heartbeat_cut(), sample.passed()))
+    assert float(bands[0].get("x")) == pytest.approx(frame.x(at(33.98)), abs=0.1)
     assert float(bands[0].get("x")) + float(bands[0].get("width")) == pytest.approx(RIGHT_EDGE, abs=0.2)
 
 
 def test_faults_that_did_not_take_effect_or_were_not_healed_say_so():
     log = [
         event(0, "power.on", "rs-01"),
-        event(1, "fault.begin", id=1, fault="pause", targets=["rs-01"]),
-        event(1, "fault.injected", id=1),
-        event(2, "fault.unconfirmed", id=1, reason="x"),
+        event(1, "fault.begin", id="1", fault="pause", targets=["rs-01"]),
+        event(1, "fault.injected", id="1"),
+        event(2, "fault.unconfirmed", id="1", reason="x"),
         event(9, "scenario.end"),
     ]
     assert "pause rs-01 NOT CONFIRMED · 1.0 s to the end" in texts(picture(log))
@@ -259,17 +273,17 @@ def test_faults_that_did_not_take_effect_or_were_not_healed_say_so():
 def test_a_long_log_is_cropped_with_a_note():
     root = picture()
     assert any(text.startswith("Shown: 29.0 s to 68.0 s of a log of 80.0 s") for text in texts(root))
-    window = lanes.window_of(lanes.in_order(sample.heartbeat_cut()), sample.passed())
+    window = lanes.window_of(sample.heartbeat_cut(), sample.passed())
     assert (window.seconds(window.start_ns), window.seconds(window.end_ns)) == (pytest.approx(28.98), 68.0)
 
 
 def test_short_faultless_and_open_outage_logs_are_not_cropped():
-    short = [event(0, "power.on", "rs-01"), event(12, "fault.injected", id=1), event(29, "scenario.end")]
+    short = [event(0, "power.on", "rs-01"), event(12, "fault.injected", id="1"), event(29, "scenario.end")]
     assert not lanes.window_of(short, Judgement(Verdict.PASS)).is_cut
     calm = [event(0, "power.on", "rs-01"), event(300, "scenario.end")]
     assert not lanes.window_of(calm, Judgement(Verdict.PASS)).is_cut
-    endless = replace(sample.web_outage(), end_ns=None)
-    window = lanes.window_of(lanes.in_order(sample.heartbeat_cut()), Judgement(Verdict.FAIL, (), (endless,)))
+    endless = sample.web_incident(end_ns=None)
+    window = lanes.window_of(sample.heartbeat_cut(), Judgement(Verdict.FAIL, (), (endless,)))
     assert window.end_ns == at(80)
     shown = texts(picture(judgement=Judgement(Verdict.FAIL, (), (endless,))))
     assert "= 19.20 s ± 0.02 s so far" in shown
@@ -278,7 +292,7 @@ def test_short_faultless_and_open_outage_logs_are_not_cropped():
 
 def test_a_violation_is_never_cropped_and_is_flagged():
     late = Judgement(Verdict.FAIL, (CheckResult("single mount", Verdict.FAIL, "two", at(79)),))
-    assert lanes.window_of(lanes.in_order(sample.heartbeat_cut()), late).end_ns == at(80)
+    assert lanes.window_of(sample.heartbeat_cut(), late).end_ns == at(80)
     assert "FAIL: single mount" in texts(picture(judgement=late))
     assert "FAIL: single mount" not in texts(picture())
 
@@ -289,11 +303,10 @@ def test_an_expected_violation_is_flagged_too():
     assert "violated: single mount" in texts(root) and not any("steps" in text for text in texts(root))
 
 
-@pytest.mark.parametrize("topology", [None, "web-iscsi"])
 @pytest.mark.parametrize("events", [[], [event(3, "tick", "rs-01")], [event(3, "reply", service="web", ok=True)]])
-def test_an_almost_empty_log_can_be_drawn(events, topology):
+def test_an_almost_empty_log_can_be_drawn(events):
     judgement = Judgement(Verdict.BROKEN, (CheckResult("harness", Verdict.BROKEN, "no host"),))
-    root = ElementTree.fromstring(timeline_svg(events, topology and sample.web_iscsi(), judgement))
+    root = ElementTree.fromstring(timeline_svg(events, sample.web_iscsi(), judgement))
     assert ("The event log is empty." in texts(root)) is (not events)
     assert "harness: no host" in texts(root)
 
@@ -306,8 +319,8 @@ def test_no_outage_is_claimed_only_if_a_client_probed():
 def test_text_is_escaped_everywhere():
     log = [
         event(0, "scenario.begin", name=NASTY, feature=NASTY, seed=NASTY),
-        event(1, "fault.begin", id=1, fault=NASTY, targets=[NASTY]),
-        event(1, "fault.injected", id=1),
+        event(1, "fault.begin", id="1", fault=NASTY, targets=[NASTY]),
+        event(1, "fault.injected", id="1"),
         event(1, "power.off", "rs-01", why=NASTY),
         event(2, "link.down", "rs-01", network=NASTY),
         event(3, "quorum", "rs-02", quorate=True, members=[NASTY]),
@@ -315,8 +328,7 @@ def test_text_is_escaped_everywhere():
         event(3, "reply", service=NASTY, ok=True, sender=NASTY, sent_ns=at(2)),
         event(4, "reply", service=NASTY, ok=True, sender=NASTY, sent_ns=at(2)),
     ]
-    outage = replace(
-        sample.web_outage(),
+    outage = sample.web_incident(
         service=NASTY,
         start_ns=at(1),
         end_ns=at(4),
@@ -365,7 +377,10 @@ def test_the_picture_of_a_long_run_stays_small():
 
 
 def test_too_many_faults_are_counted_rather_than_piled_up():
-    log = [event(0, "power.on", "rs-01"), *(event(1, "fault.injected", id=f"f{number}") for number in range(15))]
+    log = [
+        event(0, "power.on", "rs-01"),
+        *(event(1, "fault.begin", id=f"f{number}", fault="hang") for number in range(15)),
+    ]
     assert f"and {15 - timeline.MAX_FAULT_ROWS} more faults, as bands only" in texts(picture(log))
 
 

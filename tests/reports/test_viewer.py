@@ -169,7 +169,7 @@ def test_the_picture_of_a_clean_failover_has_no_overlap_and_a_grey_start_up(tmp_
 
 def test_requests_are_drawn_within_the_outage():
     """Each failure is logged a second after its request, which is after the new owner's first reply."""
-    events = lanes.in_order(outage(5.5).events)
+    events = outage(5.5).events
     failed = [lanes.request_time_ns(event) for event in events if event.kind == "reply" and not event.data["ok"]]
     before, after = lanes.answering_spans(events, "web")
     assert before.end_ns <= logs.ns(5) <= min(failed) and max(failed) <= logs.ns(5.5) <= after.start_ns

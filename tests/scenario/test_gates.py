@@ -7,8 +7,8 @@ import json
 import pytest
 
 from fenceline.model.run_folder import without_repetition
+from fenceline.report.stats import Duration
 from fenceline.scenario.gates import Gate
-from fenceline.scenario.result_output import NEVER_S
 from tests.scenario.test_plugin import session
 
 FEATURE = """
@@ -20,17 +20,18 @@ FEATURE = """
 
 
 @pytest.mark.parametrize(
-    ("times_s", "not_passed", "is_met", "text"),
+    ("times_s", "unmeasured", "is_met", "text"),
     [
         ([1.0] * 19 + [2.0], 0, True, "p95 of 20 runs is 1.05 s"),
         ([1.0] * 18 + [9.0] * 2, 0, False, "FAIL: percentile gate: p95 of 20 runs is 9.00 s, and may be at most 5 s"),
-        ([1.0] * 19 + [NEVER_S], 0, False, "never came back in 1 of 20 runs"),
+        ([1.0] * 19 + [None], 0, False, "never came back in 1 of 20 runs; p95 of 20 runs is ≥ 1.05 s"),
         ([1.0] * 19, 0, False, "UNKNOWN: p95 of 19 runs says nothing; it needs 20"),
         ([1.0] * 20, 1, False, "UNKNOWN"),
     ],
 )
-def test_a_gate(times_s, not_passed, is_met, text):
-    actual, reason = Gate(95, 5.0).check(times_s, not_passed)
+def test_a_gate(times_s, unmeasured, is_met, text):
+    times = [Duration(seconds) if seconds else Duration(2.0, is_over=False) for seconds in times_s]
+    actual, reason = Gate(95, 5.0).check(times, unmeasured)
     assert actual is is_met and text in reason
 
 
@@ -40,6 +41,8 @@ def test_a_gate(times_s, not_passed, is_met, text):
         ("@p50(4s)", (), 0, "p50 of 2 runs is 3.00 s, and may be at most 4 s"),
         ("@p50(2.5s) @repeat(3)", ("-n", "2"), 1, "FAIL: percentile gate: p50 of 3 runs is 3.00 s"),
         ("", ("--fenceline-gate=p50=1s",), 1, "1 failed, 2 passed"),
+        ("@p50(2.5s) @verdict-FAIL", (), 1, "FAIL: percentile gate: p50 of 2 runs is 3.00 s"),
+        ("@p50(4s) @verdict-FAIL @forever", ("-n", "2"), 1, "n=2 median ≥ 3.00 s"),
         ("@p99.9(1s)", (), 2, "@p99.9(1s) is no valid gate"),
         ("", ("--fenceline-gate=fast",), 4, "'fast' is no gate"),
     ],

@@ -27,7 +27,7 @@ import json, pathlib, pytest
 from pytest_bdd import given, then, when, parsers
 import fenceline.report.timeline, fenceline.scenario.ending, fenceline.scenario.pool, fenceline.scenario.run
 from fenceline.core.errors import ClusterError, FaultError, HostError
-from fenceline.model.verdict import CheckResult, Judgement, Outage, Verdict
+from fenceline.model.verdict import CheckResult, Judgement, Incident, Verdict
 from tests.clocks import SimulatedClock
 from tests.fakes import FakeCluster
 
@@ -51,9 +51,9 @@ def judge(events, topology):
     if any(event.kind == "broken" for event in events):
         verdict = Verdict.BROKEN
     figures = {} if "bare" in tags else real.figures
-    outages = (Outage("web", 0, 10**9, 1.0 * len(topology.nodes), 0.1),) if "away" in tags else ()
-    figures = figures | {"longest_outage_s": outages[0].seconds} if outages else figures
-    return Judgement(verdict, (CheckResult("single mount", verdict, "as the tag says"),), outages, figures)
+    end_ns = None if "forever" in tags else 10**9
+    incidents = (Incident("web", 0, end_ns, 1.0 * len(topology.nodes), 0.1),) if "away" in tags else ()
+    return Judgement(verdict, (CheckResult("single mount", verdict, "as the tag says"),), incidents, figures)
 
 fenceline.scenario.pool.ProvisionedCluster = make
 fenceline.scenario.pool.make_clock = lambda *_: SimulatedClock()

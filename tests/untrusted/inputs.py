@@ -70,8 +70,8 @@ def write_run(folder: Path, changes: dict | None = None, text: str = "text", **f
             {
                 "verdict": "PASS",
                 "reason": text,
-                "outages": [outage],
-                "figures": {"longest_outage_s": 1, "longest_outage_plus_minus_s": 0, "seconds": 7},
+                "incidents": [outage],
+                "figures": {"seconds": 7},
             }
         )
     )

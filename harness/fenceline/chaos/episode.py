@@ -20,6 +20,7 @@ from fenceline.core.disk_space import DiskFullError, is_full, reporting_full_dis
 from fenceline.core.errors import FencelineError
 from fenceline.core.interrupts import uninterrupted
 from fenceline.model.verdict import Judgement, Verdict
+from fenceline.report.tables import failover_durations, redundancy_duration
 from fenceline.scenario.context import ScenarioContext
 from fenceline.scenario.pool import ClusterPool
 from fenceline.scenario.run import Run, RunInfo
@@ -155,8 +156,8 @@ def outcome_of(judgement: Judgement, context: ScenarioContext) -> Outcome:
             for role in sorted(set(injection["roles"].values()))
         ),
         course=tuple(next((event.data["course"] for event in reversed(events) if event.kind == "chaos.end"), ())),
-        failovers_s=tuple(round(outage.seconds, 3) for outage in judgement.failovers if outage.end_ns is not None),
-        redundancy_s=(judgement.figures.get("redundancy") or {}).get("seconds"),
+        failovers=tuple(failover_durations(judgement)),
+        redundancy=redundancy_duration(judgement),
         seconds=float(judgement.figures.get("seconds", 0.0)),
         violations=violations_of(judgement, events, topology) if violated and topology else (),
         harness_error="; ".join(

@@ -21,6 +21,7 @@ from fenceline.chaos.schedule import Schedule, ScheduleError, dump_schedule, par
 from fenceline.chaos.states import sequence_key
 from fenceline.model.documents import parse_yaml
 from fenceline.report import history
+from fenceline.report.stats import Duration
 
 _SCHEMA = """
 CREATE TABLE IF NOT EXISTS chaos_episode (
@@ -116,14 +117,14 @@ class ChaosHistory:
                 continue
         return schedules
 
-    def failovers(self, topology: str, before: str) -> list[float]:
-        """Return the failover times in seconds of the episodes on ``topology`` before the ISO time ``before``."""
+    def failovers(self, topology: str, before: str) -> list[Duration]:
+        """Return the failover times of the episodes on ``topology`` before the ISO time ``before``."""
         rows = self._db.execute(
-            "SELECT outage.seconds FROM outage JOIN run ON outage.run = run.id WHERE run.topology = ? AND "
-            "run.begun < ? AND run.scenario LIKE 'chaos:%' AND outage.finished ORDER BY run.begun, outage.number",
+            "SELECT outage.seconds, finished FROM outage JOIN run ON outage.run = run.id WHERE topology = ? AND "
+            "begun < ? AND scenario LIKE 'chaos:%' AND NOT has_old_definition ORDER BY begun, number",
             (topology, before),
         )
-        return [seconds for (seconds,) in rows]
+        return [Duration(seconds, bool(finished)) for seconds, finished in rows]
 
     def episodes(self) -> list[tuple[str, str, str, str]]:
         """Return (start time, topology, profile, verdict) for each episode, oldest first."""

@@ -12,6 +12,7 @@ from fenceline.chaos.findings.finding import Violation
 from fenceline.core.aliases import current_invariant
 from fenceline.core.terminal import printable
 from fenceline.model.verdict import Verdict
+from fenceline.report.stats import Duration
 
 #: Limits for the outcome of an untrusted worker.
 _MAX_JSON_BYTES = 2**20
@@ -31,7 +32,8 @@ class Outcome:
         hits: (state, fault, role of the target, other active faults joined by "+") for each injection and role. The
             state is a ``fenceline.chaos.states.State``.
         course: The sequence of states that the cluster went through.
-        redundancy_s: The time until redundancy was restored, if it was lost.
+        failovers: The downtime of each incident.
+        redundancy: The time until redundancy was restored, if it was lost.
         seconds: The episode's duration, including the cluster's start.
         violations: The kinds and suspected faults of the violated invariants.
         harness_error: Why the harness or its host failed, in an episode that is FAIL all the same.
@@ -45,8 +47,8 @@ class Outcome:
     confirmed: int = 0
     hits: tuple[tuple[str, str, str, str], ...] = ()
     course: tuple[str, ...] = ()
-    failovers_s: tuple[float, ...] = ()
-    redundancy_s: float | None = None
+    failovers: tuple[Duration, ...] = ()
+    redundancy: Duration | None = None
     seconds: float = 0.0
     violations: tuple[Violation, ...] = ()
     harness_error: str = ""
@@ -113,7 +115,7 @@ def checked_outcome(text: str, episode_folder: Path) -> Outcome:
         outcome = outcome_from_json(text)
     except ValueError:
         return malformed
-    times_s = (outcome.seconds, outcome.redundancy_s or 0.0, *outcome.failovers_s)
+    times_s = (outcome.seconds, *(time.seconds for time in (outcome.redundancy, *outcome.failovers) if time))
     names = (*outcome.broken, *outcome.course, *(name for injection in outcome.hits for name in injection))
     if not all(abs(time_s) <= _MAX_SECONDS for time_s in times_s) or not all(map(str.isprintable, names)):
         return malformed
@@ -121,7 +123,7 @@ def checked_outcome(text: str, episode_folder: Path) -> Outcome:
         item.invariant not in outcome.broken for item in outcome.violations
     ):
         return malformed
-    if len(outcome.failovers_s) > _MAX_FAILOVERS or len(outcome.all_violations) > _MAX_VIOLATIONS:
+    if len(outcome.failovers) > _MAX_FAILOVERS or len(outcome.all_violations) > _MAX_VIOLATIONS:
         return malformed
     run_folders = (
         path for path in episode_folder.glob("*") if path.name == Path(outcome.folder).name and path.is_dir()

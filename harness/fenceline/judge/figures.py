@@ -15,11 +15,10 @@ from fenceline.judge.timeline.records import lost_records, recovery_point, write
 from fenceline.judge.timeline.redundancy import redundancy
 from fenceline.judge.timeline.registers import databases
 from fenceline.judge.timeline.requests import is_lost, requests_of
-from fenceline.model.verdict import Outage
 
 
-def run_figures(history: History, reported: tuple[Outage, ...]) -> dict[str, Any]:
-    """Return the figures of ``history``, whose outages are ``reported``. Times are seconds since the log's start."""
+def run_figures(history: History) -> dict[str, Any]:
+    """Return the figures of ``history``. Times are seconds since the log's start."""
 
     def since_start_s(ns: int | None) -> float | None:
         return None if ns is None else (ns - history.start_ns) / SECOND
@@ -29,9 +28,6 @@ def run_figures(history: History, reported: tuple[Outage, ...]) -> dict[str, Any
     requests = [
         request for name in services for request in requests_of(history, name) if request.sent_ns >= history.ready_ns
     ]
-    # Every run ends by healing its remaining faults. An outage during that is not a failover time.
-    failovers = [outage for outage in reported if not outage.healing]
-    longest = max(failovers, key=lambda outage: outage.seconds, default=None)
     routed = sorted(
         (outage for name in services for outage in routed_outages(history, name)), key=lambda outage: outage.start_ns
     )
@@ -42,11 +38,6 @@ def run_figures(history: History, reported: tuple[Outage, ...]) -> dict[str, Any
         "requests": len(requests),
         "requests_failed": sum(not request.ok for request in requests),
         "requests_slow": sum(request.ok and is_lost(request) for request in requests),
-        "outages": len(failovers),
-        "longest_outage_s": longest.seconds if longest else 0.0,
-        "longest_outage_plus_minus_s": longest.plus_minus if longest else 0.0,
-        "total_outage_s": round(sum((outage.seconds for outage in failovers), 0.0), 9),
-        "healing_outage_s": max((outage.seconds for outage in reported if outage.healing), default=0.0),
         "settled_s": _last_seconds([wait for wait in history.of(FinalWait, kind="settled") if wait.after != "healing"]),
         "whole_again_s": _last_seconds(history.of(FinalWait, kind="whole")),
         "redundancy": redundancy(history),
@@ -62,7 +53,7 @@ def run_figures(history: History, reported: tuple[Outage, ...]) -> dict[str, Any
         ],
         "fenced": [{"node": event.node, "at_s": since_start_s(event.t_ns)} for event in fencing_events(history)],
         "acknowledged_lost": {name: len(lost_records(history, name)) for name in services if writes_to(history, name)},
-        "rpo": {name: point for name, _ in databases(history) if (point := recovery_point(history, name))},
+        "data_loss": {name: point for name, _ in databases(history) if (point := recovery_point(history, name))},
         "faults": [
             {
                 "id": record.begin.id,

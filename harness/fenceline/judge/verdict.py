@@ -5,7 +5,7 @@ from __future__ import annotations
 import json
 import traceback
 from collections.abc import Iterable
-from dataclasses import asdict, replace
+from dataclasses import asdict
 from pathlib import Path
 
 from fenceline.judge.check_results import Tally
@@ -16,8 +16,6 @@ from fenceline.judge.registry import INVARIANTS, Check, all_invariants
 from fenceline.judge.timeline.events import Step
 from fenceline.judge.timeline.history import History
 from fenceline.judge.timeline.incidents import all_incidents
-from fenceline.judge.timeline.outages import certain_outages, outages
-from fenceline.judge.timeline.requests import degraded_periods
 from fenceline.model.event import Event
 from fenceline.model.load import load_run_topology
 from fenceline.model.run_folder import (
@@ -59,14 +57,12 @@ def judge_history(history: History) -> Judgement:
     # The first result with the run's verdict gives the reason, so put safety violations before their consequences.
     results.sort(key=lambda result: not _is_safety(result))
     try:
-        reported = tuple(replace(outage, time_scale=history.time_scale) for outage in certain_outages(outages(history)))
-        degraded = tuple(period for name in history.topology.services for period in degraded_periods(history, name))
-        incidents, figures = all_incidents(history), run_figures(history, reported)
+        incidents, figures = all_incidents(history), run_figures(history)
     except Exception as error:  # noqa: BLE001 - a missing figure must not cost a proven violation
-        reported, degraded, incidents, figures = (), (), (), {}
+        incidents, figures = (), {}
         results.append(_crashed("figures", error))
     worst = max((Verdict.PASS, *(result.verdict for result in results)), key=Tally.SEVERITY.index)
-    return Judgement(Verdict.FAIL if is_unsafe else worst, tuple(results), reported, figures, degraded, incidents)
+    return Judgement(Verdict.FAIL if is_unsafe else worst, tuple(results), incidents, figures)
 
 
 def _isolated(name: str, check: Check, history: History) -> CheckResult:
@@ -113,8 +109,6 @@ def judgement_to_json(judgement: Judgement) -> str:
         ],
         "exemptions": [asdict(use) | {"check": check, "seconds": use.seconds} for check, use in judgement.exemptions],
         "incidents": [asdict(incident) for incident in judgement.incidents],
-        "outages": [asdict(outage) for outage in judgement.outages],
-        "degraded": [asdict(period) | {"seconds": period.seconds} for period in judgement.degraded],
         "figures": judgement.figures,
     }
     return json.dumps(raw, indent=2, sort_keys=True, ensure_ascii=False) + "\n"

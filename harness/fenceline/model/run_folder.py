@@ -178,9 +178,9 @@ def record_name(folder: Path) -> None:
     replace_file(folder / NAME_FILE, folder.name)
 
 
-def was_renamed(folder: Path) -> bool:
-    """Return whether ``folder`` has another name than ``record_name`` saved. Raise OSError if that is unreadable."""
-    return (folder / NAME_FILE).exists() and read_run_file(folder, NAME_FILE) != folder.name.encode()
+def original_name(folder: Path) -> str:
+    """Return the name that ``record_name`` saved, or else that of ``folder``. Raise OSError if it is unreadable."""
+    return read_run_file(folder, NAME_FILE).decode(errors="replace") if (folder / NAME_FILE).exists() else folder.name
 
 
 def without_repetition(test_id: str) -> str:

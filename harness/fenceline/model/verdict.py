@@ -179,17 +179,15 @@ class DegradedPeriod:
 
 @dataclass(frozen=True, slots=True)
 class Judgement:
-    """The judge's complete answer: the verdict, every check result, every outage and every degraded period.
+    """The judge's complete answer: the verdict, every check result and every incident.
 
     ``figures`` holds the run's statistics for reports, such as its duration (see ``fenceline.judge.verdict``).
     """
 
     verdict: Verdict
     results: tuple[CheckResult, ...] = ()
-    outages: tuple[Outage, ...] = ()
-    figures: dict[str, Any] = field(default_factory=dict)
-    degraded: tuple[DegradedPeriod, ...] = ()
     incidents: tuple[Incident, ...] = ()
+    figures: dict[str, Any] = field(default_factory=dict)
 
     @property
     def exemptions(self) -> list[tuple[str, ExemptionUse]]:

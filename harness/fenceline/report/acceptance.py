@@ -35,8 +35,8 @@ class Row:
     """The result of one scenario.
 
     Attributes:
-        outage_s: The longest outage, or None if no client saw one. ``plus_minus`` is its error bound in seconds.
-        is_over: Whether that outage ended.
+        downtime_s: That of the worst incident, or None without one. ``plus_minus`` is its error bound in seconds.
+        is_over: Whether that incident ended. Otherwise its downtime is a lower bound.
         redundancy_s: The time until a standby was available again.
         picture: The timeline as SVG, for a run that did not pass.
         causes: The diagnostics on the configuration that explain a failure.
@@ -47,7 +47,7 @@ class Row:
     scenario: str
     verdict: Verdict
     reason: str
-    outage_s: float | None = None
+    downtime_s: float | None = None
     plus_minus: float = 0.0
     time_scale: float = 1.0
     is_over: bool = True
@@ -75,12 +75,12 @@ class Row:
         return [change["pcs"] for change in self.changes if change["is_mechanical"]]
 
     @property
-    def outage_text(self) -> str:
-        """The outage as the table shows it."""
-        if self.outage_s is None:
+    def downtime_text(self) -> str:
+        """The downtime as the table shows it."""
+        if self.downtime_s is None:
             return "none"
         return (
-            f"{self.outage_s:.2f} ± {self.plus_minus:.2f}"
+            (f"{self.downtime_s:.2f} ± {self.plus_minus:.2f}" if self.is_over else f"≥ {self.downtime_s:.2f}")
             + time_scale_text(self.time_scale)
             + ("" if self.is_over else ", not over")
             + (", as expected" if self.expected else "")
@@ -127,7 +127,7 @@ def read_row(folder: Path, diagnostics: dict[str, list[dict[str, Any]]]) -> Row 
         scenario=name,
         verdict=judgement.verdict,
         reason=judgement.reason,
-        outage_s=None if worst is None else worst.seconds,
+        downtime_s=None if worst is None else worst.seconds,
         plus_minus=0.0 if worst is None else worst.plus_minus,
         time_scale=info.get("time_scale", 1.0),
         is_over=worst is None or worst.end_ns is not None,
@@ -167,13 +167,13 @@ def summary(adoption: dict[str, Any], rows: Sequence[Row], planned: int, live: L
 
 
 def _downtime_sentence(cluster: str, rows: Sequence[Row]) -> str:
-    outages = [row for row in rows if row.outage_s is not None and not row.expected]
+    outages = [row for row in rows if row.downtime_s is not None and not row.expected]
     if not outages:
         return f"No client of {cluster} saw an outage."
-    worst = max(outages, key=lambda row: (not row.is_over, row.outage_s))
+    worst = max(outages, key=lambda row: (not row.is_over, row.downtime_s))
     if not worst.is_over:
         return f"In the worst case, {cluster} stayed down."
-    return f"The longest outage of {cluster} was {worst.outage_s:.1f} s."
+    return f"The longest downtime of {cluster} was {worst.downtime_s:.1f} s."
 
 
 def _verdict_sentence(adoption: dict[str, Any], rows: Sequence[Row], planned: int) -> str:

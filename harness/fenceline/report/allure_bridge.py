@@ -37,7 +37,8 @@ from fenceline.model.run_folder import read_run_facts
 from fenceline.model.verdict import Judgement, Verdict, time_scale_text
 from fenceline.report.allure_metadata import write_metadata
 from fenceline.report.attachments import LOGGER, attach_run_files, is_active
-from fenceline.report.tables import worst_failover
+from fenceline.report.stats import run_failover_time
+from fenceline.report.tables import failover_durations
 
 EXAMPLE = "_pytest_bdd_example"  # pytest-bdd's name for the row of an Examples table
 _TOPOLOGY = re.compile(r'topology "([^"]+)"')
@@ -61,8 +62,9 @@ def attach_run(folder: Path, judgement: Judgement, explanation: str = "") -> Non
         if known is None or known.verdict is Verdict.PASS:
             _JUDGEMENTS[result.uuid] = judgement
         allure.dynamic.label("verdict", str(judgement.verdict))
-        if (outage := worst_failover(judgement)) is not None:  # excluded from the history id, like the seed
-            result.parameters.append(Parameter(name="failover time", value=f"{outage.seconds:.2f} s", excluded=True))
+        if time := run_failover_time(failover_durations(judgement), has_passed=False):
+            # Like the seed, it is excluded from the history id.
+            result.parameters.append(Parameter(name="failover time", value=f"{time.text()} s", excluded=True))
         if explanation:
             allure.attach(explanation, "why", AttachmentType.TEXT)
         attach_run_files(Path(folder), judgement)

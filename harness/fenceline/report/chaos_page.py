@@ -11,7 +11,7 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from fenceline.report.pages import render
-from fenceline.report.stats import distribution
+from fenceline.report.stats import Duration, distribution
 from fenceline.report.untrusted import safe_svg
 
 
@@ -62,7 +62,7 @@ def chaos_page(
     episodes: Sequence[EpisodeRow],
     coverage: str,
     coverage_text: str,
-    times: Sequence[tuple[str, Sequence[float], Sequence[float]]],
+    times: Sequence[tuple[str, Sequence[Duration], Sequence[Duration]]],
     notes: Sequence[str],
 ) -> str:
     """Return the page of the campaign ``name``.
@@ -79,17 +79,10 @@ def chaos_page(
         coverage=coverage,
         notes=notes,
         coverage_text=coverage_text,
-        times=[(label, *map(_distribution_text, samples)) for label, *samples in times],
-    )
-
-
-def _distribution_text(seconds: Sequence[float]) -> str:
-    if not seconds:
-        return "none"
-    stats = distribution(list(seconds))
-    return (
-        f"n={stats.n}, median {stats.median:.2f} s ({stats.median_low:.2f} to {stats.median_high:.2f}), "
-        f"p95 {stats.p95:.2f} s, max {stats.maximum:.2f} s"
+        times=[
+            (label, *(str(distribution(sample)) if sample else "none" for sample in samples))
+            for label, *samples in times
+        ],
     )
 
 

@@ -7,6 +7,9 @@ what an operator notices. So "after" counts as slower (or faster) only if all of
 2. The difference is unlikely to be chance: the p-value of the Mann-Whitney rank test is below ``alpha``.
 3. The difference holds for most pairs of runs: Cliff's delta is at least ``effect``. That is the share of (before,
    after) pairs in which "after" is slower, minus the share in which it is faster.
+
+A median hides a slow minority. So "after" is also slower if significantly more of its runs are slow (Fisher's exact
+test), or if only "after" has a run whose service never returned. Such a run ranks above all others.
 """
 
 from __future__ import annotations
@@ -15,8 +18,8 @@ from collections.abc import Iterable
 from dataclasses import dataclass, replace
 from statistics import median
 
-from fenceline.report.history import Figures, Series, by_series
-from fenceline.report.stats import Distribution, cliffs_delta, distribution, rank_test
+from fenceline.report.history import Figures, Series, by_series, failover_times
+from fenceline.report.stats import Distribution, cliffs_delta, distribution, fisher_p_lower, rank_test
 
 #: The default significance level of the rank test.
 ALPHA = 0.05
@@ -27,6 +30,8 @@ EFFECT = 0.33
 VIRTUAL_RESOLUTION_S = 0.0005
 #: The minimum number of runs in each set. With 3 against 3, even the most extreme order has p = 0.05, not below ALPHA.
 MIN_RUNS = 4
+#: A run is slow if it takes this many times the median of "before", plus the measurement error.
+SLOW_FACTOR = 1.2
 
 
 @dataclass(frozen=True, slots=True)
@@ -38,13 +43,13 @@ class Comparison:
         before: The distribution of the first set's failover times in seconds, or None if it has none.
         after: The same for the second set.
         delta: Cliff's delta, from -1 to 1. It is positive if the second set is slower.
-        p_slower: The p-value of the rank test for "the second set is slower".
+        p_slower: The p-value for "the second set is slower", the smaller of the two tests.
         outcome: "slower", "faster", "same" or "too few" (runs).
         failed_before: The number of runs in the first set that did not pass.
         failed_after: The same for the second set.
         changed: The packages whose versions differ, such as "pacemaker 2.1.5 -> 2.1.6".
         left_out: For each set, the number of runs that were ignored because they had older versions.
-        phases: (name, median before, median after), in seconds, for each phase of the longest outage that changed by
+        phases: (name, median before, median after), in seconds, for each phase of the longest incident that changed by
             more than the measurement error. It is empty unless the outcome is "slower" or "faster".
     """
 
@@ -70,8 +75,8 @@ def compare(
 ) -> list[Comparison]:
     """Compare each scenario that both sets ran on the same host, or on any host with ``any_host``.
 
-    Only runs that passed and had an outage count, because other runs have no failover time. Of each set, only the runs
-    with its newest package versions count, because a mix of versions represents neither.
+    Every run with a failover time counts, whatever its verdict, unless it has the old definition of downtime. Of each
+    set, only the runs with its newest package versions count, because a mix of versions represents neither.
 
     Args:
         before: The figures of each run in the first set.
@@ -99,7 +104,7 @@ def compare(
 def _runs_with_newest_software(all_runs: Iterable[Figures], any_host: bool) -> dict[Series, tuple[list[Figures], int]]:
     """Return, for each scenario, the runs with the same software as its last run and the number of other runs."""
     by_scenario: dict[Series, list[Figures]] = {}
-    for runs in by_series(all_runs).values():
+    for runs in by_series(run for run in all_runs if not run.series.has_old_definition).values():
         key = replace(runs[0].series.without_software, host="") if any_host else runs[0].series.without_software
         by_scenario.setdefault(key, []).extend(runs)
     chosen = {}
@@ -123,11 +128,12 @@ def _compare_scenario(
     series: Series, old: list[Figures], new: list[Figures], alpha: float, effect: float
 ) -> Comparison:
     old_runs, new_runs = _with_failover_time(old), _with_failover_time(new)
-    old_times_s, new_times_s = [run.outage for run in old_runs], [run.outage for run in new_runs]
+    old_times, new_times = failover_times(old), failover_times(new)
+    old_times_s, new_times_s = [time.at_most_s for time in old_times], [time.at_most_s for time in new_times]
     comparison = Comparison(
         series=series,
-        before=distribution(old_times_s) if old_times_s else None,
-        after=distribution(new_times_s) if new_times_s else None,
+        before=distribution(old_times) if old_times else None,
+        after=distribution(new_times) if new_times else None,
         delta=cliffs_delta(old_times_s, new_times_s) if old_times_s and new_times_s else 0.0,
         p_slower=1.0,
         outcome="too few",
@@ -136,12 +142,21 @@ def _compare_scenario(
     )
     if len(old_times_s) < MIN_RUNS or len(new_times_s) < MIN_RUNS:
         return comparison
-    p_slower, p_faster = rank_test(old_times_s, new_times_s), rank_test(new_times_s, old_times_s)
-    error_s = VIRTUAL_RESOLUTION_S if series.is_virtual else max(run.plus_minus for run in (*old_runs, *new_runs))
-    exceeds_error = abs(median(new_times_s) - median(old_times_s)) > error_s
-    if exceeds_error and p_slower < alpha and comparison.delta >= effect:
+    errors_s = (median(run.plus_minus for run in runs) for runs in (old_runs, new_runs))
+    error_s = VIRTUAL_RESOLUTION_S if series.is_virtual else max(errors_s)
+
+    def is_shifted(low_s: list[float], high_s: list[float]) -> bool:
+        exceeds_error = median(high_s) - median(low_s) > error_s
+        return exceeds_error and rank_test(low_s, high_s) < alpha and cliffs_delta(low_s, high_s) >= effect
+
+    limit_s = SLOW_FACTOR * median(old_times_s) + error_s
+    slow_before, slow_after = (sum(seconds > limit_s for seconds in times_s) for times_s in (old_times_s, new_times_s))
+    p_more_slow = fisher_p_lower(slow_before, len(old_times), slow_after, len(new_times))
+    p_slower = min(rank_test(old_times_s, new_times_s), p_more_slow)
+    stays_down_now = all(time.is_over for time in old_times) and not all(time.is_over for time in new_times)
+    if is_shifted(old_times_s, new_times_s) or p_more_slow < alpha or stays_down_now:
         outcome = "slower"
-    elif exceeds_error and p_faster < alpha and comparison.delta <= -effect:
+    elif is_shifted(new_times_s, [time.seconds for time in old_times]):
         outcome = "faster"
     else:
         return replace(comparison, p_slower=p_slower, outcome="same")
@@ -195,4 +210,4 @@ def _remarks(comparison: Comparison, digits: int) -> list[str]:
 def _distribution_text(stats: Distribution | None, digits: int) -> str:
     if stats is None:
         return "no failover"
-    return f"{stats.median:.{digits}f} (p95 {stats.p95:.{digits}f}, n={stats.n})"
+    return f"{stats.text('median', digits)} (p95 {stats.text('p95', digits)}, n={stats.n})"

@@ -1,14 +1,17 @@
 """The figures of all runs in one SQLite file, so that runs can be compared over time.
 
 Runs are grouped by topology, scenario, driver, versions and host. All data comes from run folders, so a lost file can
-be rebuilt.
+be rebuilt. A run is identified by its original name, start time and host, wherever its folder is now. The table
+``outage`` has one row for each incident.
 """
 
 from __future__ import annotations
 
 import hashlib
 import json
+import os
 import sqlite3
+from collections import defaultdict
 from collections.abc import Iterable, Iterator
 from contextlib import closing, contextmanager, suppress
 from dataclasses import dataclass, replace
@@ -20,9 +23,17 @@ import yaml
 from fenceline.core.aliases import TOPOLOGY_KEYS, with_former_keys
 from fenceline.core.paths import database_file
 from fenceline.model.documents import parse_json, parse_yaml
-from fenceline.model.run_folder import AlteredRunError, check_hashes, read_run_facts, read_run_file, without_repetition
+from fenceline.model.run_folder import (
+    AlteredRunError,
+    check_hashes,
+    original_name,
+    read_run_facts,
+    read_run_file,
+    without_repetition,
+)
 from fenceline.model.units import parse_duration
 from fenceline.model.verdict import Verdict, time_scale_text
+from fenceline.report.stats import Duration, run_failover_time
 
 NAME = "history.sqlite"
 VIRTUAL = "virtual"  # the driver whose times do not depend on the host
@@ -44,13 +55,17 @@ CREATE INDEX IF NOT EXISTS run_key ON run (topology, scenario, driver, begun);
 
 @dataclass(frozen=True, slots=True)
 class Series:
-    """A group of comparable runs. ``software`` is a short name for the kernel and package versions in the guests."""
+    """A group of comparable runs. ``software`` is a short name for the kernel and package versions in the guests.
+
+    With ``has_old_definition``, the figures are from before downtime included writes and degraded periods.
+    """
 
     topology: str
     scenario: str
     driver: str
     host: str = ""
     software: str = ""
+    has_old_definition: bool = False
 
     @property
     def is_virtual(self) -> bool:
@@ -64,6 +79,7 @@ class Series:
 
     def __str__(self) -> str:
         where = ", ".join(filter(None, (self.topology, "virtual time" if self.is_virtual else self.driver, self.host)))
+        where += ", old definition of downtime" if self.has_old_definition else ""
         return f"{self.scenario} ({where})" + (f" [{self.software}]" if self.software else "")
 
 
@@ -71,10 +87,10 @@ class Series:
 class Figures:
     """The figures of one run.
 
-    ``outage`` is the length of its longest outage in seconds, or 0 if it had none, and ``plus_minus`` is its error
-    bound. ``phases`` holds (name, seconds) for that outage. ``is_over`` is false if its end was not observed, in which
-    case it is not a failover time. ``begun`` is the run's start time, and ``versions`` maps packages to versions.
-    ``budget`` is the failover budget of the service with the longest outage, in seconds, if it was recorded.
+    ``downtime_s`` is that of its longest incident, or 0 if it had none, and ``plus_minus`` is its error bound.
+    ``phases`` holds (name, seconds) for that incident. ``failover`` is the result of ``run_failover_time``. ``begun``
+    is the run's start time, and ``versions`` maps packages to versions. ``budget`` is the failover budget of that
+    incident's service, in seconds, if it was recorded.
     """
 
     series: Series
@@ -82,18 +98,13 @@ class Figures:
     folder: str
     verdict: str
     reason: str
-    outage: float
+    downtime_s: float
     plus_minus: float
     phases: tuple[tuple[str, float], ...]
     host: str
     versions: dict[str, Any]
-    is_over: bool = True
+    failover: Duration | None
     budget: float | None = None
-
-    @property
-    def failover(self) -> float | None:
-        """The failover time in seconds, or None unless the run passed and had a completed outage."""
-        return self.outage if self.verdict == "PASS" and self.outage > 0 and self.is_over else None
 
 
 class _SoftwareNames:
@@ -141,10 +152,24 @@ def opened(path: Path | str) -> Iterator[sqlite3.Connection]:
     path = database_file(Path(path))
     path.parent.mkdir(parents=True, exist_ok=True)
     with closing(sqlite3.connect(path, timeout=30)) as db:
-        db.execute("PRAGMA foreign_keys = ON")
-        db.executescript(_SCHEMA)
+        _prepare(db)
         with db:
             yield db
+
+
+def _prepare(db: sqlite3.Connection) -> None:
+    """Create the tables, and add the columns that older files lack. Those files may list a run once for each copy."""
+    db.execute("PRAGMA foreign_keys = ON")
+    db.executescript(_SCHEMA)
+    with db:
+        db.execute("BEGIN IMMEDIATE")  # several workers may open the file at once
+        if db.execute("SELECT 1 FROM pragma_table_info('run') WHERE name = 'name'").fetchone():
+            return
+        db.execute("ALTER TABLE run ADD COLUMN name TEXT NOT NULL DEFAULT ''")
+        db.execute("ALTER TABLE run ADD COLUMN has_old_definition INTEGER NOT NULL DEFAULT 1")
+        db.create_function("basename", 1, os.path.basename)
+        db.execute("UPDATE run SET name = basename(folder)")
+        db.execute("DELETE FROM run WHERE id NOT IN (SELECT max(id) FROM run GROUP BY name, begun, host)")
 
 
 def topology_series_key(content: bytes) -> str:
@@ -157,7 +182,7 @@ def topology_series_key(content: bytes) -> str:
 
 
 def record_run(db: sqlite3.Connection, folder: Path | str) -> bool:
-    """Add the run in ``folder``, replacing any earlier record of it. Return whether it was new.
+    """Add the run in ``folder``, replacing any record of it or of a copy. Return whether it was new.
 
     Raises:
         NoRunFolder: If the folder is not a finished run.
@@ -167,7 +192,19 @@ def record_run(db: sqlite3.Connection, folder: Path | str) -> bool:
         info = read_run_facts(folder)
         verdict = _checked_verdict(folder, info.get("verdict_sha256"))
         topology = read_run_file(folder, "topology.yaml")
-        figures = verdict["figures"]
+        name, has_old_definition = original_name(folder), "incidents" not in verdict
+        incidents = [
+            (
+                number,
+                *_timing(incident, "service"),
+                incident["end_ns"] is not None,
+                json.dumps([_timing(phase, "name") for phase in incident["phases"]], ensure_ascii=False),
+            )
+            for number, incident in enumerate(verdict["outages" if has_old_definition else "incidents"])
+            if not incident.get("healing")  # an incident during the final healing of the faults is not a failover
+        ]
+        timings = (incident[1:4] for incident in incidents)
+        service, downtime_s, plus_minus = max(timings, key=lambda timing: timing[1], default=("", 0.0, 0.0))
         row = (
             str(folder),
             info["begun"],
@@ -183,36 +220,31 @@ def record_run(db: sqlite3.Connection, folder: Path | str) -> bool:
             info.get("seed"),
             str(Verdict(verdict["verdict"])),
             str(verdict["reason"]),
-            _seconds(figures["longest_outage_s"]),
-            _seconds(figures["longest_outage_plus_minus_s"]),
-            _seconds(figures["seconds"]),
+            downtime_s,
+            plus_minus,
+            _seconds(verdict["figures"]["seconds"]),
+            name,
+            has_old_definition,
         )
-        outages = [
-            (
-                number,
-                *_timing(outage, "service"),
-                outage["end_ns"] is not None,
-                json.dumps([_timing(phase, "name") for phase in outage["phases"]], ensure_ascii=False),
-            )
-            for number, outage in enumerate(verdict["outages"])
-            if not outage.get("healing")  # an outage during the final healing of the faults is not a failover
-        ]
         # Raise now, before anything is deleted, if SQLite cannot store one of the values.
-        db.execute(f"SELECT ?{', ?' * len(row)}", (*row, json.dumps(outages, ensure_ascii=False)))
+        db.execute(f"SELECT ?{', ?' * len(row)}", (*row, json.dumps(incidents, ensure_ascii=False)))
     except (OSError, ValueError, KeyError, TypeError, AttributeError, OverflowError) as error:
         raise NoRunFolder(f"{folder}: not a finished run: {error!r}") from error
-    replaced = db.execute("DELETE FROM run WHERE folder = ?", (str(folder),)).rowcount
+    replaced = db.execute(
+        "DELETE FROM run WHERE folder = ? OR (name, begun, host) = (?, ?, ?)",
+        (str(folder), name, info["begun"], info.get("host", "")),
+    ).rowcount
     inserted = db.execute(f"INSERT INTO run VALUES (NULL{', ?' * len(row)})", row)
     db.executemany(
-        "INSERT INTO outage VALUES (?, ?, ?, ?, ?, ?, ?)", [(inserted.lastrowid, *outage_row) for outage_row in outages]
+        "INSERT INTO outage VALUES (?, ?, ?, ?, ?, ?, ?)", [(inserted.lastrowid, *incident) for incident in incidents]
     )
-    if outages and (budget := _budget_s(topology, max(outages, key=lambda outage: outage[2])[1])):
+    if budget := _budget_s(topology, service):
         db.execute("INSERT INTO budget VALUES (?, ?)", (inserted.lastrowid, budget))
     return not replaced
 
 
 def _checked_verdict(folder: Path, saved_hash: str | None) -> Any:
-    """Return the content of a run's verdict.json. A run that was altered is BROKEN, and has no outages."""
+    """Return the content of a run's verdict.json. A run that was altered is BROKEN, and has no incidents."""
     content = read_run_file(folder, "verdict.json")
     verdict = parse_json(content)
     try:
@@ -221,7 +253,7 @@ def _checked_verdict(folder: Path, saved_hash: str | None) -> Any:
             raise AlteredRunError(f"{folder / 'verdict.json'} was changed, and does not match its hash in run.json")
     except AlteredRunError as error:
         figures = dict.fromkeys(verdict["figures"], 0)
-        return {"verdict": Verdict.BROKEN, "reason": error.reason, "outages": [], "figures": figures}
+        return {"verdict": Verdict.BROKEN, "reason": error.reason, "incidents": [], "figures": figures}
     return verdict
 
 
@@ -239,7 +271,7 @@ def _seconds(value: Any) -> float:
 
 
 def _timing(item: dict[str, Any], name_key: str) -> tuple[str, float, float]:
-    """Return the name, the duration and the error bound of an outage or a phase."""
+    """Return the name, the duration and the error bound of an incident or a phase."""
     return str(item[name_key]), _seconds(item["seconds"]), _seconds(item["plus_minus"])
 
 
@@ -259,13 +291,11 @@ def record_new_runs(db: sqlite3.Connection, base: Path | str) -> int:
 
 def runs(db: sqlite3.Connection) -> list[Figures]:
     """Return all runs, oldest first."""
-    phases, is_over = {}, {}
-    for run, raw, finished in db.execute("SELECT run, phases, finished FROM outage ORDER BY run, seconds"):
-        phases[run] = tuple((name, seconds) for name, seconds, _ in json.loads(raw))  # the longest outage comes last
-        is_over[run] = bool(finished)
-    budgets: dict[int, float] = {}
-    with suppress(sqlite3.OperationalError):  # an older file that is opened read-only has no such table
-        budgets = dict(db.execute("SELECT run, seconds FROM budget"))
+    phases, failovers = {}, defaultdict(list)
+    for run, raw, downtime_s, finished in db.execute("SELECT run, phases, seconds, finished FROM outage ORDER BY 1, 3"):
+        phases[run] = tuple((name, seconds) for name, seconds, _ in json.loads(raw))  # the longest incident comes last
+        failovers[run].append(Duration(downtime_s, bool(finished)))
+    budgets = dict(db.execute("SELECT run, seconds FROM budget"))
     names = _SoftwareNames()
     # Virtual time is the same on every host.
     return [
@@ -276,17 +306,18 @@ def runs(db: sqlite3.Connection) -> list[Figures]:
                 driver,
                 "" if driver == VIRTUAL else host,
                 names.of(json.loads(versions)),
+                bool(has_old_definition),
             ),
             begun,
             folder,
             verdict,
             reason,
-            outage,
+            downtime_s,
             plus_minus,
             phases.get(run_id, ()),
             host,
             json.loads(versions),
-            is_over.get(run_id, True),
+            run_failover_time(failovers[run_id], verdict == Verdict.PASS),
             budgets.get(run_id),
         )
         for (
@@ -299,13 +330,14 @@ def runs(db: sqlite3.Connection) -> list[Figures]:
             folder,
             verdict,
             reason,
-            outage,
+            downtime_s,
             plus_minus,
             host,
             versions,
+            has_old_definition,
         ) in db.execute(
             "SELECT id, topology, scenario, origin, driver, begun, folder, verdict, reason, "
-            "outage, plus_minus, host, versions FROM run ORDER BY begun, folder"
+            "outage, plus_minus, host, versions, has_old_definition FROM run ORDER BY begun, folder"
         )
     ]
 
@@ -314,6 +346,11 @@ def _with_examples_row(scenario: str, origin: str, topology: str) -> str:
     """Return ``scenario`` with its Examples row, unless that is just the topology. ``origin`` is pytest's node id."""
     row = origin.partition("[")[2].removesuffix("]")
     return f"{scenario} [{row}]" if row and row != topology else scenario
+
+
+def failover_times(all_runs: Iterable[Figures]) -> list[Duration]:
+    """Return the failover times of the runs that have one."""
+    return [run.failover for run in all_runs if run.failover is not None]
 
 
 def by_series(all_runs: Iterable[Figures]) -> dict[Series, list[Figures]]:
@@ -336,13 +373,19 @@ def load(source: Path | str) -> list[Figures]:
         raise ValueError("this is one run; name a folder of run folders, or a history.sqlite")
     if source.is_dir():
         with closing(sqlite3.connect(":memory:")) as db:
-            db.executescript(_SCHEMA)
+            _prepare(db)
             record_new_runs(db, source)
             return runs(db)
     if not source.exists():
         raise FileNotFoundError(2, "no such history or folder of runs", str(source))
     try:
-        with closing(sqlite3.connect(f"file:{source}?mode=ro", uri=True)) as db:
+        with (
+            closing(sqlite3.connect(f"file:{source}?mode=ro", uri=True)) as file,
+            closing(sqlite3.connect(":memory:")) as db,
+        ):
+            file.execute("SELECT count(*) FROM run")  # fails for any other database
+            file.backup(db)
+            _prepare(db)
             return runs(db)
     except sqlite3.Error as error:
         raise ValueError(f"not a history: {error}") from error

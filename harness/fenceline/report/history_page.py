@@ -5,7 +5,7 @@ from __future__ import annotations
 import math
 import os
 from collections import Counter
-from collections.abc import Callable, Iterable, Sequence
+from collections.abc import Callable, Sequence
 from html import escape
 from itertools import groupby
 from pathlib import Path
@@ -13,9 +13,9 @@ from typing import Any
 from urllib.parse import quote
 
 from fenceline.report.drawing import palette
-from fenceline.report.history import Figures, Series, by_series, versions_text
+from fenceline.report.history import Figures, Series, by_series, failover_times, versions_text
 from fenceline.report.pages import render
-from fenceline.report.stats import distribution
+from fenceline.report.stats import Duration, distribution
 
 #: In px: the width of the pictures and their margins.
 WIDTH, LEFT, RIGHT = 1000, 60, 20
@@ -38,46 +38,39 @@ def history_page(all_runs: Sequence[Figures], base: Path) -> str:
     )
 
 
-def _failover_times(runs: Iterable[Figures]) -> list[float]:
-    """Return the failover times of the runs that have one."""
-    return [run.failover for run in runs if run.failover is not None]
+def _downtime_text(run: Figures, digits: int = 3) -> str:
+    return f"{run.failover.text(digits)} s" if run.failover else ""
 
 
 def _summary(series: Series, runs: list[Figures]) -> list[str]:
-    values = _failover_times(runs)
+    values = failover_times(runs)
     figures = ["", "", "", ""]
-    if values:
+    if any(value.seconds for value in values):
         stats = distribution(values)
-        spread = [f"{stats.median_low:.2f} to {stats.median_high:.2f}", f"{stats.p95:.2f}"] if stats.n > 1 else ["", ""]
-        figures = [f"{stats.median:.2f}", *spread, f"{stats.maximum:.2f}"]
+        spread = [stats.interval_text, stats.text("p95")] if stats.n > 1 else ["", ""]
+        figures = [stats.text("median"), *spread, stats.text("maximum")]
     return [str(series), f"{sum(run.verdict == 'PASS' for run in runs)} of {len(runs)}", *figures]
 
 
 def _section(series: Series, runs: list[Figures], base: Path) -> dict[str, Any]:
     """Return the values that ``history.html.j2`` shows for the ``runs`` of one series."""
-    timed = [run for run in runs if run.outage > 0]
-    values = _failover_times(runs)
+    timed = [run for run in runs if run.downtime_s > 0]
+    values = failover_times(runs)
     summary = ""
     if values:
-        stats = distribution(values)
-        summary = (
-            f"median {stats.median:.2f} s (95 % interval {stats.median_low:.2f} to {stats.median_high:.2f} s), p95 "
-            f"{stats.p95:.2f} s, n={stats.n}"
-            if stats.n > 1
-            else f"{stats.median:.2f} s in the one run"
-        )
+        summary = str(distribution(values)) if len(values) > 1 else f"{values[0].text()} s in the one run"
     return {
         "series": series,
         "counts": Counter(run.verdict for run in runs),
         "runs": runs,
         "summary": summary,
-        "pictures": [_scatter_svg(timed, base), _phases_svg(timed)] if timed else [],
+        "pictures": [_scatter_svg(timed, values, base), _phases_svg(timed)] if timed else [],
         "newest": [
             {
                 "href": _href(run, base),
                 "begun": run.begun,
                 "verdict": run.verdict,
-                "downtime": f"{run.outage:.3f} s ± {run.plus_minus:.3f} s" if run.outage else "",
+                "downtime": f"{_downtime_text(run)} ± {run.plus_minus:.3f} s" if run.downtime_s else "",
                 "reason": run.reason[:160],
             }
             for run in reversed(runs[-50:])
@@ -85,13 +78,13 @@ def _section(series: Series, runs: list[Figures], base: Path) -> dict[str, Any]:
     }
 
 
-def _scatter_svg(runs: list[Figures], base: Path) -> str:
-    """Return an SVG with a dot and an error bar for each run in order, the budget, and the distribution on the right.
+def _scatter_svg(runs: list[Figures], values: list[Duration], base: Path) -> str:
+    """Return an SVG with a dot and an error bar for each run in order, the budget, and the ``values`` on the right.
 
     The scale is logarithmic, because the budget is often many times the failover time.
     """
-    top = max(max(run.outage + run.plus_minus, run.budget or 0.0) for run in runs) * 1.5
-    bottom = max(min(run.outage for run in runs) / 2, top / 1e6)
+    top = max(max(run.downtime_s + run.plus_minus, run.budget or 0.0) for run in runs) * 1.5
+    bottom = max(min(run.downtime_s for run in runs) / 2, top / 1e6)
     plot_right = WIDTH - RIGHT - 110
 
     def y(seconds: float) -> float:
@@ -109,16 +102,16 @@ def _scatter_svg(runs: list[Figures], base: Path) -> str:
         x = LEFT + step * (index + 0.5)
         passed = run.verdict == "PASS"
         fill = "#1b6ca8" if passed else "#ffffff"
-        tip = f"{run.begun}: {run.verdict}, {run.outage:.3f} s ± {run.plus_minus:.3f} s"
+        tip = f"{run.begun}: {run.verdict}, {_downtime_text(run)} ± {run.plus_minus:.3f} s"
         href = _href(run, base)
+        at_most_s = run.downtime_s + run.plus_minus if run.failover and run.failover.is_over else top
         dot = (
             f'<line x1="{x:.1f}" x2="{x:.1f}" '
-            f'y1="{y(run.outage + run.plus_minus):.1f}" y2="{y(run.outage - run.plus_minus):.1f}" stroke="#111"/>'
-            f'<circle cx="{x:.1f}" cy="{y(run.outage):.1f}" r="4" fill="{fill}" stroke="#111">'
+            f'y1="{y(at_most_s):.1f}" y2="{y(run.downtime_s - run.plus_minus):.1f}" stroke="#111"/>'
+            f'<circle cx="{x:.1f}" cy="{y(run.downtime_s):.1f}" r="4" fill="{fill}" stroke="#111">'
             f"<title>{escape(tip)}</title></circle>"
         )
         parts.append(f'<a href="{escape(href)}">{dot}</a>' if href else dot)
-    values = sorted(_failover_times(runs))
     if values:
         stats, x = distribution(values), plot_right + 55
         parts.append(
@@ -128,8 +121,8 @@ def _scatter_svg(runs: list[Figures], base: Path) -> str:
             'stroke="#111" stroke-width="2"><title>median and its 95 % interval</title></line>'
         )
         parts += [
-            f'<circle cx="{x + 28 + 5 * (index % 4)}" cy="{y(value):.1f}" r="2" fill="#444"/>'
-            for index, value in enumerate(values)
+            f'<circle cx="{x + 28 + 5 * (index % 4)}" cy="{y(value.seconds):.1f}" r="2" fill="#444"/>'
+            for index, value in enumerate(sorted(values))
         ]
     parts.append("</svg>")
     return "".join(parts)
@@ -166,7 +159,7 @@ def _day_labels(runs: list[Figures], step: float) -> list[str]:
 
 
 def _phases_svg(runs: list[Figures]) -> str:
-    """Return an SVG with the stacked phases of the longest outage of each of the last 12 runs."""
+    """Return an SVG with the stacked phases of the longest incident of each of the last 12 runs."""
     shown = [run for run in runs if run.phases][-12:]
     if not shown:
         return ""
@@ -175,7 +168,9 @@ def _phases_svg(runs: list[Figures]) -> str:
     names: dict[str, int] = {}
     for row, run in enumerate(shown):
         x, y = float(LEFT), row * STACK_HEIGHT
-        parts.append(f'<text x="{LEFT - 6}" y="{y + 16}" font-size="11" text-anchor="end">{run.outage:.2f} s</text>')
+        parts.append(
+            f'<text x="{LEFT - 6}" y="{y + 16}" font-size="11" text-anchor="end">{_downtime_text(run, 2)}</text>'
+        )
         for index, (name, seconds) in enumerate(run.phases):
             fill, colour = palette.phase_style(name, index)
             width = seconds / widest * (WIDTH - LEFT - RIGHT)

@@ -83,8 +83,8 @@ def _own(run: RunRecord) -> Iterator[tuple[int, str | None, str, str]]:
             yield event.t_ns, None, "warning", f"{verb}: {faults.get(str(event.data.get('id')), '?')}"
         elif not event.data.get("baseline") and (described := _describe(event)):
             yield event.t_ns, event.node, *described
-    for outage in run.judgement.outages:
-        yield outage.start_ns, None, "warning", outage_text(outage)
+    for incident in run.judgement.incidents:
+        yield incident.start_ns, None, "warning", outage_text(incident)
     for result in violations(run.judgement):
         yield result.at_ns or run.history.end_ns, None, "error", violation_text(result)
 

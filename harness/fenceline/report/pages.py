@@ -15,6 +15,7 @@ from jinja2 import Environment, FileSystemLoader, StrictUndefined
 from fenceline.model.verdict import Judgement, Outage, Phase, Verdict
 from fenceline.report.drawing import palette
 from fenceline.report.tables import (
+    detail_text,
     exemption_rows,
     gap_text,
     headline,
@@ -47,7 +48,7 @@ def results_html(judgement: Judgement) -> str:
 
 
 def phases_html(judgement: Judgement) -> str:
-    """Return a styled HTML table for each outage, with its phases, their error bounds and their sum."""
+    """Return a styled HTML table for each incident, with its phases, their error bounds and their sum."""
     return _table("phases", judgement)
 
 
@@ -82,6 +83,7 @@ _ENVIRONMENT = Environment(
 _ENVIRONMENT.filters |= {
     "outage_text": outage_text,
     "exemption_rows": exemption_rows,
+    "detail_text": detail_text,
     "gap_text": gap_text,
     "violations": violations,
     "headline": headline,

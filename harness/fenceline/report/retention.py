@@ -14,7 +14,7 @@ from fenceline.core.interrupts import uninterrupted
 from fenceline.core.lock import try_lock
 from fenceline.core.project import KEEP_DAYS_INI, Project
 from fenceline.model.documents import parse_json
-from fenceline.model.run_folder import read_run_facts, read_run_file, was_renamed, without_repetition
+from fenceline.model.run_folder import original_name, read_run_facts, read_run_file, without_repetition
 from fenceline.model.verdict import Verdict
 
 #: The name of a run's or a campaign's folder: its start time and its title.
@@ -55,7 +55,7 @@ def _runs_in(folder: Path) -> list[Path]:
     """Return the runs in or below ``folder``, or none unless Fenceline made that folder for this user."""
     if not _GENERATED_NAME.fullmatch(folder.name) or folder.is_symlink() or folder.stat().st_uid != os.geteuid():
         return []
-    if was_renamed(folder):  # a name with a suffix such as "-keep" still looks generated
+    if original_name(folder) != folder.name:  # a name with a suffix such as "-keep" still looks generated
         return []
     return [path.parent for path in folder.rglob("run.json") if path.with_name("topology.yaml").exists()]
 

@@ -7,10 +7,38 @@ import random
 import statistics
 from collections import Counter
 from collections.abc import Sequence
-from dataclasses import dataclass
+from dataclasses import asdict, dataclass, replace
 from functools import cache
+from typing import NamedTuple
 
 EXACT_UP_TO = 400  # the rank test is exact up to this product of the sample sizes
+_NEVER_S = 1e12  # longer than any measurement; infinity cannot be interpolated
+
+
+class Duration(NamedTuple):
+    """A measured time, such as a failover time. Unless it ``is_over``, ``seconds`` is only a lower bound."""
+
+    seconds: float
+    is_over: bool = True
+
+    @property
+    def at_most_s(self) -> float:
+        """The seconds, or a value above all measurements for a lower bound."""
+        return self.seconds if self.is_over else _NEVER_S
+
+    def text(self, digits: int = 2) -> str:
+        """Format the seconds without a unit, such as "14.60" or "≥ 30.51"."""
+        return f"{'' if self.is_over else '≥ '}{self.seconds:.{digits}f}"
+
+
+def run_failover_time(failovers: Sequence[Duration], has_passed: bool) -> Duration | None:
+    """Return what a run adds to the statistics: the longest of its ``failovers``, whatever its verdict.
+
+    A run without downtime counts with 0 s if it passed. Otherwise it may have ended early, and the result is None.
+    """
+    if not failovers:
+        return Duration(0.0) if has_passed else None
+    return Duration(max(failover.seconds for failover in failovers), all(failover.is_over for failover in failovers))
 
 
 def percentile(values: Sequence[float], share: float) -> float:
@@ -43,7 +71,10 @@ def bootstrap(values: Sequence[float], seed: int = 1) -> tuple[float, float]:
 
 @dataclass(frozen=True, slots=True)
 class Distribution:
-    """Summary statistics of ``n`` values, in their unit. The median's 95 % confidence interval is given too."""
+    """Summary statistics of ``n`` values, in seconds. The median's 95 % confidence interval is given too.
+
+    ``lower_bounds`` names the statistics that are only lower bounds, because some of the values are.
+    """
 
     n: int
     median: float
@@ -52,18 +83,41 @@ class Distribution:
     maximum: float
     median_low: float
     median_high: float
+    lower_bounds: tuple[str, ...] = ()
+
+    def text(self, name: str, digits: int = 2) -> str:
+        """Format the statistic ``name``, as ``Duration.text`` does."""
+        return Duration(getattr(self, name), name not in self.lower_bounds).text(digits)
+
+    @property
+    def interval_text(self) -> str:
+        """The confidence interval of the median."""
+        return f"{self.text('median_low')} to {self.text('median_high')}"
+
+    def __str__(self) -> str:
+        return (
+            f"n={self.n} median {self.text('median')} s (95 % interval {self.interval_text}), "
+            f"p95 {self.text('p95')} s, {self.text('minimum')} to {self.text('maximum')} s"
+        )
 
 
-def distribution(values: Sequence[float], seed: int = 1) -> Distribution:
-    """Return the summary statistics of ``values``.
+def distribution(durations: Sequence[Duration], seed: int = 1) -> Distribution:
+    """Return the summary statistics of ``durations``.
 
     Raises:
-        ValueError: If ``values`` is empty.
+        ValueError: If ``durations`` is empty.
     """
-    low, high = bootstrap(values, seed=seed)
-    return Distribution(
-        len(values), statistics.median(values), percentile(values, 0.95), min(values), max(values), low, high
-    )
+
+    def summary(values: list[float]) -> Distribution:
+        low, high = bootstrap(values, seed=seed)
+        median = statistics.median(values)
+        return Distribution(len(values), median, percentile(values, 0.95), min(values), max(values), low, high)
+
+    least = summary([duration.seconds for duration in durations])
+    if all(duration.is_over for duration in durations):
+        return least
+    most = asdict(summary([duration.at_most_s for duration in durations]))
+    return replace(least, lower_bounds=tuple(name for name, value in asdict(least).items() if value != most[name]))
 
 
 def cliffs_delta(before: Sequence[float], after: Sequence[float]) -> float:

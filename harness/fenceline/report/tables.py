@@ -13,11 +13,13 @@ from fenceline.core.terminal import printable
 from fenceline.model.verdict import (
     CheckResult,
     ExemptionUse,
+    Incident,
     Judgement,
     Outage,
     Verdict,
     time_scale_text,
 )
+from fenceline.report.stats import Duration
 
 TOLERANCE_S = 0.001  # the largest accepted difference between an outage and the sum of its phases
 TEXT_WIDTH = 110  # columns of the terminal's table
@@ -46,7 +48,7 @@ def shown_seconds(outage: Outage) -> list[float]:
 
 
 def outage_text(outage: Outage) -> str:
-    """Describe an outage, such as "web was down for 14.92 s ± 0.04 s (rs-01 → rs-02)"."""
+    """Describe an incident or one of its outages, such as "web was down for 14.92 s ± 0.04 s (rs-01 → rs-02)"."""
     owners = (
         f" ({outage.owner_before or '?'} → {outage.owner_after or '?'})"
         if (outage.owner_before or outage.owner_after)
@@ -64,6 +66,21 @@ def outage_text(outage: Outage) -> str:
     return f"{when}{outage.service} was down for {outage.seconds:.2f} s ± {outage.plus_minus:.2f} s{scale}{owners}"
 
 
+def detail_text(incident: Incident) -> str:
+    """Describe the reads, the writes and the parts of ``incident``. Return "" for one outage of one kind of request."""
+    details = []
+    if incident.read_s is not None and incident.write_s is not None:
+        so_far = " so far" if incident.end_ns is None else ""
+        details.append(f"reads {incident.read_s:.2f} s, writes {incident.write_s:.2f} s{so_far}")
+    degraded = [outage for outage in incident.outages if outage.failed_share < 1]
+    if (count := len(incident.outages) - len(degraded)) > 1:
+        details.append(f"{count} outages")
+    if length_s := sum(period.seconds / period.failed_share for period in degraded):
+        share = sum(period.seconds for period in degraded) / length_s
+        details.append(f"degraded: {100 * share:.3g} % of the requests failed for {length_s:.2f} s")
+    return "; ".join(details)
+
+
 def routed_texts(judgement: Judgement) -> list[str]:
     """Describe each outage that the client behind a router saw."""
     scale = time_scale_text(judgement.figures.get("time_scale", 1))
@@ -74,41 +91,41 @@ def routed_texts(judgement: Judgement) -> list[str]:
     ]
 
 
-def recovery_point_texts(judgement: Judgement) -> list[str]:
-    """Describe the data loss (RPO) of each database that declares guarantees, beside its longest outage (RTO)."""
-    texts = []
-    for service, point in judgement.figures.get("rpo", {}).items():
-        outages = [outage for outage in judgement.failovers if outage.service == service]
-        rto = f"{max((outage.seconds for outage in outages), default=0.0):.2f} s"
-        rto = f"more than {rto}" if any(outage.end_ns is None for outage in outages) else rto
-        scale = time_scale_text(judgement.figures.get("time_scale", 1))
-        texts.append(
-            unwrapped(f"{service}: RTO {rto}, RPO {point['writes']} writes in {point['seconds']:.2f} s{scale}")
-        )
-    return texts
+def data_loss_texts(judgement: Judgement) -> list[str]:
+    """Describe the data loss of each database that declares guarantees."""
+    scale = time_scale_text(judgement.figures.get("time_scale", 1))
+    return [
+        unwrapped(f"{service}: data loss {loss['writes']} writes in {loss['seconds']:.2f} s{scale}")
+        for service, loss in judgement.figures.get("data_loss", {}).items()
+    ]
 
 
-def worst_failover(judgement: Judgement) -> Outage | None:
-    """Return the longest outage, or None. One that never ended counts as the longest.
+def failover_durations(judgement: Judgement) -> list[Duration]:
+    """Return the downtime of each failover."""
+    return [Duration(incident.seconds, incident.end_ns is not None) for incident in judgement.failovers]
 
-    Outages that began while the remaining faults were healed, at the end of the scenario, do not count.
-    """
-    return max(judgement.failovers, key=lambda outage: (outage.end_ns is None, outage.seconds), default=None)
+
+def redundancy_duration(judgement: Judgement) -> Duration | None:
+    """Return the time without redundancy, or None if it was never lost."""
+    redundancy = judgement.figures.get("redundancy")
+    return Duration(redundancy["seconds"], redundancy["restored_s"] is not None) if redundancy else None
+
+
+def worst_failover(judgement: Judgement) -> Incident | None:
+    """Return the failover with the most downtime, or None. One that never ended counts as the worst."""
+    return max(judgement.failovers, key=lambda incident: (incident.end_ns is None, incident.seconds), default=None)
 
 
 def headline(judgement: Judgement, has_client: bool = True) -> str:
-    """Summarise the failover time in one line: the worst outage and the number of others.
+    """Summarise the failover time in one line: the worst incident and the number of others.
 
     Pass ``has_client=False`` if no client probed, because "no outage" would then be misleading.
     """
     worst = worst_failover(judgement)
-    degraded = max(judgement.degraded, key=lambda period: period.seconds, default=None)
-    if degraded and (worst is None or (worst.end_ns is not None and worst.seconds < degraded.seconds)):
-        return str(degraded)
     if worst is None:
         return "no outage was seen by the client" if has_client else "no client probed: outages are unknown"
     more = len(judgement.failovers) - 1
-    return outage_text(worst) + (f", and {more} more outage{'s' if more > 1 else ''}" if more else "")
+    return outage_text(worst) + (f", and {more} more incident{'s' if more > 1 else ''}" if more else "")
 
 
 def violations(judgement: Judgement) -> list[CheckResult]:
@@ -188,23 +205,23 @@ def gap_text(outage: Outage) -> str:
     return f"The phases do not add up: they miss the outage by {gap:+.3f} s." if gap else ""
 
 
-def outages_text(judgement: Judgement, limit: int = 4) -> str:
-    """Return one line for each of the ``limit`` longest outages, with its phases."""
-    if not judgement.outages and not judgement.degraded:
-        return "\n".join([headline(judgement), *_longest_routed(judgement, limit), *recovery_point_texts(judgement)])
-    outages = [gap for gap in judgement.outages if not any(period.includes(gap) for period in judgement.degraded)]
-    longest = sorted(outages, key=lambda outage: -outage.seconds)[:limit]
-    lines = [unwrapped(str(period)) for period in judgement.degraded[:limit]]
-    for outage in (outage for outage in outages if outage in longest):
+def downtime_text(judgement: Judgement, limit: int = 4) -> str:
+    """Describe each of the ``limit`` worst incidents, with its phases and its detail."""
+    incidents = judgement.incidents
+    worst = sorted(incidents, key=lambda incident: (incident.end_ns is not None, -incident.seconds))[:limit]
+    lines = [] if incidents else [headline(judgement)]
+    for incident in (incident for incident in incidents if incident in worst):
         parts = [
             f"{unwrapped(phase.name)} {seconds:.2f}"
-            for phase, seconds in zip(outage.phases, shown_seconds(outage), strict=True)
+            for phase, seconds in zip(incident.phases, shown_seconds(incident), strict=True)
             if seconds
         ]
-        lines.append(unwrapped(outage_text(outage)) + (f": {' + '.join(parts)}" if parts else ""))
-    if len(outages) > limit:
-        lines.append(f"and {len(outages) - limit} shorter")
-    return "\n".join([*lines, *_longest_routed(judgement, limit), *recovery_point_texts(judgement)])
+        lines.append(unwrapped(outage_text(incident)) + (f": {' + '.join(parts)}" if parts else ""))
+        if detail := detail_text(incident):
+            lines.append(f"  {detail}")
+    if len(incidents) > limit:
+        lines.append(f"and {len(incidents) - limit} shorter")
+    return "\n".join([*lines, *_longest_routed(judgement, limit), *data_loss_texts(judgement)])
 
 
 def _longest_routed(judgement: Judgement, limit: int) -> list[str]:

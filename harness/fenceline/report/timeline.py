@@ -28,25 +28,24 @@ PNG_ZOOM = 1.5
 SVG_FILE, PNG_FILE = "timeline.svg", "timeline.png"
 
 
-def timeline_svg(events: Iterable[Event], topology: Topology | None, judgement: Judgement) -> str:
-    """Return the timeline of a run as an SVG document. Without a ``topology``, the lanes come from the log alone."""
-    ordered = lanes.in_order(events)
-    history = None if topology is None else History(ordered, topology)
+def timeline_svg(events: Iterable[Event], topology: Topology, judgement: Judgement) -> str:
+    """Return the timeline of a run as an SVG document."""
+    history = History(events, topology)
+    ordered = list(history.events)
     ready_ns = next((event.t_ns for event in ordered if event.kind == "ready"), 0)
     frame = Frame(lanes.window_of(ordered, judgement), ready_ns)
     title = _draw_header(frame, ordered, topology, judgement)
     frame.plot_top = frame.y
     _draw_results(frame, judgement)
-    _draw_faults(frame, ordered)
-    for outage in judgement.outages:
-        _draw_outage_edges(frame, outage)
-    _draw_outages(frame, judgement)
+    _draw_faults(frame, history)
+    for incident in judgement.incidents:
+        _draw_outage_edges(frame, incident)
+    _draw_incidents(frame, judgement)
     for service in lanes.services_in_log(ordered, topology):
-        draw_client(frame, ordered, service, lanes.lost_writes(history, judgement, service) if history else [])
-    overlaps = lanes.overlaps(history, judgement) if history else {}
+        draw_client(frame, ordered, service, lanes.lost_writes(history, judgement, service))
+    overlaps = lanes.overlaps(history, judgement)
     for node, is_member in lanes.shown_nodes(ordered, topology):
-        resources = lanes.resource_lanes(ordered, topology) if is_member else []
-        draw_node(frame, ordered, node, resources, is_member, overlaps)
+        draw_node(frame, history, node, is_member, overlaps)
     _draw_axis(frame)
     _draw_legend(frame)
     return frame.document(title, palette.DEFINITIONS)
@@ -80,7 +79,7 @@ def _can_write_text() -> bool:
     return bytes(with_text) != bytes(resvg_py.svg_to_bytes(svg_string=probe % ""))
 
 
-def _draw_header(frame: Frame, events: list[Event], topology: Topology | None, judgement: Judgement) -> str:
+def _draw_header(frame: Frame, events: list[Event], topology: Topology, judgement: Judgement) -> str:
     canvas, scenario = frame.canvas, lanes.scenario_of(events)
     name = clean(scenario.get("name") or "run without a scenario")
     badge = str(judgement.verdict)
@@ -91,7 +90,7 @@ def _draw_header(frame: Frame, events: list[Event], topology: Topology | None, j
     canvas.text(left + badge_width / 2, 32, badge, 16, bold=True, anchor="middle", fill=colour)
     canvas.text(16, 33, fit(name, left - 32, 19, bold=True), 19, bold=True)
     parts = [clean(scenario["feature"])] if scenario.get("feature") else []
-    parts += [f"topology {topology.name}"] if topology else []
+    parts += [f"topology {topology.name}"]
     parts += [f"seed {scenario['seed']}"] if scenario.get("seed") is not None else []
     frame.y = 53
     if parts:
@@ -149,9 +148,9 @@ def _flag_text(result: CheckResult) -> str:
     return str(result.verdict) if result.verdict is not Verdict.PASS else "violated"
 
 
-def _draw_faults(frame: Frame, events: list[Event]) -> None:
-    """Draw each fault as a band behind all lanes from its injection to its healing, and as a labelled bar."""
-    spans = [span for span in lanes.fault_spans(events, frame.window.log_end_ns) if frame.window.has(span)]
+def _draw_faults(frame: Frame, history: History) -> None:
+    """Draw each fault as a band behind all lanes while it is active, and as a labelled bar."""
+    spans = [span for span in lanes.fault_spans(history) if frame.window.has(span)]
     if not spans:
         return
     frame.lane_name("faults", bold=True)
@@ -198,26 +197,27 @@ def _draw_outage_edges(frame: Frame, outage: Outage) -> None:
             frame.tall_line(frame.x(t_ns), palette.OUTAGE_EDGE, stroke_width=1.0, stroke_dasharray="6 3")
 
 
-def _draw_outages(frame: Frame, judgement: Judgement) -> None:
-    """Draw each outage as a bar divided into phases, with the sum of the phases below it."""
-    for service in dict.fromkeys(outage.service for outage in judgement.outages):
-        outages = [outage for outage in judgement.outages if outage.service == service]
+def _draw_incidents(frame: Frame, judgement: Judgement) -> None:
+    """Draw each outage as a bar divided into phases, with the sum of each incident's phases below."""
+    for service in dict.fromkeys(incident.service for incident in judgement.incidents):
+        incidents = [incident for incident in judgement.incidents if incident.service == service]
         frame.lane_name(f"outage {service}", bold=True)
-        for outage in outages:
-            _draw_outage_bar(frame, outage)
+        for incident in incidents:
+            for outage in incident.outages:
+                _draw_outage_bar(frame, outage, outage_text(incident))
         frame.end_lane(25)
-        split = [outage for outage in outages if outage.phases]
-        summed = sorted(split, key=lambda outage: -outage.seconds)[:MAX_OUTAGE_SUMS]
-        for outage in sorted(summed, key=lambda outage: outage.start_ns):
-            _draw_phase_sum(frame, outage)
+        split = [incident for incident in incidents if incident.phases]
+        summed = sorted(split, key=lambda incident: -incident.seconds)[:MAX_OUTAGE_SUMS]
+        for incident in sorted(summed, key=lambda incident: incident.start_ns):
+            _draw_phase_sum(frame, incident)
         if len(split) > len(summed):
             frame.canvas.text(
-                LEFT, frame.y + 10, f"the {len(summed)} longest of {len(split)} outages", 11, **frame.HALO
+                LEFT, frame.y + 10, f"the {len(summed)} longest of {len(split)} incidents", 11, **frame.HALO
             )
             frame.end_lane(15)
 
 
-def _draw_outage_bar(frame: Frame, outage: Outage) -> None:
+def _draw_outage_bar(frame: Frame, outage: Outage, tip: str) -> None:
     end_ns = frame.window.end_ns if outage.end_ns is None else outage.end_ns
     left, right = frame.x(outage.start_ns), max(frame.x(end_ns), frame.x(outage.start_ns) + 2)
     frame.canvas.rect(
@@ -228,14 +228,11 @@ def _draw_outage_bar(frame: Frame, outage: Outage) -> None:
         "#ffffff",
         stroke=palette.OUTAGE_EDGE,
         stroke_dasharray="3 2" if outage.end_ns is None else None,
-        tip=outage_text(outage),
+        tip=tip,
     )
-    at_ns = float(outage.start_ns)
-    for index, phase in enumerate(outage.phases):
+    for index, (phase, from_ns, to_ns) in enumerate(lanes.phase_times(outage)):
         fill, colour = palette.phase_style(phase.name, index)
-        begin = frame.x(at_ns)
-        at_ns += phase.seconds * lanes.SECOND
-        width = frame.x(at_ns) - begin
+        begin, width = frame.x(from_ns), frame.x(to_ns) - frame.x(from_ns)
         if width <= 0:
             continue
         frame.canvas.rect(
@@ -343,7 +340,7 @@ def _draw_legend(frame: Frame) -> None:
         "✕ BMC failed",
         "▲ gratuitous ARP",
         "▼ a check was decided",
-        "┆ an outage begins, ends",
+        "┆ an incident begins, ends",
     ):
         frame.canvas.text(x, frame.y + 9.5, label, size)
         x += text_width(label, size) + 24

@@ -11,13 +11,14 @@ import re
 from collections import defaultdict
 from collections.abc import Generator, Iterable
 from dataclasses import dataclass
-from typing import Literal, cast
+from typing import Literal
 
 import pytest
 
+from fenceline.report.stats import Duration, percentile, run_failover_time
 from fenceline.scenario.names import GATE
 from fenceline.scenario.options import option
-from fenceline.scenario.result_output import NEVER_S, OUTAGE_PROPERTY
+from fenceline.scenario.result_output import reported_failover_times
 
 _TAG, _OPTION = r"p([1-9]\d?)\((\d+(?:\.\d+)?)s\)", r"p([1-9]\d?)=(\d+(?:\.\d+)?)s?"
 
@@ -43,23 +44,20 @@ class Gate:
         """The fewest runs of which one is expected to be above the percentile: 20 for p95."""
         return math.ceil(100 / (100 - self.percent))
 
-    def check(self, times_s: list[float], not_passed: int) -> tuple[bool, str]:
-        """Return whether the gate is met, and why. ``times_s`` has the longest outage of each run that passed."""
+    def check(self, times: list[Duration], unmeasured: int) -> tuple[bool, str]:
+        """Return whether the gate is met, and why. ``unmeasured`` further runs failed without a failover time."""
         from fenceline.report.allure_metadata import GATE_MISSED
-        from fenceline.report.stats import percentile
 
-        name = f"p{self.percent} of {len(times_s)} runs"
-        if not_passed:
-            return False, f"UNKNOWN: {name} says nothing, because {not_passed} further runs did not pass"
-        if len(times_s) < self.min_runs:
+        name = f"p{self.percent} of {len(times)} runs"
+        if unmeasured:
+            return False, f"UNKNOWN: {name} says nothing, because {unmeasured} further runs measured no failover time"
+        if len(times) < self.min_runs:
             return False, f"UNKNOWN: {name} says nothing; it needs {self.min_runs}"
-        if NEVER_S in times_s:
-            return (
-                False,
-                f"{GATE_MISSED}: the service never came back in {times_s.count(NEVER_S)} of {len(times_s)} runs",
-            )
-        seconds = percentile(times_s, self.percent / 100)
-        text = f"{name} is {seconds:.2f} s, and may be at most {self.limit_s:g} s"
+        seconds = percentile([time.seconds for time in times], self.percent / 100)
+        is_exact = seconds == percentile([time.at_most_s for time in times], self.percent / 100)
+        text = f"{name} is {Duration(seconds, is_exact).text()} s, and may be at most {self.limit_s:g} s"
+        if unfinished := sum(not time.is_over for time in times):
+            return False, f"{GATE_MISSED}: the service never came back in {unfinished} of {len(times)} runs; {text}"
         return (True, text) if seconds <= self.limit_s else (False, f"{GATE_MISSED}: {text}")
 
 
@@ -84,8 +82,8 @@ class GateChecker:
     """A pytest plugin that collects the failover times, wherever the scenarios ran, and reports each gate."""
 
     def __init__(self) -> None:
-        self._times_s: dict[tuple[str, Gate], list[float]] = defaultdict(list)
-        self._not_passed: dict[tuple[str, Gate], int] = defaultdict(int)
+        self._times: dict[tuple[str, Gate], list[Duration]] = defaultdict(list)
+        self._unmeasured: dict[tuple[str, Gate], int] = defaultdict(int)
         self._lines: list[str] = []
 
     @staticmethod
@@ -95,24 +93,24 @@ class GateChecker:
             item.keywords.update(dict.fromkeys(map(str, gates_of(item)), True))
 
     def pytest_runtest_logreport(self, report: pytest.TestReport) -> None:
-        """Record the longest outage of a run. A run without an outage counts with 0 s."""
+        """Record the failover time of a run."""
         gates = list(filter(None, map(Gate.parse, report.keywords)))
         if not gates or report.skipped or not (report.when == "call" or (report.when == "setup" and report.failed)):
             return
         from fenceline.model.run_folder import without_repetition
 
-        outages = [cast(tuple, value)[2] for name, value in report.user_properties if name == OUTAGE_PROPERTY]
+        time = run_failover_time([time for _, time in reported_failover_times(report)], report.passed)
         for gate in gates:
             key = without_repetition(report.nodeid), gate
-            self._times_s[key] += (outages[-1:] or [0.0]) if report.passed else []
-            self._not_passed[key] += report.failed
+            self._times[key] += [time] if time else []
+            self._unmeasured[key] += time is None
 
     @pytest.hookimpl(wrapper=True)
     def pytest_runtestloop(self, session: pytest.Session) -> Generator[None, object, object]:
         """Report the gates after the last scenario."""
         result = yield
-        for (test, gate), times_s in sorted(self._times_s.items()):
-            is_met, text = gate.check(times_s, self._not_passed[test, gate])
+        for (test, gate), times in sorted(self._times.items()):
+            is_met, text = gate.check(times, self._unmeasured[test, gate])
             self._lines.append(f"{test}: {text}")
             _report(session.config, f"{test} p{gate.percent} at most {gate.limit_s:g} s", is_met, text)
         return result

@@ -16,6 +16,7 @@ import pytest
 from fenceline.core.errors import FencelineError, RunStopped
 from fenceline.core.terminal import printable, printable_stream
 from fenceline.model.verdict import Judgement, Verdict, time_scale_text
+from fenceline.report.stats import Duration, distribution, run_failover_time
 from fenceline.scenario.names import example_row
 from fenceline.scenario.options import option
 
@@ -24,8 +25,8 @@ if TYPE_CHECKING:
 
     from fenceline.scenario.context import ScenarioContext
 
-OUTAGE_PROPERTY = "fenceline_outage_s"  # the test property that carries a scenario's outage, also from an xdist worker
-NEVER_S = 1e9  # stands for the length of an outage that did not end
+#: The test property that carries (test id, title, seconds, is over) of a run, also from an xdist worker.
+FAILOVER_PROPERTY = "fenceline_failover_time"
 FAILURE_TEXT = pytest.StashKey[str]()  # why the scenario did not pass
 
 
@@ -76,10 +77,10 @@ def report_result(item: pytest.Function, context: ScenarioContext, judgement: Ju
     from fenceline.report.explanation.terminal import failure_text
     from fenceline.report.run_page import write_run_files
     from fenceline.report.run_record import load_run_record
-    from fenceline.report.tables import closing_text, exemptions_text, outages_text, unwrapped
+    from fenceline.report.tables import closing_text, downtime_text, exemptions_text, unwrapped
 
     folder = context.run.folder
-    details = () if failed else (outages_text(judgement), exemptions_text(judgement), closing_text(judgement))
+    details = () if failed else (downtime_text(judgement), exemptions_text(judgement), closing_text(judgement))
     lines = [unwrapped(f"verdict {judgement.verdict}: {judgement.reason}"), *details, f"run folder: {folder}"]
     text = "\n".join(filter(None, lines))
     if judgement.verdict is Verdict.PASS:
@@ -122,35 +123,29 @@ def failover_times(reports: Iterable[pytest.TestReport], seed: int) -> list[str]
 
     Each Examples row and topology counts separately. ``seed`` seeds the confidence intervals.
     """
-    samples: dict[tuple[str, str], list[float]] = {}
+    samples: dict[tuple[str, str], list[Duration]] = {}
     for report in reports:
-        for name, value in report.user_properties:
-            if name == OUTAGE_PROPERTY:
-                test, title, seconds = cast(tuple[str, str, float], value)
-                samples.setdefault((test, title), []).extend([seconds] if seconds < NEVER_S else [])
-    repeated = [(title, values) for (_, title), values in samples.items() if len(values) > 1]
-    if not repeated:
-        return []
-    from fenceline.report.stats import distribution
+        for scenario, time in reported_failover_times(report):
+            samples.setdefault(scenario, []).append(time)
+    return [
+        f"{title}: {distribution(times, seed=seed)}"
+        for (_, title), times in samples.items()
+        if len(times) > 1 and any(time.seconds for time in times)
+    ]
 
-    lines = []
-    for title, values in repeated:
-        stats = distribution(values, seed=seed)
-        lines.append(
-            f"{title}: n={stats.n} median {stats.median:.2f} s (95 % interval {stats.median_low:.2f} to "
-            f"{stats.median_high:.2f}), p95 {stats.p95:.2f} s, {stats.minimum:.2f} to {stats.maximum:.2f} s"
-        )
-    return lines
+
+def reported_failover_times(report: pytest.TestReport) -> list[tuple[tuple[str, str], Duration]]:
+    """Return ((test id, title), failover time) for each run in ``report`` that measured one."""
+    values = [cast(tuple, value) for name, value in report.user_properties if name == FAILOVER_PROPERTY]
+    return [((test, title), Duration(*time)) for test, title, *time in values]
 
 
 def _record_measurements(item: pytest.Function, context: ScenarioContext, judgement: Judgement) -> None:
     """Record the run in the history, and its longest failover for the terminal summary."""
-    from fenceline.report.tables import worst_failover
+    from fenceline.report.tables import failover_durations
 
-    outage = worst_failover(judgement)
-    if judgement.verdict is Verdict.PASS and outage is not None:
-        seconds = NEVER_S if outage.end_ns is None else outage.seconds
-        item.user_properties.append((OUTAGE_PROPERTY, (item.nodeid.partition("[")[0], _title(item, context), seconds)))
+    if time := run_failover_time(failover_durations(judgement), judgement.verdict is Verdict.PASS):
+        item.user_properties.append((FAILOVER_PROPERTY, (item.nodeid.partition("[")[0], _title(item, context), *time)))
     record_in_history(item.config, context.run.folder, context.progress)
 
 

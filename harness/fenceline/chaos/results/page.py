@@ -13,6 +13,7 @@ from fenceline.model.documents import parse_yaml
 from fenceline.report.chaos_page import EpisodeRow, FindingRow, chaos_page, picture_of
 from fenceline.report.coverage import coverage_svg, coverage_text
 from fenceline.report.run_page import PAGE
+from fenceline.report.stats import Duration
 
 
 def campaign_page(summary: CampaignSummary, history: ChaosHistory, folder: Path) -> str:
@@ -66,7 +67,7 @@ def _episode_row(summary: CampaignSummary, episode: Episode, folder: Path) -> Ep
     )
 
 
-def _time_series(summary: CampaignSummary, history: ChaosHistory) -> list[tuple[str, list[float], list[float]]]:
+def _time_series(summary: CampaignSummary, history: ChaosHistory) -> list[tuple[str, list[Duration], list[Duration]]]:
     """Return (title, seconds in this campaign, seconds in earlier ones) for failovers and recoveries, by topology."""
     series = []
     begun = min((episode.begun for episode in summary.episodes), default="")
@@ -77,13 +78,11 @@ def _time_series(summary: CampaignSummary, history: ChaosHistory) -> list[tuple[
             if episode.topology == topology and episode.outcome is not None
         ]
         earlier = history.failovers(topology, begun)
-        series.append(
-            (f"{topology}: failover", [seconds for outcome in outcomes for seconds in outcome.failovers_s], earlier)
-        )
+        series.append((f"{topology}: failover", [time for outcome in outcomes for time in outcome.failovers], earlier))
         series.append(
             (
                 f"{topology}: without redundancy",
-                [outcome.redundancy_s for outcome in outcomes if outcome.redundancy_s is not None],
+                [outcome.redundancy for outcome in outcomes if outcome.redundancy is not None],
                 [],
             )
         )

@@ -38,7 +38,7 @@ from fenceline.core.wait import Deadline
 from fenceline.host.process import signal_child
 from fenceline.report.untrusted import import_allure_results
 from fenceline.scenario.feature_file import FeatureFile
-from fenceline.scenario.result_output import OUTAGE_PROPERTY
+from fenceline.scenario.result_output import FAILOVER_PROPERTY
 
 #: The maximum number of scenarios in one job. A job is repeated if its worker is lost.
 BATCH_SIZE = 6
@@ -148,7 +148,7 @@ def pytest_runtest_logreport(report: pytest.TestReport) -> None:
         fields |= {
             "longrepr": report.longrepr if isinstance(report.longrepr, tuple) else report.longreprtext,
             "wasxfail": getattr(report, "wasxfail", None),
-            "figures": [value for name, value in report.user_properties if name == OUTAGE_PROPERTY],
+            "figures": [value for name, value in report.user_properties if name == FAILOVER_PROPERTY],
         }
         with open(path, "a") as file:
             file.write(json.dumps(fields, ensure_ascii=False).encode(errors="replace").decode() + "\n")
@@ -164,7 +164,7 @@ _Seconds = Annotated[float, Field(ge=0, le=1e9)]
 class _Report(BaseModel):
     """One phase of a scenario, as ``pytest_runtest_logreport`` wrote it on a worker.
 
-    ``figures`` holds the measured outages, each as (test id, title, seconds).
+    ``figures`` holds the values of ``FAILOVER_PROPERTY``.
     """
 
     nodeid: str
@@ -174,7 +174,7 @@ class _Report(BaseModel):
     sections: list[tuple[_Text, _Text]] = []
     duration: _Seconds = 0.0
     wasxfail: _Text | None = None
-    figures: list[tuple[_Text, _Text, _Seconds]] = []
+    figures: list[tuple[_Text, _Text, _Seconds, bool]] = []
 
     def for_item(self, item: pytest.Item) -> pytest.TestReport:
         """Return it as pytest's own report of ``item``."""
@@ -194,7 +194,7 @@ class _Report(BaseModel):
             self.when,
             self.sections,
             self.duration,
-            user_properties=[(OUTAGE_PROPERTY, figure) for figure in self.figures],
+            user_properties=[(FAILOVER_PROPERTY, figure) for figure in self.figures],
             **extra,
         )
 

@@ -67,10 +67,12 @@ def compare(args: argparse.Namespace) -> int:
         except (OSError, ValueError) as error:
             raise NoHistoryError(f"{source}: {getattr(error, 'strerror', None) or error}") from error
     before, after = sides
+    if outdated := sum(run.series.has_old_definition for run in before + after):
+        log_progress(f"{outdated} runs are left out, because their downtime ignores writes: run their scenarios again")
     comparisons = [
         comparison
         for comparison in compare_figures(before, after, any_host=args.any_host)
-        if comparison.before is not None or comparison.after is not None
+        if any(stats and stats.maximum for stats in (comparison.before, comparison.after))
     ]
     if not comparisons:
         log_progress(
@@ -86,7 +88,7 @@ def compare(args: argparse.Namespace) -> int:
     if slower:
         log_progress(f"slower: {', '.join(comparison.series.scenario for comparison in slower)}")
     elif all(comparison.outcome == "too few" for comparison in comparisons):
-        log_progress("too few runs to compare: each side needs at least 4 that passed (pytest --repeat)")
+        log_progress("too few runs to compare: each side needs at least 4 with a failover time (pytest --repeat)")
         return 3
     return int(bool(slower))
 

@@ -1,4 +1,4 @@
-"""The data that the lanes (rows) of the timeline picture show, read from the event log.
+"""The data that the lanes (rows) of the timeline picture show: the judge's intervals, with labels.
 
 Nothing is drawn here. All times are nanoseconds on the run's clock.
 """
@@ -6,17 +6,22 @@ Nothing is drawn here. All times are nanoseconds on the run's clock.
 from __future__ import annotations
 
 from collections import defaultdict
-from collections.abc import Iterable, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass
-from itertools import permutations
+from itertools import groupby, pairwise, permutations
 
 from fenceline.core.clock import SECOND
+from fenceline.judge.timeline import intervals
+from fenceline.judge.timeline.events import Drbd, LinkChange, PowerOff, View
+from fenceline.judge.timeline.fault_records import fault_records
 from fenceline.judge.timeline.history import History
+from fenceline.judge.timeline.intervals import FOREVER, Key
+from fenceline.judge.timeline.node_states import ON, POWER, QUORUM
 from fenceline.judge.timeline.records import lost_records
-from fenceline.judge.timeline.resources import addresses, exclusive_mounts
-from fenceline.model.event import DECISION_SOURCE, Event
+from fenceline.judge.timeline.resources import addresses, all_resource_keys, exclusive_mounts
+from fenceline.model.event import Event
 from fenceline.model.topology import Topology
-from fenceline.model.verdict import CheckResult, Judgement
+from fenceline.model.verdict import CheckResult, Judgement, Outage, Phase
 
 LONG_LOG_S = 30.0  # a longer log is cropped to its interesting part
 WRITES_APART_S = 0.5  # writes at most this far apart are drawn as one bar
@@ -35,7 +40,7 @@ class Span:
 
 @dataclass(frozen=True, slots=True)
 class FaultSpan:
-    """The time during which a fault was active. ``healed`` is false if the log ends before it was healed."""
+    """The time during which a fault was active. ``healed`` is false if it lasted to the end of the log."""
 
     fault: str
     targets: tuple[str, ...]
@@ -68,11 +73,6 @@ class Window:
         return (t_ns - self.zero_ns) / SECOND
 
 
-def in_order(events: Iterable[Event]) -> list[Event]:
-    """Return ``events`` in time order, without the stack's decisions. Equal timestamps keep their log order."""
-    return sorted((event for event in events if event.source != DECISION_SOURCE), key=lambda event: event.t_ns)
-
-
 def is_flagged(result: CheckResult) -> bool:
     """Return whether the timeline marks ``result``: it did not pass, or is an expected violation."""
     return not result.found_nothing or result.is_expected_violation
@@ -82,14 +82,14 @@ def window_of(events: Sequence[Event], judgement: Judgement) -> Window:
     """Return the part of the sorted ``events`` to show.
 
     A short log is shown in full. A long one is shown from 5 s before the first fault to 5 s after the last recovery.
-    Violations and outages are always included.
+    Violations and incidents are always included.
     """
     if not events:
         return Window(0, 0, SECOND, SECOND)
     zero, end = events[0].t_ns, max(events[-1].t_ns, events[0].t_ns + SECOND)
     moments = [event.t_ns for event in events if event.kind.startswith("fault.")]
-    for outage in judgement.outages:
-        moments += [outage.start_ns, end if outage.end_ns is None else outage.end_ns]
+    for incident in judgement.incidents:
+        moments += [incident.start_ns, end if incident.end_ns is None else incident.end_ns]
     moments += [result.at_ns for result in judgement.results if result.at_ns is not None and is_flagged(result)]
     if not moments or end - zero <= LONG_LOG_S * SECOND:
         return Window(zero, zero, end, end)
@@ -104,134 +104,93 @@ def scenario_of(events: Iterable[Event]) -> dict[str, object]:
     return next((event.data for event in events if event.kind == "scenario.begin"), {})
 
 
-class _Tracker:
-    """Collects the spans of one lane. ``set`` ends the previous span, and the state None means unknown."""
+def phase_times(outage: Outage) -> Iterator[tuple[Phase, int, int]]:
+    """Yield (phase, start, end) for each phase of ``outage``. A degraded period is longer than its downtime."""
+    end_ns = outage.start_ns
+    for phase in outage.phases:
+        start_ns, end_ns = end_ns, end_ns + round(phase.seconds / outage.failed_share * SECOND)
+        yield phase, start_ns, end_ns
 
-    def __init__(self) -> None:
-        self.spans: list[Span] = []
-        self._open: tuple[int, str, str] | None = None
 
-    def set(self, t_ns: int, state: str | None, label: str = "") -> None:
-        if self._open is not None:
-            start, old, old_label = self._open
-            if (old, old_label) == (state, label):
-                return
-            if t_ns > start:
-                self.spans.append(Span(start, t_ns, old, old_label))
-        self._open = None if state is None else (t_ns, state, label)
-
-    def done(self, end_ns: int) -> list[Span]:
+def _labelled(history: History, changes: Iterable[tuple[int, str, str]], until_ns: int = FOREVER) -> list[Span]:
+    """Return a span from each of the ``changes`` (time, state, label) to the next. The state "" is not shown."""
+    distinct = [next(same) for _, same in groupby(changes, lambda change: change[1:])]
+    return [
         # A state that begins with the very last event must still be visible.
-        self.set(max(end_ns, self._open[0] + 1) if self._open else end_ns, None)
-        return self.spans
+        Span(start_ns, min(end_ns, max(history.log_end_ns, start_ns + 1)), state, label)
+        for (start_ns, state, label), (end_ns, _, _) in pairwise([*distinct, (until_ns, "", "")])
+        if state and end_ns > start_ns
+    ]
 
 
-def power_spans(events: Sequence[Event], node: str, end_ns: int) -> list[Span]:
+def _shown(history: History, span: intervals.Span, state: str, label: str = "") -> list[Span]:
+    return _labelled(history, [(span.start_ns, state, label)], span.end_ns)
+
+
+def power_spans(history: History, node: str) -> list[Span]:
     """Return the "on", "paused" and "off" spans of ``node``. The label of an "off" span gives the reason."""
-    tracker = _Tracker()
-    for event in events:
-        if event.node != node:
-            continue
-        if event.kind in ("power.on", "power.resumed"):
-            tracker.set(event.t_ns, "on")
-        elif event.kind == "power.paused":
-            tracker.set(event.t_ns, "paused", "paused")
-        elif event.kind == "power.off":
-            why = event.data.get("why")
-            tracker.set(event.t_ns, "off", f"off ({why})" if why else "off")
-    return tracker.done(end_ns)
+    spans = []
+    for held in history.held(POWER, node):
+        state, event = str(held.value), held.start.event
+        why = f" ({event.why})" if isinstance(event, PowerOff) and event.why else ""
+        spans += _shown(history, held.span, state, "" if state == ON else state + why)
+    return spans
 
 
-def link_spans(events: Sequence[Event], node: str, end_ns: int) -> list[Span]:
+def link_spans(history: History, node: str) -> list[Span]:
     """Return the "cut" spans in which any link of ``node`` was down. The label names the networks."""
-    tracker = _Tracker()
-    cut: list[str] = []
-    for event in events:
-        if event.node != node or event.kind not in ("link.down", "link.up"):
-            continue
-        network = str(event.data.get("network", "?"))
-        cut = [name for name in cut if name != network] + ([network] if event.kind == "link.down" else [])
-        tracker.set(event.t_ns, "cut" if cut else None, f"{', '.join(cut)} cut" if cut else "")
-    return tracker.done(end_ns)
+    changes = history.of(LinkChange, node)
+    cuts = {name: history.cable_cuts(node, name) for name in dict.fromkeys(change.network for change in changes)}
+
+    def state_at(ns: int) -> tuple[int, str, str]:
+        names = ", ".join(name for name, spans in cuts.items() if any(span.holds_at(ns) for span in spans))
+        return ns, names and "cut", f"{names} cut"
+
+    return _labelled(history, (state_at(change.t_ns) for change in changes))
 
 
-def _resets_agent_state(event: Event, node: str) -> bool:
-    """Return whether ``event`` invalidates the guest agent's reports: it restarted, or its machine stopped."""
-    return event.node == node and event.kind in ("agent.start", "power.off")
-
-
-def quorum_spans(events: Sequence[Event], node: str, end_ns: int) -> list[Span]:
+def quorum_spans(history: History, node: str) -> list[Span]:
     """Return the "quorate" and "inquorate" spans as ``node`` saw them. The label names the members."""
-    tracker = _Tracker()
-    for event in events:
-        if _resets_agent_state(event, node):
-            tracker.set(event.t_ns, None)
-        elif event.kind == "quorum" and event.node == node:
-            members = [str(name) for name in event.data.get("members") or ()]
-            quorate = bool(event.data.get("quorate"))
-            tracker.set(
-                event.t_ns, "quorate" if quorate else "inquorate", " ".join(members) if quorate else "no quorum"
-            )
-    return tracker.done(end_ns)
+    spans = []
+    for held in history.held(QUORUM, node):
+        if held.value:
+            views = history.of(View, node, held.span)
+            changes = ((view.t_ns, "quorate", " ".join(sorted(view.members))) for view in views)
+            spans += _labelled(history, changes, held.span.end_ns)
+        else:
+            spans += _shown(history, held.span, "inquorate", "no quorum")
+    return spans
 
 
-def guest_spans(events: Sequence[Event], node: str, kind: str, key: str, value: object, end_ns: int) -> list[Span]:
-    """Return the "yes" spans in which the guest agent on ``node`` reported a resource as present.
-
-    ``kind`` is "mount", "address" or "listen", and the resource is the one with ``data[key] == value``.
-    """
-    tracker, flag = _Tracker(), "mounted" if kind == "mount" else "present"
-    for event in events:
-        if _resets_agent_state(event, node):
-            tracker.set(event.t_ns, None)
-        elif event.kind == kind and event.node == node and event.data.get(key) == value:
-            tracker.set(event.t_ns, "yes" if event.data.get(flag) else None)
-    return tracker.done(end_ns)
+def resource_spans(history: History, node: str, key: Key) -> list[Span]:
+    """Return the "yes" spans in which ``node`` held a resource. ARP stands in for an address that no agent reported."""
+    if key[0] == "address" and not any(event.data.get("ip") == key[1] for event in history.events_of("address")):
+        packets = (event for event in history.events_of("arp") if event.data.get("ip") == key[1])
+        return _labelled(history, ((event.t_ns, "yes" if event.node == node else "", "") for event in packets))
+    return [span for held in history.held(key, node) for span in _shown(history, held.span, "yes")]
 
 
-def arp_owner_spans(events: Sequence[Event], node: str, ip: str, end_ns: int) -> list[Span]:
-    """Return the "yes" spans in which the latest ARP packet named ``node`` as the owner of ``ip``."""
-    tracker = _Tracker()
-    for event in events:
-        if event.kind == "arp" and event.data.get("ip") == ip:
-            tracker.set(event.t_ns, "yes" if event.node == node else None)
-    return tracker.done(end_ns)
+def replicas(history: History) -> list[str]:
+    """Return the DRBD resources in the log."""
+    return list(dict.fromkeys(event.resource for event in history.of(Drbd, kind="drbd.role")))
 
 
-def drbd_spans(events: Sequence[Event], node: str, resource: object, end_ns: int) -> list[Span]:
-    """Return the "primary", "secondary" and "behind" (not up to date) spans of the replica on ``node``.
+def drbd_spans(history: History, node: str, resource: str) -> list[Span]:
+    """Return the "primary", "secondary" and "behind" (not up to date) spans that the replica on ``node`` reported.
 
     The label also shows when the replica is not connected.
     """
-    tracker = _Tracker()
-    reported: dict[str, str] = {}
-    for event in events:
-        if _resets_agent_state(event, node):
-            reported.clear()
-        elif (
-            event.node == node
-            and event.data.get("resource") == resource
-            and event.kind in ("drbd.role", "drbd.connection", "drbd.disk")
-        ):
-            reported |= {key: str(event.data.get(key)) for key in ("role", "connection", "disk") if key in event.data}
-        else:
-            continue
-        role, disk = reported.get("role"), reported.get("disk")
-        if role not in ("Primary", "Secondary"):
-            tracker.set(event.t_ns, None)
-            continue
-        labels = [
-            role.lower(),
-            *(
-                value
-                for value in (disk, reported.get("connection"))
-                if value not in ("UpToDate", "Connected", "Unconfigured", None)
-            ),
-        ]
-        standby_state = "secondary" if disk == "UpToDate" else "behind"
-        state = "primary" if role == "Primary" else standby_state
-        tracker.set(event.t_ns, state, ", ".join(labels))
-    return tracker.done(end_ns)
+    changes, role, disk, connection = [], "", "", ""
+    events = history.events_of("drbd.role", "drbd.connection", "drbd.disk", "agent.start", "power.off")
+    for event in (event for event in events if event.node == node):
+        if not isinstance(event, Drbd):
+            role = disk = connection = ""
+        elif event.resource == resource:
+            role, disk, connection = event.role or role, event.disk or disk, event.connection or connection
+        state = {"Primary": "primary", "Secondary": "secondary" if disk == "UpToDate" else "behind"}.get(role, "")
+        unusual = (value for value in (disk, connection) if value not in ("UpToDate", "Connected", "Unconfigured", ""))
+        changes.append((event.t_ns, state, ", ".join([role.lower(), *unusual])))
+    return _labelled(history, changes)
 
 
 def write_spans(events: Sequence[Event], node: str, lun: object) -> list[Span]:
@@ -302,83 +261,39 @@ def lost_writes(history: History, judgement: Judgement, service: str) -> list[Ev
     return list(lost_records(history, service)) if is_violated else []
 
 
-def fault_spans(events: Sequence[Event], end_ns: int) -> list[FaultSpan]:
-    """Return a span for each fault from its injection to its healing, in order of injection."""
-    begun: dict[object, Event] = {}
-    injected: dict[object, Event] = {}
-    ended: dict[object, Event] = {}
-    notes: dict[object, str] = {}
-    for event in events:
-        if not event.kind.startswith("fault."):
-            continue
-        fault_id = event.data.get("id")
-        if event.kind == "fault.begin":
-            begun.setdefault(fault_id, event)
-        elif event.kind == "fault.injected":
-            injected.setdefault(fault_id, event)
-        elif event.kind == "fault.healed":
-            ended.setdefault(fault_id, event)
-        elif event.kind == "fault.unconfirmed":
-            notes[fault_id] = "NOT CONFIRMED"
-        elif event.kind == "fault.unhealed":
-            notes[fault_id] = "NOT HEALED"
-    spans = []
-    for fault_id in dict.fromkeys([*begun, *injected]):
-        start = injected.get(fault_id) or begun[fault_id]
-        data = begun[fault_id].data if fault_id in begun else {}
-        end = ended.get(fault_id)
-        name = str(data.get("fault") or fault_id or "fault")
-        targets = tuple(str(target) for target in data.get("targets") or ())
-        spans.append(
-            FaultSpan(
-                name,
-                targets,
-                start.t_ns,
-                max(end.t_ns if end else end_ns, start.t_ns),
-                end is not None,
-                notes.get(fault_id, ""),
-            )
-        )
-    return sorted(spans, key=lambda span: span.start_ns)
-
-
-def services_in_log(events: Iterable[Event], topology: Topology | None) -> list[str]:
-    """Return the services that get a client lane: those of the topology, then any others with replies in the log."""
-    seen = [str(event.data.get("service")) for event in events if event.kind == "reply"]
-    return list(dict.fromkeys([*(topology.services if topology else ()), *seen]))
-
-
-def resource_lanes(events: Iterable[Event], topology: Topology | None) -> list[tuple[str, str, object, str]]:
-    """Return (event kind, data key, value, lane name) for each mount, address and port that gets a lane."""
-    events = list(events)
-    resources: list[tuple[str, str, object]] = []
-    for service in topology.services.values() if topology else ():
-        resources += [("mount", "mountpoint", resource.mountpoint) for resource in service.filesystems]
-        resources += [("address", "ip", str(resource.address)) for resource in service.vips]
-        if service.daemon:
-            resources.append(("listen", "port", service.daemon.port))
-    if topology is None:
-        keys = {"mount": "mountpoint", "address": "ip", "arp": "ip", "listen": "port"}
-        for event in events:
-            if event.kind in keys:
-                key = keys[event.kind]
-                resources.append(("address" if event.kind == "arp" else event.kind, key, event.data.get(key)))
-    names = {"mount": "mount", "address": "VIP", "listen": "port"}
-    order = list(names)
+def fault_spans(history: History) -> list[FaultSpan]:
+    """Return a span for each fault, in the order in which they began."""
     return [
-        (*item, f"{names[item[0]]} {item[2]}")
-        for item in sorted(dict.fromkeys(resources), key=lambda item: order.index(item[0]))
+        FaultSpan(
+            record.begin.fault,
+            record.begin.targets,
+            record.span.start_ns,
+            history.logged(record.span).end_ns,
+            record.span.end_ns < FOREVER,
+            "NOT HEALED" if record.unhealed else "NOT CONFIRMED" if record.unconfirmed else "",
+        )
+        for record in fault_records(history)
     ]
 
 
-def shown_nodes(events: Sequence[Event], topology: Topology | None) -> list[tuple[str, bool]]:
+def services_in_log(events: Iterable[Event], topology: Topology) -> list[str]:
+    """Return the services that get a client lane: those of the topology, then any others with replies in the log."""
+    seen = [str(event.data.get("service")) for event in events if event.kind == "reply"]
+    return list(dict.fromkeys([*topology.services, *seen]))
+
+
+def resource_lanes(topology: Topology) -> dict[Key, str]:
+    """Return the lane's name for each mount, address and port."""
+    names = {"mount": "mount", "address": "VIP", "listen": "port"}
+    keys = all_resource_keys(topology)
+    return {key: f"{name} {key[1]}" for kind, name in names.items() for key in keys if key[0] == kind}
+
+
+def shown_nodes(events: Sequence[Event], topology: Topology) -> list[tuple[str, bool]]:
     """Return (name, is a cluster member) for each node that gets lanes.
 
     Other machines, such as a storage host, are shown only if something happened to them.
     """
-    if topology is None:
-        members = {event.node for event in events if event.kind in ("quorum", "mount", "address", "listen", "arp")}
-        return [(name, name in members) for name in dict.fromkeys(event.node for event in events if event.node)]
     affected = {
         event.node for event in events if event.kind in ("power.off", "power.paused", "power.resumed", "link.down")
     }

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
+from fenceline.judge.timeline.history import History
 from fenceline.model.event import Event
 from fenceline.report.drawing import lanes, palette
 from fenceline.report.drawing.frame import Frame
@@ -15,42 +16,37 @@ FENCE_LABEL_ROWS = 3
 
 def draw_node(
     frame: Frame,
-    events: list[Event],
+    history: History,
     node: str,
-    resources: list[tuple[str, str, object, str]],
     is_member: bool,
     overlaps: dict[tuple[str, str, object], list[lanes.Span]],
 ) -> None:
     """Draw the lanes of ``node``. A machine that is not a cluster member has only power, fencing and cables.
 
-    ``resources`` and ``overlaps`` are the results of ``lanes.resource_lanes`` and ``lanes.overlaps``.
+    ``overlaps`` is the result of ``lanes.overlaps``.
     """
-    end_ns = frame.window.log_end_ns
+    events = history.events
     frame.separator()
     frame.canvas.text(12, frame.y + 12, _short_name(node), 12, bold=True)
-    _draw_bars(frame, "power", "power", lanes.power_spans(events, node, end_ns))
+    _draw_bars(frame, "power", "power", lanes.power_spans(history, node))
     _draw_fencing(frame, events, node)
-    cut = [span for span in lanes.link_spans(events, node, end_ns) if frame.window.has(span)]
+    cut = [span for span in lanes.link_spans(history, node) if frame.window.has(span)]
     if cut:
         _draw_bars(frame, "cables", "link", cut)
     if not is_member:
         return
-    _draw_bars(frame, "quorum, members", "quorum", lanes.quorum_spans(events, node, end_ns))
-    reported_ips = {event.data.get("ip") for event in events if event.kind == "address"}
-    for kind, key, value, name in resources:
-        spans = lanes.guest_spans(events, node, kind, key, value, end_ns)
-        if kind == "address" and value not in reported_ips:
-            # No guest agent reported this address, so use the ARP packets instead.
-            spans = lanes.arp_owner_spans(events, node, str(value), end_ns)
+    _draw_bars(frame, "quorum, members", "quorum", lanes.quorum_spans(history, node))
+    for (kind, value), name in lanes.resource_lanes(history.topology).items():
+        spans = lanes.resource_spans(history, node, (kind, value))
         _draw_bars(frame, name, kind, spans, overlaps.get((node, kind, value), []))
         if kind == "address":
             _draw_gratuitous_arps(frame, events, node, value)
-    for resource in dict.fromkeys(event.data.get("resource") for event in events if event.kind == "drbd.role"):
-        _draw_bars(frame, f"DRBD {resource}", "drbd", lanes.drbd_spans(events, node, resource, end_ns))
+    for resource in lanes.replicas(history):
+        _draw_bars(frame, f"DRBD {resource}", "drbd", lanes.drbd_spans(history, node, resource))
     _draw_writes(frame, events, node)
 
 
-def _draw_writes(frame: Frame, events: list[Event], node: str) -> None:
+def _draw_writes(frame: Frame, events: Sequence[Event], node: str) -> None:
     """Draw one lane for each disk that was written to, with bars while ``node`` wrote to it."""
     for lun in dict.fromkeys(event.data.get("lun") for event in events if event.kind == "write"):
         _draw_bars(frame, f"writes {lun}", "write", lanes.write_spans(events, node, lun))
@@ -93,7 +89,7 @@ def _label_on_hatch(frame: Frame, x: float, width: float, text: str) -> None:
         frame.canvas.text(x + width / 2, frame.y + 12, text, 10.5, anchor="middle", **frame.HALO)
 
 
-def _draw_gratuitous_arps(frame: Frame, events: list[Event], node: str, ip: object) -> None:
+def _draw_gratuitous_arps(frame: Frame, events: Sequence[Event], node: str, ip: object) -> None:
     """Draw a triangle for each gratuitous ARP, at the lower edge of the previous lane."""
     for event in events:
         is_announcement = event.kind == "arp" and event.data.get("ip") == ip and event.data.get("how") == "gratuitous"
@@ -107,7 +103,7 @@ def _draw_gratuitous_arps(frame: Frame, events: list[Event], node: str, ip: obje
             )
 
 
-def _draw_fencing(frame: Frame, events: list[Event], node: str) -> None:
+def _draw_fencing(frame: Frame, events: Sequence[Event], node: str) -> None:
     """Draw a mark for each request to the node's BMC and for its result. Status queries are left out."""
     marks = [
         event

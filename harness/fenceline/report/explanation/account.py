@@ -1,4 +1,4 @@
-"""The causal account of a violation or an outage: fault, detection, decision, action and violation, in time order.
+"""The causal account of a violation or an incident: fault, detection, decision, action and violation, in time order.
 
 An account only selects and words what the run recorded. Where the events show no cause, it says so.
 """
@@ -13,7 +13,7 @@ from fenceline.judge.registry import INVARIANTS
 from fenceline.judge.timeline.causes import COMMAND, causes_of
 from fenceline.judge.timeline.fault_records import FaultRecord, fault_records
 from fenceline.judge.timeline.intervals import Span
-from fenceline.model.verdict import CheckResult, Outage
+from fenceline.model.verdict import CheckResult, Incident
 from fenceline.report.explanation.links import (
     ACTION,
     DECISION,
@@ -29,13 +29,12 @@ from fenceline.report.explanation.links import (
 )
 from fenceline.report.merged_log import fault_text, filled
 from fenceline.report.run_record import RunRecord
+from fenceline.report.stats import Duration
 from fenceline.report.tables import violation_text, violations, worst_failover
 
 MAX_LINKS, MAX_FAULTS, MAX_VIOLATIONS, MAX_SLOW_OPERATIONS = 10, 4, 3, 3
 #: How far back an account looks if no fault precedes the violation.
 _LOOKBACK_NS = 30 * SECOND
-#: An outage that follows another within this time is explained together with it.
-_RELAPSE_NS = 5 * SECOND
 #: The cluster logs the end of an operation up to this long after Fenceline has seen its effect.
 _REPORT_DELAY_NS = SECOND // 2
 
@@ -50,13 +49,13 @@ class Account:
 
 def explain(run: RunRecord) -> Account:
     """Return the account of the first violation in ``run``, or else of its longest failover. It may be empty."""
-    violated, outage = violations(run.judgement), worst_failover(run.judgement)
+    violated, incident = violations(run.judgement), worst_failover(run.judgement)
     if violated:
         at_ns = violated[0].at_ns or run.history.end_ns
-        outage = None if _is_safety(violated[0]) else _outage_at(run, at_ns)
-        end_ns = _end_of_violation_ns(run, violated[0], at_ns, outage)
-    elif outage is not None:
-        at_ns, end_ns = outage.start_ns, run.history.span_of(outage).end_ns
+        incident = None if _is_safety(violated[0]) else _incident_at(run, at_ns)
+        end_ns = _end_of_violation_ns(run, violated[0], at_ns, incident)
+    elif incident is not None:
+        at_ns, end_ns = incident.start_ns, run.history.span_of(incident).end_ns
     else:
         return Account()
     faults = _faults_behind(run, Span(at_ns, end_ns))
@@ -66,7 +65,7 @@ def explain(run: RunRecord) -> Account:
     reactions = _shortened(run, links_during(run, span), at_ns)
     links = sorted([*(link for record in faults for link in _fault_links(record, span)), *reactions], key=_time)
     links += [Link(result.at_ns or end_ns, VIOLATION, violation_text(result)) for result in violated[:MAX_VIOLATIONS]]
-    slow = _slow_operations(run, outage) if outage else ""
+    slow = _slow_operations(run, incident) if incident else ""
     remarks = _gaps(run, Span(start_ns, end_ns), faults, reactions, is_explained=bool(slow or not violated)), slow
     return Account(tuple(links), tuple(filter(None, remarks)))
 
@@ -79,19 +78,15 @@ def _is_safety(result: CheckResult) -> bool:
     return result.check in INVARIANTS and INVARIANTS[result.check].safety
 
 
-def _outage_at(run: RunRecord, at_ns: int) -> Outage | None:
-    spans = ((run.history.span_of(outage).widened(SECOND), outage) for outage in run.judgement.outages)
-    return next((outage for span, outage in spans if at_ns in span), None)
+def _incident_at(run: RunRecord, at_ns: int) -> Incident | None:
+    spans = ((run.history.span_of(incident).widened(SECOND), incident) for incident in run.judgement.incidents)
+    return next((incident for span, incident in spans if at_ns in span), None)
 
 
-def _end_of_violation_ns(run: RunRecord, result: CheckResult, at_ns: int, outage: Outage | None) -> int:
+def _end_of_violation_ns(run: RunRecord, result: CheckResult, at_ns: int, incident: Incident | None) -> int:
     """Return the end of the period that can explain ``result``."""
-    if outage is not None:
-        end_ns = run.history.span_of(outage).end_ns
-        for later in run.judgement.failovers:  # a service may fail again and again
-            if later.service == outage.service and end_ns <= later.start_ns <= end_ns + _RELAPSE_NS:
-                end_ns = run.history.span_of(later).end_ns
-        return max(at_ns, end_ns)
+    if incident is not None:
+        return max(at_ns, run.history.span_of(incident).end_ns)
     # A lost write is dated by its acknowledgement, but was lost at some time before the client read it back.
     evidence = (entry for entry in result.evidence if entry["source"] == "client" or not _is_safety(result))
     return max([at_ns, *(entry["t_ns"] for entry in evidence)])
@@ -144,15 +139,16 @@ def _gaps(run: RunRecord, span: Span, faults: list[FaultRecord], reactions: list
     return "" if is_explained else "No operation failed, and the events show no further cause. Check the configuration."
 
 
-def _slow_operations(run: RunRecord, outage: Outage) -> str:
-    """Name the operations and fencings that took the largest parts of ``outage``, or return ""."""
-    span = run.history.span_of(outage)
+def _slow_operations(run: RunRecord, incident: Incident) -> str:
+    """Name the operations and fencings that took the largest parts of ``incident``, or return ""."""
+    spans = [run.history.span_of(outage) for outage in incident.outages if outage.failed_share == 1]
     parts = [
-        ((during & span).seconds, filled(name, event))
+        (sum((during & span).seconds for span in spans if during.overlaps(span)), filled(name, event))
         for subject, name in (("operation", "the {action} of {resource}"), ("fencing", "the fencing of {target}"))
         for during, event in timed_decisions(run, subject)
-        if during.overlaps(span) and event.kind.endswith(".end")
+        if event.kind.endswith(".end")
     ]
-    slowest = sorted((part for part in parts if part[0] >= max(SLOW_S, span.seconds / 10)), reverse=True)
+    slowest = sorted((part for part in parts if part[0] >= max(SLOW_S, incident.seconds / 10)), reverse=True)
     listed = ", ".join(f"{name} took {seconds:.1f} s" for seconds, name in slowest[:MAX_SLOW_OPERATIONS])
-    return listed and f"Of the outage of {span.seconds:.1f} s, {listed}."
+    downtime = Duration(incident.seconds, incident.end_ns is not None)
+    return listed and f"Of the downtime of {downtime.text(1)} s, {listed}."

@@ -9,19 +9,19 @@ from fenceline.report.explanation.account import Account, explain
 from fenceline.report.explanation.commands import next_commands
 from fenceline.report.explanation.links import VIOLATION
 from fenceline.report.run_record import RunRecord
-from fenceline.report.tables import TEXT_WIDTH, exemptions_text, lead_text, outages_text, results_table_text, unwrapped
+from fenceline.report.tables import TEXT_WIDTH, downtime_text, exemptions_text, lead_text, results_table_text, unwrapped
 
 _MAX_LOG_LINE_LENGTH = 200
 
 
 def failure_text(run: RunRecord) -> str:
-    """Return the verdict, why it came about, the checks that did not pass, the outages, and what to run next."""
+    """Return the verdict, why it came about, the checks that did not pass, the downtime, and what to run next."""
     judgement = run.judgement
     parts = [
         unwrapped(f"{judgement.verdict}: {lead_text(judgement)}"),
         account_text(run, explain(run)) if judgement.verdict is Verdict.FAIL else "",
         results_table_text(judgement),
-        "\n".join(filter(None, (outages_text(judgement), exemptions_text(judgement)))),
+        "\n".join(filter(None, (downtime_text(judgement), exemptions_text(judgement)))),
         "\n".join(unwrapped(f"{purpose}: {command}") for purpose, command in next_commands(run).items()),
     ]
     return "\n\n".join(filter(None, parts))

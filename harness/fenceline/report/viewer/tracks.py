@@ -6,7 +6,6 @@ from collections.abc import Iterable, Iterator
 from dataclasses import dataclass
 from itertools import groupby
 
-from fenceline.core.clock import SECOND
 from fenceline.judge.timeline.events import RegisterOperation
 from fenceline.judge.timeline.intervals import Span
 from fenceline.judge.timeline.registers import describe_operation
@@ -15,12 +14,11 @@ from fenceline.report.drawing import lanes, palette
 from fenceline.report.explanation.links import has_succeeded, timed_decisions
 from fenceline.report.merged_log import filled
 from fenceline.report.run_record import RunRecord
-from fenceline.report.tables import outage_text, violation_text, violations
+from fenceline.report.tables import detail_text, outage_text, violation_text, violations
 
 #: Colours as (fill, text).
 Colours = tuple[str, str]
 _BAD, _GOOD, _PLAIN = (palette.FLAG, "#ffffff"), (palette.GOOD_REPLY, "#ffffff"), ("#d5dfe9", palette.INK)
-_FREQUENT_KINDS = ("reply", "append", "reply.routed", "tick", "register.invoke", "register.result")
 _FAULT, _GREY = ("#f0cf87", palette.INK), ("#e4e6e9", palette.INK)
 
 
@@ -48,13 +46,12 @@ def tracks_of(run: RunRecord) -> list[Track]:
     """Return the lanes of ``run`` that have something in them."""
     # Most events are requests, and each lane would scan them all.
     requests = [event for event in run.history.events if event.kind in ("reply", "append")]
-    events = [event for event in run.history.events if event.kind not in _FREQUENT_KINDS]
     all_lanes = [
         ("scenario", "steps", step_bars(run)),
-        ("scenario", "faults", _fault_bars(run, events)),
+        ("scenario", "faults", _fault_bars(run)),
         *(("proof", check, bars) for check, bars in proofs_of(run).items()),
         *_client_lanes(run, requests),
-        *_node_lanes(run, events),
+        *_node_lanes(run),
     ]
     # Each violation has its own row, so that there is room for its label.
     tracks = [Track("scenario", "violations", [[bar] for bar in _violation_bars(run)])]
@@ -98,18 +95,17 @@ def _operation_bar(run: RunRecord, operation: RegisterOperation) -> Bar:
 
 
 def _violation_bars(run: RunRecord) -> list[Bar]:
-    """Return a bar for each violated check. It spans the outage that began with the violation, if there is one."""
+    """Return a bar for each violated check. It spans the check's first problem."""
     bars = []
     for result in violations(run.judgement):
         at_ns = result.at_ns or run.history.end_ns
-        outages = (run.history.span_of(outage) for outage in run.judgement.outages if outage.start_ns == at_ns)
-        end_ns = next((span.end_ns for span in outages), at_ns)
-        bars.append(Bar(at_ns, end_ns, result.check, _BAD, violation_text(result)))
+        end_ns = min(result.problems[0].end_ns, run.history.log_end_ns) if result.problems else at_ns
+        bars.append(Bar(at_ns, max(at_ns, end_ns), result.check, _BAD, violation_text(result)))
     return bars
 
 
-def _fault_bars(run: RunRecord, events: list[Event]) -> Iterator[Bar]:
-    for span in lanes.fault_spans(events, run.history.log_end_ns):
+def _fault_bars(run: RunRecord) -> Iterator[Bar]:
+    for span in lanes.fault_spans(run.history):
         yield Bar(span.start_ns, span.end_ns, " ".join(filter(None, (span.fault, *span.targets, span.note))), _FAULT)
 
 
@@ -125,15 +121,15 @@ def _client_lanes(run: RunRecord, requests: list[Event]) -> Iterator[tuple[str, 
 
 
 def _phase_bars(run: RunRecord, service: str) -> Iterator[Bar]:
-    for outage in (outage for outage in run.judgement.outages if outage.service == service):
-        at_ns, text = outage.start_ns, outage_text(outage)
-        if not outage.phases:
-            yield Bar(at_ns, run.history.span_of(outage).end_ns, "down", _BAD, text)
-        for index, phase in enumerate(outage.phases):
-            label, end_ns = f"{phase.name} {phase.seconds:.2f} s", at_ns + round(phase.seconds * SECOND)
-            if end_ns > at_ns:
-                yield Bar(at_ns, end_ns, label, palette.phase_style(phase.name, index), f"{label}; {text}")
-            at_ns = end_ns
+    for incident in (incident for incident in run.judgement.incidents if incident.service == service):
+        text = "; ".join(filter(None, (outage_text(incident), detail_text(incident))))
+        for outage in incident.outages:
+            if not outage.phases:
+                yield Bar(outage.start_ns, run.history.span_of(outage).end_ns, "down", _BAD, text)
+            for index, (phase, start_ns, end_ns) in enumerate(lanes.phase_times(outage)):
+                label = f"{phase.name} {phase.seconds:.2f} s"
+                if end_ns > start_ns:
+                    yield Bar(start_ns, end_ns, label, palette.phase_style(phase.name, index), f"{label}; {text}")
 
 
 def _request_bars(run: RunRecord, requests: list[Event]) -> Iterator[Bar]:
@@ -155,24 +151,21 @@ def _request_bars(run: RunRecord, requests: list[Event]) -> Iterator[Bar]:
         yield Bar(start_ns, end_ns, label, colours, f"{len(series)} requests {label}{error}")
 
 
-def _node_lanes(run: RunRecord, events: list[Event]) -> Iterator[tuple[str, str, Iterable[Bar]]]:
-    topology, end_ns = run.history.topology, run.history.log_end_ns
-    resources = lanes.resource_lanes(events, topology)
-    replicas = list(dict.fromkeys(event.data.get("resource") for event in events if event.kind == "drbd.role"))
+def _node_lanes(run: RunRecord) -> Iterator[tuple[str, str, Iterable[Bar]]]:
+    history, topology = run.history, run.history.topology
     overlaps = lanes.overlaps(run.history, run.judgement)
     decided = _decision_bars(run)
-    shown = {node for node, _ in lanes.shown_nodes(events, topology)} | set(topology.service_nodes)
+    shown = {node for node, _ in lanes.shown_nodes(history.events, topology)} | set(topology.service_nodes)
     for node in (node for node in topology.nodes if node in shown):
-        own = [event for event in events if event.node == node]
-        yield node, "power", _state_bars("power", lanes.power_spans(own, node, end_ns))
-        yield node, "cables", _state_bars("link", lanes.link_spans(own, node, end_ns))
-        yield node, "quorum, members", _state_bars("quorum", lanes.quorum_spans(own, node, end_ns))
+        yield node, "power", _state_bars("power", lanes.power_spans(history, node))
+        yield node, "cables", _state_bars("link", lanes.link_spans(history, node))
+        yield node, "quorum, members", _state_bars("quorum", lanes.quorum_spans(history, node))
         for lane in ("transitions", "fencing", "operations", "VRRP"):
             yield node, lane, [bar for on, name, bar in decided if (on, name) == (node, lane)]
-        for resource in replicas:
-            yield node, f"DRBD {resource}", _state_bars("drbd", lanes.drbd_spans(own, node, resource, end_ns))
-        for kind, key, value, name in resources:
-            bars = _state_bars(kind, lanes.guest_spans(own, node, kind, key, value, end_ns))
+        for resource in lanes.replicas(history):
+            yield node, f"DRBD {resource}", _state_bars("drbd", lanes.drbd_spans(history, node, resource))
+        for (kind, value), name in lanes.resource_lanes(topology).items():
+            bars = _state_bars(kind, lanes.resource_spans(history, node, (kind, value)))
             shared = overlaps.get((node, kind, value), ())
             yield node, name, [*bars, *(Bar(span.start_ns, span.end_ns, span.label, _BAD) for span in shared)]
 
