@@ -162,8 +162,11 @@ def _add_run_figures(folder: Path, figures: Figures) -> None:
     judgement = json.loads((folder / "verdict.json").read_text())
     if judgement["verdict"] != "PASS":
         figures.failures[name][f"{judgement['verdict']}: {judgement['reason']}"] += 1
-    if downtimes_s := [incident["seconds"] for incident in judgement["incidents"] if not incident["healing"]]:
-        figures.seconds[name].append(max(downtimes_s))
+    failovers = [incident for incident in judgement["incidents"] if not incident["healing"]]
+    if failovers:
+        figures.seconds[name].append(max(incident["seconds"] for incident in failovers))
+    if any(incident["end_ns"] is None for incident in failovers):
+        figures.failures[name]["the service did not come back, so the figures are lower bounds"] += 1
     events = [json.loads(line) for line in (folder / "events.jsonl").read_text().splitlines()]
     replies = [event for event in events if event["kind"] == "reply"]
     if replies and not replies[0]["data"]["ok"]:  # otherwise the cluster was reused

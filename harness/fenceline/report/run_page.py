@@ -19,7 +19,7 @@ from fenceline.report.explanation.commands import next_commands
 from fenceline.report.merged_log import LogLine, merged_log
 from fenceline.report.pages import render, template_file
 from fenceline.report.run_record import RunRecord, load_run_record
-from fenceline.report.tables import closing_text, headline, lead_text, recovery_point_texts, violations
+from fenceline.report.tables import closing_text, data_loss_texts, headline, lead_text, violations
 from fenceline.report.timeline import timeline_svg, write_timeline
 from fenceline.report.viewer.trace import TRACE_FILE, trace_of
 from fenceline.report.viewer.tracks import Track, proofs_of, step_bars, tracks_of
@@ -53,7 +53,7 @@ def write_run_files(run: RunRecord) -> Path:
         lead=lead,
         summary=[
             failover if failover != lead else judgement.reason,
-            *recovery_point_texts(judgement),
+            *data_loss_texts(judgement),
             *closing_text(judgement).splitlines(),
         ],
         proofs=proofs_of(run),
