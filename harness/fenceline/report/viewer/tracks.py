@@ -95,12 +95,13 @@ def _operation_bar(run: RunRecord, operation: RegisterOperation) -> Bar:
 
 
 def _violation_bars(run: RunRecord) -> list[Bar]:
-    """Return a bar for each violated check. It spans the check's first problem."""
+    """Return a bar for each violated check. It spans the incident that began with the violation, if any."""
     bars = []
     for result in violations(run.judgement):
         at_ns = result.at_ns or run.history.end_ns
-        end_ns = min(result.problems[0].end_ns, run.history.log_end_ns) if result.problems else at_ns
-        bars.append(Bar(at_ns, max(at_ns, end_ns), result.check, _BAD, violation_text(result)))
+        spans = map(run.history.span_of, run.judgement.incidents)
+        end_ns = next((span.end_ns for span in spans if span.start_ns == at_ns), at_ns)
+        bars.append(Bar(at_ns, end_ns, result.check, _BAD, violation_text(result)))
     return bars
 
 
