@@ -7,7 +7,7 @@ from dataclasses import dataclass, replace
 from itertools import islice
 from typing import Any, TypedDict, Unpack
 
-from fenceline.judge.exemptions.registry import Exemption
+from fenceline.judge.exemptions.registry import exempt_times
 from fenceline.judge.timeline.events import HostWait
 from fenceline.judge.timeline.history import History
 from fenceline.judge.timeline.host_load import NEGLIGIBLE_S, host_delay_s, starvation_remark
@@ -29,12 +29,14 @@ def to_evidence(events: Iterable[Event | None]) -> tuple[dict[str, Any], ...]:
     )
 
 
-def judge_duration(history: History, spans: list[Span], allowed_s: float, error_s: float = 0.0) -> tuple[Verdict, str]:
+def judge_duration(
+    history: History, spans: list[Span], allowed_s: float, error_s: float = 0.0, undecided_s: float = 0.0
+) -> tuple[Verdict, str]:
     """Compare the total length of ``spans``, whose error bound is ``error_s``, with ``allowed_s``.
 
     Returns:
-        The verdict, and a clause to append to its reason. An excess is UNKNOWN if it is within the error bound, or if
-        the host delayed the machines for that long.
+        The verdict, and a clause to append to its reason. An excess is UNKNOWN if it is within the error bound, if
+        the host delayed the machines for that long, or if it is within the ``undecided_s`` that a fault may have cost.
     """
     excess_s = sum(span.seconds for span in spans) - allowed_s
     if excess_s <= 0:
@@ -44,31 +46,32 @@ def judge_duration(history: History, spans: list[Span], allowed_s: float, error_
     delay_s = host_delay_s(history.of(HostWait), *spans)
     if excess_s <= error_s + delay_s:
         return Verdict.UNKNOWN, f"; but machines waited {delay_s:.1f} s for a host CPU"
+    if to_ns(excess_s) <= to_ns(error_s + delay_s + undecided_s):
+        return Verdict.UNKNOWN, f"; the log does not show how much of {undecided_s:.1f} s is due to a fault"
     return Verdict.FAIL, f"; the host caused {delay_s:.1f} s of delay" if delay_s >= NEGLIGIBLE_S else ""
 
 
 @dataclass(frozen=True)
 class TimeLimit:
-    """A limit of ``seconds`` from ``start_ns`` on. ``extensions`` are the parts of it that exemptions have added."""
+    """A limit of ``seconds`` from ``start_ns`` on. The times of ``exemptions`` do not count.
+
+    An excess of up to ``undecided_s`` is UNKNOWN, because a fault may have caused it unobserved.
+    """
 
     start_ns: int
     seconds: float
-    extensions: tuple[ExemptionUse, ...] = ()
+    exemptions: tuple[ExemptionUse, ...] = ()
+    undecided_s: float = 0.0
 
     @property
     def due_ns(self) -> int:
         """When the time is up."""
-        return self.start_ns + to_ns(self.seconds)
+        return exempt_times(self.exemptions).complement().elapsed_ns(self.start_ns, to_ns(self.seconds))
 
-    def extended(self, history: History, exemption: Exemption, seconds: float, detail: str, **scope: Any) -> TimeLimit:
-        """Return the limit with ``seconds`` more, which ``exemption`` grants. See ``Exemption.over`` for the rest."""
-        span = Span(self.due_ns, self.due_ns + to_ns(seconds))
-        uses = exemption.over(history, span, f"up to {seconds:g} s {detail}", **scope) if seconds > 0 else []
-        return TimeLimit(self.start_ns, self.seconds + seconds, (*self.extensions, *uses)) if uses else self
-
-    def used_until(self, end_ns: int) -> list[ExemptionUse]:
-        """Return the parts of the extensions before ``end_ns``."""
-        return [replace(use, end_ns=min(use.end_ns, end_ns)) for use in self.extensions if use.start_ns < end_ns]
+    @property
+    def certain_ns(self) -> int:
+        """When the time is up even if a fault cost all of ``undecided_s``."""
+        return self.due_ns + to_ns(self.undecided_s)
 
 
 class ProblemFields(TypedDict, total=False):
@@ -154,9 +157,9 @@ class Tally:
         error_s: float = 0.0,
         **fields: Unpack[ProblemFields],
     ) -> Verdict:
-        """Record a problem if ``end_ns`` is past ``limit``, and the extensions that were used. Return the verdict."""
-        verdict, remark = judge_duration(history, [Span(limit.start_ns, end_ns)], limit.seconds, error_s)
-        self.use(limit.used_until(end_ns))
+        """Record a problem if ``end_ns`` is past ``limit``, and return the verdict."""
+        counted = IntervalSet([Span(limit.start_ns, end_ns)]) - exempt_times(limit.exemptions)
+        verdict, remark = judge_duration(history, list(counted), limit.seconds, error_s, limit.undecided_s)
         self.add(verdict, Span(limit.start_ns, end_ns), reason + remark, *events, **fields)
         return verdict
 

@@ -15,21 +15,33 @@ from typing import cast
 
 from fenceline.core.clock import SECOND
 from fenceline.judge.check_results import TimeLimit
-from fenceline.judge.exemptions.availability import required_parts
-from fenceline.judge.exemptions.scenario import split_expected
+from fenceline.judge.exemptions.downtime import CountedDowntime, budget_s, counted_downtime
 from fenceline.judge.invariants.arp_announcements import pending_announcements
 from fenceline.judge.invariants.failback import missing_failbacks
 from fenceline.judge.invariants.lost_members import unfenced_losses
-from fenceline.judge.invariants.routed_clients import routed_limit
-from fenceline.judge.timeline.events import AgentStart, Expectation, HostWait, Paused, PowerOff, Request, Status, typed
-from fenceline.judge.timeline.fault_records import FaultRecord, fault_records, is_running_its_course
-from fenceline.judge.timeline.fencings import cut_replies, cut_requests, fencing_events
+from fenceline.judge.invariants.routed_clients import routed_downtime, routed_incidents, shared_times
+from fenceline.judge.timeline.events import (
+    AgentStart,
+    Expectation,
+    HostWait,
+    Paused,
+    PowerOff,
+    Request,
+    ResourceAction,
+    Status,
+    Unclean,
+    View,
+    typed,
+)
+from fenceline.judge.timeline.fault_records import FaultRecord, fault_records, faults_during, is_running_its_course
+from fenceline.judge.timeline.fencings import cut_replies, cut_requests, fencing_events, fencing_within_s
 from fenceline.judge.timeline.history import History, first
 from fenceline.judge.timeline.host_load import host_delay_s
 from fenceline.judge.timeline.impairment import impact_at
+from fenceline.judge.timeline.incidents import incidents, incidents_of
 from fenceline.judge.timeline.intervals import FOREVER, Ended, Span, to_ns
 from fenceline.judge.timeline.node_states import OFF, ON
-from fenceline.judge.timeline.outages import client_outages, ownership_outages, routed_outages, write_outages
+from fenceline.judge.timeline.outages import ownership_outages
 from fenceline.judge.timeline.ownership import ownership_intervals
 from fenceline.judge.timeline.requests import DIRECT, ROUTED, WRITES, availability_requests, is_lost
 from fenceline.judge.timeline.resources import serves_clients, vip_key
@@ -44,7 +56,7 @@ from fenceline.model.survivability import (
     unfenceable_nodes,
 )
 from fenceline.model.topology import Topology
-from fenceline.model.verdict import Outage
+from fenceline.model.verdict import Incident
 
 #: A little more than the client's timeout: a hanging service is visible by then.
 VISIBLE_AFTER_NS = 3 * SECOND // 2
@@ -199,7 +211,7 @@ def _open_checks(history: History) -> Iterator[PendingItem]:
     """Yield what invariants are waiting for: the fencing of a lost node, a failback, or an announcement."""
 
     def item(description: str, limit: TimeLimit) -> PendingItem:
-        return PendingItem(description, limit.due_ns, timed_from_ns=limit.start_ns)
+        return PendingItem(description, limit.certain_ns, timed_from_ns=limit.start_ns)
 
     for loss, limit in unfenced_losses(history):
         yield item(f"the fencing of {loss.lost}, which {loss.survivor} has lost", limit)
@@ -277,7 +289,7 @@ def _unanswered_services(history: History) -> Iterator[PendingItem]:
         if owner in record.impact.lost | record.impact.left and not _is_answered(
             history, name, injected_ns, impact.unavailable
         ):
-            seconds = history.topology.services[name].failover_budget + impact.delay_s([name])
+            seconds = history.topology.services[name].failover_budget
             yield PendingItem(f"an answer of {name}, which {owner} had", injected_ns + to_ns(seconds), name)
 
 
@@ -313,23 +325,57 @@ def _is_answered(history: History, name: str, since_ns: int, unavailable: Collec
     return any(reply.sent_ns > since_ns and reply.sender not in unavailable for reply in replies)
 
 
+def _open_incidents(history: History, name: str) -> list[Incident]:
+    """Return the incidents of ``name`` whose downtime is still growing."""
+    seen = *incidents(history, name), *incidents_of(history, name, ownership_outages(history, name))
+    return [incident for incident in seen if incident.end_ns is None and counted_downtime(history, incident).is_growing]
+
+
 def _open_outages(history: History) -> Iterator[PendingItem]:
-    """Yield the ongoing outages that are not exempt, each until its budget is certainly used up."""
+    """Yield the ongoing incidents that are not exempt, each until its budget is certainly used up."""
 
-    def item(outage: Outage, limit: TimeLimit, whom: str = "") -> PendingItem:
-        due_ns = limit.due_ns + to_ns(outage.plus_minus) + _BUDGET_MARGIN_NS
-        return PendingItem(f"{outage.service}, which does not answer{whom}", due_ns, outage.service, limit.start_ns)
-
-    def ongoing(outages: list[Outage]) -> list[Outage]:
-        return split_expected(history, (outage for outage in outages if outage.end_ns is None))[0]
+    def item(incident: Incident, counted: CountedDowntime, whom: str = "", earliest_ns: int = 0) -> PendingItem:
+        left_s = budget_s(history, incident) + counted.undecided_s - counted.seconds
+        due_ns = max(history.end_ns + to_ns(left_s / incident.outages[-1].failed_share), earliest_ns)
+        due_ns += to_ns(counted.error_s / incident.outages[-1].failed_share) + _BUDGET_MARGIN_NS
+        name = incident.service
+        return PendingItem(f"{name}, which does not answer{whom}", due_ns, name, incident.start_ns)
 
     for name in history.topology.services:
-        for outage in ongoing(
-            [*client_outages(history, name), *write_outages(history, name), *ownership_outages(history, name)]
-        ):
-            yield from (
-                item(outage, limit) for span, limit in required_parts(history, outage) if span.end_ns == history.end_ns
-            )
-        for outage in ongoing(routed_outages(history, name)):
-            if routed := routed_limit(history, outage):
-                yield item(outage, routed, " clients behind a router")
+        yield from (item(incident, counted_downtime(history, incident)) for incident in _open_incidents(history, name))
+        are_others_served = all(incident.end_ns is not None for incident in incidents(history, name))
+        for incident in routed_incidents(history, name)[-1:] if are_others_served else ():
+            if incident.end_ns is None and (counted := routed_downtime(history, incident)).is_growing:
+                shared_ns = max((span.end_ns for span in shared_times(history, name)), default=0)
+                yield item(incident, counted, " clients behind a router", shared_ns)
+
+
+def recoveries_in_progress(history: History) -> Iterator[PendingItem]:
+    """Yield the services that are down, each until the cluster's next step towards its recovery is overdue.
+
+    No verdict needs this wait. It shows by how much a budget was missed, unless the scenario expects that violation.
+    """
+    if any(expectation.invariant == "liveness at the end" for expectation in history.of(Expectation)):
+        return
+    for name in history.topology.services:
+        for incident in _open_incidents(history, name):
+            due_ns = max(_next_steps_ns(history, incident)) + to_ns(detection_s(history.topology))
+            yield PendingItem(f"{name}, which the cluster may still recover", due_ns, name)
+
+
+def _next_steps_ns(history: History, incident: Incident) -> Iterator[int]:
+    """Yield when each of the timeouts expires that the cluster may be waiting for."""
+    topology, stack, since = history.topology, history.topology.stack, Span(incident.outages[-1].start_ns)
+    impacts = [record.impact for record in faults_during(history, since)]
+    blocked_s = max((impact.io_timeout_s + impact.longest_delay_s for impact in impacts), default=0.0)
+    yield since.start_ns + to_ns(blocked_s + stack.monitor_s(topology, incident.service))
+    for cls, timeout_s in (
+        (Unclean, fencing_within_s(topology)),
+        (ResourceAction, stack.action_timeout_s + blocked_s),
+        (PowerOff, topology.boot_time + _BOOT_S),
+        (View, max(stack.election_s, fencing_within_s(topology))),
+    ):
+        # Trying the same again is no progress, so only the first of equal events counts.
+        events = reversed(history.of(cls, during=since))
+        steps = {(event.node, event.kind, str(event.data)): event.t_ns for event in events}
+        yield from (ns + to_ns(timeout_s) for ns in steps.values())

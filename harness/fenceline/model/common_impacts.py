@@ -242,17 +242,13 @@ def _unreachable_peers(node: str, networks: Collection[str], links: Collection[L
 
 
 def fence_device_failed(topology: Topology, node: str, device: str) -> Impact:
-    """Return the impact of the fence ``device`` (ipmi, sbd or a PDU) not working for ``node``.
-
-    If there are further fencing levels, fencing takes longer by the timeout of each level that has the device.
-    """
+    """Return the impact of the fence ``device`` (ipmi, sbd or a PDU) not working for ``node``."""
     levels = topology.fencing.levels_of(node) if node in topology.service_nodes else ()
     if all(device in level for level in levels):
         return Impact(unfenceable=frozenset({node}))
     if not any(device in level for level in levels):
         return Impact()
-    delay_s = topology.fencing.timeout * sum(device in level for level in levels[:-1])
-    return Impact(dead_devices=frozenset({(node, device)})) | (fencing_slower([node], delay_s) if delay_s else Impact())
+    return Impact(dead_devices=frozenset({(node, device)}))
 
 
 def paths_lost(topology: Topology, host: str, paths: frozenset[tuple[str, str]]) -> Impact:
@@ -260,11 +256,9 @@ def paths_lost(topology: Topology, host: str, paths: frozenset[tuple[str, str]])
     networks = topology.networks_with("storage")
     cut_off = frozenset(node for node, _ in paths if all((node, network) in paths for network in networks))
     remaining = frozenset(path for path in paths if path[0] not in cut_off)
-    impact = _storage_host_unreachable(topology, host, cut_off) | Impact(lost_paths=remaining)
-    for node in sorted({node for node, _ in remaining}):
-        # I/O waits until the path has timed out, and then takes another.
-        impact |= services_slowed(services_of(topology, host), _io_blocked(topology).io_timeout_s, node)
-    return impact
+    # I/O waits until the path has timed out, and then takes another.
+    switch_s = _io_blocked(topology).io_timeout_s if remaining else 0.0
+    return _storage_host_unreachable(topology, host, cut_off) | Impact(lost_paths=remaining, reaction_s=switch_s)
 
 
 def _storage_host_unreachable(topology: Topology, host: str, machines: frozenset[str]) -> Impact:

@@ -95,7 +95,11 @@ class Impact:
     #: Whether the membership may change repeatedly although ``lossy_links`` is empty: for example, some
     #: ``dead_links`` still deliver a few packets, or a node is starved of CPU.
     unstable_membership: bool = False
-    #: Extra seconds that a failover of any service may take.
+    #: For how many seconds a timeout of the cluster may postpone the reaction. That links a late reaction to this
+    #: fault. It never exempts downtime, because the timeout is under test.
+    reaction_s: float = 0.0
+    #: The most seconds that the fault itself adds to a failover of any service. Like the other delays, it must not
+    #: depend on a timeout of the cluster, and only limits how much of an observed wait is put down to the fault.
     slower_s: float = 0.0
     #: (service, node, seconds): extra time for one service, in failovers that involve the node. ``ANY_NODE`` stands
     #: for all nodes.
@@ -116,6 +120,7 @@ class Impact:
             assumed_fenced=self.assumed_fenced,
             unreachable_remotes=self.unreachable_remotes,
             disturbed=self.disturbed,
+            reaction_s=self.reaction_s,
             slower_s=self.slower_s,
             slower_for=self.slower_for,
             slower_actions=self.slower_actions,
@@ -143,8 +148,12 @@ class Impact:
 
     @property
     def longest_delay_s(self) -> float:
-        """The extra seconds that the failover of the most affected service may take."""
-        return self.delay_s(self._slowed_services)
+        """The extra seconds that the failover of the most affected service may take, including ``reaction_s``."""
+        return self.delay_s(self._slowed_services) + self.reaction_s
+
+    def fencing_delay_s(self, node: str) -> float:
+        """Return the extra seconds that the fencing of ``node`` may take."""
+        return self.slower_s + math.fsum(seconds for target, seconds in self.fencing_slower if target == node)
 
     def delay_s(
         self,
@@ -181,7 +190,7 @@ class Impact:
         named |= self._slowed_services | {service for service, _ in self.ineligible_for}
         by_service = ("disturbed", "stopped", "unmanaged", "slower_for", "slower_actions", "ineligible_for")
         rest = replace(self, **{name: getattr(Impact(), name) for name in by_service})
-        return bool(named) and named.isdisjoint(services) and rest == Impact()
+        return bool(named) and named.isdisjoint(services) and rest == Impact(reaction_s=self.reaction_s)
 
     def bars(self, service: str, node: str) -> bool:
         """Return whether ``node`` cannot run ``service``."""
@@ -192,7 +201,7 @@ class Impact:
         return service in self.unmanaged or (service, node) in self.unmanaged_on
 
     def __or__(self, other: Impact) -> Impact:
-        """Combine two impacts. Sets are united and numbers add up. The larger ``votes`` and ``io_timeout_s`` win."""
+        """Combine two impacts. Sets are united and numbers add up. Of votes and timeouts, the larger wins."""
         return Impact(
             **{
                 field.name: _combine(field.name, getattr(self, field.name), getattr(other, field.name))
@@ -231,7 +240,7 @@ class Impact:
 
 
 def _combine(name: str, first: Any, second: Any) -> Any:
-    if name in ("votes", "io_timeout_s"):
+    if name in ("votes", "io_timeout_s", "reaction_s"):
         return max(first, second)
     return first | second if isinstance(first, frozenset | bool) else first + second
 

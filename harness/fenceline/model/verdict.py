@@ -72,6 +72,7 @@ class CheckResult:
         evidence: The events that support the verdict.
         exemptions: The exemptions that the check used.
         problems: Every problem with this verdict, in time order. ``reason`` shows only the first few.
+        caveat: What the reader of a PASS must learn first, such as downtime beyond the budget that was exempt.
         is_expected_violation: The result is PASS because the scenario expected the violation that occurred.
         is_unobservable: The result is N/A because the run could not collect the evidence for it.
     """
@@ -83,6 +84,7 @@ class CheckResult:
     evidence: tuple[dict[str, Any], ...] = ()
     exemptions: tuple[ExemptionUse, ...] = ()
     problems: tuple[Problem, ...] = ()
+    caveat: str = ""
     is_expected_violation: bool = False
     is_unobservable: bool = False
 
@@ -225,7 +227,7 @@ class Judgement:
 
     @property
     def reason(self) -> str:
-        """The check result that decided the verdict. For a pass: the expected violations, if there were any."""
+        """The check result that decided the verdict. For a pass: its caveats and expected violations."""
         if deciding := self.deciding_result:
             return f"{deciding.check}: {deciding.reason}"
         violated = [result.check for result in self.results if result.is_expected_violation]
@@ -233,7 +235,8 @@ class Judgement:
         skipped = sum(result.verdict is Verdict.NOT_APPLICABLE for result in self.results) - unobservable
         exemptions = ", ".join(dict.fromkeys(use.name for _, use in self.exemptions))
         return (
-            (f"violated as the scenario expected: {', '.join(violated)}; " if violated else "")
+            "".join(f"{result.caveat}; " for result in self.results if result.caveat)
+            + (f"violated as the scenario expected: {', '.join(violated)}; " if violated else "")
             + f"all {'other ' if violated else ''}applicable invariants hold"
             + (f" ({skipped} of {len(self.results)} checks do not apply)" if skipped else "")
             + (f"; {unobservable} invariants are not observable on an attached cluster" if unobservable else "")

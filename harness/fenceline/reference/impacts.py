@@ -50,7 +50,7 @@ The headings use roles too. `service`, `lun` and `drbd` are the topology's first
 | may be fenced | These nodes, and no others, may be fenced while the fault is active or shortly after it is healed. |
 | may be interrupted on | The service may be moved or restarted once while it runs on these nodes. The same applies to nodes that may be fenced. |
 | unmanaged | The cluster was told not to recover the service. An outage is exempt only if something else affected the service. |
-| N s longer | This time is added to the budget of outages that overlap the fault. The service is still required. |
+| N s longer | At most this much of a wait that the log shows is put down to the fault. The budget stays the same. The service is still required. |
 | N s longer if ROLE is fenced | The same, but only if that node is fenced meanwhile. |
 
 The reason "no quorum" also appears for keepalived and Heartbeat, which have none. There it means that no node is left.
@@ -58,10 +58,8 @@ The reason "no quorum" also appears for keepalived and Heartbeat, which have non
 A reset by the node's own watchdog counts as a fencing. So when the SBD disks fail, a node both "can't be fenced" (by
 its peers) and "may be fenced" (by itself).
 
-`failover_budget` and `form_deadline` (the time for a cluster to form) are fields of the [topology](topology.md).
-When an exemption ends, the members have `form_deadline` to regain quorum. The service must then return within its
-budget, plus the time for an action that was already under way (a monitor and a stop, or a fencing). If a storage host
-was lost, the service gets `form_deadline` plus its budget.
+`failover_budget` is a field of the [topology](topology.md). It applies to all the downtime of an incident that is not
+exempt, including the time that the cluster needs after an exemption has ended.
 
 A fault that is over grants no exemption, even if it has not been healed. This applies to a fault with a fixed duration,
 a killed process that was restarted, and a fault inside a machine that has rebooted. A node whose DRBD replica is being

@@ -10,17 +10,23 @@ import contextlib
 import math
 from collections import defaultdict
 from collections.abc import Callable
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from typing import Any
 
 from fenceline.cluster.waits import try_cleanup
 from fenceline.core.clock import SECOND, paced
 from fenceline.core.errors import ClusterError, FencelineError, Timeout
 from fenceline.faults.admin.cluster_software import configuration_digests
-from fenceline.judge.pending import PendingItem, may_change_pending, pending_effects, pending_items
+from fenceline.judge.pending import (
+    PendingItem,
+    may_change_pending,
+    pending_effects,
+    pending_items,
+    recoveries_in_progress,
+)
 from fenceline.judge.registry import all_invariants
 from fenceline.judge.timeline.history import History
-from fenceline.judge.timeline.outages import outages
+from fenceline.judge.timeline.incidents import all_incidents
 from fenceline.judge.timeline.requests import SLOW_NS
 from fenceline.judge.timeline.scsi_reservations import locked_out_nodes
 from fenceline.judge.verdict import judge
@@ -49,9 +55,10 @@ _EVENT_DELAY_S = 0.5
 _OVERDUE_NS = 1_000_000
 #: Seconds after which a machine that is still off, or still fenced from its disks, is assumed to stay so.
 _LEFT_OFF_S = 5.0
-#: After a failed Then step, deadlines that are more seconds away than this are not waited for. A very slow disk can
-#: extend an outage's deadline to a quarter of an hour.
+#: After a failed Then step, deadlines that are more seconds away than this are not waited for.
 _MAX_WAIT_AFTER_FAILURE_S = 120.0
+#: For how many seconds a recovery that is making progress is watched, although no verdict depends on it.
+_MAX_WATCH_S = 300.0
 #: Seconds between two queries of the cluster's state, because no event announces a change of it.
 _STATE_QUERY_INTERVAL_S = 2.0
 #: The interval in seconds and the backoff of health polls. Each poll runs the cluster's tools, which would be most of
@@ -94,6 +101,10 @@ def settle(
         if has_failed:
             last_ns = (start_s + _MAX_WAIT_AFTER_FAILURE_S) * 1e9
             pending = [item for item in pending if item.due_ns <= last_ns]
+        if not topology.attached:  # somebody's real service must not stay down for the sake of a figure
+            watched_ns = round((start_s + _MAX_WATCH_S) * SECOND)
+            items = (replace(item, due_ns=min(item.due_ns, watched_ns)) for item in recoveries_in_progress(history))
+            pending = pending or [item for item in items if item.due_ns > log.clock.now_ns()]
         if not pending:
             if extensions_left == 0 or not _stopped_answering_since(log, history):
                 break
@@ -140,7 +151,7 @@ def _stopped_answering_since(log: EventLog, history: History) -> bool:
 
     Scanning a long log takes seconds on a busy host, and an outage may begin meanwhile.
     """
-    down = {outage.service for outage in outages(history) if outage.end_ns is None}
+    down = {incident.service for incident in all_incidents(history) if incident.end_ns is None}
     last_replies = {
         event.data["service"]: event
         for event in log.events()

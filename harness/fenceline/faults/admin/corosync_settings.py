@@ -75,7 +75,7 @@ class CorosyncReload(OnCluster):
             notice_s = (
                 (1 + _CONSENSUS_FACTOR) * seconds if self.key == "totem.token" else topology.stack.token + seconds
             )
-            return Impact(slower_s=round(max(0.0, notice_s - topology.stack.notice_s), 3))
+            return Impact(reaction_s=round(max(0.0, notice_s - topology.stack.notice_s), 3))
         return Impact()
 
     def _members(self, topology: Topology) -> list[str]:

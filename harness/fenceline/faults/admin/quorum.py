@@ -207,8 +207,9 @@ class PingLost(BridgeRule):
         return str(ip)
 
     def impact(self, topology: Topology) -> Impact:
-        # All members lose the ping node equally, so none is preferred. A location rule may still exclude them all.
-        return Impact(stopped=topology.stack.stopped_without(topology, {self.pinged}))
+        # All members lose the ping node equally, so none is preferred. A location rule may still exclude them all,
+        # but that is the configuration's choice: the nodes could serve, so the downtime counts.
+        return Impact(disturbed=topology.stack.stopped_without(topology, {self.pinged}))
 
     def tolerated_s(self, topology: Topology) -> float:
         """Return the seconds for which the stack tolerates a missing ping node."""

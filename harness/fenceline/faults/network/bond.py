@@ -63,13 +63,16 @@ class BondLegFails(OnNode):
         return bond.interval * (_ARP_INTERVALS if bond.monitor == "arp" else 1)
 
     def impact(self, topology: Topology) -> Impact:
-        """Return the impact: that of a cut cable, or a short delay if the bond notices the fault."""
+        """Return the impact. The other leg works, so the node stays eligible, and the switch counts as downtime."""
         switch_s = self._switch_s(topology)
-        if switch_s is None:
-            return common_impacts.cables_cut(topology, self.node, [self.network])
         is_heartbeat = self.network in common_impacts.heartbeat_networks(topology)
+        if switch_s is None:
+            # The cluster is right to act on a link that the bond has left dead.
+            cut = common_impacts.cables_cut(topology, self.node, [self.network])
+            moved = frozenset(name for name in topology.services if cut.bars(name, self.node))
+            return Impact(victims=cut.victims, disturbed=moved, dead_links=cut.dead_links)
         impact = common_impacts.node_paused(topology, self.node, switch_s) if is_heartbeat else Impact()
-        return impact | common_impacts.services_slowed(topology.services, switch_s, self.node)
+        return impact | Impact(reaction_s=switch_s)
 
     def _set_port(self, topology: Topology, settings: str) -> str:
         return f"{SWITCH_IP} link set {interface_name(topology, self.network, 'port', LEGS[0])} {settings}"

@@ -210,9 +210,9 @@ class AgentSlow(_AgentFault):
     def impact(self, topology: Topology) -> Impact:
         """Return the impact: a slower failover, or a failed action if the delay reaches the action's timeout."""
         timeout = topology.stack.action_timeout_s
-        delay = action_slowed(self.service, self.node, self.action, min(self.seconds, timeout))
         if self.seconds < timeout:
-            return delay
+            return action_slowed(self.service, self.node, self.action, self.seconds)
+        delay = Impact(reaction_s=timeout)
         if self.action == "start":
             return delay | Impact(ineligible_for=frozenset({(self.service, self.node)}))
         return delay | Impact(victims=frozenset({self.node}), disturbed=frozenset({self.service}))
@@ -332,5 +332,5 @@ class MountBusy(GuestFault):
         """
         if self.by == "process":
             return action_slowed(self.service, self.node, "stop", _KILL_HOLDER_S)
-        delay = action_slowed(self.service, self.node, "stop", topology.stack.action_timeout_s)
+        delay = Impact(reaction_s=topology.stack.action_timeout_s)
         return delay | Impact(victims=frozenset({self.node}), disturbed=frozenset({self.service}))

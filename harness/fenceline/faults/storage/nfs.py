@@ -106,7 +106,7 @@ class NfsRestart(TimeLimited, _ServerFault):
         if settings is None:
             return Impact()
         services = common_impacts.services_of(topology, settings.server)
-        return Impact(disturbed=services) | common_impacts.services_slowed(services, self.seconds + settings.grace)
+        return Impact(disturbed=services, stopped=services if self.seconds else frozenset(), reaction_s=settings.grace)
 
     def claims(self, topology: Topology) -> frozenset[Claim]:
         return frozenset({Claim("the daemon of the NFS server")})

@@ -56,6 +56,6 @@ def split_expected(history: History, outages: Iterable[Outage]) -> tuple[list[Ou
         uses = expected_outage(history, outage.service, span, max(LONG_GAP_NS, to_ns(outage.plus_minus)))
         rest = Span(uses[0].end_ns, span.end_ns) if uses else span
         if not uses or rest.length_ns:
-            unexpected.append(replace(outage, start_ns=rest.start_ns, seconds=rest.seconds))
+            unexpected.append(replace(outage, start_ns=rest.start_ns, seconds=rest.seconds * outage.failed_share))
         all_uses += uses
     return unexpected, all_uses

@@ -11,7 +11,6 @@ from itertools import pairwise
 
 from fenceline.core.clock import SECOND
 from fenceline.judge.check_results import Tally, TimeLimit
-from fenceline.judge.exemptions.availability import DECLARED_DELAY
 from fenceline.judge.exemptions.scenario import manual_changes
 from fenceline.judge.registry import invariant
 from fenceline.judge.timeline.events import Arp, Stall, Tick
@@ -49,7 +48,6 @@ def new_owner_announces_itself(history: History) -> CheckResult:
     for earlier, later in _takeovers(history):
         limit, announcement = _limit(history, later), _announcement(history, later)
         if announcement and announcement.t_ns <= limit.due_ns:
-            tally.use(limit.used_until(announcement.t_ns))
             delays.append((Span(limit.start_ns, announcement.t_ns).seconds, f"{later.node} {later.key[1]}"))
         elif _must_announce(history, later, limit):
             _judge_late(history, tally, earlier, later, limit, announcement)
@@ -77,11 +75,8 @@ def _limit(history: History, later: Interval) -> TimeLimit:
     ticks = history.of(Tick, later.node, taken.widened(SECOND, to_ns(WITHIN_S) + SECOND))
     pauses = (Span(before.t_ns, tick.t_ns) for before, tick in pairwise(ticks))
     starved_s = sum(pause.seconds for pause in pauses if pause.length_ns > TRUSTED_LATE_NS)
-    limit = TimeLimit(taken.start_ns, WITHIN_S + starved_s)
-    for record in (record for record in faults_during(history, taken) if later.node in record.begin.targets):
-        delay_s = record.impact.longest_delay_s
-        limit = limit.extended(history, DECLARED_DELAY, delay_s, f"for {record.title}", nodes=[later.node])
-    return limit
+    slowing = (record.impact for record in faults_during(history, taken) if later.node in record.begin.targets)
+    return TimeLimit(taken.start_ns, WITHIN_S + starved_s, undecided_s=sum(impact.slower_s for impact in slowing))
 
 
 def _announcement(history: History, later: Interval) -> Arp | None:

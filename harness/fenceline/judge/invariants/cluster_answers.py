@@ -6,7 +6,6 @@ from itertools import pairwise
 
 from fenceline.core.clock import SECOND
 from fenceline.judge.check_results import Tally, TimeLimit
-from fenceline.judge.exemptions.availability import DECLARED_DELAY
 from fenceline.judge.exemptions.scenario import manual_changes
 from fenceline.judge.registry import invariant
 from fenceline.judge.timeline.events import UnansweredQuery
@@ -43,9 +42,8 @@ def cluster_answers(history: History) -> CheckResult:
         span = Span(max(queries[0].asked_ns or queries[0].t_ns, history.ready_ns), queries[-1].t_ns)
         span &= Span(max((down.end_ns for down in all_down & [span]), default=span.start_ns))
         longest_s = max(longest_s, span.seconds)
-        limit = TimeLimit(span.start_ns, status_timeout_s(history.topology))
-        for record in faults_during(history, span):
-            limit = limit.extended(history, DECLARED_DELAY, record.impact.slower_s, f"for {record.title}")
+        slower_s = sum(record.impact.slower_s for record in faults_during(history, span))
+        limit = TimeLimit(span.start_ns, status_timeout_s(history.topology), undecided_s=slower_s)
         unreachable = ", ".join(sorted({node for query in queries for node in query.unreachable}))
         reason = (
             f"no member reported the cluster's status {history.from_to(span)}, {span.seconds:.1f} s, budget "

@@ -3,12 +3,13 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
+from dataclasses import replace
 
 from fenceline.judge.check_results import Tally, TimeLimit
-from fenceline.judge.exemptions.availability import DECLARED_DELAY
 from fenceline.judge.exemptions.fencing import fencing_postponed, fencing_waived
 from fenceline.judge.exemptions.registry import exempt_times
 from fenceline.judge.exemptions.scenario import manual_changes
+from fenceline.judge.exemptions.slowdowns import slow_fence_device
 from fenceline.judge.registry import invariant
 from fenceline.judge.timeline.causes import causes_of
 from fenceline.judge.timeline.fencings import DEVICE_TOLERANCE_NS, fencing_outcome, fencing_within_s, poison_pills
@@ -26,8 +27,8 @@ from fenceline.model.verdict import CheckResult, ExemptionUse
     violated_when=(
         "A quorate member lost another node because of a fault, and that node was neither fenced nor back within the "
         "time that detection and fencing may take. With Heartbeat, this applies only to a node that ran services. "
-        "The time starts again when the cluster regains quorum, when its services are managed again, or when a fence "
-        "device that failed for less than a minute works again."
+        "The time starts again when the cluster regains quorum. It does not run while services are unmanaged, or while "
+        "a fault holds up the fence device."
     ),
 )
 def lost_member_is_fenced(history: History) -> CheckResult:
@@ -45,15 +46,10 @@ def lost_member_is_fenced(history: History) -> CheckResult:
                 f"{loss.survivor}, which had quorum, lost {loss.lost} at {history.at(loss.seen.t_ns)}, and nobody "
                 f"fenced it within {limit.seconds:.1f} s{since if limit.start_ns > loss.seen.t_ns else ''}{refused}"
             )
-            tally.check_limit(
-                history,
-                limit,
-                history.log_end_ns,
-                reason,
-                loss.seen,
-                kind="fencing-refused" if refused else "not-fenced",
-                nodes=(loss.lost,),
-            )
+            certain_ns = min(limit.certain_ns, history.log_end_ns)
+            end_ns = certain_ns if _is_safe(history, loss, certain_ns) else history.log_end_ns
+            kind = "fencing-refused" if refused else "not-fenced"
+            tally.check_limit(history, limit, end_ns, reason, loss.seen, kind=kind, nodes=(loss.lost,))
     lost = ", ".join(sorted({loss.lost for loss in all_losses(history)}))
     return tally.result(lost and f"no lost member was left unfenced: {lost}", otherwise="no member was lost")
 
@@ -61,7 +57,8 @@ def lost_member_is_fenced(history: History) -> CheckResult:
 def unfenced_losses(history: History) -> Iterator[tuple[Loss, TimeLimit]]:
     """Yield (loss, limit) for each lost node that has not been fenced in time. The log may end before that."""
     for loss in all_losses(history) if history.topology.fencing.method != "none" else ():
-        if limit := _unfenced(history, loss)[0]:
+        limit = _unfenced(history, loss)[0]
+        if limit and not exempt_times(fencing_postponed(history, loss)).holds_at(history.log_end_ns - 1):
             yield loss, limit
 
 
@@ -75,17 +72,17 @@ def _unfenced(history: History, loss: Loss) -> tuple[TimeLimit | None, list[Exem
     able -= impaired_times(history, lambda impact: survivor in impact.lost | impact.left | impact.victims)
     if (limit := _missed_limit(history, loss, able)) is None:
         return None, []
-    uses = list(fencing_postponed(history, loss))
-    is_overdue, limit = limit.due_ns < history.log_end_ns, _missed_limit(history, loss, able - exempt_times(uses))
+    uses = [*fencing_postponed(history, loss), *slow_fence_device(history, loss.lost, loss.span)]
+    is_overdue, limit = limit.due_ns < history.log_end_ns, _missed_limit(history, loss, able, *uses)
     if limit and (waiver := first(fencing_waived(history, loss, min(limit.due_ns, history.log_end_ns)))):
         return None, [waiver] if is_overdue else []
     return limit, uses if is_overdue else []
 
 
-def _missed_limit(history: History, loss: Loss, required: IntervalSet) -> TimeLimit | None:
+def _missed_limit(history: History, loss: Loss, required: IntervalSet, *uses: ExemptionUse) -> TimeLimit | None:
     """Return the limit of the first span of ``required`` that is long enough, unless the node was safe by then."""
     for span in (span for span in required if span.start_ns < history.log_end_ns):
-        limit = _limit(history, loss, span.start_ns)
+        limit = replace(_limit(history, loss, span.start_ns), exemptions=uses)
         until_ns = min(limit.due_ns, history.log_end_ns)
         if span.end_ns >= until_ns:
             return None if _is_safe(history, loss, until_ns) else limit
@@ -100,13 +97,10 @@ def _limit(history: History, loss: Loss, start_ns: int) -> TimeLimit:
     topology = history.topology
     others = (other for other in all_losses(history) if other.survivor == loss.survivor and start_ns in other.span)
     queue = {loss.lost, *(other.lost for other in others if unknown_span(history, other).holds_at(start_ns))}
-    delay_s = max(
-        entry.impact.slower_s + sum(seconds for node, seconds in entry.impact.fencing_slower if node in queue)
-        for entry in impairments(history, Span(start_ns), confirmed_only=True)
-    )
     connection_s = 0.0 if loss.lost in topology.cluster_nodes else topology.stack.remote_timeout_s
     limit = TimeLimit(start_ns, len(queue) * fencing_within_s(topology) + connection_s)
-    return limit.extended(history, DECLARED_DELAY, delay_s, "for a slow fencing", nodes=[loss.lost])
+    entries = impairments(history, Span(start_ns, limit.due_ns), confirmed_only=True)
+    return replace(limit, undecided_s=max(sum(map(entry.impact.fencing_delay_s, queue)) for entry in entries))
 
 
 def _is_safe(history: History, loss: Loss, until_ns: int) -> bool:

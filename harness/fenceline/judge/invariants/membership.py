@@ -3,11 +3,11 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
+from dataclasses import replace
 from itertools import pairwise
 
 from fenceline.core.clock import SECOND
 from fenceline.judge.check_results import Tally
-from fenceline.judge.exemptions.availability import DECLARED_DELAY
 from fenceline.judge.exemptions.fencing import LOSSY_LINKS
 from fenceline.judge.registry import invariant
 from fenceline.judge.timeline.causes import Cause, Split, causes_of
@@ -25,7 +25,7 @@ from fenceline.judge.timeline.events import (
 from fenceline.judge.timeline.fault_records import fault_records
 from fenceline.judge.timeline.history import History, first_ns
 from fenceline.judge.timeline.host_load import host_delay_s, starvation_remark
-from fenceline.judge.timeline.intervals import FOREVER, Edge, IntervalSet, Span, to_ns
+from fenceline.judge.timeline.intervals import Edge, IntervalSet, Span, to_ns
 from fenceline.judge.timeline.membership import Loss, member_losses
 from fenceline.model.impact import Impact
 from fenceline.model.survivability import connected_partitions
@@ -85,7 +85,10 @@ def _causes(history: History) -> Iterator[Span]:
     yield Span(history.start_ns, history.ready_ns)
     for cls in (Power, LinkChange, AgentStart, FaultBegin, FaultStage):
         yield from (Edge.of(event).span for event in history.of(cls))
-    yield from (Span(record.span.end_ns, record.span.end_ns) for record in fault_records(history))
+    for record in fault_records(history):
+        # A fault that only lengthens the timeouts changes how long a membership takes to form.
+        longer_ns = to_ns(record.impact.reaction_s) if replace(record.impact, reaction_s=0.0) == Impact() else 0
+        yield from (Span(ns, ns + longer_ns) for ns in (record.span.start_ns, record.span.end_ns))
     for node in history.topology.cluster_nodes:
         views = pairwise(history.of(View, node))
         yield from (Edge.of(view).span for before, view in views if bool(before.members) != bool(view.members))
@@ -93,13 +96,8 @@ def _causes(history: History) -> Iterator[Span]:
 
 def _unstable_periods(history: History, allowed_ns: int) -> Iterator[ExemptionUse]:
     for record in fault_records(history):
-        impact, span = record.impact, record.span
-        after_ns = allowed_ns + to_ns(impact.slower_s)
-        if impact.unstable_membership or impact.lossy_links:
-            yield from LOSSY_LINKS.over(history, span.widened(after_ns=after_ns), record.title)
-        elif impact.slower_s:
-            for ns in (ns for ns in (span.start_ns, span.end_ns) if ns < FOREVER):
-                yield from DECLARED_DELAY.over(history, Span(ns + allowed_ns, ns + after_ns), record.title)
+        if record.impact.unstable_membership or record.impact.lossy_links:
+            yield from LOSSY_LINKS.over(history, record.span.widened(after_ns=allowed_ns), record.title)
 
 
 def _judge_bursts(history: History, tally: Tally, unexplained: list[View], allowed_ns: int) -> None:

@@ -6,15 +6,16 @@ A router caches the owner of an address for minutes, and learns of a new owner o
 from __future__ import annotations
 
 from fenceline.core.clock import SECOND
-from fenceline.judge.check_results import Tally, TimeLimit
-from fenceline.judge.exemptions.scenario import split_expected
+from fenceline.judge.check_results import Tally, judge_duration
+from fenceline.judge.exemptions.downtime import CountedDowntime, budget_s, counted_downtime
 from fenceline.judge.registry import invariant
 from fenceline.judge.timeline.history import History
-from fenceline.judge.timeline.intervals import Span, to_ns
-from fenceline.judge.timeline.outages import client_outages, routed_outages
+from fenceline.judge.timeline.incidents import incidents, incidents_of
+from fenceline.judge.timeline.intervals import IntervalSet
+from fenceline.judge.timeline.outages import routed_outages, service_outages
 from fenceline.judge.timeline.requests import ROUTED, requests_of
 from fenceline.model.evidence import Evidence
-from fenceline.model.verdict import CheckResult, Outage, Verdict
+from fenceline.model.verdict import CheckResult, Incident, Verdict
 
 #: Clients behind a router may be served this much later than the others, even beyond the budget: the time for the new
 #: owner's announcement and one more probe.
@@ -27,13 +28,13 @@ _GRACE_NS = 3 * SECOND
     evidence=(Evidence.ROUTED_CLIENT,),
     applies_widely=True,
     violated_when=(
-        "For a client behind a router that caches ARP entries for minutes, an outage exceeded the failover budget "
+        "For a client behind a router that caches ARP entries for minutes, an incident exceeded the failover budget "
         "and also ended more than 3 s after the other clients were served again. Dropped ARP announcements are no "
         "exemption."
     ),
 )
 def clients_behind_a_router(history: History) -> CheckResult:
-    """Check that each outage of the client behind a router ends within the service's ``failover_budget``.
+    """Check that each incident of the client behind a router is within the service's ``failover_budget``.
 
     It may also last until ``_GRACE_NS`` after the end of the other clients' outage, which the liveness invariant
     checks. Dropped announcements are no exemption, because they are exactly what this check is meant to reveal.
@@ -45,48 +46,47 @@ def clients_behind_a_router(history: History) -> CheckResult:
             if history.has("wire.watch") and service.is_probed_at_vip:
                 tally.add(Verdict.UNKNOWN, history.start_ns, f"no client behind a router probed {name}")
             continue
-        outages = routed_outages(history, name)
-        required, expected = split_expected(history, outages)
-        tally.use(expected)
-        for outage in required:
-            _judge_outage(history, tally, outage)
-        if any(outage.end_ns is None for outage in outages):
+        seen = routed_incidents(history, name)
+        for incident in seen:
+            _judge_incident(history, tally, incident)
+        if any(incident.end_ns is None for incident in seen):
             notes.append(f"{name} was down to the end, for other clients too")
-        elif outages:
-            notes.append(f"{name} was back within {max(outage.seconds for outage in outages):.3f} s")
+        elif seen:
+            notes.append(f"{name} was back within {max(incident.seconds for incident in seen):.3f} s")
         else:
             notes.append(f"{name} had no outage")
     return tally.result("; ".join(notes), otherwise="no client probed through a router")
 
 
-def routed_limit(history: History, outage: Outage) -> TimeLimit | None:
-    """Return for how long ``outage`` may last, or None if the other clients are not served either."""
-    span = history.span_of(outage).widened(to_ns(outage.plus_minus))
-    others = [other for other in client_outages(history, outage.service) if history.span_of(other).overlaps(span)]
-    if any(other.end_ns is None for other in others):
-        return None
-    with_others_s = (Span(outage.start_ns, history.span_of(other).end_ns + _GRACE_NS).seconds for other in others)
-    return TimeLimit(outage.start_ns, max([history.topology.services[outage.service].failover_budget, *with_others_s]))
+def routed_incidents(history: History, service: str) -> list[Incident]:
+    """Return the incidents that the client behind a router saw."""
+    return incidents_of(history, service, routed_outages(history, service))
 
 
-def _judge_outage(history: History, tally: Tally, outage: Outage) -> None:
-    if (limit := routed_limit(history, outage)) is None:
-        return
-    end_ns, deadline = history.span_of(outage).end_ns, history.at(limit.due_ns)
-    subject = f"{outage.service} did not answer a client behind a router from {history.at(outage.start_ns)} to "
-    subject += "the end" if outage.end_ns is None else history.at(end_ns)
-    reason = f"{subject}, {outage.seconds:.3f} s, though others were answered; the deadline was {deadline}"
-    if (
-        tally.check_limit(
-            history,
-            limit,
-            end_ns,
-            reason,
-            error_s=outage.plus_minus,
-            kind="late" if outage.end_ns else "never-returned",
-            service=outage.service,
-        )
-        is Verdict.PASS
-        and not outage.end_ns
-    ):
-        tally.add(Verdict.UNKNOWN, outage.start_ns, f"{subject}; the log ends before the deadline, {deadline}")
+def shared_times(history: History, service: str) -> IntervalSet:
+    """Return the times in which the other clients were not served either, or had only just been."""
+    spans = (history.span_of(outage) for outage in service_outages(history, service))
+    return IntervalSet(span.widened(_GRACE_NS, _GRACE_NS) for span in spans)
+
+
+def routed_downtime(history: History, incident: Incident) -> CountedDowntime:
+    """Return what counts of ``incident``. Only the time that is exempt for the other clients is subtracted."""
+    others = (counted_downtime(history, other) for other in incidents(history, incident.service))
+    return counted_downtime(history, incident, tuple(use for other in others for use in other.uses))
+
+
+def _judge_incident(history: History, tally: Tally, incident: Incident) -> None:
+    name, span, allowed_s = incident.service, history.span_of(incident), budget_s(history, incident)
+    counted = routed_downtime(history, incident)
+    alone_s = (IntervalSet(counted.spans) - shared_times(history, name)).seconds
+    tally.use(counted.uses if IntervalSet([span]) - shared_times(history, name) else ())
+    verdict, remark = judge_duration(history, counted.spans, max(allowed_s, counted.seconds - alone_s), counted.error_s)
+    are_others_served = all(other.end_ns is not None for other in incidents(history, name))
+    if verdict is Verdict.PASS and counted.is_growing and are_others_served:
+        verdict, remark = Verdict.UNKNOWN, "; the log ends before the deadline"
+    reason = (
+        f"{name} did not answer a client behind a router from {history.at(span.start_ns)} to "
+        f"{'the end' if incident.end_ns is None else history.at(span.end_ns)}, {incident.seconds:.3f} s, though others "
+        f"were answered; budget {allowed_s:g} s{remark}"
+    )
+    tally.add(verdict, span, reason, kind="late" if incident.end_ns else "never-returned", service=name)

@@ -14,7 +14,7 @@ from fenceline.judge.timeline.history import History, once_per_run
 from fenceline.judge.timeline.intervals import FOREVER, Span, to_ns
 from fenceline.judge.timeline.remote_nodes import stayed_connected
 from fenceline.judge.timeline.views import returned_ns, was_loss_detected
-from fenceline.model.common_impacts import paths_lost, sbd_disks_lost, services_slowed
+from fenceline.model.common_impacts import paths_lost, sbd_disks_lost
 from fenceline.model.impact import Impact
 
 #: The cluster may learn of a healing this long before the log records it.
@@ -101,9 +101,10 @@ def _effective_impact(history: History, record: FaultRecord) -> Impact:
     connected = {remote for _, remote in impact.unreachable_remotes if stayed_connected(history, remote, impact, span)}
     unnoticed = _unnoticed_pauses(history, record)
     impact = replace(impact, lost=impact.lost - unnoticed, victims=impact.victims - unnoticed - connected)
-    for node, seconds in impact.fencing_slower:
+    timeouts = ((node, history.topology.fencing.timeout) for node, _ in impact.dead_devices)
+    for node, seconds in (*impact.fencing_slower, *timeouts):
         if _was_fencing_tried(history, node, span.widened(after_ns=to_ns(seconds))):
-            impact |= services_slowed(history.topology.services, seconds, node)
+            impact |= Impact(reaction_s=seconds)
     return impact
 
 
@@ -132,7 +133,7 @@ def _with_other_faults(history: History, record: FaultRecord, records: list[Faul
     if impact.lost_paths:
         paths = impact.lost_paths.union(*(other.impact.lost_paths for other in active))
         for host in history.topology.nodes_with("storage"):
-            impact |= replace(paths_lost(history.topology, host, paths), slower_for=frozenset())
+            impact |= paths_lost(history.topology, host, paths)
     departed = impact.left.intersection(history.topology.cluster_nodes)
     victims = (node for node in departed for other in active if _leaves_resources(history, node, record, other))
     return impact | Impact(victims=frozenset(victims))

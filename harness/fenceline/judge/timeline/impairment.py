@@ -80,9 +80,8 @@ def _timeline(history: History, confirmed_only: bool) -> list[Impairment]:
     records = {
         record.begin.id: record for record in fault_records(history) if not (confirmed_only and record.unconfirmed)
     }
-    # A temporary slowdown still affects operations that were started before it ended.
     endings = [
-        FaultStage(record.span.end_ns + to_ns(record.impact.longest_delay_s), "", None, "fault.healed", id=fault_id)
+        FaultStage(record.span.end_ns, "", None, "fault.healed", id=fault_id)
         for fault_id, record in records.items()
         if record.span.end_ns != record.healed_ns
     ]

@@ -69,6 +69,10 @@ class Span:
         """Return the span with an earlier start and a later end."""
         return Span(self.start_ns - before_ns, self.end_ns + after_ns)
 
+    def scaled(self, share: float) -> Span:
+        """Return the first ``share`` (0 to 1) of the span."""
+        return Span(self.start_ns, self.start_ns + round(self.length_ns * share))
+
 
 class IntervalSet:
     """A set of times, with union (``|``), intersection (``&``) and difference (``-``). It yields disjoint spans."""

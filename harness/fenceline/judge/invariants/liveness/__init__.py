@@ -1,130 +1,119 @@
 """Invariant: a service that is required to run is back within its failover budget.
 
-The budget is the longest outage that the topology allows after a fault.
+The budget is the longest downtime that the topology allows for one incident.
 """
 
 from __future__ import annotations
 
-from bisect import bisect_right
-from itertools import groupby, islice
+from dataclasses import replace
+from itertools import islice
 
 from fenceline.core.clock import SECOND
-from fenceline.judge.check_results import Tally, TimeLimit, judge_duration
-from fenceline.judge.exemptions.availability import budget, degraded_by_fault, outage_exemptions, required_parts
-from fenceline.judge.exemptions.registry import exempt_times
-from fenceline.judge.exemptions.scenario import expected_outage, split_expected
-from fenceline.judge.invariants.liveness.unexplained import (
-    judge_each_node,
-    judge_unexplained_degradation,
-    judge_unexplained_outages,
-)
+from fenceline.judge.check_results import Tally, judge_duration
+from fenceline.judge.exemptions.downtime import budget_s, counted_downtime
+from fenceline.judge.exemptions.scenario import split_expected
+from fenceline.judge.invariants.liveness.unexplained import judge_each_node, judge_unexplained_outages
 from fenceline.judge.registry import invariant
 from fenceline.judge.timeline.events import View
-from fenceline.judge.timeline.fault_records import fault_records
 from fenceline.judge.timeline.fencings import fencing_outcome
 from fenceline.judge.timeline.history import History
-from fenceline.judge.timeline.intervals import IntervalSet, Span, to_ns
-from fenceline.judge.timeline.outages import client_outages, ownership_outages, write_outages
-from fenceline.judge.timeline.requests import LONG_GAP_NS, availability_requests, degraded_periods
+from fenceline.judge.timeline.incidents import incidents, incidents_of
+from fenceline.judge.timeline.intervals import Span
+from fenceline.judge.timeline.outages import ownership_outages, service_outages
+from fenceline.judge.timeline.requests import availability_requests
 from fenceline.judge.timeline.resources import ownership_keys, serves_clients
 from fenceline.judge.timeline.views import current_views
-from fenceline.model.impact import Impact
-from fenceline.model.survivability import coupled_services
-from fenceline.model.verdict import CheckResult, DegradedPeriod, Outage, Verdict
+from fenceline.model.verdict import CheckResult, Incident, Verdict
 
 #: If the last request to a service ended longer than this before the end, its final state is unknown.
 _FRESH_NS = 2 * SECOND
-_DOWN, _NO_WRITES = "was down", "acknowledged no record"
 
 
 @invariant(
     "liveness at the end",
     order=230,
     violated_when=(
-        "A service was down for longer than its `failover_budget` (plus any delay that the active faults declare), "
-        "although enough of the cluster was left to run it. Outages after the same fault share one budget. Outages "
-        "that no fault explains may last only 2 s in total. A service also counts as down while it acknowledges no "
-        "writes, while no node runs all of its resources, and while it keeps failing a share of the requests. "
+        "The downtime of one incident, less its exempt time, was longer than the service's `failover_budget`. Outages "
+        "that no fault explains may last only 2 s in total. The budget also applies to the time in which no node runs "
+        "all resources of the service. The result is UNKNOWN if a slow disk, network or CPU may explain the excess. "
         "Despite the name, this applies to the whole run, not only to its end."
     ),
 )
 def liveness(history: History) -> CheckResult:
-    """Check that every outage was within its service's budget, and that every service answered at the end.
-
-    The budget also applies to times in which no write was acknowledged, no node ran all resources, or a share of the
-    requests kept failing. All outages between one fault or healing and the next share one budget.
-    """
-    tally, notes = Tally("liveness at the end"), []
+    """Check that every incident was within its service's budget, and that every service answered at the end."""
+    tally, notes, overruns = Tally("liveness at the end"), [], []
     for name, service in history.topology.services.items():
+        unowned = incidents_of(history, name, ownership_outages(history, name))
         if serves_clients(service):
-            notes += _judge_probed(history, tally, name)
+            seen, subject = incidents(history, name), name
+            overruns += _judge_incidents(history, tally, seen, "was down")
+            _judge_incidents(history, tally, unowned, "was fully running on no node")
+            _judge_probed(history, tally, name)
         elif ownership_keys(history.topology, name) and service.active == "one":
-            required = _judge_outages(history, tally, ownership_outages(history, name), "was on no node")
-            notes += _summary(history, f"{name}, which no client can probe,", required, "on a node again")
-    return tally.result("; ".join(notes), otherwise="no service can be probed or observed")
+            seen, subject = unowned, f"{name}, which no client can probe,"
+            overruns += _judge_incidents(history, tally, seen, "was on no node")
+        else:
+            continue
+        notes.append(f"{subject} {_summary(history, seen)}")
+    result = tally.result("; ".join(notes), otherwise="no service can be probed or observed")
+    return replace(result, caveat="; ".join(overruns))
 
 
-def _judge_probed(history: History, tally: Tally, name: str) -> list[str]:
-    """Judge a service that clients probe, and return notes for the result's text."""
-    required = _judge_outages(history, tally, client_outages(history, name), _DOWN)
-    unwritable = _judge_outages(history, tally, write_outages(history, name), _NO_WRITES)
-    _judge_outages(history, tally, ownership_outages(history, name), "was fully running on no node")
-    for outages, symptom in ((required, _DOWN), (unwritable, _NO_WRITES)):
-        _judge_incidents(history, tally, name, outages, symptom)
-        judge_unexplained_outages(history, tally, outages, symptom)
+def _judge_probed(history: History, tally: Tally, name: str) -> None:
+    """Make the checks that need a client, apart from that of the budget."""
+    judge_unexplained_outages(history, tally, split_expected(history, service_outages(history, name))[0])
     if history.topology.services[name].active == "all":
         judge_each_node(history, tally, name)
-    periods = degraded_periods(history, name)
-    for period in periods:
-        _judge_degraded(history, tally, period)
-        judge_unexplained_degradation(history, tally, period)
     last_ns = max((request.t_ns for request in availability_requests(history, name)), default=history.start_ns)
     if (unobserved := Span(last_ns, history.end_ns)).length_ns > _FRESH_NS:
         reason = f"it is unknown whether {name} answered at the end: the last request ended at {history.at(last_ns)}"
-        tally.add(Verdict.UNKNOWN, last_ns, f"{reason}, {unobserved.seconds:.1f} s earlier")
-    if not client_outages(history, name):
-        return [*map(str, periods)] or [f"{name} had no outage"]
-    full = [outage for outage in required if not any(period.includes(outage) for period in periods)]
-    return [*map(str, periods), *(_summary(history, name, full, "back") if full else ())]
+        tally.add(Verdict.UNKNOWN, unobserved, f"{reason}, {unobserved.seconds:.1f} s earlier", service=name)
 
 
-def _summary(history: History, subject: str, outages: list[Outage], state: str) -> list[str]:
-    if not outages:
-        return [f"{subject} had no outage"]
-    longest = max(outages, key=lambda outage: outage.seconds)
-    budget_s = history.topology.services[longest.service].failover_budget
-    if exemptions := dict.fromkeys(use.detail for outage in outages for use in outage_exemptions(history, outage)):
-        return [
-            f"{subject} was down for up to {longest.seconds:.3f} s, and is exempt: {', '.join(islice(exemptions, 3))}"
-        ]
-    return [f"{subject} was {state} within {longest.seconds:.3f} s, budget {budget_s:g} s"]
+def _summary(history: History, seen: list[Incident]) -> str:
+    if not seen:
+        return "had no outage"
+    longest = max(seen, key=lambda incident: incident.seconds)
+    if details := dict.fromkeys(use.detail for use in counted_downtime(history, longest).uses):
+        return f"was down for {_seconds_text(longest)}, and is exempt: {', '.join(islice(details, 3))}"
+    return f"was back within {longest.seconds:.3f} s, budget {budget_s(history, longest):g} s"
 
 
-def _judge_outages(history: History, tally: Tally, outages: list[Outage], symptom: str) -> list[Outage]:
-    """Judge ``outages``, which ``symptom`` describes, and return those that the scenario does not expect."""
-    required, expected = split_expected(history, outages)
-    tally.use(expected)
-    for outage in required:
-        tally.use(outage_exemptions(history, outage))
-        for span, limit in required_parts(history, outage):
-            is_open = outage.end_ns is None and span.end_ns == history.end_ns
-            subject = f"{outage.service} {symptom} from {history.at(span.start_ns)} to "
-            subject += "the end" if is_open else history.at(span.end_ns)
+def _seconds_text(incident: Incident) -> str:
+    return f"{'at least ' if incident.end_ns is None else ''}{incident.seconds:.3f} s"
+
+
+def _judge_incidents(history: History, tally: Tally, seen: list[Incident], symptom: str) -> list[str]:
+    """Judge the incidents that ``symptom`` describes. Return a text for each that passed only through exemptions."""
+    overruns = []
+    for incident in seen:
+        name, span, allowed_s = incident.service, history.span_of(incident), budget_s(history, incident)
+        counted = counted_downtime(history, incident)
+        exempt = f"{incident.seconds - counted.seconds:.3f} s are exempt" if tally.use(counted.uses) else ""
+        verdict, remark = judge_duration(history, counted.spans, allowed_s, counted.error_s, counted.undecided_s)
+        if verdict is Verdict.UNKNOWN and counted.undecided_faults:
+            remark += f" ({', '.join(counted.undecided_faults)})"
+        if verdict is Verdict.PASS and counted.is_growing:
+            verdict, remark = Verdict.UNKNOWN, "; the log ends before its budget was used up"
+        if verdict is not Verdict.PASS:
             reason = (
-                f"{subject}: {span.seconds:.3f} s, budget {limit.seconds:g} s{_unfenced_remark(history, outage, span)}"
+                f"{name} {symptom} from {history.at(span.start_ns)} to "
+                f"{'the end' if incident.end_ns is None else history.at(span.end_ns)}: {_seconds_text(incident)}"
+                f"{' in total' if incident.seconds < span.seconds else ''}{exempt and f', of which {exempt}'}, "
+                f"budget {allowed_s:g} s{_unfenced_remark(history, incident, counted.spans)}{remark}"
             )
-            verdict = tally.check_limit(history, limit, span.end_ns, reason, error_s=outage.plus_minus)
-            if is_open and verdict is Verdict.PASS:
-                reason = (
-                    f"the log ends after {span.seconds:.3f} s, before its budget of {limit.seconds:g} s was used up"
-                )
-                tally.add(Verdict.UNKNOWN, span.start_ns, f"{subject}; {reason}")
-    return required
+            tally.add(verdict, span, reason, kind="late" if incident.end_ns else "never-returned", service=name)
+        elif exempt and incident.seconds > allowed_s:
+            overruns.append(
+                f"{name} {symptom} for {_seconds_text(incident)}, over its budget of {allowed_s:g} s, but {exempt}"
+            )
+    return overruns
 
 
-def _unfenced_remark(history: History, outage: Outage, part: Span) -> str:
+def _unfenced_remark(history: History, incident: Incident, counted: list[Span]) -> str:
     """Return a clause for the message if the cluster lost the service's owner and could not go on, or else ""."""
-    topology, node, span = history.topology, outage.owner_before, Span(outage.start_ns, part.end_ns)
+    topology, node = history.topology, incident.owner_before
+    span = Span(incident.start_ns, counted[-1].end_ns if counted else incident.start_ns)
     views = [view for view in history.of(View, during=span) if view.node != node and view.members]
     if topology.fencing.method == "none" or node not in topology.service_nodes or not views:
         return ""
@@ -133,46 +122,3 @@ def _unfenced_remark(history: History, outage: Outage, part: Span) -> str:
     is_fenced, refused = fencing_outcome(history, node, span)
     was_lost = any(view.quorate and node not in view.members for view in views)
     return f"; its owner {node} was lost and never fenced{refused}" if was_lost and not is_fenced else ""
-
-
-def _judge_incidents(history: History, tally: Tally, name: str, required: list[Outage], symptom: str) -> None:
-    """Check that the outages after one fault are within one budget in total, because clients see a single incident."""
-    coupled = coupled_services(history.topology, name)
-    harmful = [
-        record
-        for record in fault_records(history)
-        if record.impact != Impact() and not record.impact.concerns_only_others(coupled)
-    ]
-    starts = sorted(ns for record in harmful for ns in (record.begin.t_ns, record.healed_ns) if ns is not None)
-    unexempted = (outage for outage in required if not outage_exemptions(history, outage))
-    # An outage starts at the last good reply, which precedes the fault.
-    for _, group in groupby(unexempted, lambda outage: bisect_right(starts, outage.start_ns + LONG_GAP_NS)):
-        incident = list(group)
-        spans = [history.span_of(outage) for outage in incident]
-        seconds, error_s = sum(span.seconds for span in spans), sum(outage.plus_minus for outage in incident)
-        if len(incident) < 2 or seconds <= history.topology.services[name].failover_budget:
-            continue
-        limit = max(
-            (budget(history, outage, spans[0].start_ns) for outage in incident), key=lambda limit: limit.seconds
-        )
-        tally.use(limit.used_until(limit.start_ns + to_ns(seconds)))
-        verdict, remark = judge_duration(history, spans, limit.seconds, error_s)
-        reason = (
-            f"{name} {symptom} {len(incident)} times {history.from_to(Span(spans[0].start_ns, spans[-1].end_ns))}, "
-            f"after one fault: {seconds:.3f} s in total (error {error_s:.3f} s), budget {limit.seconds:g} s{remark}"
-        )
-        tally.add(verdict, limit.start_ns, reason)
-
-
-def _judge_degraded(history: History, tally: Tally, period: DegradedPeriod) -> None:
-    """Check that a service does not fail a share of its requests for longer than its budget."""
-    name, span = period.service, Span(period.start_ns, period.end_ns)
-    budget_s = history.topology.services[name].failover_budget
-    if span.seconds <= budget_s:
-        return
-    uses = [*expected_outage(history, name, span), *degraded_by_fault(history, name, span)]
-    tally.use(uses)
-    for part in IntervalSet([span]) - exempt_times(uses):
-        reason = f"{name} failed {period.failed} of {period.requests} requests {history.from_to(span)}"
-        reason += f": {part.seconds:.3f} s{' without an exemption' if uses else ''}, budget {budget_s:g} s"
-        tally.check_limit(history, TimeLimit(part.start_ns, budget_s), part.end_ns, reason)

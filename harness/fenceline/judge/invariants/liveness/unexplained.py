@@ -8,22 +8,24 @@ from fenceline.judge.exemptions.scenario import expected_outage
 from fenceline.judge.timeline.causes import Cause, causes_of, describe_causes
 from fenceline.judge.timeline.history import History
 from fenceline.judge.timeline.intervals import FOREVER, Ended, Span, to_ns
-from fenceline.judge.timeline.outages import client_outages
+from fenceline.judge.timeline.outages import service_outages
 from fenceline.judge.timeline.ownership import instance_interruptions, interruptions_during
 from fenceline.judge.timeline.requests import LONG_GAP_NS, SLOW_NS, outage_gaps, writes_or_probes
 from fenceline.model.survivability import affects_service, coupled_services, legitimate_victims, spans_nodes
 from fenceline.model.topology import Topology
-from fenceline.model.verdict import DegradedPeriod, Outage
+from fenceline.model.verdict import Outage
 
 #: The longest total downtime that a service may have without a cause.
 MAX_UNEXPLAINED_S = 2.0
+#: A smaller share of failures needs no cause, because ordinary packet loss can explain it.
+_MIN_FAILED_SHARE = 0.05
 
 
-def judge_unexplained_outages(history: History, tally: Tally, outages: list[Outage], symptom: str) -> None:
+def judge_unexplained_outages(history: History, tally: Tally, outages: list[Outage]) -> None:
     """Check the outages in which the service stayed on its node and no related fault was active or had just ended.
 
     They are limited to ``MAX_UNEXPLAINED_S``, both singly and in total. "moved only for cause" checks services that
-    stopped or moved. ``symptom`` describes the outages, such as "was down".
+    stopped or moved.
     """
     allowed_s = MAX_UNEXPLAINED_S
     short: list[tuple[Span, list[Cause]]] = []
@@ -34,36 +36,30 @@ def judge_unexplained_outages(history: History, tally: Tally, outages: list[Outa
             (stop.start_ns for stop in interruptions_during(history, outage.service, span)), default=FOREVER
         )
         span &= Span(end_ns=stopped_ns)
-        certain = span.widened(after_ns=-to_ns(outage.plus_minus))
-        if certain.length_ns <= LONG_GAP_NS or stopped_ns <= soon.end_ns:
-            continue  # shorter failures count as a degraded period
+        certain = span.scaled(outage.failed_share).widened(after_ns=-to_ns(outage.plus_minus))
+        is_negligible = certain.length_ns <= LONG_GAP_NS or outage.failed_share < _MIN_FAILED_SHARE
+        if is_negligible or stopped_ns <= soon.end_ns:
+            continue
         nearby = _nearby_faults(history, soon)
         if _is_explained(history, outage, soon, nearby) or tally.use(cannot_run(history, outage.service, soon)):
             continue
         if certain.seconds > allowed_s:
-            subject = f"{outage.service} {symptom} from {history.at(span.start_ns)} for {span.seconds:.3f} s"
-            _report(history, tally, subject, [certain], allowed_s, nearby)
+            symptom = f"was down from {history.at(span.start_ns)} for {span.seconds * outage.failed_share:.3f} s"
+            _report(history, tally, outage.service, symptom, [certain], allowed_s, nearby)
         else:
             short.append((certain, nearby))
     if spans := [span for span, _ in short]:
         period, seconds = Span(spans[0].start_ns, spans[-1].end_ns), sum(span.seconds for span in spans)
-        subject = (
-            f"{outages[0].service} {symptom} {len(spans)} times {history.from_to(period)}, {seconds:.3f} s in total"
+        symptom = f"was down {len(spans)} times {history.from_to(period)}, {seconds:.3f} s in total"
+        _report(
+            history,
+            tally,
+            outages[0].service,
+            symptom,
+            spans,
+            allowed_s,
+            [cause for _, nearby in short for cause in nearby],
         )
-        _report(history, tally, subject, spans, allowed_s, [cause for _, nearby in short for cause in nearby])
-
-
-def judge_unexplained_degradation(history: History, tally: Tally, period: DegradedPeriod) -> None:
-    """Check a degraded period that began without a related fault. Its share of failures counts as downtime."""
-    name, span, allowed_s = period.service, Span(period.start_ns, period.end_ns), MAX_UNEXPLAINED_S
-    lost = Span(span.start_ns, span.start_ns + span.length_ns * period.failed // period.requests)
-    soon = Span(span.start_ns, span.start_ns + to_ns(allowed_s))
-    nearby = _nearby_faults(history, soon)
-    if lost.seconds <= allowed_s or any(_may_disturb(history.topology, name, {None}, cause) for cause in nearby):
-        return
-    if not (interruptions_during(history, name, soon) or tally.use(expected_outage(history, name, span))):
-        subject = f"{name} failed {period.failed} of {period.requests} requests {history.from_to(span)}"
-        _report(history, tally, subject, [lost], allowed_s, nearby)
 
 
 def _is_explained(history: History, outage: Outage, soon: Span, nearby: list[Cause]) -> bool:
@@ -96,8 +92,8 @@ def judge_each_node(history: History, tally: Tally, name: str) -> None:
             is_left_behind = history.ran_throughout(node, span) and _is_left_behind(history, name, node, span, nearby)
             if is_left_behind and not tally.use(expected_outage(history, name, span, SLOW_NS)):
                 where = f"{node}, a member again since {history.at(back_ns)}," if back_ns else node
-                subject = f"{name} did not answer on {where} from {history.at(span.start_ns)} for {span.seconds:.3f} s"
-                _report(history, tally, subject, [span], budget_s, nearby)
+                symptom = f"did not answer on {where} from {history.at(span.start_ns)} for {span.seconds:.3f} s"
+                _report(history, tally, name, symptom, [span], budget_s, nearby, node)
 
 
 def _is_left_behind(history: History, name: str, node: str, gap: Span, nearby: list[Cause]) -> bool:
@@ -105,7 +101,7 @@ def _is_left_behind(history: History, name: str, node: str, gap: Span, nearby: l
     topology = history.topology
     if not any(_may_disturb(topology, name, {None}, cause) for cause in nearby):
         return True
-    outages = filter(gap.overlaps, map(history.span_of, client_outages(history, name)))
+    outages = filter(gap.overlaps, map(history.span_of, service_outages(history, name)))
     since_ns = max(gap.start_ns, *(span.end_ns for span in outages), *(cause.span.start_ns for cause in nearby))
     is_overdue = Span(since_ns, gap.end_ns).seconds > topology.services[name].failover_budget
     return is_overdue and not any(_may_disturb(topology, name, {node}, cause, owners_only=True) for cause in nearby)
@@ -122,11 +118,20 @@ def _nearby_faults(history: History, span: Span) -> list[Cause]:
 
 
 def _report(
-    history: History, tally: Tally, subject: str, spans: list[Span], allowed_s: float, nearby: list[Cause]
+    history: History,
+    tally: Tally,
+    name: str,
+    symptom: str,
+    spans: list[Span],
+    allowed_s: float,
+    nearby: list[Cause],
+    *nodes: str,
 ) -> None:
     verdict, remark = judge_duration(history, spans, allowed_s)
     faults = f"{describe_causes(nearby)} does not affect this service" if nearby else "no fault was active"
-    tally.add(verdict, spans[0].start_ns, f"{subject}, though {faults}, and none of its resources had stopped{remark}")
+    reason = f"{name} {symptom}, though {faults}, and none of its resources had stopped{remark}"
+    kind = "silent-node" if nodes else "unexplained"
+    tally.add(verdict, Span(spans[0].start_ns, spans[-1].end_ns), reason, kind=kind, service=name, nodes=nodes)
 
 
 def _may_disturb(
@@ -147,5 +152,5 @@ def _may_disturb(
     victims, targets = legitimate_victims(topology, impact), set(cause.record.begin.targets)
     # A slow peer delays a takeover, but not a service that stays on its node.
     is_slower = impact.delay_s(coupled, nodes) > 0 and not (targets and targets <= all_nodes - nodes)
-    is_hit = not machines.isdisjoint(targets | impact.unavailable)
+    is_hit = not machines.isdisjoint(targets | impact.unavailable | {node for node, _ in impact.lost_paths})
     return is_slower or is_hit or any(affects_service(topology, name, node, impact, victims) for node in nodes)
