@@ -2,8 +2,8 @@ Feature: Exemptions
   In each scenario a correct cluster would violate an invariant, if the exemption in the comment did not apply.
   `script/corpus attack` checks that with the saved logs of these scenarios.
 
-  # declared delay
-  Scenario: A slow start extends the failover budget of its service
+  # slowed operation
+  Scenario: The time that a fault adds to a start does not count
     Given the topology "web-iscsi" is up and "web" is answering, with
       """
       services: {web: {failover_budget: 10s}}
@@ -16,7 +16,7 @@ Feature: Exemptions
   Scenario: Some requests fail for as long as the service network loses packets
     Given the topology "lvs-keepalived" is up and "web" is answering
     When 10 % of the packets on the service network are dropped
-    And 15 seconds pass
+    And 60 seconds pass
     And all faults are healed
     Then every client of "web" is answered again within 10 seconds
 
@@ -59,12 +59,12 @@ Feature: Exemptions
     When the cluster is taken out of maintenance mode
     Then "web" answers within 10 seconds
 
-  # storage host unavailable, recovery time
+  # storage host unavailable
   @storage
   Scenario: A service returns some time after its storage host
     Given the topology "web-iscsi" is up and "web" is answering, with
       """
-      services: {web: {failover_budget: 5s}}
+      services: {web: {failover_budget: 20s}}
       """
     When the power of the storage host is cut
     Then "web" stops answering within 60 seconds
