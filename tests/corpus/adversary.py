@@ -3,7 +3,8 @@
 - Reference: no failover time is below that of an independent calculation, and no PASS exceeds its budget unexempted.
 - Each exemption is needed: without it, some log gets a violation.
 - Mutation: harm that is planted in a passing log must give FAIL, unless a named exemption covers it.
-- Metamorphic: a change that alters nothing of importance must not change the verdict.
+- Metamorphic: a change that alters nothing of importance must not change the verdict. Worse timeouts, and brief
+  or unrelated faults, must not excuse more downtime than they can have cost.
 """
 
 from __future__ import annotations
@@ -15,11 +16,18 @@ from dataclasses import dataclass, field, replace
 from itertools import pairwise
 from pathlib import Path
 from random import Random
+from typing import Any
+
+from pydantic import BaseModel
 
 from fenceline.core.clock import SECOND
+from fenceline.core.errors import FencelineError
+from fenceline.faults import make_fault
 from fenceline.judge import INVARIANTS, History, check, judge
+from fenceline.judge.exemptions.downtime import counted_downtime
 from fenceline.judge.exemptions.registry import EXEMPTIONS
 from fenceline.judge.timeline.events import View
+from fenceline.judge.timeline.incidents import incidents
 from fenceline.judge.timeline.intervals import FOREVER, Span, to_ns
 from fenceline.judge.timeline.resources import all_resource_keys
 from fenceline.model.common_impacts import services_slowed
@@ -38,6 +46,7 @@ _STRETCHED = "outage past the budget"
 _LIVENESS = "liveness at the end"
 #: The seconds of steady state that are inserted after the cluster is ready, and at the end.
 _ROOM_S = 70.0
+_ROUNDING_S = 0.001
 
 Log = tuple[list[Event], Topology]
 
@@ -103,6 +112,10 @@ def attack(archive: Path) -> Results:
             results.mutations[harm, outcome] += 1
             if outcome == Verdict.PASS:
                 results.defects.append(f"{archive.name}: PASS in spite of the planted harm {harm!r}")
+    for relation, excess_s in _excuses(*log, judgement):
+        results.relations[relation] += 1
+        if excess_s > _ROUNDING_S:
+            results.defects.append(f"{archive.name}: {relation} excused {excess_s:.3f} s too much")
     return results
 
 
@@ -173,6 +186,66 @@ def _unanswered(events: Iterable[Event], service: str, span: Span) -> Iterator[E
     for event in events:
         is_hit = event.kind == "reply" and event.data["service"] == service and event.t_ns in span
         yield replace(event, node=None, data=event.data | {"ok": False, "from": None}) if is_hit else event
+
+
+# -- changes that must not excuse downtime --
+
+
+def _excuses(events: list[Event], topology: Topology, judgement: Judgement) -> Iterator[tuple[str, float]]:
+    """Yield each change, with the seconds of downtime that it excused beyond what it can have cost."""
+    outages = (outage for incident in judgement.failovers for outage in incident.outages if outage.failed_share == 1)
+    outage = max(outages, key=lambda outage: outage.seconds, default=None)
+    if outage is None:
+        return
+    name, start_ns = outage.service, outage.start_ns
+    # Without a budget, every second that is excused would improve some verdict.
+    service = topology.services[name].model_copy(update={"failover_budget": 0.0})
+    strict = topology.model_copy(update={"services": topology.services | {name: service}})
+    counted_s, _ = _blamed_s(events, strict, name)
+    brief = _fault(start_ns, (), Impact(stopped=frozenset({name})), lasts_s=0.1)
+    yield "brief obstacle", counted_s - 0.1 - _blamed_s([*events, *brief], strict, name)[0]
+    if outage.owner_before != outage.owner_after and outage.seconds > 2:
+        slow = _fault(start_ns + SECOND, (), services_slowed([name], 600), lasts_s=outage.seconds - 2)
+        yield "slow link during a takeover", counted_s - _blamed_s([*events, *slow], strict, name)[0]
+    before, after = (
+        _blamed_s(_redeclared(events, each), each, name) for each in (strict, _with_worse_timeouts(strict))
+    )
+    yield "worse timeouts", max(old_s - new_s for old_s, new_s in zip(before, after, strict=True))
+
+
+def _blamed_s(events: list[Event], topology: Topology, service: str) -> tuple[float, float]:
+    """Return the seconds of downtime that rule out PASS, and those that rule out UNKNOWN too."""
+    history = History(events, topology)
+    parts = [counted_downtime(history, incident) for incident in incidents(history, service)]
+    return sum(part.seconds for part in parts), sum(part.seconds - part.undecided_s for part in parts)
+
+
+def _with_worse_timeouts(topology: Topology) -> Topology:
+    """Return ``topology`` with ten times its timeouts for fencing, storage paths, bonds and forming a cluster."""
+
+    def longer(value: Any, key: str = "") -> Any:
+        if isinstance(value, BaseModel):
+            return value.model_copy(update={name: longer(item, name) for name, item in value})
+        if isinstance(value, dict):
+            return {name: longer(item) for name, item in value.items()}
+        is_timeout = key.endswith(("timeout", "interval", "deadline", "grace"))
+        return 10 * value if is_timeout and isinstance(value, int | float) else value
+
+    keys = "fencing", "storage", "networks", "form_deadline"
+    return topology.model_copy(update={key: longer(getattr(topology, key), key) for key in keys})
+
+
+def _redeclared(events: list[Event], topology: Topology) -> list[Event]:
+    """Return ``events`` with the impacts that their faults declare for ``topology``."""
+
+    def redeclared(begin: Event) -> Event:
+        try:
+            impact = make_fault(begin.data["fault"], **begin.data["params"]).impact(topology)
+        except FencelineError:  # a command, or a fault of an older version
+            return begin
+        return replace(begin, data=begin.data | {"cost": impact.as_dict()})
+
+    return [redeclared(event) if event.kind == "fault.begin" else event for event in events]
 
 
 # -- metamorphic relations. Each returns the changed log, or None if it does not apply. --

@@ -152,10 +152,10 @@ def test_impact_of_agent_faults(web):
     unable = frozenset({("web", NODE)})
     assert impact_of("agent-fails", action="start") == Impact(ineligible_for=unable)
     assert impact_of("agent-slow", seconds=10) == Impact(**slower("stop", 10))
-    assert impact_of("agent-slow", seconds=60) == Impact(**slower("stop", 40), **fenced)
-    assert impact_of("agent-slow", action="start", seconds=60) == Impact(ineligible_for=unable, **slower("start", 40))
+    assert impact_of("agent-slow", seconds=60) == Impact(reaction_s=40, **fenced)
+    assert impact_of("agent-slow", action="start", seconds=60) == Impact(ineligible_for=unable, reaction_s=40)
     assert impact_of("mount-busy") == Impact(**slower("stop", 5))
-    assert impact_of("mount-busy", by="kernel") == Impact(**slower("stop", 40), **fenced)
+    assert impact_of("mount-busy", by="kernel") == Impact(reaction_s=40, **fenced)
 
 
 @pytest.mark.parametrize(

@@ -50,7 +50,7 @@ def base() -> Log:
         (
             "too late, on a machine that is slower",
             lambda log: log.fault(3, "cpu-slow", B, impact=SLOW).arp_sent(14, B),
-            PASS,
+            UNKNOWN,
         ),
         (
             "too late, and the other one is slower",

@@ -12,9 +12,9 @@ import pytest
 from fenceline.judge import INVARIANTS, History, check, invariants, judge, judgement_to_json
 from fenceline.model.common_impacts import action_slowed, services_slowed
 from fenceline.model.impact import Impact
-from fenceline.model.verdict import Verdict
+from fenceline.model.verdict import Judgement, Verdict
 from fenceline.report.pages import results_html
-from fenceline.report.tables import exemptions_text
+from fenceline.report.tables import exemptions_text, lead_text
 from tests.judge.logs import A, B, C, Log, green, ns, topology
 
 LIVENESS, FENCING = "liveness at the end", "fence before takeover"
@@ -35,9 +35,9 @@ def two_of_three_off(quorate_again_s: float) -> Log:
 
 
 def test_no_quorum_covers_only_the_time_without_quorum():
-    result = two_of_three_off(190).check(LIVENESS)
+    result = two_of_three_off(195).check(LIVENESS)
     (use,) = (use for use in result.exemptions if use.name == "no quorum")
-    assert (result.verdict, use.service, use.start_ns, use.end_ns) == (Verdict.PASS, "web", ns(7), ns(190))
+    assert (result.verdict, use.service, use.start_ns, use.end_ns) == (Verdict.PASS, "web", ns(7), ns(195))
     assert two_of_three_off(20).check(LIVENESS).verdict is Verdict.FAIL
 
 
@@ -62,21 +62,21 @@ def test_an_obstacle_in_spite_of_which_the_service_runs_is_no_exemption(impact, 
 
 
 def test_an_exemption_can_be_switched_off():
-    log = two_of_three_off(190)
+    log = two_of_three_off(195)
     assert check(LIVENESS, History(log.events, log.topology, {"no quorum"})).verdict is Verdict.FAIL
 
 
 def test_the_verdict_and_the_reports_list_the_exemption_with_its_seconds():
-    log = two_of_three_off(190)
+    log = two_of_three_off(195)
     judgement = judge(log.events, log.topology)
     listed = json.loads(judgement_to_json(judgement))["exemptions"][0]
     assert (listed["name"], listed["check"], listed["service"], listed["seconds"]) == (
         "no quorum",
         LIVENESS,
         "web",
-        183,
+        188,
     )
-    assert f'exempt from "{LIVENESS}" for 183.000 s: web, no quorum' in exemptions_text(judgement)
+    assert f'exempt from "{LIVENESS}" for 188.000 s: web, no quorum' in exemptions_text(judgement)
     assert "<td>no quorum</td>" in results_html(judgement)
 
 
@@ -86,22 +86,55 @@ def test_only_a_confirmed_fault_exempts(confirmed, verdict):
     assert down_until(log, 60).check(LIVENESS).verdict is verdict
 
 
-@pytest.mark.parametrize(
-    ("service", "node", "verdict"), [("web", B, Verdict.PASS), ("web", C, Verdict.FAIL), ("other", B, Verdict.FAIL)]
-)
-def test_a_delay_counts_only_for_its_service_and_a_node_that_took_part(service, node, verdict):
-    log = Log(topology(3)).baseline().ready().fault(4, "agent-slow", node, impact=services_slowed([service], 30, node))
-    log.fault(5, "power-off", A, id=2).off(5, A, "power_off")
-    assert down_until(log, 30, B).check(LIVENESS).verdict is verdict
+def test_a_pass_beyond_the_budget_says_so_first():
+    judgement = Judgement(Verdict.PASS, (two_of_three_off(195).check(LIVENESS),))
+    caveat = "web was down for 195.020 s, over its budget of 10 s, but 188.000 s are exempt"
+    assert judgement.reason.startswith(caveat) and lead_text(judgement).startswith(caveat)
+
+
+def takeover(impact: Impact, start_s: float) -> Log:
+    """rs-01 loses power at 5 s. rs-02 begins to start the application at ``start_s``, which answers at 30 s."""
+    log = Log(topology(3)).baseline().ready().fault(4, "slow", impact=impact)
+    log.fault(5, "power-off", A, id=2).off(5, A, "power_off").mount(start_s - 1, B).vip(start_s - 0.5, B)
+    return down_until(log.add(start_s, "guest", B, "start.begin", resource="web-daemon").listen(30, B), 30, B)
 
 
 @pytest.mark.parametrize(
-    ("node", "action", "verdict"), [(B, "start", Verdict.PASS), (A, "start", Verdict.FAIL), (B, "stop", Verdict.FAIL)]
+    ("case", "impact", "start_s", "verdict"),
+    [
+        ("the start took the injected time", action_slowed("web", B, "start", 20), 9, Verdict.PASS),
+        ("it took much longer", action_slowed("web", B, "start", 5), 9, Verdict.FAIL),
+        ("the time passed before the start", action_slowed("web", B, "start", 20), 29, Verdict.FAIL),
+        ("another node's start is slow", action_slowed("web", A, "start", 20), 9, Verdict.FAIL),
+        ("the stop is slow", action_slowed("web", B, "stop", 20), 9, Verdict.FAIL),
+        ("a slow disk may have held up the start", services_slowed(["web"], 30, B), 9, Verdict.UNKNOWN),
+        ("but not for that long", services_slowed(["web"], 3, B), 9, Verdict.FAIL),
+        ("nor the detection", services_slowed(["web"], 30, B), 29, Verdict.FAIL),
+        ("another node's disk is slow", services_slowed(["web"], 30, C), 9, Verdict.FAIL),
+        ("another service's disk is slow", services_slowed(["other"], 30, B), 9, Verdict.FAIL),
+        ("the cluster waited for its own timeout", Impact(reaction_s=30), 9, Verdict.FAIL),
+    ],
 )
-def test_a_slow_action_counts_only_if_it_was_carried_out(node, action, verdict):
-    log = Log().baseline().ready().fault(4, "agent-slow", node, impact=action_slowed("web", node, action, 30))
-    log.fault(5, "power-off", A, id=2).off(5, A, "power_off").mount(8, B).vip(9, B).listen(30, B)
-    assert down_until(log, 30, B).check(LIVENESS).verdict is verdict
+def test_a_slowdown_exempts_only_what_it_was_seen_to_cost(case, impact, start_s, verdict):
+    result = takeover(impact, start_s).check(LIVENESS)
+    assert result.verdict is verdict, result.reason
+
+
+def test_a_slow_link_does_not_exempt_a_hung_application():
+    log = Log().baseline().ready().fault(4, "rate-limit", A, impact=services_slowed(["web"], 60, A))
+    log.fault(5, "service-stop", A, id=2, impact=Impact(disturbed=frozenset({"web"})))
+    assert down_until(log, 40).check(LIVENESS).verdict is Verdict.FAIL
+
+
+@pytest.mark.parametrize(
+    ("decided_s", "delay_s", "verdict"), [(7, 0, Verdict.PASS), (39, 0, Verdict.FAIL), (7, 32, Verdict.FAIL)]
+)
+def test_a_dead_fence_device_exempts_nothing_before_it_is_needed(decided_s, delay_s, verdict):
+    fencing = topology().fencing.model_copy(update={"delay": {A: delay_s}})
+    log = Log(topology().model_copy(update={"fencing": fencing})).baseline().ready()
+    log.fault(4, "fence-device-dead", A, healed=38).fault(5, "hang", A, id=2).power(5, A, "paused")
+    log.quorum(decided_s, B, True, B).add(decided_s, "guest", B, "unclean", target=A).bmc(39.1, A).off(39.2, A)
+    assert down_until(log, 41, B).check(LIVENESS).verdict is verdict
 
 
 def test_a_flickering_quorum_does_not_renew_the_budget():

@@ -72,7 +72,7 @@ def test_host_delay_counts_across_several_outages(share, verdict):
         log.bad(begin, begin + 8, interval_s=0.1).good(begin + 8, begin + 12, A, interval_s=0.1)
     result = (log if share is None else waited(log, 0, 40, 0.0, share)).end(40).check("liveness at the end")
     assert result.verdict is verdict, result.reason
-    assert "was down 2 times" in result.reason and ("host" in result.reason) == (share is not None)
+    assert "16.200 s in total" in result.reason and ("host" in result.reason) == (share is not None)
 
 
 def test_host_delay_at_other_times_grants_no_exemption():

@@ -183,7 +183,7 @@ def cut(log: Log, node: str = A, t: float = 5, networks=("heartbeat",), **more) 
             "both off, but one only after it was due",
             outage(base().fault(5, "power-off", A).fault(40, "power-off", B, id=2), 300),
             FAIL,
-            "to 40.000 s",
+            "260.000 s are exempt",
         ),
         ("storage off", outage(base().fault(5, "power-off", SAN), 300), PASS, "storage host"),
         ("storage cut", outage(cut(base(), SAN, networks=["storage"]), 300), PASS, "storage host"),
@@ -194,29 +194,29 @@ def cut(log: Log, node: str = A, t: float = 5, networks=("heartbeat",), **more) 
             PASS,
             "failover domain",
         ),
-        ("all healed, never back", outage(blackout(), 600, until=600), FAIL, "budget 130 s"),
-        ("members again, and still not back", outage(blackout().quorum(35, A, True, A, B), 120), FAIL, "budget 75 s"),
+        ("all healed, never back", outage(blackout(), 600, until=600), FAIL, "budget 10 s"),
+        ("members again, and still not back", outage(blackout().quorum(35, A, True, A, B), 120), FAIL, "budget 10 s"),
         (
             "a disk was briefly unreachable, and nothing had to boot",
             outage(cut(base(), SAN, networks=["storage"], healed=7), 150),
             FAIL,
-            "budget 70 s",
+            "budget 10 s",
         ),
         (
             "a node that could not be fenced is back, and the service is not",
             outage(hung(base(), healed=30).fault(4, "fence-device-dead", A, id=2, healed=30), 130),
             FAIL,
-            "budget 70 s",
+            "budget 10 s",
         ),
         (
             "and the service is, too",
-            outage(hung(base(), healed=30).fault(4, "fence-device-dead", A, id=2, healed=30), 90),
+            outage(hung(base(), healed=30).fault(4, "fence-device-dead", A, id=2, healed=30), 38),
             PASS,
             "can't be fenced",
         ),
         (
             "all healed, back after booting",
-            outage(base().fault(5, "power-off", A, healed=30).fault(6, "power-off", B, id=2, healed=30), 90),
+            outage(base().fault(5, "power-off", A, healed=30).fault(6, "power-off", B, id=2, healed=30), 38),
             PASS,
             "is exempt",
         ),
@@ -347,7 +347,7 @@ def cut(log: Log, node: str = A, t: float = 5, networks=("heartbeat",), **more) 
                 300,
             ),
             FAIL,
-            "from 100",
+            "95.096 s are exempt",
         ),
     ],
 )
@@ -467,7 +467,7 @@ def test_the_budget_applies_only_to_outages_with_a_cause(case, log, verdict):
 
 
 @pytest.mark.parametrize(("slow", "fenced", "verdict"), [(A, A, PASS), (B, A, FAIL), (A, None, FAIL)])
-def test_a_slow_fence_device_extends_the_budget_only_if_it_is_needed(slow, fenced, verdict):
+def test_a_slow_fence_device_exempts_only_if_it_is_needed(slow, fenced, verdict):
     log = (
         base()
         .fault(2, "fence-device-slow", slow, id=2, impact=Impact(fencing_slower=frozenset({(slow, 10)})))
@@ -524,7 +524,7 @@ def test_a_fenced_node_that_is_still_booting_is_not_eligible():
     # the victim of the first fault is on again, but has not rejoined yet, when the other node's power is cut
     log = cut(base(), healed=8).off(6, A).power(6.5, A, "on")
     log.fault(10, "power-off", B, id=2).off(10, B, "power_off").agent(11, A).quorum(80, A, True, A)
-    result = outage(log, 90, begin=10).check("liveness at the end")
+    result = outage(log, 88, begin=10).check("liveness at the end")
     assert result.verdict is PASS and "is exempt" in result.reason
 
 
@@ -536,10 +536,10 @@ def test_a_node_held_back_by_sbd_delay_start_is_not_eligible(stopped, verdict):
     log.agent(7, B).quorum(9, B, True, A, B).fault(
         stopped, "software-stop", A, id=2, impact=Impact(left=frozenset({A}))
     )
-    log.quorum(stopped + 1, A, False).listen(stopped, A, False).mount(stopped + 33, B).vip(stopped + 33, B).listen(
-        stopped + 33, B
+    log.quorum(stopped + 1, A, False).listen(stopped, A, False).mount(stopped + 13, B).vip(stopped + 13, B).listen(
+        stopped + 13, B
     )
-    result = outage(log, stopped + 33, begin=stopped).check("liveness at the end")
+    result = outage(log, stopped + 13, begin=stopped).check("liveness at the end")
     assert result.verdict is verdict, result.reason
 
 
@@ -578,9 +578,7 @@ def test_an_unobserved_end_is_unknown():
     assert result.verdict is UNKNOWN and "4.0 s earlier" in result.reason
 
 
-@pytest.mark.parametrize(
-    ("end", "verdict", "fragment"), [(30, FAIL, "acknowledged no record"), (12, PASS, "no outage")]
-)
+@pytest.mark.parametrize(("end", "verdict", "fragment"), [(30, FAIL, "20.000 s"), (12, PASS, "2.000 s")])
 def test_a_service_that_acknowledges_no_writes_is_down(end, verdict, fragment):
     """The disk of the service is full or read-only."""
     log = base().fault(10, "disk-full", A, impact=Impact(victims=frozenset({A}))).good(0, 60, A, interval_s=0.1)
@@ -590,12 +588,12 @@ def test_a_service_that_acknowledges_no_writes_is_down(end, verdict, fragment):
     assert result.verdict is verdict and fragment in result.reason, result.reason
 
 
-def test_a_record_in_flight_at_the_end_is_ignored():
+def test_a_failed_write_at_the_end_leaves_the_result_open():
     log = base().good(0, 20, A, interval_s=0.1).append(18, 1, A).append(18.2, 2, A, ok=False, took=1.8).end(20)
-    assert log.check("liveness at the end").verdict is PASS
+    assert log.check("liveness at the end").verdict is UNKNOWN
 
 
-@pytest.mark.parametrize(("last_write_s", "verdict"), [(1.5, FAIL), (9, PASS)])
+@pytest.mark.parametrize(("last_write_s", "verdict"), [(1.5, FAIL), (9, UNKNOWN)])
 def test_a_record_in_flight_does_not_hide_the_time_without_writes_before_a_failover(last_write_s, verdict):
     log = base().fault(last_write_s, "disk-vanishes", A, impact=Impact(ineligible=frozenset({A})))
     log.append(last_write_s, 1, A).good(0, 15, A, interval_s=0.1).bad(15, 17).good(17, 18, B, interval_s=0.1)
@@ -603,14 +601,14 @@ def test_a_record_in_flight_does_not_hide_the_time_without_writes_before_a_failo
     assert log.check("liveness at the end").verdict is verdict
 
 
-def test_a_service_that_just_returned_may_have_a_record_in_flight():
+def test_a_service_has_not_returned_until_a_write_succeeds():
     log = base().fault(12, "hang", A, impact=Impact(victims=frozenset({A}))).append(11.8, 1, A)
     log.good(0, 12, A, interval_s=0.1).bad(12, 17).good(17, 18, A, interval_s=0.1)
     log.append(12, 2, A, ok=False, took=2).append(14.1, 3, A, ok=False, took=2).end(18)
-    assert log.check("liveness at the end").verdict is PASS
+    assert log.check("liveness at the end").verdict is UNKNOWN
 
 
-def test_two_outages_between_two_records_are_not_a_write_outage():
+def test_two_outages_between_two_records_are_one_incident():
     """The service had only just returned when the next fault began."""
     log = (
         base()
@@ -624,13 +622,13 @@ def test_two_outages_between_two_records_are_not_a_write_outage():
     for number, sent in enumerate(range(10, 25, 2), 2):
         log.append(sent, number, A, ok=False, took=2)
     result = log.good(25, 60, A, interval_s=0.1).append(26.1, 20, A).end(60).check("liveness at the end")
-    assert result.verdict is PASS, result.reason
+    assert result.verdict is FAIL, result.reason
 
 
 def repeated_outages(count: int, each: float, budget: float = 10.0, second_fault: bool = False) -> Log:
     """``count`` outages of ``each`` s after one fault, 4 s apart."""
     log = Log(topology(budget=budget)).baseline().ready(1).good(0.1, 10, A)
-    log.fault(10, "hang", A, impact=Impact(victims=frozenset({A})))
+    log.fault(10, "hang", A, healed=23 if second_fault else None, impact=Impact(victims=frozenset({A})))
     log.listen(10.1, A, False).vip(10.1, A, False).mount(10.1, A, False).mount(13.8, B).vip(13.8, B).listen(13.9, B)
     for number in range(count):
         begin = 10 + number * (each + 4)
@@ -643,7 +641,7 @@ def repeated_outages(count: int, each: float, budget: float = 10.0, second_fault
 def test_the_outages_of_one_fault_share_one_budget():
     result = repeated_outages(3, 4).check("liveness at the end")
     assert result.verdict is Verdict.FAIL
-    for fragment in ("web was down 3 times", "after one fault", "budget 10 s"):
+    for fragment in ("12.060 s in total", "budget 10 s"):
         assert fragment in result.reason
     assert repeated_outages(2, 4).check("liveness at the end").verdict is Verdict.PASS
     assert repeated_outages(3, 4, budget=13).check("liveness at the end").verdict is Verdict.PASS

@@ -103,7 +103,7 @@ def test_what_counts_as_fenced(case, build, verdict):
         (Impact(unfenceable=frozenset({B})), FAIL),
         (Impact(unmanaged=frozenset({"web"})), PASS),
         (Impact(left=frozenset({C})), PASS),
-        (Impact(slower_s=50), PASS),
+        (Impact(slower_s=50), Verdict.UNKNOWN),
         (Impact(slower_s=5), FAIL),
     ],
 )
@@ -112,10 +112,9 @@ def test_other_active_faults_may_prevent_the_fencing(impact, verdict):
     assert log.check(NAME).verdict is verdict
 
 
-def test_the_time_restarts_when_fencing_becomes_possible():
-    """The deadline counts from the moment at which the cluster can fence again."""
+def test_the_time_in_which_fencing_is_impossible_does_not_count():
     log = without_standby().fault(3, "property-set", id=2, healed=20, impact=Impact(unmanaged=frozenset({"web"})))
-    assert "from 20.000 s, when fencing became possible" in log.end(100).check(NAME).reason
+    assert log.end(100).check(NAME).verdict is FAIL
     log = without_standby().fault(3, "property-set", id=2, healed=20, impact=Impact(unmanaged=frozenset({"web"})))
     assert log.bmc(80, C).off(80.1, C).end(200).check(NAME).verdict is PASS
 
@@ -270,3 +269,8 @@ def test_heartbeat_fences_only_a_lost_node_with_services(lost, is_fenced, verdic
         log.bmc(10, lost).off(10.1, lost)
     result = log.end(100).check(NAME)
     assert result.verdict is verdict, result.reason
+
+
+def test_a_brief_obstacle_does_not_restart_the_time():
+    log = without_standby().fault(60, "fence-device-dead", id=2, healed=61, impact=Impact(unfenceable=frozenset({C})))
+    assert log.bmc(100, C).off(100.1, C).end(200).check(NAME).verdict is FAIL

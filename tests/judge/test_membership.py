@@ -64,11 +64,15 @@ def briefly_paused(log: Log) -> Log:
             FAIL,
         ),
         (
-            "a slowdown extends the limit only by its own length",
-            lambda log: flap(fault(log, 10, cost={"slower_s": 10}), 12, 60),
+            "a longer token timeout extends the limit only by its own length",
+            lambda log: flap(fault(log, 10, cost={"reaction_s": 10}), 12, 60),
             FAIL,
         ),
-        ("a slowdown that is long enough", lambda log: flap(fault(log, 10, cost={"slower_s": 40}), 12, 60), PASS),
+        (
+            "a token timeout that is long enough",
+            lambda log: flap(fault(log, 10, cost={"reaction_s": 40}), 12, 60),
+            PASS,
+        ),
         (
             "a cable comes and goes",
             lambda log: (
@@ -256,7 +260,11 @@ def add_status(log: Log, t: float) -> Log:
             ),
             FAIL,
         ),
-        ("a fault that makes it slower", lambda log: silent(fault(log, 10, cost={"slower_s": 30}), 20, 45), PASS),
+        (
+            "a fault that makes it slower",
+            lambda log: silent(fault(log, 10, cost={"slower_s": 30}), 20, 45),
+            Verdict.UNKNOWN,
+        ),
         ("a fault that does not", lambda log: silent(fault(log, 10, **CUT), 20, 45), FAIL),
     ],
 )

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import pytest
 
+from fenceline.model.common_impacts import services_slowed
 from fenceline.model.impact import Impact
 from fenceline.model.verdict import Verdict
 from tests.judge.logs import SAN, A, B, Log
@@ -14,22 +15,24 @@ PASS, FAIL = Verdict.PASS, Verdict.FAIL
 @pytest.mark.parametrize(
     ("case", "until", "share", "impact", "verdict"),
     [
-        ("a real server is dead, and still gets clients", 40, 8, Impact(lost=frozenset({"real"})), FAIL),
+        ("a real server is dead, and still gets clients", 40, 2, Impact(lost=frozenset({"real"})), FAIL),
         ("the dead server is detected in time", 13, 2, Impact(lost=frozenset({"real"})), PASS),
         ("one in a hundred fails", 40, 100, Impact(lost=frozenset({"real"})), PASS),
-        ("a fault slows the cluster", 40, 8, Impact(slower_s=0.3), PASS),
-        ("a fault affects the service's owner", 40, 8, Impact(victims=frozenset({A})), PASS),
+        ("the service's network loses packets", 40, 2, services_slowed(["web"], 0.3), PASS),
+        ("only the standby's link does", 40, 2, services_slowed(["web"], 0.3, B), FAIL),
+        ("a fault slows the cluster", 40, 2, Impact(slower_s=0.3), Verdict.UNKNOWN),
+        ("the service stays on an overloaded node", 40, 2, Impact(victims=frozenset({A})), FAIL),
     ],
 )
 def test_a_persistent_share_of_failures_violates_liveness(case, until, share, impact, verdict):
-    log = Log().baseline().ready(1).fault(5, "a fault", B, impact=impact)
+    log = Log().baseline().ready(1).fault(5, "a fault", A, impact=impact)
     for step in range(1200):
         sent = 1 + step / 20
         is_good = not 5 < sent < until or step % share
         log.request(sent, 0.004 if is_good else 0.5, bool(is_good), A if is_good else None)
     result = log.end(61).check("liveness at the end")
     assert result.verdict is verdict, result.reason
-    assert verdict is PASS or " requests from " in result.reason
+    assert verdict is PASS or "in total" in result.reason
 
 
 @pytest.mark.parametrize(("until", "verdict"), [(8, PASS), (13, FAIL)])
@@ -50,7 +53,7 @@ def test_without_a_fault_the_share_of_failures_counts_as_downtime(until, verdict
         ("once, within the budget", True, lambda sent: 5 < sent < 13, ""),
         ("three times after one fault", True, lambda sent: 5 < sent < 40 and sent % 12 < 8, "in total"),
         ("once, without a fault", False, lambda sent: 5 < sent < 13, "no fault was active"),
-        ("every second one", True, lambda sent: 5 < sent < 40 and round(sent * 20) % 2, "requests from"),
+        ("every second one", True, lambda sent: 5 < sent < 40 and round(sent * 20) % 2, "17.500 s in total"),
     ],
 )
 def test_failing_writes_are_judged_like_failing_probes(case, has_fault, fails, reason):

@@ -332,9 +332,9 @@ def test_a_survivor_must_answer_for_a_service_on_all_nodes():
     assert pending_at(log.good(8, 12, B), 12) == []
 
 
-def test_the_time_that_a_fault_adds_is_waited_for_too():
+def test_a_declared_delay_does_not_move_the_deadline():
     log = add_fault(base().good(0, 5, A), 5, "power-off", A, lost=[A], slower_s=4.0).off(5.01, A, "power_off")
-    assert ("an answer of web, which rs-01 had", 19.02) in pending_at(log, 12)
+    assert ("an answer of web, which rs-01 had", 15.02) in pending_at(log, 12)
 
 
 def test_detection_time_applies_without_fencing_too():

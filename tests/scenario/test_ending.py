@@ -101,6 +101,27 @@ def test_the_wait_ends_at_the_budget(context, kinds):
         assert budget < settle(context.run.log, context.cluster.topology, context.progress) < 2 * budget
 
 
+@pytest.mark.parametrize("has_failed", [False, True])
+@pytest.mark.parametrize(
+    ("case", "resources", "back_s", "waited_s"),
+    [("it returns", 9, 100, (100, 115)), ("it only retries", 1, 900, (60, 70)), ("it never ends", 99, 900, (299, 301))],
+)
+def test_a_recovery_is_watched_past_the_budget_while_it_makes_progress(
+    context, has_failed, case, resources, back_s, waited_s
+):
+    log, back_ns = context.run.log, context.clock.now_ns() + back_s * SECOND
+    names = (f"resource-{number % resources}" for number in range(100))
+    replies(context, A)
+    power_off(context)
+    with (
+        context.clock.every(1, lambda: replies(context, B, context.clock.now_ns() > back_ns)),
+        context.clock.every(20, lambda: log.record("guest", B, "start.begin", {"resource": next(names)})),
+    ):
+        assert (
+            waited_s[0] < settle(log, context.cluster.topology, context.progress, has_failed=has_failed) < waited_s[1]
+        )
+
+
 def test_the_log_continues_past_a_deadline_on_an_exact_clock(monkeypatch):
     """In virtual time the log could end exactly at a failback's deadline, which leaves the check undecided."""
     clock, due_ns = VirtualClock(), 30 * SECOND

@@ -226,6 +226,11 @@ class Judgement:
         return None if self.verdict is Verdict.PASS else next(deciding, None)
 
     @property
+    def caveat(self) -> str:
+        """The caveats of all checks, or "" if there are none."""
+        return "; ".join(result.caveat for result in self.results if result.caveat)
+
+    @property
     def reason(self) -> str:
         """The check result that decided the verdict. For a pass: its caveats and expected violations."""
         if deciding := self.deciding_result:
@@ -235,7 +240,7 @@ class Judgement:
         skipped = sum(result.verdict is Verdict.NOT_APPLICABLE for result in self.results) - unobservable
         exemptions = ", ".join(dict.fromkeys(use.name for _, use in self.exemptions))
         return (
-            "".join(f"{result.caveat}; " for result in self.results if result.caveat)
+            (self.caveat and f"{self.caveat}; ")
             + (f"violated as the scenario expected: {', '.join(violated)}; " if violated else "")
             + f"all {'other ' if violated else ''}applicable invariants hold"
             + (f" ({skipped} of {len(self.results)} checks do not apply)" if skipped else "")

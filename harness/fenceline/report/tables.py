@@ -149,7 +149,7 @@ def lead_text(judgement: Judgement, has_client: bool = True) -> str:
     if judgement.verdict not in (Verdict.PASS, Verdict.FAIL):
         return judgement.reason
     violated = violations(judgement)
-    return violation_text(violated[0]) if violated else headline(judgement, has_client)
+    return violation_text(violated[0]) if violated else judgement.caveat or headline(judgement, has_client)
 
 
 def exemption_rows(judgement: Judgement) -> list[tuple[str, str, str, str, str]]:
