@@ -89,7 +89,7 @@ def test_second_level_covers_a_failed_first_level():
     bmc, unit = (common_impacts.fence_device_failed(topology, "rs-01", device) for device in ("ipmi", "pdu-b"))
     assert unfenceable_nodes(topology, bmc) == unfenceable_nodes(topology, unit) == frozenset()
     assert unfenceable_nodes(topology, bmc | unit) == {"rs-01"}
-    assert bmc.fencing_slower == {("rs-01", topology.fencing.timeout)} and not bmc.slower_s
+    assert bmc == Impact(dead_devices=frozenset({("rs-01", "ipmi")}))
     assert common_impacts.fence_device_failed(load_topology("web-iscsi"), "rs-01", "ipmi") == Impact(
         unfenceable=frozenset({"rs-01"})
     )

@@ -102,7 +102,7 @@ def _judge_incidents(history: History, tally: Tally, seen: list[Incident], sympt
                 f"{' in total' if incident.seconds < span.seconds else ''}{exempt and f', of which {exempt}'}, "
                 f"budget {allowed_s:g} s{_unfenced_remark(history, incident, counted.spans)}{remark}"
             )
-            tally.add(verdict, span, reason, kind="late" if incident.end_ns else "never-returned", service=name)
+            tally.add(verdict, span, reason, kind="over-budget" if incident.end_ns else "never-returned", service=name)
         elif exempt and incident.seconds > allowed_s:
             overruns.append(
                 f"{name} {symptom} for {_seconds_text(incident)}, over its budget of {allowed_s:g} s, but {exempt}"
