@@ -28,12 +28,11 @@ def test_ban_that_the_cluster_does_not_report_is_unconfirmed(cluster):
         fault.confirm(cluster, 0)
 
 
-def test_ban_is_unconfirmed_if_the_service_stays(cluster):
+def test_ban_is_confirmed_even_if_the_service_stays(cluster):
     fault = make_fault("ban", service="web", node="rs-01")
     fault.inject(cluster)
     cluster.owners["web"] = "rs-01"
-    with pytest.raises(FaultError, match="web to leave rs-01"):
-        fault.confirm(cluster, 0)
+    assert fault.confirm(cluster, 0)["runs_there"]
     with pytest.raises(FaultError, match="still there"):
         fault.confirm_healed(cluster)
 
@@ -45,12 +44,14 @@ def test_stopped_service_stays_stopped_until_healed(cluster):
     assert not cluster.stack.switched_off
 
 
-def test_stop_is_unconfirmed_if_the_service_keeps_running(cluster):
+def test_stop_is_confirmed_by_the_configuration_alone(cluster):
     cluster.stack.deaf = True
     fault = make_fault("service-stopped", service="web")
     fault.inject(cluster)
-    with pytest.raises(FaultError, match="web to stop"):
+    with pytest.raises(FaultError, match="not configured to keep web stopped"):
         fault.confirm(cluster, 0)
+    cluster.stack.is_switched_off = lambda service: True
+    assert fault.confirm(cluster, 0) == {"runs_on": "a node"}
 
 
 def test_property_change_reaches_every_member(cluster):

@@ -4,7 +4,8 @@ from __future__ import annotations
 
 import pytest
 
-from fenceline.core.errors import MachineError, Timeout
+from fenceline.core.clock import Task
+from fenceline.core.errors import CommandFailed, MachineError, Timeout
 from fenceline.faults import make_fault
 from fenceline.machines.protocol import Power
 from fenceline.model.load import load_topology
@@ -88,3 +89,61 @@ def test_healing_a_target_waits_for_its_initiators(tmp_path):
         cluster.sessions["rs-02"].answer = cluster.sessions["rs-01"].answer = lambda command: (0, "LOGGED_IN\n")
         cluster.sessions["rs-01"] = Booting(cluster.sessions["rs-01"])
         assert make_fault("target-stop").confirm_healed(cluster)["sessions"] == "logged in"
+
+
+def inject_and_reboot(cluster, monkeypatch, fault, node):
+    monkeypatch.setattr(type(fault), "confirm", lambda *_: {})
+    cluster.faults.inject(fault)
+    cluster.clock.sleep(1)
+    cluster.machines[node].reset("fence")
+    cluster.machines[node].calls.clear()
+    cluster.sessions[node].commands.clear()
+
+
+@pytest.mark.parametrize(
+    ("topology", "name", "parameters", "node"),
+    [
+        ("ledger-drbd", "panic", {"node": "node2"}, "node2"),
+        ("ledger-drbd", "drbd-disk-failure", {"node": "node1", "resource": "r0"}, "node1"),
+        ("web-nfs-heartbeat", "nfs-stale", {}, "nfs-01"),
+    ],
+)
+def test_healing_leaves_a_rebooted_node_alone(tmp_path, monkeypatch, topology, name, parameters, node):
+    with make_cluster(load_topology(topology), tmp_path) as cluster:
+        fault = make_fault(name, **parameters)
+        inject_and_reboot(cluster, monkeypatch, fault, node)
+        fault.heal(cluster)
+        assert not cluster.machines[node].calls
+        assert all("list-jobs" in command for command in cluster.sessions[node].commands)
+
+
+@pytest.mark.parametrize(
+    ("name", "parameters"),
+    [
+        ("session-logout", {"node": "rs-01"}),
+        ("software-stop", {"nodes": ["rs-01"]}),
+        ("disk-vanishes", {"node": "rs-01", "service": "web"}),
+    ],
+)
+def test_healing_lets_a_rebooted_node_finish_its_setup_first(cluster, monkeypatch, name, parameters):
+    fault = make_fault(name, **parameters)
+    inject_and_reboot(cluster, monkeypatch, fault, "rs-01")
+    fault.heal(cluster)
+    assert "list-jobs" in cluster.sessions["rs-01"].commands[0]
+
+
+def test_a_node_that_dies_during_the_undo_command_is_switched_on(cluster, monkeypatch):
+    active = cluster.faults.inject(make_fault("session-logout", node="rs-01"))
+    monkeypatch.setattr(type(active.fault), "confirm_healed", lambda *_: {})
+
+    def report_later():
+        cluster.clock.sleep(0.5)
+        cluster.machines["rs-01"].power_off("fence")
+
+    def lose_connection(command):
+        Task(cluster.clock, report_later, "the driver")
+        raise CommandFailed("rs-01: the command gave -1", "", -1)
+
+    cluster.sessions["rs-01"].answer = lose_connection
+    cluster.faults.heal(active)
+    assert cluster.machines["rs-01"].calls == ["power_off fence", "start"]

@@ -148,11 +148,16 @@ def test_node_fenced_during_the_stop_counts_as_stopped(systemd_cluster):
     assert active.fault.targets == (OTHER,) and evidence == {"stopped": [OTHER], "fenced_for_it": [OTHER]}
 
 
-def test_software_that_does_not_return_is_not_healed(systemd_cluster):
-    active = systemd_cluster.faults.inject(make_fault("software-stop", nodes=(NODE,)))
+def test_software_that_does_not_return_is_left_to_the_recovery_check_once_no_other_fault_is_active(systemd_cluster):
+    faults = systemd_cluster.faults
+    other = faults.inject(make_fault("maintenance"))
+    active = faults.inject(make_fault("software-stop", nodes=(NODE,)))
     systemd_cluster.deaf = {NODE}
     with pytest.raises(FaultError, match="for rs-01 to be online again"):
-        systemd_cluster.faults.heal(active)
+        faults.heal(active)
+    faults.heal(other)
+    faults.heal(active)
+    assert not faults.active
 
 
 def test_pending_member_has_not_joined(systemd_cluster, monkeypatch):

@@ -1,4 +1,4 @@
-"""DRBD faults: only DRBD's own reports confirm them and their healing."""
+"""DRBD faults: what confirms them, and how they are healed."""
 
 from __future__ import annotations
 
@@ -56,10 +56,13 @@ def test_only_the_replication_link_is_cut(cluster):
     assert cluster.fabric.tap(FIRST, "storage") in text and cluster.fabric.tap(FIRST, "heartbeat") not in text
 
 
-def test_a_cut_link_is_confirmed_by_both_nodes(cluster):
+def test_a_cut_link_is_confirmed_by_dropped_packets_or_by_both_nodes(cluster):
     cut = fault("drbd-link-cut", None)
     cluster.drbd[FIRST]["connection"] = "Connecting"
-    with pytest.raises(FaultError, match="node1, node2 to miss its peer"):
+    cluster.fabric.drop_counts = lambda table: (9, 9)
+    assert cut.confirm(cluster, cluster.clock.now_ns())
+    cluster.fabric.drop_counts = lambda table: (0, 0)
+    with pytest.raises(FaultError, match="no packet of r0 was dropped"):
         cut.confirm(cluster, cluster.clock.now_ns())
     cluster.drbd[SECOND]["connection"] = "Connecting"
     assert cut.confirm(cluster, cluster.clock.now_ns())["connections"] == {FIRST: "Connecting", SECOND: "Connecting"}
@@ -133,7 +136,7 @@ def test_disk_failure_is_confirmed_and_healed(cluster):
     since = cluster.clock.now_ns()
     broken.inject(cluster)
     assert 'fl-drbd-r0 --table "0 $(blockdev --getsz $D) error"' in cluster.session(FIRST).commands[-1]
-    with pytest.raises(FaultError, match="node1's disk of r0 to be Failed or Diskless"):
+    with pytest.raises(FaultError, match="gives no I/O error"):
         broken.confirm(cluster, since)
     report_disk(cluster, SECOND, "Diskless")
     with pytest.raises(FaultError):
@@ -200,3 +203,16 @@ def test_in_sync_needs_both_nodes_to_report_it(cluster, node, key, value):
 def test_node_that_is_off_is_not_in_sync(cluster):
     cluster.machine(SECOND).power_off()
     assert not is_in_sync(cluster, "r0")
+
+
+def test_a_failed_disk_is_confirmed_even_if_drbd_keeps_it(cluster):
+    cluster.session(FIRST).answer = lambda command: (1, "dd: error reading: Input/output error")
+    assert fault("drbd-disk-failure", FIRST).confirm(cluster, 0) == {"disk": "UpToDate"}
+
+
+def test_a_split_brain_that_was_resolved_discards_nothing(cluster):
+    report(cluster, "drbd.helper", SECOND, helper="split-brain", status=None)
+    report(cluster, "drbd.connection", SECOND, connection="Connected", peer_role="Primary")
+    cluster.drbd[SECOND]["connection"] = "Connecting"
+    fault("drbd-split-brain").heal(cluster)
+    assert not cluster.session(SECOND).commands

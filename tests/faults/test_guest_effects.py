@@ -63,7 +63,7 @@ def cluster(monkeypatch):
         return 0.0
 
     class Faults:
-        pass
+        active = ()
 
     for node in topology.nodes:  # the agent ticks continuously
         log.record("guest", node, "tick", {}, t_ns=2**62)
@@ -132,7 +132,8 @@ CASES = [
         {"out": "900\n950\n950\n1001\n"},
     ),
     ("session-reset", {}, "ss -Htn", {"out": "10.71.3.11:41000\n"}, {"out": "10.71.3.11:41002\n"}),
-    ("session-reset", {}, "ss -Htn", {"out": ""}, {"out": "10.71.3.11:41002\n"}),
+    ("session-reset", {}, "ss -Htn", {"out": "10.71.3.11:41000\n"}, {"out": ""}),
+    ("daemon-respawn-loop", {"daemon": "corosync"}, "ps -o etimes=", {"out": "70\n"}, {"out": ""}),
     ("dns-gone", {}, "getent hosts", {"out": "4000000\n"}, {"out": "2004000000\n"}),
 ]
 
@@ -146,6 +147,7 @@ def test_fault_is_confirmed_only_by_its_effect(cluster, name, parameters, part, 
     fault = make_fault(name, node="rs-01", **parameters)
     guest = cluster.guests["rs-01"]
     guest.answers("fenceline-iscsi-before", out="10.71.3.11:41000\n")
+    guest.answers("ps -o etimes=", out="70\n")
     guest.answers(part, **healthy)
     with pytest.raises(FaultError):
         fault.confirm(cluster, 0)
@@ -350,8 +352,8 @@ def test_strobe_jumps_ahead_and_back(cluster):
 
 def test_fencing_confirms_a_respawn_loop(cluster):
     fault = make_fault("daemon-respawn-loop", node="rs-01", daemon="corosync")
-    cluster.guests["rs-01"].answers("pgrep", out=MachineError("gone"))
-    with pytest.raises(FaultError):
+    cluster.guests["rs-01"].answers("corosync", out=MachineError("gone"))
+    with pytest.raises(MachineError):
         fault.confirm(cluster, 0)
     cluster.log.record("machine", "rs-01", "power.off", {"why": "fence"})
     assert fault.confirm(cluster, 0)

@@ -47,6 +47,8 @@ def cluster(monkeypatch):
         boot_deadline=1.0,
         agents=SimpleNamespace(holdings_of=lambda node: ["mount /var/www/html"] if node == "node1" else []),
         is_answering=True,
+        faults=SimpleNamespace(active=()),
+        log=SimpleNamespace(events=list),
     )
 
 

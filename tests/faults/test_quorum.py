@@ -59,16 +59,19 @@ def test_quorumtool_output_is_parsed():
     assert parse_expected("Cannot initialize CMAP service") is None and parse_device_votes("") is None
 
 
-def test_every_member_must_lose_the_device_vote(device):
+def test_a_stopped_device_is_confirmed_whether_or_not_the_members_notice(device):
     fault = make_fault("quorum-device-stop")
     fault.inject(device)
     assert device.sessions["qnet-01"].commands[-1] == ["systemctl", "stop", "corosync-qnetd.service"]
     script_output(device, WITH_DEVICE)
     script_output(device, WITHOUT, "rs-01")
-    with pytest.raises(FaultError, match="to miss the quorum device's vote; they report .*'rs-02': 1"):
+    script_output(device, "70", "qnet-01")
+    with pytest.raises(FaultError, match="corosync-qnetd still runs"):
         fault.confirm(device, 0)
+    script_output(device, "", "qnet-01")
+    assert not fault.confirm(device, 0)["vote_is_gone"]
     script_output(device, WITHOUT)
-    assert fault.confirm(device, 0) == {"device_votes": {"rs-01": 0, "rs-02": 0}}
+    assert fault.confirm(device, 0)["vote_is_gone"]
     fault.heal(device)
     assert device.sessions["qnet-01"].commands[-1] == ["systemctl", "start", "corosync-qnetd.service"]
     with pytest.raises(FaultError, match="to have the quorum device's vote again"):
@@ -79,11 +82,10 @@ def test_every_member_must_lose_the_device_vote(device):
 
 def test_empty_output_does_not_confirm(device):
     script_output(device, "")
-    for name, parameters in (("quorum-device-stop", {}), ("expected-votes", {"votes": 5})):
-        fault = make_fault(name, **parameters)
-        for check in (lambda fault=fault: fault.confirm(device, 0), lambda fault=fault: fault.confirm_healed(device)):
-            with pytest.raises(FaultError, match="they report"):
-                check()
+    stop, votes = make_fault("quorum-device-stop"), make_fault("expected-votes", votes=5)
+    for check in (stop.confirm_healed, votes.confirm_healed, lambda cluster: votes.confirm(cluster, 0)):
+        with pytest.raises(FaultError, match="they report"):
+            check(device)
 
 
 def test_missing_quorum_device_is_refused(cluster):

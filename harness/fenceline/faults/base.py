@@ -12,7 +12,7 @@ from collections.abc import Callable
 from dataclasses import asdict, dataclass, fields
 from typing import TYPE_CHECKING, Any, ClassVar, Protocol, cast
 
-from fenceline.core.errors import CommandIgnored, FaultError, FencelineError, Timeout
+from fenceline.core.errors import ClusterError, CommandIgnored, FaultError, FencelineError, MachineError, Timeout
 from fenceline.core.registry import Registry
 from fenceline.faults.claims import Claim, ClaimTracker, OneShot, ended_by_restart_of
 from fenceline.faults.parameters import Node, parse_parameters, types_of
@@ -38,8 +38,10 @@ class Fault(Protocol):
             cluster. It must not raise if a parameter names an unknown node; ``inject`` reports that.
         inject: Cause the fault.
         confirm: Observe the effect independently of the command that caused it, and return the evidence. Raise
-            ``FaultError`` if there is no effect.
-        heal: Undo the fault. It must be idempotent, and must work on a node that is hung, fenced or disconnected.
+            ``FaultError`` if there is no effect. It must not need the cluster's reaction, which is under test (see
+            ``wait_for_reaction``). Raise ``CommandIgnored`` if the cluster does not carry out an accepted command.
+        heal: Undo the fault. It must be idempotent, and must work on a node that is hung, fenced or disconnected. It
+            must not disturb a node that has rebooted or recovered meanwhile.
         confirm_healed: Like ``confirm``, for the end of the effect.
 
     Optional members:
@@ -218,6 +220,7 @@ class ActiveFault:
 
 
 _MAX_HEAL_RETRIES = 2  # a node that is fenced more often than this during healing is in a fence loop
+_POWER_OFF_DELAY_S = 5.0  # a command fails as soon as its machine dies, but the driver reports that later
 
 
 class FaultControl:
@@ -344,17 +347,28 @@ class FaultControl:
 
         Retry if a machine loses power meanwhile, because the cluster may still be fencing in response to the fault.
         """
-        log, retries = self._cluster.log, _MAX_HEAL_RETRIES
+        retries = _MAX_HEAL_RETRIES
         while True:
-            start_ns = log.clock.now_ns()
+            start_ns = self._cluster.log.clock.now_ns()
             try:
                 fault.heal(self._cluster)
                 return fault.confirm_healed(self._cluster)
-            except FencelineError:
+            except FencelineError as error:
                 retries -= 1
-                has_lost_power = any(is_event("power.off")(event) for event in log.events() if event.t_ns >= start_ns)
-                if retries < 0 or not has_lost_power:
-                    raise
+                if retries >= 0 and self._has_lost_a_machine(start_ns, error):
+                    continue
+                if isinstance(error, CommandIgnored) and len(self.active) == 1:
+                    # The fault is gone and no other hinders the cluster, so this is for the recovery check.
+                    return {"not_recovered": error.message}
+                raise
+
+    def _has_lost_a_machine(self, since_ns: int, error: FencelineError) -> bool:
+        within = 0.0 if isinstance(error, FaultError) else _POWER_OFF_DELAY_S
+        try:
+            self._cluster.log.wait_for(is_event("power.off"), within, "a machine to lose power", since_ns)
+        except Timeout:
+            return False
+        return True
 
     def heal_all(self) -> list[str]:
         """Heal all active faults, newest first, and return one message for each that could not be healed.
@@ -408,3 +422,15 @@ def wait_for_event(cluster: ClusterHandle, predicate: Callable, within: float, w
         return cluster.log.wait_for(predicate, within, what, since_ns)[1]
     except Timeout as error:
         raise FaultError(f"not confirmed: {error.message}") from error
+
+
+def wait_for_reaction(cluster: ClusterHandle, has_reacted: Callable[[], bool], within: float) -> bool:
+    """Give the cluster ``within`` seconds to react to a fault before the next step, and return whether it did.
+
+    A missing reaction is no error of the fault. The steps and the invariants judge it.
+    """
+    try:
+        cluster.poll(has_reacted, within, "the cluster to react", FaultError)
+    except (FaultError, ClusterError, MachineError, Timeout):  # a node may be fenced while it is asked
+        return False
+    return True

@@ -5,11 +5,12 @@ Fenceline's agent runs in every guest and sends a tick four times a second. The 
 
 from __future__ import annotations
 
+import math
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any, ClassVar
 
 from fenceline.core.errors import FaultError, Timeout
-from fenceline.faults.base import OnNode, is_event, wait_for_event
+from fenceline.faults.base import Fault, OnNode, is_event, wait_for_event
 from fenceline.faults.claims import Claim, guest_claim, power_claim
 from fenceline.faults.step_text import StepText
 from fenceline.machines.protocol import Power
@@ -19,6 +20,8 @@ if TYPE_CHECKING:
     from fenceline.model.topology import Topology
 
 SILENCE_S = 1.0  # this much silence of the agent proves that the guest is not running
+#: Waits for the units that set a guest up. The wait is short, because another fault may block them.
+_AWAIT_SETUP = "timeout 20 sh -c 'while systemctl list-jobs --no-legend | grep -q fenceline; do sleep 0.5; done'"
 
 
 def confirm_silent(cluster: ClusterHandle, node: str, seconds: float = SILENCE_S) -> None:
@@ -84,6 +87,27 @@ def start_component(cluster: ClusterHandle, node: str, component: str) -> bool:
     return cluster.session(node).run(["systemctl", "start", f"{component}.service"], within=60, check=False).ok
 
 
+def has_rebooted_during(cluster: ClusterHandle, node: str, fault: Fault | None = None) -> bool:
+    """Return whether ``node`` was switched on since the active ``fault`` began, or since any active fault did."""
+    begun_ns = [active.begun_ns for active in cluster.faults.active if fault is None or active.fault is fault]
+    since_ns, is_boot = min(begun_ns, default=math.inf), is_event("power.on", node, baseline=None)
+    return any(event.t_ns > since_ns and is_boot(event) for event in cluster.log.events())
+
+
+def wait_until_booted(cluster: ClusterHandle, node: str, extra_s: float = 0.0) -> None:
+    """Wait until SSH answers on ``node``, and if it was rebooted, until it has its disks and has started its software.
+
+    Healing would otherwise race with the boot: it could log in to a target twice, or start Pacemaker before that login.
+
+    Raises:
+        FencelineError: If SSH takes more than ``extra_s`` seconds longer than a boot may.
+    """
+    session = cluster.session(node)
+    session.wait(extra_s + cluster.boot_deadline)
+    if has_rebooted_during(cluster, node):
+        session.run(_AWAIT_SETUP, within=cluster.boot_deadline, check=False)
+
+
 def is_up_after_boot(cluster: ClusterHandle, node: str) -> bool:
     """Return whether a node is running. If it is, wait for SSH, because it may be booting after it was fenced.
 
@@ -92,7 +116,7 @@ def is_up_after_boot(cluster: ClusterHandle, node: str) -> bool:
     """
     if not cluster.is_running(node):
         return False
-    cluster.session(node).wait(cluster.boot_deadline)
+    wait_until_booted(cluster, node)
     return True
 
 
@@ -106,7 +130,7 @@ def prepare_for_heal(cluster: ClusterHandle, node: str, extra_s: float = 0.0) ->
     if power is Power.OFF:
         cluster.power_on(node)
     elif power is Power.ON:
-        cluster.session(node).wait(extra_s + cluster.boot_deadline)
+        wait_until_booted(cluster, node, extra_s)
     return power is Power.ON
 
 

@@ -149,7 +149,7 @@ class Machine(Protocol):
 
     def resume(self) -> None: ...
     def panic(self) -> None:
-        """Make the guest's kernel panic. It stays down until ``reset``, or ``power_off`` and ``start``."""
+        """Make the guest's kernel panic. The machine is then off."""
 
     def slow_down(self, slowness: float) -> None:
         """Make all CPU work take ``slowness`` times as long as at full speed, from now on. Virtual time only."""

@@ -57,10 +57,6 @@ class Reset(LeavesOff, restart.Reset):
 class Panic(LeavesOff, crash.Panic):
     procedure = "crash its kernel with SysRq c"
 
-    def heal(self, cluster: Any) -> None:
-        if not cluster.is_running(self.node):  # fencing or kdump may have rebooted it
-            super().heal(cluster)
-
 
 class _ShutsDown(LeavesOff):
     node: str

@@ -363,6 +363,9 @@ class DrbdLinkCut(_Drops, drbd.DrbdLinkCut):
     def confirm(self, cluster: Any, since_ns: int) -> dict[str, Any]:
         return drbd.DrbdLinkCut.confirm(self, cluster, since_ns)
 
+    def _dropped_packets(self, cluster: Any) -> int:
+        return sum(cluster.nodes[node].dropped_packets(self.key) for node in filter(cluster.is_running, cluster.nodes))
+
 
 @live
 class VipRemoved(MayGoUnnoticed, vip.VipRemoved):

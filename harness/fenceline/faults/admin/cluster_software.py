@@ -14,7 +14,7 @@ from typing import TYPE_CHECKING, Annotated, Any, ClassVar
 from fenceline.core.errors import ClusterError, CommandIgnored, FaultError, MachineError
 from fenceline.faults.base import OnCluster, OnNode, fault
 from fenceline.faults.claims import Claim, guest_claim
-from fenceline.faults.node import lost_power_since, prepare_for_heal, start_component, switch_on
+from fenceline.faults.node import lost_power_since, prepare_for_heal, start_component, switch_on, wait_until_booted
 from fenceline.faults.parameters import Choice, Count, Nodes, Seconds, Text
 from fenceline.faults.step_text import StepText, all_members, single_node
 from fenceline.model import common_impacts
@@ -86,7 +86,7 @@ def start_software(cluster: ClusterHandle, nodes: Sequence[str]) -> None:
     """Start the cluster software on several nodes at once. Switch on nodes that are off."""
     for node in nodes:
         switch_on(cluster, node)
-        cluster.session(node).wait(cluster.boot_deadline)
+        wait_until_booted(cluster, node)
     _systemctl(cluster, nodes, "start")
 
 
@@ -168,7 +168,7 @@ def wait_joined(cluster: ClusterHandle, nodes: Sequence[str]) -> float:
     """Wait until the nodes are online members, and return the seconds waited.
 
     Raises:
-        FaultError: If a node does not join in time.
+        CommandIgnored: If a node does not join in time.
     """
 
     def have_joined() -> bool:
@@ -186,7 +186,7 @@ def wait_joined(cluster: ClusterHandle, nodes: Sequence[str]) -> float:
             have_joined,
             cluster.topology.form_deadline,
             f"{', '.join(nodes)} to be online again",
-            FaultError,
+            CommandIgnored,
             backoff=_POLL_BACKOFF,
         ),
         3,
@@ -282,7 +282,7 @@ class ComponentStop(OnNode, _SoftwareFault):
             lambda: _have_processes_ended(cluster, self.node, self._pattern(cluster), since_ns),
             _STOP_TIMEOUT_S,
             f"{self.component} of {self.node} to end, or its node to be fenced for it",
-            FaultError,
+            FaultError if self.how == "kill" else CommandIgnored,
         )
         return {"component": "gone"} if cluster.is_running(self.node) else {"node": "was fenced for it"}
 
@@ -466,7 +466,7 @@ class NearQuorum(OnCluster, _SoftwareFault):
             is_settled,
             60,
             f"{', '.join(running)} to see each other and {'' if len(running) >= majority else 'no '}quorum",
-            FaultError,
+            CommandIgnored,
         )
 
     def confirm(self, cluster: ClusterHandle, since_ns: int) -> dict[str, Any]:

@@ -10,8 +10,8 @@ from collections.abc import Mapping
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Annotated, Any, ClassVar
 
-from fenceline.core.errors import FaultError
-from fenceline.faults.base import OnCluster, OnNode, fault
+from fenceline.core.errors import CommandIgnored, FaultError
+from fenceline.faults.base import OnCluster, OnNode, fault, wait_for_reaction
 from fenceline.faults.claims import Claim, OneShot
 from fenceline.faults.parameters import SERVICE, NameList, Node, Service, Text
 from fenceline.faults.step_text import StepContext, StepText
@@ -31,6 +31,14 @@ _PROPAGATION_TIMEOUT_S = 20.0  # time until a change must have reached every mem
 _CONFIRM_PID_FILE = "/run/fenceline-confirm.pid"  # the pid of stonith_admin --confirm
 # Heartbeat reports standby only after the peer has taken over everything, including a database
 _STANDBY_TIMEOUT_S = 40.0
+
+
+def _error_if_not_shown(cluster: ClusterHandle) -> type[FaultError]:
+    """Return the error for an accepted command that the cluster does not show.
+
+    A stack without a shared configuration shows a command only by carrying it out.
+    """
+    return FaultError if "configuration" in cluster.topology.stack.abilities else CommandIgnored
 
 
 @fault
@@ -70,7 +78,7 @@ class Move:
             lambda: cluster.stack.has_moves(self.service),
             30,
             f"the cluster to report that {self.service} was moved",
-            FaultError,
+            _error_if_not_shown(cluster),
         )
         return {"constraint": f"{self.service} on {self.node}"}
 
@@ -107,8 +115,8 @@ class Ban(Move):
         def is_elsewhere() -> bool:
             return cluster.stack.state().owner(self.service) != self.node
 
-        cluster.poll(is_elsewhere, _LEAVE_TIMEOUT_S, f"{self.service} to leave {self.node}", FaultError)
-        return {"constraint": f"{evidence['constraint']}: never", "runs_there": False}
+        has_left = wait_for_reaction(cluster, is_elsewhere, _LEAVE_TIMEOUT_S)
+        return {"constraint": f"{evidence['constraint']}: never", "runs_there": not has_left}
 
 
 @fault
@@ -205,7 +213,10 @@ class Standby(OnNode):
             )
 
         cluster.poll(
-            matches, _STANDBY_TIMEOUT_S, f"{self.node} to be {'in' if expected else 'out of'} standby", FaultError
+            matches,
+            _STANDBY_TIMEOUT_S,
+            f"{self.node} to be {'in' if expected else 'out of'} standby",
+            _error_if_not_shown(cluster),
         )
         return {"standby": expected}
 

@@ -7,11 +7,12 @@ from dataclasses import dataclass
 from typing import TYPE_CHECKING, Annotated, Any, ClassVar
 
 from fenceline.core.errors import FaultError, FencelineError
-from fenceline.faults.base import OnCluster, fault
+from fenceline.faults.base import OnCluster, fault, wait_for_reaction
 from fenceline.faults.claims import Claim
 from fenceline.faults.network.bridge_rule import BridgeRule
 from fenceline.faults.node import is_up_after_boot
 from fenceline.faults.parameters import Count, Pinged
+from fenceline.faults.process.hang import process_ages
 from fenceline.faults.step_text import StepText
 from fenceline.guest.ping import parse_ping, ping_command
 from fenceline.machines.network.packets import Drop, Packets
@@ -99,11 +100,15 @@ class QuorumDeviceStop(OnCluster):
         self._systemctl(cluster, "stop")
 
     def confirm(self, cluster: ClusterHandle, since_ns: int) -> dict[str, Any]:
-        return {
-            "device_votes": _wait_for_all_members(
-                cluster, parse_device_votes, lambda votes: votes == 0, "every member to miss the quorum device's vote"
-            )
-        }
+        device = cluster.topology.stack.quorum.device
+        assert device is not None  # inject has checked it
+        if cluster.is_running(device) and process_ages(cluster, device, "corosync-qnetd"):
+            raise FaultError(f"not confirmed: corosync-qnetd still runs on {device}")
+
+        def is_vote_gone() -> bool:
+            return not any(parse_device_votes(_quorum_status(cluster, node)) for node in _running_members(cluster))
+
+        return {"corosync-qnetd": "gone", "vote_is_gone": wait_for_reaction(cluster, is_vote_gone, _NOTICE_TIMEOUT_S)}
 
     def heal(self, cluster: ClusterHandle) -> None:
         self._systemctl(cluster, "start")

@@ -6,7 +6,7 @@ from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any, ClassVar
 
 from fenceline.core.errors import FaultError
-from fenceline.faults.base import OnCluster, fault
+from fenceline.faults.base import OnCluster, fault, wait_for_reaction
 from fenceline.faults.claims import Claim
 from fenceline.faults.parameters import Service
 from fenceline.faults.step_text import StepText
@@ -47,11 +47,13 @@ class ServiceStopped(OnCluster):
         require_ability(cluster.stack, "service switch").switch_service(self.service, on=False)
 
     def confirm(self, cluster: ClusterHandle, since_ns: int) -> dict[str, Any]:
+        if not cluster.stack.is_switched_off(self.service):
+            raise FaultError(f"not confirmed: the cluster is not configured to keep {self.service} stopped")
+
         def is_stopped() -> bool:
             return not any(resource.nodes for resource in cluster.stack.state().resources_of(self.service))
 
-        cluster.poll(is_stopped, _STOP_TIMEOUT_S, f"{self.service} to stop", FaultError)
-        return {"runs_on": "no node"}
+        return {"runs_on": "no node" if wait_for_reaction(cluster, is_stopped, _STOP_TIMEOUT_S) else "a node"}
 
     def heal(self, cluster: ClusterHandle) -> None:
         cluster.stack.switch_service(self.service, on=True)

@@ -80,10 +80,6 @@ class Panic(PowerOff):
     def inject(self, cluster: ClusterHandle) -> None:
         cluster.machine(self.node).panic()
 
-    def heal(self, cluster: ClusterHandle) -> None:
-        cluster.machine(self.node).power_off()
-        cluster.power_on(self.node)
-
 
 @fault
 @dataclass(frozen=True)

@@ -9,7 +9,7 @@ from functools import reduce
 from operator import or_
 from typing import TYPE_CHECKING, Annotated, Any, ClassVar
 
-from fenceline.core.errors import FaultError, MachineError
+from fenceline.core.errors import CommandIgnored, FaultError, MachineError, Timeout
 from fenceline.faults.background import start_worker, stop_worker
 from fenceline.faults.base import fault, is_event, wait_for_event
 from fenceline.faults.claims import Claim, power_claim
@@ -19,7 +19,7 @@ from fenceline.faults.parameters import Nodes, Seconds
 from fenceline.faults.step_text import StepText, all_members
 from fenceline.machines.protocol import Power
 from fenceline.model import common_impacts
-from fenceline.model.event import Event
+from fenceline.model.event import Event, is_fencing
 from fenceline.model.impact import Impact
 
 if TYPE_CHECKING:
@@ -36,6 +36,18 @@ FAMILY = (
 _SHUTDOWN_TIMEOUT_S = 90.0  # the cluster first moves the node's services away
 
 
+def _wait_for_boot_unless_fenced(
+    cluster: ClusterHandle, node: str, since_ns: int, extra_s: float = 0.0
+) -> dict[str, Any]:
+    """Wait until a node that was reset has booted, and return the evidence. The cluster may switch it off first."""
+    try:
+        return {"agent_started_after_s": round(wait_for_boot(cluster, node, since_ns, extra_s), 3)}
+    except FaultError:
+        if any(event.node == node and event.t_ns >= since_ns and is_fencing(event) for event in cluster.log.events()):
+            return {"node": "was fenced while it booted"}
+        raise
+
+
 @fault
 @dataclass(frozen=True)
 class Reset(PowerOff):
@@ -49,7 +61,7 @@ class Reset(PowerOff):
 
     def confirm(self, cluster: ClusterHandle, since_ns: int) -> dict[str, Any]:
         wait_for_event(cluster, is_event("power.off", self.node, why="reset"), 5, f"the reset of {self.node}", since_ns)
-        return {"agent_started_after_s": round(wait_for_boot(cluster, self.node, since_ns), 3)}
+        return _wait_for_boot_unless_fenced(cluster, self.node, since_ns)
 
 
 @fault
@@ -89,10 +101,11 @@ class SlowBoot(PowerOff):
 
     def confirm(self, cluster: ClusterHandle, since_ns: int) -> dict[str, Any]:
         wait_for_event(cluster, is_event("power.off", self.node, why="reset"), 5, f"the reset of {self.node}", since_ns)
-        boot_s = wait_for_boot(cluster, self.node, since_ns, self.seconds)
+        evidence = _wait_for_boot_unless_fenced(cluster, self.node, since_ns, self.seconds)
+        boot_s = evidence.get("agent_started_after_s", self.seconds)
         if boot_s < self.seconds - 1:
             raise FaultError(f"not confirmed: {self.node} booted within {boot_s:.1f} s")
-        return {"agent_started_after_s": round(boot_s, 3)}
+        return evidence
 
     def heal(self, cluster: ClusterHandle) -> None:
         stop_worker(cluster, self)
@@ -183,15 +196,21 @@ class Shutdown(PowerOff):
             session.run("systemctl poweroff --no-block", within=20, check=False)
 
     def confirm(self, cluster: ClusterHandle, since_ns: int) -> dict[str, Any]:
-        shutdown_s = wait_for_event(
-            cluster,
-            is_event("power.off", self.node),
-            _SHUTDOWN_TIMEOUT_S,
-            f"{self.node} to switch itself off",
-            since_ns,
-        )
+        is_off, what = is_event("power.off", self.node), f"{self.node} to switch itself off"
+        try:
+            shutdown_s = wait_for_event(cluster, is_off, _SHUTDOWN_TIMEOUT_S, what, since_ns)
+        except FaultError as error:
+            if self._is_shutting_down(cluster):
+                raise CommandIgnored(error.message) from error
+            raise
         confirm_silent(cluster, self.node)
         return {"off_after_s": round(shutdown_s, 3)}
+
+    def _is_shutting_down(self, cluster: ClusterHandle) -> bool:
+        try:
+            return "stopping" in cluster.session(self.node).run("systemctl is-system-running", check=False).out
+        except (MachineError, Timeout):
+            return True  # sshd stops early
 
 
 @fault

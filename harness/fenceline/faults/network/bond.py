@@ -6,7 +6,7 @@ from dataclasses import dataclass
 from typing import TYPE_CHECKING, Annotated, Any, ClassVar
 
 from fenceline.core.errors import FaultError
-from fenceline.faults.base import OnNode, fault
+from fenceline.faults.base import OnNode, fault, wait_for_reaction
 from fenceline.faults.claims import Claim
 from fenceline.faults.node import switch_on
 from fenceline.faults.parameters import Choice, Network
@@ -78,29 +78,32 @@ class BondLegFails(OnNode):
         return f"{SWITCH_IP} link set {interface_name(topology, self.network, 'port', LEGS[0])} {settings}"
 
     def inject(self, cluster: ClusterHandle) -> None:
+        if not self._uses_first_leg(cluster):
+            raise FaultError(f"the bond of {self.node} in {self.network} does not use the leg that would fail")
         command = self._set_port(cluster.topology, "down" if self.how == "down" else "nomaster")
         script = f"{FAULTS_FOLDER}/{self.network}"
         cluster.session(self.node).run(
             f"mkdir -p {FAULTS_FOLDER} && echo '{command}' > {script} && sync {script} && {command}", within=20
         )
 
-    def _is_active(self, cluster: ClusterHandle, leg: int) -> bool:
-        """Return whether the bonding driver reports ``leg`` as the active one."""
+    def _port_forwards(self, cluster: ClusterHandle) -> bool:
+        """Return whether the leg's switch port has a link and is part of its bridge."""
+        port = interface_name(cluster.topology, self.network, "port", LEGS[0])
+        link = cluster.session(self.node).run(f"{SWITCH_IP} -o link show {port}", within=20).out
+        return "LOWER_UP" in link and " master " in link
+
+    def _uses_first_leg(self, cluster: ClusterHandle) -> bool:
         topology = cluster.topology
         status = cluster.session(self.node).run(
             f"cat /proc/net/bonding/{device(topology, self.node, self.network)}", within=20
         )
-        name = interface_name(topology, self.network, "leg", leg)
+        name = interface_name(topology, self.network, "leg", LEGS[0])
         return f"Currently Active Slave: {name}" in status.out.splitlines()
 
     def confirm(self, cluster: ClusterHandle, since_ns: int) -> dict[str, Any]:
-        if self._switch_s(cluster.topology) is None:
-            if cluster.fabric.answers_arp(self.node, self.network, 0.3):
-                raise FaultError(f"not confirmed: {self.node} still answers ARP on {self.network}")
-            return {"arp": "no answer for 300 ms"}
-        what = f"the bond of {self.node} to give up its first leg"
-        waited = cluster.poll(lambda: not self._is_active(cluster, LEGS[0]), _NOTICE_TIMEOUT_S, what, FaultError)
-        return {"given_up_after_s": round(waited, 3)}
+        if self._port_forwards(cluster):
+            raise FaultError(f"not confirmed: the switch port of the leg of {self.node} still forwards")
+        return {"port": self.how}
 
     def heal(self, cluster: ClusterHandle) -> None:
         switch_on(cluster, self.node)
@@ -112,6 +115,7 @@ class BondLegFails(OnNode):
         )
 
     def confirm_healed(self, cluster: ClusterHandle) -> dict[str, Any]:
-        what = f"the bond of {self.node} to return to its first leg"
-        waited = cluster.poll(lambda: self._is_active(cluster, LEGS[0]), _NOTICE_TIMEOUT_S, what, FaultError)
-        return {"active_after_s": round(waited, 3)}
+        if not self._port_forwards(cluster):
+            raise FaultError(f"the switch port of the leg of {self.node} does not forward")
+        is_used = wait_for_reaction(cluster, lambda: self._uses_first_leg(cluster), _NOTICE_TIMEOUT_S)
+        return {"port": "forwards", "leg_is_active": is_used}

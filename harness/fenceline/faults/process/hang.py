@@ -8,7 +8,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any, ClassVar
 
 from fenceline.core.errors import FaultError, MachineError
-from fenceline.faults.base import OnNode, fault
+from fenceline.faults.base import OnNode, fault, wait_for_reaction
 from fenceline.faults.claims import Claim, guest_claim
 from fenceline.faults.node import GuestFault, is_up_after_boot, lost_power_since, prepare_for_heal, wait_until_reachable
 from fenceline.faults.parameters import Daemon, Service
@@ -222,12 +222,11 @@ class DaemonRespawnLoop(GuestFault):
                 pids.update(cluster.session(self.node).run(list_pids, within=15, check=False).out.split())
             return len(pids) >= 3
 
-        cluster.poll(
-            has_died_three_times,
-            _RESPAWN_TIMEOUT_S,
-            f"{self.daemon} on {self.node} to die three times, or its node to be fenced for it",
-            FaultError,
-        )
+        if not wait_for_reaction(cluster, has_died_three_times, _RESPAWN_TIMEOUT_S):
+            # Nothing restarts the daemon, or the loop does not kill it.
+            ages = [] if lost_power_since(cluster, self.node, since_ns) else process_ages(cluster, self.node, process)
+            if any(age > 1 for age in ages):
+                raise FaultError(f"not confirmed: {self.daemon} on {self.node} has been running for {max(ages)} s")
         return {"pids_seen": len(pids), "node": "runs" if cluster.is_running(self.node) else "was fenced for it"}
 
     def heal(self, cluster: ClusterHandle) -> None:

@@ -14,6 +14,7 @@ from fenceline.faults.node import (
     lost_power_since,
     prepare_for_heal,
     wait_for_tick,
+    wait_until_booted,
     wait_until_reachable,
 )
 from fenceline.faults.parameters import Choice, Daemon, Seconds, Service
@@ -77,7 +78,8 @@ class CpuOverload(TimeLimited, MachineFault):
         if cluster.machine(self.node).power() is Power.OFF:
             cluster.power_on(self.node)
         else:
-            wait_for_tick(cluster, self.node, self.seconds + 30)
+            wait_for_tick(cluster, self.node, self.seconds + cluster.boot_deadline)
+            wait_until_booted(cluster, self.node)
             cluster.session(self.node).run(
                 # Restore the kernel's default: real-time tasks get 950 ms of every second.
                 f'[ "$(cat {RT_LIMIT} 2>/dev/null)" != -1 ] || echo 950000 > {RT_LIMIT}',

@@ -317,7 +317,11 @@ class MountBusy(GuestFault):
         return {"umount": "EBUSY", "fuser": "sees it" if is_visible else "does not see it"}
 
     def _undo_command(self, cluster: ClusterHandle) -> str:
-        return f"[ ! -s {self._pid_file} ] || kill -KILL $(cat {self._pid_file}) 2>/dev/null; rm -f {self._pid_file}"
+        # The resource agent may have killed the holder long ago, and another process may have its pid.
+        return (
+            f"p=$(cat {self._pid_file} 2>/dev/null); rm -f {self._pid_file}; "
+            "grep -qsaE '^sleep.1000000|send_fds' /proc/$p/cmdline && kill -KILL $p; true"
+        )
 
     def _confirm_undone(self, cluster: ClusterHandle) -> dict[str, Any]:
         if not cluster.session(self.node).run(f"[ ! -e {self._pid_file} ]", within=20, check=False).ok:

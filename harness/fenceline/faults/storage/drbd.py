@@ -10,11 +10,11 @@ from collections.abc import Callable
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any, ClassVar
 
-from fenceline.core.errors import FaultError, FencelineError
-from fenceline.faults.base import OnCluster, OnNode, fault, wait_for_event
+from fenceline.core.errors import CommandIgnored, FaultError, FencelineError
+from fenceline.faults.base import OnCluster, OnNode, fault, is_event, wait_for_event, wait_for_reaction
 from fenceline.faults.claims import Claim, OneShot, guest_claim
 from fenceline.faults.network.bridge_rule import BridgeRule
-from fenceline.faults.node import is_up_after_boot
+from fenceline.faults.node import has_rebooted_during, is_up_after_boot, lost_power_since
 from fenceline.faults.parameters import DrbdResource
 from fenceline.faults.step_text import StepText
 from fenceline.machines.network.packets import Drop, Packets
@@ -138,19 +138,17 @@ class DrbdLinkCut(BridgeRule, OnCluster):
         config = resource_settings(cluster, self.resource)
         nodes = configured_nodes(cluster, self.resource)
 
-        def is_cut() -> bool:
-            return all(cluster.agents.drbd_of(node, self.resource).get("connection") != "Connected" for node in nodes)
+        def connections() -> dict[str, str | None]:
+            return {node: cluster.agents.drbd_of(node, self.resource).get("connection") for node in nodes}
 
-        waited = cluster.poll(
-            is_cut,
-            config.ping_int + config.timeout + _NOTICE_MARGIN_S,
-            f"DRBD on {', '.join(nodes)} to miss its peer",
-            FaultError,
-        )
-        return {
-            "connections": {node: cluster.agents.drbd_of(node, self.resource).get("connection") for node in nodes},
-            "waited_s": round(waited, 3),
-        }
+        within = config.ping_int + config.timeout + _NOTICE_MARGIN_S
+        has_noticed = wait_for_reaction(cluster, lambda: "Connected" not in connections().values(), within)
+        if not has_noticed and not self._dropped_packets(cluster):
+            raise FaultError(f"not confirmed: no packet of {self.resource} was dropped in {within:g} s")
+        return {"connections": connections()}
+
+    def _dropped_packets(self, cluster: ClusterHandle) -> int:
+        return cluster.fabric.drop_counts(self._table)[1]
 
     def confirm_healed(self, cluster: ClusterHandle) -> dict[str, Any]:
         if self._has_rules(cluster):
@@ -172,7 +170,7 @@ class DrbdLinkCut(BridgeRule, OnCluster):
             have_reconnected,
             2 * config.connect_int + config.timeout + _NOTICE_MARGIN_S,
             f"the replicas of {self.resource} to reconnect",
-            FaultError,
+            CommandIgnored,
         )
         return {"connections": connections(), "waited_s": round(waited, 3)}
 
@@ -215,7 +213,7 @@ class _ReplicaFault(OnNode):
             lambda: is_in_sync(cluster, self.resource),
             self.heal_timeout_s(cluster),
             f"both replicas of {self.resource} to be the same",
-            FaultError,
+            CommandIgnored,
         )
         return {"disks": "UpToDate", "waited_s": round(waited, 3)}
 
@@ -271,7 +269,12 @@ class DrbdSplitBrain(_ReplicaFault):
         return {"told": "split brain", "waited_s": round(waited, 3)}
 
     def heal(self, cluster: ClusterHandle) -> None:
-        if cluster.is_running(self.node) and not is_in_sync(cluster, self.resource):
+        # Replicas that have connected since the split brain agree again. This one may now have the only current data.
+        is_split, is_report = True, reports_split_brain(self.resource)
+        is_connection = is_event("drbd.connection", resource=self.resource, connection="Connected")
+        for event in cluster.log.events():
+            is_split = is_report(event) or (is_split and not is_connection(event))
+        if is_split and cluster.is_running(self.node) and not is_in_sync(cluster, self.resource):
             repair_split_brain(cluster, self.resource, self.node)
 
 
@@ -297,11 +300,22 @@ class DrbdDiskFailure(_ReplicaFault):
         self._run(cluster, drbd.fail_disk_command(cluster.topology, self.resource))
 
     def confirm(self, cluster: ClusterHandle, since_ns: int) -> dict[str, Any]:
-        waited = self._wait_for_disk_state(cluster, ("Failed", "Diskless"), since_ns)
-        return {"disk": cluster.agents.drbd_of(self.node, self.resource).get("disk"), "waited_s": round(waited, 3)}
+        def disk() -> str | None:
+            return cluster.agents.drbd_of(self.node, self.resource).get("disk")
+
+        def has_noticed() -> bool:
+            return disk() in ("Failed", "Diskless") or lost_power_since(cluster, self.node, since_ns)
+
+        # With on-io-error pass_on, or without any I/O, DRBD keeps the disk.
+        if not wait_for_reaction(cluster, has_noticed, 20):
+            read = cluster.session(self.node).run(drbd.read_disk_command(self.resource), within=30, check=False)
+            if "Input/output error" not in read.out:
+                raise FaultError(f"not confirmed: the disk of {self.resource} on {self.node} gives no I/O error")
+        return {"disk": disk()}
 
     def heal(self, cluster: ClusterHandle) -> None:
-        if is_up_after_boot(cluster, self.node):
+        # After a reboot the disk works, and attaching it here would race with the resource agent.
+        if is_up_after_boot(cluster, self.node) and not has_rebooted_during(cluster, self.node, self):
             self._run(
                 cluster,
                 f"{drbd.repair_disk_command(cluster.topology, self.resource)}; "

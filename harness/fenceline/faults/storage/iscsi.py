@@ -6,7 +6,7 @@ from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any, ClassVar
 
 from fenceline.core.errors import FaultError
-from fenceline.faults.base import OnCluster, fault, is_event, wait_for_event
+from fenceline.faults.base import OnCluster, fault, is_event, wait_for_event, wait_for_reaction
 from fenceline.faults.claims import Claim, OneShot
 from fenceline.faults.node import GuestFault, is_up_after_boot, lost_power_since
 from fenceline.faults.step_text import StepText
@@ -227,19 +227,10 @@ class SessionReset(OneShot, _SessionFault):
 
     def confirm(self, cluster: ClusterHandle, since_ns: int) -> dict[str, Any]:
         before = self._run(cluster, f"cat {_OLD_CONNECTIONS_FILE}").split()
-        current: list[str] = []
-
-        def has_new_connection() -> bool:
-            current[:] = self._connections(cluster)
-            return bool(current) and not set(current) & set(before)
-
-        waited = cluster.poll(
-            has_new_connection,
-            _LOGIN_TIMEOUT_S,
-            f"{self.node} to have a connection other than {', '.join(before)}",
-            FaultError,
-        )
-        return {"connection_before": before, "connection_now": current, "waited_s": round(waited, 3)}
+        if remaining := sorted(set(before) & set(self._connections(cluster))):
+            raise FaultError(f"not confirmed: {self.node} still has the connection from {', '.join(remaining)}")
+        has_reconnected = wait_for_reaction(cluster, lambda: bool(self._connections(cluster)), _LOGIN_TIMEOUT_S)
+        return {"connection_before": before, "reconnected": has_reconnected}
 
     def _undo_command(self, cluster: ClusterHandle) -> str:
         return f"rm -f {_OLD_CONNECTIONS_FILE}"

@@ -10,7 +10,7 @@ from fenceline.core.errors import FaultError, FencelineError
 from fenceline.faults.base import OnCluster, TimeLimited, fault
 from fenceline.faults.claims import Claim
 from fenceline.faults.network.bridge_rule import BridgeRule
-from fenceline.faults.node import is_up_after_boot
+from fenceline.faults.node import has_rebooted_during, is_up_after_boot
 from fenceline.faults.parameters import Seconds
 from fenceline.faults.process.hang import process_ages
 from fenceline.faults.step_text import StepText
@@ -250,7 +250,9 @@ class NfsStale(_ServerFault):
         return {"clients": dict(states)}
 
     def heal(self, cluster: ClusterHandle) -> None:
-        if is_up_after_boot(cluster, self._server(cluster)):  # a server that is off boots with its original exports
+        # A server that has rebooted has its exports back. Exporting them again would fail its clients' requests.
+        server = self._server(cluster)
+        if is_up_after_boot(cluster, server) and not has_rebooted_during(cluster, server, self):
             self._export(cluster, 0)
 
     def confirm_healed(self, cluster: ClusterHandle) -> dict[str, Any]:

@@ -21,7 +21,9 @@ from fenceline.model.verdict import CheckResult
     order=215,
     violated_when=(
         "An administrator stopped the cluster stack on a member, and 90 s later it was still running, although no "
-        "other fault was active and the member had not been fenced."
+        "other fault was active and the member had not been fenced. The same applies to a shutdown that hangs, to a "
+        "member that does not rejoin after an upgrade, and to a switchover that a stack without constraints accepts "
+        "but does not carry out."
     ),
 )
 def stack_stops_on_request(history: History) -> CheckResult:
@@ -50,7 +52,7 @@ def stack_stops_on_request(history: History) -> CheckResult:
 
 
 def ignored_commands(history: History) -> Iterator[tuple[FaultRecord, FaultStage]]:
-    """Yield each request to stop the stack that was not carried out, with the event in which the harness gave up.
+    """Yield each command of an administrator that was not carried out, with the event in which the harness gave up.
 
     If another fault was active or had just ended, or the user's own configuration may have longer timeouts, the cluster
     is not to blame. The run is then INVALID, because the fault was never confirmed.

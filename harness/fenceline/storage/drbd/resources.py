@@ -78,6 +78,11 @@ def repair_disk_command(topology: Topology, name: str) -> str:
     return _swap_target_command(topology, name, "linear $D 0")
 
 
+def read_disk_command(name: str) -> str:
+    """Return shell code that reads a block of the backing disk of the resource ``name``, and prints any error."""
+    return f"dd if={device_mapper.device(_mapped_name(name))} of=/dev/null bs=4096 count=1 iflag=direct 2>&1"
+
+
 def _swap_target_command(topology: Topology, name: str, target: str) -> str:
     swap_table = device_mapper.swap_table_command(_mapped_name(name), f"0 $(blockdev --getsz $D) {target}")
     return f"{device_mapper.find_disk(minor(topology, name))}; {swap_table}"
