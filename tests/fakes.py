@@ -324,6 +324,7 @@ class FakeCluster:
     power_on = ProvisionedCluster.power_on
     state = ProvisionedCluster.state
     problems = ProvisionedCluster.problems
+    pinned_services: frozenset[str] | None = None
 
     def __init__(
         self, topology: Topology, log: EventLog, consoles: Path, options: Any = None, progress: Progress | None = None

@@ -22,6 +22,7 @@ class FakeStack:
     def __init__(self, cluster: FakeCluster) -> None:
         self.cluster = cluster
         self.deaf = False
+        self.obstacles: dict[str, str] = {}
         self.moves: dict[str, str] = {}
         self.standbys: set[str] = set()
         self.maintained: set[str] = set()
@@ -34,6 +35,9 @@ class FakeStack:
 
     def redundancy_problems(self) -> list[str]:
         return []
+
+    def failover_obstacles(self, state: ClusterState) -> dict[str, str]:
+        return self.obstacles
 
     def repair_by_hand(self) -> bool:
         return False

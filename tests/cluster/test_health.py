@@ -211,3 +211,16 @@ def test_an_overloaded_host_is_reported(cluster, monkeypatch, waited, is_reporte
     with pytest.raises(ClusterError, match="web-vip is Started") as caught:
         Waits(cluster).healthy(0.5)
     assert ("the host is overloaded" in caught.value.message) is is_reported
+
+
+def test_a_service_that_can_no_longer_fail_over(cluster):
+    assert health_problems(cluster) == []
+    cluster.stack.obstacles = {"web": "it is banned"}
+    assert cluster.problems() == cluster.problems() == ["web can no longer fail over: it is banned"]
+    assert cluster.log.events()[-1].data["problems"] == ["web can no longer fail over: it is banned"]
+
+
+def test_a_service_that_never_could_fail_over(cluster):
+    cluster.stack.obstacles = {"web": "it has one node"}
+    assert cluster.problems() == cluster.problems() == []
+    assert cluster.log.events()[-1].data["pinned"] == ["web"]

@@ -8,7 +8,7 @@ from fenceline.judge import History, judge
 from fenceline.judge.timeline.redundancy import redundancy
 from fenceline.model.load import load_topology
 from fenceline.model.verdict import Verdict
-from tests.judge.logs import A, B, Log, green, topology
+from tests.judge.logs import A, B, Log, green, ns, topology
 
 PASS, FAIL, UNKNOWN = Verdict.PASS, Verdict.FAIL, Verdict.UNKNOWN
 
@@ -150,15 +150,26 @@ def test_redundancy_that_was_never_lost():
     assert redundancy_of(base().fault(5, "service-kill", A, service="web").end(20)) is None
 
 
-def test_redundancy_is_lost_from_the_fault_until_full_membership():
-    figures = redundancy_of(green())
-    assert figures == {
-        "lost_s": pytest.approx(5.02),
-        "restored_s": 15.0,
-        "seconds": pytest.approx(9.98),
-        "plus_minus": pytest.approx(0.02),
-        "after_heal_s": pytest.approx(3.0),
-    }
+def checked(log: Log, at_s: float, *problems: str) -> Log:
+    return log.add(at_s, "stack", None, "health", asked_ns=ns(at_s - 0.2), problems=list(problems))
+
+
+def test_redundancy_is_lost_from_the_fault_until_a_health_check_passes():
+    figures = redundancy_of(checked(checked(green(), 18, "no synchronous standby"), 19))
+    expected = {"lost_s": 5.02, "restored_s": 19, "seconds": 13.98, "plus_minus": 1.22, "after_heal_s": 7}
+    assert figures == pytest.approx(expected)
+
+
+def test_the_time_in_which_nobody_checked_is_part_of_the_error():
+    assert redundancy_of(checked(green(), 19))["plus_minus"] == pytest.approx(4.02)
+    log = checked(green().fault(16, "service-kill", B, id=2, service="web"), 18, "web is Stopped")
+    assert redundancy_of(checked(log, 19))["plus_minus"] == pytest.approx(4.02)
+
+
+def test_full_membership_alone_does_not_restore_redundancy():
+    assert redundancy_of(green())["restored_s"] is None
+    figures = redundancy_of(checked(green(), 18, "web can no longer fail over"))
+    assert (figures["restored_s"], figures["seconds"]) == (None, pytest.approx(12.78))
 
 
 def test_a_cluster_that_was_never_ready_has_no_redundancy_figures():
@@ -174,12 +185,12 @@ def test_a_log_that_ends_before_redundancy_is_restored():
 
 def test_a_node_is_down_until_it_is_a_member():
     log = base().off(5, A, "power_off").quorum(6, B, True, B).power(8, A, "on").quorum(9, B, True, A, B)
-    assert redundancy_of(log.quorum(12, A, True, A, B).end(20))["restored_s"] == 12
+    assert redundancy_of(log.quorum(12, A, True, A, B).end(20))["seconds"] == 7
 
 
 def test_paused_and_standby_nodes_provide_no_redundancy():
     assert redundancy_of(base().power(5, A, "paused").power(7, A, "resumed").end(20))["seconds"] == 2
-    assert redundancy_of(base().fault(5, "standby", A, healed=9).end(20))["restored_s"] == 9
+    assert redundancy_of(base().fault(5, "standby", A, healed=9).end(20))["seconds"] == pytest.approx(4, abs=0.1)
 
 
 def test_a_lagging_replica_provides_no_redundancy():

@@ -3,10 +3,12 @@
 from __future__ import annotations
 
 import subprocess
+from pathlib import Path
 
 import pytest
 
 from fenceline.model.load import load_with_overrides
+from fenceline.stacks.base import make_stack
 from fenceline.stacks.pacemaker import redundancy
 from fenceline.stacks.pacemaker.stack import PacemakerStack
 from tests.fakes import FakeSession
@@ -88,3 +90,24 @@ def test_every_member_is_asked_unless_the_configuration_is_the_users(monkeypatch
     assert stack.redundancy_problems() == []
     monkeypatch.setattr(stack, "command", lambda arguments: "pending\n")
     assert stack.redundancy_problems() == ["Pacemaker has pending actions"]
+
+
+def test_pacemaker_simulates_the_loss_of_the_owner_once_for_each_cib():
+    topology, session = load_with_overrides("web-iscsi", (), None, "a test"), FakeSession("any")
+    healthy = (Path(__file__).parent / "data" / "healthy.xml").read_text()
+    moved = healthy.replace("rs-01", "@").replace("rs-02", "rs-01").replace("@", "rs-02")
+    outputs = {"crm_mon": healthy, "cibadmin": "<cib/>", "sh": moved}
+    session.answer = lambda command: (0, outputs[command[2]])
+    stack = make_stack(topology, dict.fromkeys(topology.nodes, session), "secret", lambda node: True)
+    state = stack.state()
+    assert stack.failover_obstacles(state) == stack.failover_obstacles(state) == {}
+    assert [command[-2:] for command in session.commands if "sh" in command] == [["--node-fail", state.owner("web")]]
+    outputs |= {"cibadmin": "<cib epoch='2'/>", "sh": moved.replace('active="true"', 'active="false"')}
+    assert list(stack.failover_obstacles(state)) == ["web"]
+
+
+def test_a_backup_director_without_its_proxy_cannot_take_over():
+    topology, session = load_with_overrides("haproxy-keepalived", (), None, "a test"), FakeSession("any")
+    session.answer = lambda command: (0, "running\nvrrp web BACKUP\n-- addresses\n-- ipvs\n-- sockets\n")
+    stack = make_stack(topology, dict.fromkeys(topology.nodes, session), "secret", lambda node: True)
+    assert list(stack.failover_obstacles(stack.state())) == ["web"]

@@ -17,6 +17,7 @@ from fenceline.stacks.patroni import status
 from fenceline.stacks.patroni.membership import members
 from fenceline.stacks.replicating import cluster_state
 from fenceline.stacks.sentinel.stack import parse_status
+from tests.fakes import FakeSession
 
 PATRONI, SENTINEL, PAF = map(load_topology, ("pgsql-patroni", "redis-sentinel", "pgsql-paf"))
 VIP = {"kind": "vip", "address": "192.168.101.150"}
@@ -79,7 +80,7 @@ def test_the_status_of_patroni():
     member = status.parse("db-01", text, is_synchronous=True)
     state = cluster_state(PATRONI, {"db-01": member}, "db-01")
     assert (state.owner("pgsql"), state.online(), state.quorate) == ("db-01", ("db-01", "db-02"), True)
-    assert member.redundancy_problems == ("Patroni has no synchronous standby",)
+    assert "Patroni has no synchronous standby" in member.redundancy_problems
     dead = status.parse("db-02", "\n-- cluster\n\n-- addresses\n", is_synchronous=False)
     assert (dead.running, dead.quorate, dead.primary) == (False, False, None)
     assert members(json.dumps({"kvs": [{"key": base64.b64encode(b"/service/fenceline/members/a").decode()}]})) == ["a"]
@@ -133,3 +134,37 @@ def test_an_adopted_clone_needs_a_second_candidate(score, problems):
     resources = '<resources><clone id="ms"><primitive id="db"/></clone></resources>'
     cib = f"<cib><configuration>{resources}</configuration><status>{nodes}</status></cib>"
     assert candidate_problems(["ms"], cib) == problems
+
+
+def patroni_status(state: str = "streaming", nofailover: bool = False) -> str:
+    listed = [
+        {"name": "db-01", "role": "leader", "state": "running"},
+        {"name": "db-02", "role": "sync_standby", "state": "running", "tags": {"nofailover": nofailover}},
+        {"name": "db-03", "role": "replica", "state": "running"},
+    ]
+    rows = [{"application_name": "db-02", "state": "streaming"}, {"application_name": "db-03", "state": state}]
+    cluster, member = json.dumps({"members": listed}), json.dumps({"replication": rows})
+    return f"\n-- cluster\n{cluster}\n-- member\n{member}\n-- addresses\n"
+
+
+def test_a_replica_of_patroni_counts_once_it_streams():
+    assert not status.parse("db-01", patroni_status(), is_synchronous=True).redundancy_problems
+    behind = status.parse("db-01", patroni_status("catchup"), is_synchronous=True)
+    assert behind.redundancy_problems == ("db-03 does not replicate from db-01",)
+
+
+@pytest.mark.parametrize(
+    ("topology", "output", "services"),
+    [
+        (PATRONI, patroni_status(), []),
+        (PATRONI, patroni_status(nofailover=True), ["pgsql"]),
+        (SENTINEL, sentinel_status().replace("slave\n", "slave\nslave-priority\n0\n", 1), []),
+        (SENTINEL, sentinel_status().replace("slave\n", "slave\nslave-priority\n0\n"), ["redis"]),
+    ],
+    ids=["patroni", "nofailover", "one priority 0", "all priorities 0"],
+)
+def test_a_database_can_fail_over_while_one_replica_may_be_promoted(topology, output, services):
+    session = FakeSession("any")
+    session.answer = lambda command: (0, output)
+    stack = make_stack(topology, dict.fromkeys(topology.nodes, session), "secret", lambda node: True)
+    assert list(stack.failover_obstacles(stack.state())) == services

@@ -72,6 +72,8 @@ class Cluster(ABC):
         self._undo = contextlib.ExitStack()
         self._sessions: dict[str, Session] = {}
         self._is_down = False
+        #: The services that could not fail over when the cluster was first healthy. None until then.
+        self.pinned_services: frozenset[str] | None = None
         self.services = Services(self)
         self.waits = Waits(self)
         self.guest_logs = GuestLogs(self)
@@ -168,8 +170,11 @@ class Cluster(ABC):
         return poll_until(self.clock, condition, within, what, lambda text, waited: error(text), interval_s, backoff)
 
     def problems(self) -> list[str]:
-        """Return the cluster's health problems. Empty if it is formed, healthy and answering."""
-        return health_problems(self)
+        """Return the cluster's health problems, and record them. Empty if it is formed, healthy and answering."""
+        asked_ns, problems = self.clock.now_ns(), health_problems(self)
+        pinned = {"pinned": sorted(self.pinned_services)} if self.pinned_services else {}
+        self.log.record("stack", None, "health", {"asked_ns": asked_ns, "problems": problems, **pinned})
+        return problems
 
     def baseline(self) -> None:
         """Record the current power, mounts, addresses and quorum as the first events of a scenario's log."""

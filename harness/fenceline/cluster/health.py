@@ -55,10 +55,22 @@ def health_problems(cluster: ClusterHandle) -> list[str]:
     if any(service.guarantees for service in cluster.topology.services.values()):
         problems += cluster.register_clients.problems()
     try:
-        # last, because it runs a command on every member
-        return problems or cluster.stack.redundancy_problems()
+        # last, because they run commands on the members
+        return problems or cluster.stack.redundancy_problems() or _failover_problems(cluster, state)
     except FencelineError as error:
         return [error.message]
+
+
+def _failover_problems(cluster: ClusterHandle, state: ClusterState) -> list[str]:
+    """Return a problem for each service that could fail over when the cluster was first healthy, and cannot now."""
+    obstacles = cluster.stack.failover_obstacles(state)
+    if cluster.pinned_services is None:
+        cluster.pinned_services = frozenset(obstacles)
+    return [
+        f"{service} can no longer fail over: {reason}"
+        for service, reason in obstacles.items()
+        if service not in cluster.pinned_services
+    ]
 
 
 def _nodes_that_requested_fencing(cluster: ClusterHandle) -> set[str]:

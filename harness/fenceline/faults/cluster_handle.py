@@ -65,6 +65,7 @@ class ClusterHandle(Protocol):
     bmcs: Any
     pdus: Any
     register_clients: Any
+    pinned_services: frozenset[str] | None
 
     @property
     def clock(self) -> Clock: ...

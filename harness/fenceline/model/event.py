@@ -78,6 +78,8 @@ host.waited        host      {over, seconds: {machine: s}}: how long each machin
                              CPU during the preceding ``over`` seconds
 state              stack     ClusterState.as_dict(): a normalised snapshot
 state.unknown      stack     {asked_ns, nodes, unreachable, error}: nodes were reached, but none reported the state
+health             stack     {asked_ns, problems: [...]}: a health check that began at ``asked_ns``; also
+                             {pinned: [service, ...]} if some could not fail over even at the start
 fault.begin        fault     {id, fault, targets: [node, ...], params, cost: its ``Impact``, what the cluster lacks
                              meanwhile}. For a fault that ends without healing: {lasts_s}; {once: true} if it ends with
                              its injection; {gone_with: [machine, ...]} if it ends when those have rebooted.

@@ -62,6 +62,15 @@ class Stack(Protocol):
             FencelineError: If a member does not answer.
         """
 
+    def failover_obstacles(self, state: ClusterState) -> dict[str, str]:
+        """Return {service: the reason} for the services that could not move if their node were lost now.
+
+        This changes nothing in the cluster. ``state`` is the current one, in which all members and services are up.
+
+        Raises:
+            FencelineError: If a member does not answer.
+        """
+
     def repair_by_hand(self) -> bool:
         """Take the manual steps without which a failed member cannot rejoin. Return whether any was necessary.
 
@@ -217,6 +226,10 @@ class SessionStack(ABC):
     def redundancy_problems(self) -> list[str]:
         """Return no problems: most stacks have no such parts."""
         return []
+
+    def failover_obstacles(self, state: ClusterState) -> dict[str, str]:
+        """Return none, for a stack in which every member that is online can take over."""
+        return {}
 
     def repair_by_hand(self) -> bool:
         """Do nothing: the members of most stacks rejoin by themselves."""

@@ -34,6 +34,7 @@ class MemberStatus:
         addresses: The addresses that the member has.
         is_paused: Whether automatic failover is switched off.
         redundancy_problems: Why a failover could not happen now.
+        ineligible: The members that it would not promote, even if they replicate.
     """
 
     running: bool
@@ -43,6 +44,7 @@ class MemberStatus:
     addresses: frozenset[str]
     is_paused: bool = False
     redundancy_problems: tuple[str, ...] = ()
+    ineligible: frozenset[str] = frozenset()
 
 
 def member_address(topology: Topology, node: str) -> str:
@@ -91,6 +93,14 @@ class ReplicatingStack(SessionStack):
         """Return what would keep a replica from being promoted. Raise FencelineError if a member does not answer."""
         statuses = (self._status(node, 10.0) for node in self.topology.cluster_nodes)
         return list(dict.fromkeys(problem for status in statuses for problem in status.redundancy_problems))
+
+    def failover_obstacles(self, state: ClusterState) -> dict[str, str]:
+        """Return the service if no replica may be promoted. See ``Stack``."""
+        nodes = self.topology.cluster_nodes
+        ineligible = {member for node in nodes for member in self._status(node, 10.0).ineligible}
+        if set(nodes) - ineligible - {state.coordinator}:
+            return {}
+        return dict.fromkeys(self.topology.services, f"{self.name} would promote none of the replicas")
 
     def move(self, service: str, target: str | None) -> None:
         """Switch over to ``target``, or to the first replica."""

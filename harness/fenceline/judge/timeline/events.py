@@ -301,6 +301,14 @@ class UnansweredQuery(Event):
     unreachable: frozenset[str] = frozenset()
 
 
+@event_type("health")
+class HealthCheck(Event):
+    """The harness checked the cluster's health, from ``asked_ns`` until now."""
+
+    asked_ns: int = 0
+    problems: tuple[str, ...] = ()
+
+
 # -- clients and packet capture --
 
 

@@ -2,10 +2,22 @@
 
 from __future__ import annotations
 
+from dataclasses import dataclass
 from typing import Any
 
 from fenceline.core.clock import SECOND
-from fenceline.judge.timeline.events import AgentStart, Drbd, FaultStage, NodeEvent, Paused, PowerOff, Resumed, View
+from fenceline.judge.timeline.events import (
+    AgentStart,
+    Drbd,
+    FaultStage,
+    FinalWait,
+    HealthCheck,
+    NodeEvent,
+    Paused,
+    PowerOff,
+    Resumed,
+    View,
+)
 from fenceline.judge.timeline.fault_records import fault_records
 from fenceline.judge.timeline.history import History
 from fenceline.judge.timeline.intervals import Span
@@ -20,32 +32,79 @@ def redundancy(history: History) -> dict[str, Any] | None:
     """Return the longest time without full redundancy, or None if it was never lost.
 
     The time starts at the first sign of a loss: a stopped machine, a missing member, a replica that fell behind, or a
-    fault that keeps a node from running services. It ends when all members see each other, all replicas are up to date,
-    and no such fault is active.
+    fault that keeps a node from running services. It ends with the next health check that finds no problem, because
+    only that shows that the replicas replicate and the services could fail over.
 
     Returns:
-        ``lost_s`` and ``restored_s`` in seconds from the start of the log (``restored_s`` is None if the log ends
-        first), ``seconds`` with its error bound ``plus_minus``, and ``after_heal_s``, the part after the last healing.
+        ``lost_s`` and ``restored_s`` in seconds from the start of the log, ``seconds`` with its error bound
+        ``plus_minus``, which includes the time in which nobody checked, and ``after_heal_s``, the part after the last
+        healing. If no check followed the last loss, ``restored_s`` is None and ``seconds`` is a lower bound.
     """
-    tracker, period = _RedundancyTracker(history), Span(history.ready_ns + 1, history.end_ns)
-    changes: list[Event] = []  # a loss, its end, the next loss, ...
-    for event in history.events_of(*_KINDS, *_POWER_KINDS) if history.is_ready else ():
-        if event.t_ns in period and tracker.is_degraded_after(event) != len(changes) % 2:
-            changes.append(event)
-    if not changes:
+    losses = _losses(history) if history.is_ready else []
+    if not losses:
         return None
-    end = Event(history.end_ns, "scenario", None, "scenario.end")
-    pairs = zip(changes[::2], [*changes[1::2], end], strict=False)
-    lost, restored = max(pairs, key=lambda pair: pair[1].t_ns - pair[0].t_ns)
-    span = Span(lost.t_ns, restored.t_ns)
+    longest_seen = max(losses, key=lambda loss: loss.seen.seconds)
+    is_restored = losses[-1].restored_ns is not None
+    loss = max(losses, key=lambda loss: loss.possible.seconds) if is_restored else longest_seen
+    span = loss.possible if is_restored else loss.seen
     healings = history.of(FaultStage, during=span, kind="fault.healed")
     return {
-        "lost_s": (lost.t_ns - history.start_ns) / SECOND,
-        "restored_s": None if restored is end else (restored.t_ns - history.start_ns) / SECOND,
+        "lost_s": (span.start_ns - history.start_ns) / SECOND,
+        "restored_s": (span.end_ns - history.start_ns) / SECOND if is_restored else None,
         "seconds": span.seconds,
-        "plus_minus": (lost.late_ns + restored.late_ns) / SECOND,
+        "plus_minus": span.seconds - longest_seen.seen.seconds + (loss.first.late_ns + longest_seen.late_ns) / SECOND,
         "after_heal_s": (span.end_ns - healings[-1].t_ns) / SECOND if healings else None,
     }
+
+
+@dataclass
+class _Loss:
+    """A loss of redundancy that began with the event ``first``.
+
+    It lasted at least until ``seen_until_ns``, which may be ``late_ns`` late, and at most until ``restored_ns``.
+    """
+
+    first: Event
+    seen_until_ns: int
+    late_ns: int = 0
+    restored_ns: int | None = None
+
+    @property
+    def seen(self) -> Span:
+        return Span(self.first.t_ns, self.seen_until_ns)
+
+    @property
+    def possible(self) -> Span:
+        return Span(self.first.t_ns, self.restored_ns or self.seen_until_ns)
+
+
+def _losses(history: History) -> list[_Loss]:
+    tracker, period = _RedundancyTracker(history), Span(history.ready_ns + 1, history.end_ns)
+    losses: list[_Loss] = []
+    is_degraded = is_recovering = False
+    for event in history.events_of(*_KINDS, *_POWER_KINDS, "health", "whole"):
+        if event.t_ns not in period:
+            continue
+        was_degraded, is_degraded = is_degraded, tracker.is_degraded_after(event)
+        if is_degraded:
+            losses += [] if was_degraded else [_Loss(event, history.end_ns)]
+        elif was_degraded:
+            losses[-1].seen_until_ns, losses[-1].late_ns, is_recovering = event.t_ns, event.late_ns, True
+        elif _shows_health(event):
+            is_recovering = False
+            for loss in losses:
+                loss.restored_ns = loss.restored_ns or event.t_ns
+        elif event.kind == "fault.injected":
+            is_recovering = False  # problems from now on may be new ones
+        elif is_recovering and isinstance(event, HealthCheck):
+            losses[-1].seen_until_ns = max(losses[-1].seen_until_ns, event.asked_ns)
+    return losses
+
+
+def _shows_health(event: Event) -> bool:
+    if isinstance(event, FinalWait):  # older logs have no other health checks
+        return not (event.problems or event.skipped)
+    return isinstance(event, HealthCheck) and not event.problems
 
 
 class _RedundancyTracker:

@@ -89,6 +89,16 @@ class KeepalivedStack(SessionStack):
     def _status(self, node: str, within: float = 10.0) -> status.DirectorStatus:
         return status.parse(node, self._sessions[node].run(status.COMMAND, within=within).out)
 
+    def failover_obstacles(self, state: ClusterState) -> dict[str, str]:
+        """Return the services whose proxy listens on no backup director. ``state`` shows directors in FAULT."""
+        ports = {name: service.daemon.port for name, service in self.topology.services.items() if service.daemon}
+        statuses = [self._status(node) for node in self.topology.cluster_nodes] if ports else []
+        return {
+            name: f"no backup director listens on port {port}"
+            for name, port in ports.items()
+            if not any(director.vrrp.get(name) == "BACKUP" and port in director.ports for director in statuses)
+        }
+
     def move(self, service: str, target: str | None) -> None:
         """Move the VIP by putting all directors except the target into FAULT through their track files.
 

@@ -16,7 +16,7 @@ from fenceline.model.fencing import SBD
 from fenceline.model.storage import scsi_storage_kind
 from fenceline.model.topology import Topology
 from fenceline.stacks.base import SessionStack
-from fenceline.stacks.pacemaker import crm_mon, custom_config, dlm, redundancy, sbd
+from fenceline.stacks.pacemaker import crm_mon, custom_config, dlm, redundancy, sbd, simulation
 from fenceline.stacks.pacemaker.cib import cib_xml
 from fenceline.stacks.pacemaker.corosync import AUTHKEY_BYTES, corosync_conf
 from fenceline.stacks.pacemaker.logs import COROSYNC_LOG, PACEMAKER_LOG
@@ -70,6 +70,9 @@ class PacemakerStack(SessionStack):
         self._bmc_password = bmc_password
         self._authkey = derive_bytes(bmc_password, "corosync", AUTHKEY_BYTES // 2).hex()
         self._remote_authkey = derive_bytes(bmc_password, "pacemaker-remote", AUTHKEY_BYTES).hex()
+        # The last simulation's input and result. A cluster that does not recover is polled for minutes.
+        self._simulated: tuple[str, dict[str, str]] | None = None
+        self._obstacles: dict[str, str] = {}
 
     def seed_member(self, node: str, seed: SeedDisk) -> None:
         """Add to ``seed`` what makes ``node`` a cluster member that starts the stack at every boot."""
@@ -204,6 +207,26 @@ class PacemakerStack(SessionStack):
         if any(service.promotable for service in self.topology.services.values()):
             problems += redundancy.promotion_problems(self.topology, self.command(["cibadmin", "--query"]))
         return problems
+
+    def failover_obstacles(self, state: ClusterState) -> dict[str, str]:
+        """Simulate the loss of each node that runs a service. See ``Stack``."""
+        owners = simulation.owners(state, self.topology.services)
+        cib = self._run_with_timeout(state.seen_by, ["cibadmin", "--query"], 30.0)
+        if self._simulated != (cib, owners):
+            nodes = [node for node in self.topology.service_nodes if node in owners.values()]
+            after = {node: self._owners_without(node, state.seen_by) for node in nodes}
+            self._simulated = cib, owners
+            self._obstacles = {
+                name: f"no node would take over from {node}, says crm_simulate (check constraints and node attributes)"
+                for name, node in owners.items()
+                if node in after and after[node].get(name) in (None, node)
+            }
+        return self._obstacles
+
+    def _owners_without(self, lost: str, member: str) -> dict[str, str]:
+        command = simulation.command(self._member_name(lost), lost in self.topology.nodes_with("remote"))
+        state = self._parse_state(member, self._run_with_timeout(member, command, 120.0))
+        return simulation.owners(state, self.topology.services)
 
     def _wait_until_idle(self, seconds: int) -> bool:
         """Wait at most ``seconds`` until Pacemaker has no pending action. Return whether it has none."""

@@ -134,6 +134,7 @@ def parse_status(topology: Topology, node: str, text: str) -> MemberStatus:
             online=online,
             addresses=parse_addresses(sections["addresses"]),
             redundancy_problems=tuple(problems),
+            ineligible=frozenset(nodes[replica["ip"]] for replica in replicas if replica.get("slave-priority") == "0"),
         )
     except LookupError as error:
         raise UnreadableOutput(f"{node}: cannot parse Sentinel's status: {error!r}", text[:500]) from error
