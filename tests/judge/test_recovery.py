@@ -8,6 +8,7 @@ from fenceline.judge import History, judge
 from fenceline.judge.timeline.redundancy import redundancy
 from fenceline.model.load import load_topology
 from fenceline.model.verdict import Verdict
+from tests.corpus import runs
 from tests.judge.logs import A, B, Log, green, ns, topology
 
 PASS, FAIL, UNKNOWN = Verdict.PASS, Verdict.FAIL, Verdict.UNKNOWN
@@ -235,3 +236,28 @@ def test_the_longest_loss_of_redundancy_counts():
 def test_a_node_locked_out_of_its_disk_provides_no_redundancy(since, verdict):
     log = green().add(20, "storage", B, "scsi.key", lun="www", registered=False, writes=False, preempted=True)
     assert closed(since(log)).check("recovery").verdict is verdict
+
+
+# --- real runs ------------------------------------------------------------------------------------------------------
+
+
+def judged(pattern: str):
+    (archive,) = runs.RUNS.glob(f"*/{pattern}*")
+    return judge(*runs.load(archive))
+
+
+def test_a_fencing_constraint_that_stays_is_no_recovery():
+    judgement = judged("ledger-drbd-drbd-s-fencing-constraint-stays")
+    assert judgement.verdict is FAIL and "ledger can no longer fail over" in judgement.reason
+    assert judgement.figures["redundancy"]["restored_s"] is None
+
+
+def test_a_replica_is_missing_from_its_power_cut_until_it_replicates():
+    # The power is cut in the nanosecond of the ready event. The replica is a member after 37 s.
+    figures = judged("pgsql-patroni-commits-hang-*-f0cbe5").figures["redundancy"]
+    assert (figures["seconds"], figures["plus_minus"]) == pytest.approx((58.6, 1.5), abs=0.05)
+
+
+def test_a_bond_that_keeps_its_failed_leg_fails():
+    judgement = judged("web-bond-a-bond-without-link-monitoring")
+    assert judgement.verdict is FAIL and judgement.failovers[0].seconds == pytest.approx(14.8, abs=0.2)

@@ -79,7 +79,8 @@ class _Loss:
 
 
 def _losses(history: History) -> list[_Loss]:
-    tracker, period = _RedundancyTracker(history), Span(history.ready_ns + 1, history.end_ns)
+    # In virtual time, the first fault may have the same timestamp as the ready event.
+    tracker, period = _RedundancyTracker(history), Span(history.ready_ns, history.end_ns)
     losses: list[_Loss] = []
     is_degraded = is_recovering = False
     for event in history.events_of(*_KINDS, *_POWER_KINDS, "health", "whole"):
