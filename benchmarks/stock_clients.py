@@ -5,8 +5,8 @@
 Each case runs in its own folder in DIR. A case that has already run there is only judged again.
 
 A client sends one request at a time, and pauses for 50 ms between them. Its downtime comes from its own output alone:
-the sum of the gaps of more than a second between two successes. Each gap may be too long by the time that the client
-needs to try again. The exit status is 1 if a case did not run, or if Fenceline's figure is smaller than the client's by
+the sum of the gaps of more than a second between two successes. It may be too long by those pauses, and by the
+time of one retry. The exit status is 1 if a case did not run, or if Fenceline's figure is smaller than the client's by
 more than both errors.
 """
 
@@ -33,6 +33,8 @@ MACHINE, OUTPUT = "app-01", "stock-client.txt"
 RUN_S = 40
 #: A longer time without a success is downtime.
 GAP_S = 1.0
+#: The pause between two requests.
+PAUSE_S = 0.05
 
 
 @dataclass(frozen=True)
@@ -148,7 +150,7 @@ def client_downtime(client: Client, output: str) -> tuple[float, float]:
     if not successes_s:
         raise ValueError("the client never succeeded")
     gaps_s = [after - before for before, after in pairwise([*successes_s, float(finished)]) if after - before > GAP_S]
-    return sum(gaps_s), sum(min(gap_s, client.retry_s) for gap_s in gaps_s)
+    return sum(gaps_s), min(sum(gaps_s), client.retry_s + PAUSE_S * len(gaps_s[1:]))
 
 
 def _finished_run(folder: Path) -> Path | None:

@@ -10,7 +10,7 @@ import pytest
 
 from fenceline.judge import judge
 from fenceline.model.verdict import Judgement, Verdict
-from fenceline.report.tables import headline
+from fenceline.report.tables import downtime_text
 from tests.corpus import runs
 
 
@@ -51,7 +51,7 @@ def test_servers_with_one_scope_keep_the_lock():
 
 
 def test_a_partial_failure_is_reported_with_its_length_and_error_rate():
-    assert headline(judged("one-real-server")).startswith("web was degraded for 6.8 s: 50 % of its requests failed")
+    assert re.search(r"degraded: 50\S* % of the requests failed for 9\.", downtime_text(judged("one-real-server")))
 
 
 def test_a_quorum_device_without_a_vote_is_named():

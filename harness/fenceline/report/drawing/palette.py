@@ -44,6 +44,7 @@ PHASES: dict[str, tuple[str, str]] = {
     "service": ("#cfe6d2", INK),
     "first reply": ("#553a86", "#ffffff"),
     "no reply": ("#8c8c8c", INK),
+    "degraded": ("#f5c2dd", INK),
 }
 
 # {verdict: (fill, text colour)}
