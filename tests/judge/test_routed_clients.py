@@ -153,3 +153,17 @@ def test_waiting_until_the_deadline_decides_an_open_outage():
     history = History(log.events, log.topology)
     due_s = [item.due_ns - history.start_ns for item in pending_items(history, ns(31))][0] / 1e9
     assert moved(30).routed_replies(10, due_s, None).end(due_s).check(CHECK).verdict is FAIL
+
+
+def with_a_stray_reply() -> Log:
+    log = moved().routed_replies(10, 18, None).routed_replies(18, 18.2, B).routed_replies(18.25, 26, None)
+    return log.routed_replies(26, 60, B).end(60)
+
+
+def test_a_stray_reply_does_not_divide_the_figure():
+    log = with_a_stray_reply()
+    assert [round(figure["seconds"]) for figure in judge(log.events, log.topology).figures["routed_outages"]] == [16]
+
+
+def test_a_stray_reply_does_not_renew_the_budget():
+    assert with_a_stray_reply().check(CHECK).verdict is FAIL

@@ -6,11 +6,11 @@ from collections.abc import Sequence
 from typing import Any
 
 from fenceline.core.clock import SECOND
+from fenceline.judge.invariants.routed_clients import routed_incidents
 from fenceline.judge.timeline.events import FinalWait
 from fenceline.judge.timeline.fault_records import fault_records
 from fenceline.judge.timeline.fencings import fencing_events
 from fenceline.judge.timeline.history import History
-from fenceline.judge.timeline.outages import routed_outages
 from fenceline.judge.timeline.records import lost_records, recovery_point, writes_to
 from fenceline.judge.timeline.redundancy import redundancy
 from fenceline.judge.timeline.registers import databases
@@ -29,7 +29,8 @@ def run_figures(history: History) -> dict[str, Any]:
         request for name in services for request in requests_of(history, name) if request.sent_ns >= history.ready_ns
     ]
     routed = sorted(
-        (outage for name in services for outage in routed_outages(history, name)), key=lambda outage: outage.start_ns
+        (incident for name in services for incident in routed_incidents(history, name)),
+        key=lambda incident: incident.start_ns,
     )
     return {
         "seconds": since_start_s(history.end_ns),
@@ -43,13 +44,13 @@ def run_figures(history: History) -> dict[str, Any]:
         "redundancy": redundancy(history),
         "routed_outages": [
             {
-                "service": outage.service,
-                "start_s": since_start_s(outage.start_ns),
-                "seconds": outage.seconds,
-                "plus_minus": outage.plus_minus,
-                "is_over": outage.end_ns is not None,
+                "service": incident.service,
+                "start_s": since_start_s(incident.start_ns),
+                "seconds": incident.seconds,
+                "plus_minus": incident.plus_minus,
+                "is_over": incident.end_ns is not None,
             }
-            for outage in routed
+            for incident in routed
         ],
         "fenced": [{"node": event.node, "at_s": since_start_s(event.t_ns)} for event in fencing_events(history)],
         "acknowledged_lost": {name: len(lost_records(history, name)) for name in services if writes_to(history, name)},

@@ -82,7 +82,7 @@ def detail_text(incident: Incident) -> str:
 
 
 def routed_texts(judgement: Judgement) -> list[str]:
-    """Describe each outage that the client behind a router saw."""
+    """Describe each incident that the client behind a router saw."""
     scale = time_scale_text(judgement.figures.get("time_scale", 1))
     return [
         f"{routed['service']} {'was down for' if routed['is_over'] else 'is down, for at least'} "
