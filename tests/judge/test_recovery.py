@@ -167,6 +167,11 @@ def test_the_time_in_which_nobody_checked_is_part_of_the_error():
     assert redundancy_of(checked(log, 19))["plus_minus"] == pytest.approx(4.02)
 
 
+def test_recovery_names_the_services_that_never_could_fail_over():
+    log = green().add(19, "stack", None, "health", asked_ns=ns(19), problems=[], pinned=["web"])
+    assert "did not show that web could fail over" in closed(log).check("recovery").reason
+
+
 def test_full_membership_alone_does_not_restore_redundancy():
     assert redundancy_of(green())["restored_s"] is None
     figures = redundancy_of(checked(green(), 18, "web can no longer fail over"))
@@ -261,3 +266,7 @@ def test_a_replica_is_missing_from_its_power_cut_until_it_replicates():
 def test_a_bond_that_keeps_its_failed_leg_fails():
     judgement = judged("web-bond-a-bond-without-link-monitoring")
     assert judgement.verdict is FAIL and judgement.failovers[0].seconds == pytest.approx(14.8, abs=0.2)
+
+
+def test_healing_a_panic_after_the_node_was_fenced_costs_no_second_fencing():
+    assert judged("ledger-drbd-chaos-power-on-ledger-drbd-seed-1521752376").verdict is PASS

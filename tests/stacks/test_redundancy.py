@@ -7,6 +7,7 @@ from pathlib import Path
 
 import pytest
 
+from fenceline.core.errors import CommandFailed
 from fenceline.model.load import load_with_overrides
 from fenceline.stacks.base import make_stack
 from fenceline.stacks.pacemaker import redundancy
@@ -104,6 +105,14 @@ def test_pacemaker_simulates_the_loss_of_the_owner_once_for_each_cib():
     assert [command[-2:] for command in session.commands if "sh" in command] == [["--node-fail", state.owner("web")]]
     outputs |= {"cibadmin": "<cib epoch='2'/>", "sh": moved.replace('active="true"', 'active="false"')}
     assert list(stack.failover_obstacles(state)) == ["web"]
+
+    def reject(command):
+        if "sh" in command:
+            raise CommandFailed("it gave 78", "", 78)
+        return 0, "<cib epoch='3'/>"
+
+    session.answer = reject
+    assert stack.failover_obstacles(state) == {"web": "crm_simulate exited with 78 on rs-01"}
 
 
 def test_a_backup_director_without_its_proxy_cannot_take_over():

@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from fenceline.judge.check_results import Tally
 from fenceline.judge.registry import invariant
-from fenceline.judge.timeline.events import FaultBegin, FinalWait, PowerOff, Status
+from fenceline.judge.timeline.events import FaultBegin, FinalWait, HealthCheck, PowerOff, Status
 from fenceline.judge.timeline.fault_records import fault_records
 from fenceline.judge.timeline.history import History, first, first_ns
 from fenceline.judge.timeline.intervals import Span
@@ -25,6 +25,7 @@ from fenceline.model.verdict import CheckResult, Verdict
         "After all faults were healed, the cluster did not recover within the sum of `boot_time`, `boot_deadline` "
         "and `form_deadline`, or it lost a node after recovering. It has not recovered while a member is missing, a "
         "resource is stopped or unmanaged, maintenance mode is on, an action has failed, a fencing is pending, "
+        "a service could no longer fail over, "
         "replicas differ, or the configuration differs between nodes. The result is UNKNOWN if a fault could not be "
         "healed or a member was still locked out of its disks."
     ),
@@ -63,6 +64,8 @@ def cluster_recovers(history: History) -> CheckResult:
         (check.cleaned, "failures were cleaned up: {}"),
     )
     notes = [text.format(", ".join(names)) for names, text in repairs if names]
+    if pinned := sorted({service for health in history.of(HealthCheck) for service in health.pinned}):
+        notes.append(f"even at the start, the stack did not show that {', '.join(pinned)} could fail over")
     return tally.result("; ".join([f"the cluster recovered {took}", *notes]))
 
 

@@ -303,9 +303,13 @@ class UnansweredQuery(Event):
 
 @event_type("health")
 class HealthCheck(Event):
-    """The harness checked the cluster's health, from ``asked_ns`` until now."""
+    """The harness checked the cluster's health, from ``asked_ns`` until now.
+
+    The ``pinned`` services could not fail over even at the start.
+    """
 
     asked_ns: int = 0
+    pinned: tuple[str, ...] = ()
     problems: tuple[str, ...] = ()
 
 

@@ -214,7 +214,11 @@ class PacemakerStack(SessionStack):
         cib = self._run_with_timeout(state.seen_by, ["cibadmin", "--query"], 30.0)
         if self._simulated != (cib, owners):
             nodes = [node for node in self.topology.service_nodes if node in owners.values()]
-            after = {node: self._owners_without(node, state.seen_by) for node in nodes}
+            try:
+                after = {node: self._owners_without(node, state.seen_by) for node in nodes}
+            except CommandFailed as error:
+                # A CIB that the tool never accepts must not keep the cluster from being tested.
+                return dict.fromkeys(owners, f"crm_simulate exited with {error.returncode} on {state.seen_by}")
             self._simulated = cib, owners
             self._obstacles = {
                 name: f"no node would take over from {node}, says crm_simulate (check constraints and node attributes)"
