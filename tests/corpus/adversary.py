@@ -204,7 +204,7 @@ def _excuses(events: list[Event], topology: Topology, judgement: Judgement) -> I
     counted_s, _ = _blamed_s(events, strict, name)
     brief = _fault(start_ns, (), Impact(stopped=frozenset({name})), lasts_s=0.1)
     yield "brief obstacle", counted_s - 0.1 - _blamed_s([*events, *brief], strict, name)[0]
-    if outage.owner_before != outage.owner_after and outage.seconds > 2:
+    if service.active == "one" and outage.owner_before != outage.owner_after and outage.seconds > 2:
         slow = _fault(start_ns + SECOND, (), services_slowed([name], 600), lasts_s=outage.seconds - 2)
         yield "slow link during a takeover", counted_s - _blamed_s([*events, *slow], strict, name)[0]
     before, after = (

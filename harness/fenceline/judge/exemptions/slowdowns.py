@@ -18,7 +18,7 @@ from fenceline.judge.timeline.fault_records import FaultRecord, fault_records
 from fenceline.judge.timeline.history import History, once_per_run, times_of
 from fenceline.judge.timeline.intervals import TRUSTED_LATE_NS, IntervalSet, Span, to_ns
 from fenceline.judge.timeline.operations import ACTIONS, fencing_attempts, fencing_commands, operations
-from fenceline.judge.timeline.ownership import ownership_intervals
+from fenceline.judge.timeline.ownership import interruptions_during, ownership_intervals
 from fenceline.judge.timeline.requests import DIRECT, WRITES, counted_requests
 from fenceline.model.survivability import affects_service, required_services, spans_nodes
 from fenceline.model.verdict import ExemptionUse, Outage
@@ -133,6 +133,9 @@ def _fencing_waits(history: History, record: FaultRecord, outage: Outage) -> tup
 def _lost_requests(history: History, record: FaultRecord, outage: Outage) -> tuple[IntervalSet, IntervalSet]:
     """Return the times in which the fault certainly, and possibly, failed requests to the running service."""
     name, span = outage.service, history.span_of(outage)
+    # An outage in which the service moved or restarted has another explanation.
+    has_moved = history.topology.services[name].active == "one" and outage.owner_before != outage.owner_after
+    is_recovery = outage.failed_share == 1 and (has_moved or interruptions_during(history, name, span))
     certain = possible = IntervalSet()
     for node in history.topology.service_nodes:
         seconds = record.impact.delay_s(required_services(history.topology, name), [node], actions=())
@@ -144,7 +147,7 @@ def _lost_requests(history: History, record: FaultRecord, outage: Outage) -> tup
             possible |= answering
             continue
         # A slowdown of the whole cluster, such as that of name lookups, need not touch the requests.
-        certain |= answering if record.impact.slower_for else ()
+        certain |= answering if record.impact.slower_for and not is_recovery else ()
         possible |= answering | _at_most(running - answering, span, seconds)
     return certain, possible
 
