@@ -167,6 +167,13 @@
     liveness at the end: [any]
     one instance: [any]
 
+# Evidence: the corpus's run selected/mysql-iscsi-chaos-everything
+- reason: The MySQL agent reports a failed stop after killing a hung server, and the peer that would fence the node is down.
+  topologies: [mysql-drbd, mysql-iscsi]
+  causes: [service-stop node=active service=mysql + later slow-boot node=standby]
+  violations:
+    liveness at the end: [over-budget]
+
 # Evidence: the corpus's runs selected/web-remote-chaos-everything and cases/web-iscsi-3-three-nodes-on-one-link
 - reason: If only large packets are lost, the members keep their quorum, but Pacemaker neither fences nor recovers anything.
   topologies: [web-iscsi-3, web-remote]

@@ -327,3 +327,18 @@ def test_the_shipped_baseline_fits_real_runs(run, status):
     """If a kind was renamed, `script/corpus findings ARCHIVE` prints the new violations."""
     summary = findings.summarize(list(runs.RUNS.glob(f"known-bad/lvs-keepalived-{run}*")))
     assert summary.findings and summary.status == status, summary.text
+
+
+@pytest.mark.parametrize(
+    "run",
+    [
+        "haproxy-keepalived-chaos-everything",
+        "kvm-ocfs2-chaos-load",
+        "ledger-iscsi-chaos-everything",
+        "lvs-keepalived-chaos-power",
+        "mysql-iscsi-chaos-everything",
+    ],
+)
+def test_the_shipped_entries_that_name_a_kind_accept_their_evidence(run):
+    summary = findings.summarize(list(runs.RUNS.glob(f"selected/{run}*")))
+    assert summary.findings and summary.status == 0, summary.text

@@ -4,11 +4,12 @@ from __future__ import annotations
 
 import pytest
 
-from fenceline.judge import History
+from fenceline.judge import History, check
 from fenceline.judge.invariants.nfs_locks import nfs_locks_survive
 from fenceline.model.impact import Impact
 from fenceline.model.load import load_topology, parse_topology
 from fenceline.model.verdict import CheckResult, Verdict
+from tests.corpus import runs
 from tests.judge.logs import Log, green, ns
 
 _SHIPPED = load_topology("ha-nfs").model_dump(mode="json", exclude_unset=True)
@@ -120,3 +121,13 @@ def test_a_log_without_any_test_of_the_lock():
 
 def test_without_an_nfs_server():
     assert result(green()).reason == "no NFS client held a lock"
+
+
+def test_a_grace_period_that_ends_before_the_address_is_up_loses_the_lock():
+    (archive,) = runs.RUNS.glob("cases/ha-nfs-chaos-admin-*")
+    problems = check("NFS locks survive", History(*runs.load(archive))).problems
+    assert [(problem.kind, problem.service, problem.nodes) for problem in problems] == [
+        ("lock-lost", "nfs", ("app-01",))
+    ]
+    shipped = load_topology("ha-nfs").services["nfs"]
+    assert shipped.builtin_daemon.grace >= shipped.failover_budget

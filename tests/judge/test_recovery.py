@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
+
 import pytest
 
 from fenceline.judge import History, judge
@@ -241,6 +243,14 @@ def test_the_longest_loss_of_redundancy_counts():
 def test_a_node_locked_out_of_its_disk_provides_no_redundancy(since, verdict):
     log = green().add(20, "storage", B, "scsi.key", lun="www", registered=False, writes=False, preempted=True)
     assert closed(since(log)).check("recovery").verdict is verdict
+
+
+def test_the_kind_of_a_failed_recovery_says_what_the_status_shows():
+    log = closed(problems=["x"])
+    assert log.check("recovery").problems[0].kind == "not-recovered+no-status"
+    status = {"quorate": False, "coordinator": "rs-01", "members": [], "resources": [], "failures": []}
+    log.events += [replace(event, kind="state", data=status) for event in log.events if event.kind == "whole"]
+    assert log.check("recovery").problems[0].kind == "not-recovered+no-quorum+node-offline"
 
 
 # --- real runs ------------------------------------------------------------------------------------------------------

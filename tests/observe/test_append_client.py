@@ -28,3 +28,12 @@ def test_every_node_must_acknowledge_a_new_write(simulation, is_second_writable)
     else:
         with pytest.raises(Timeout, match='"web" to acknowledge a write on rs-02.*last: status 500'):
             client.wait_acknowledged(5)
+
+
+@pytest.mark.parametrize(("first_id", "inherited"), [(1, []), (9, [[[8, A, 1]]])])
+def test_records_from_before_the_log_are_read_at_the_start(simulation, monkeypatch, first_id, inherited):
+    log = simulation.log
+    monkeypatch.setattr("fenceline.observe.http_writer.HttpWriter.read", lambda *_: (A, [[8, A, 1]]))
+    log.record("client", A, "append", {"service": "web", "id": first_id})
+    AppendClient(SimpleNamespace(tcp_socket=None), farm(), log, simulation.loop).read_inherited()
+    assert [event.data["records"] for event in log.events() if event.kind == "ledger.inherited"] == inherited
