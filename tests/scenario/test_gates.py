@@ -32,7 +32,7 @@ FEATURE = """
 def test_a_gate(times_s, unmeasured, is_met, text):
     times = [Duration(seconds) if seconds else Duration(2.0, is_over=False) for seconds in times_s]
     actual, reason = Gate(95, 5.0).check(times, unmeasured)
-    assert actual is is_met and text in reason
+    assert (actual == "PASS") is is_met and text in reason
 
 
 @pytest.mark.parametrize(

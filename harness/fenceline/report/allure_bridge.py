@@ -72,9 +72,9 @@ def attach_run(folder: Path, judgement: Judgement, explanation: str = "") -> Non
         LOGGER.warning("the run in %s is not in the report", folder, exc_info=True)
 
 
-def report_test(name: str, has_passed: bool, message: str) -> None:
+def report_test(name: str, verdict: Verdict, message: str) -> None:
     """Add the result of a test that pytest did not run, such as a percentile gate. Without --alluredir, do nothing."""
-    status = Status.PASSED if has_passed else Status.FAILED if message.startswith(Verdict.FAIL) else Status.BROKEN
+    status = {Verdict.PASS: Status.PASSED, Verdict.FAIL: Status.FAILED}.get(verdict, Status.BROKEN)
     result = TestResult(uuid=uuid4(), name=name, fullName=name, historyId=md5(name), start=now(), stop=now())
     result.status, result.statusDetails = status, StatusDetails(message=message)
     result.labels.append(Label(LabelType.PARENT_SUITE, "percentile gates"))

@@ -15,6 +15,7 @@ from typing import Literal
 
 import pytest
 
+from fenceline.model.verdict import Verdict
 from fenceline.report.stats import Duration, percentile, run_failover_time
 from fenceline.scenario.names import GATE
 from fenceline.scenario.options import option
@@ -44,21 +45,25 @@ class Gate:
         """The fewest runs of which one is expected to be above the percentile: 20 for p95."""
         return math.ceil(100 / (100 - self.percent))
 
-    def check(self, times: list[Duration], unmeasured: int) -> tuple[bool, str]:
-        """Return whether the gate is met, and why. ``unmeasured`` further runs failed without a failover time."""
+    def check(self, times: list[Duration], unmeasured: int) -> tuple[Verdict, str]:
+        """Return the gate's verdict, and why. ``unmeasured`` further runs failed without a failover time."""
         from fenceline.report.allure_metadata import GATE_MISSED
 
         name = f"p{self.percent} of {len(times)} runs"
         if unmeasured:
-            return False, f"UNKNOWN: {name} says nothing, because {unmeasured} further runs measured no failover time"
+            return (
+                Verdict.UNKNOWN,
+                f"UNKNOWN: {name} says nothing, because {unmeasured} further runs measured no failover time",
+            )
         if len(times) < self.min_runs:
-            return False, f"UNKNOWN: {name} says nothing; it needs {self.min_runs}"
+            return Verdict.UNKNOWN, f"UNKNOWN: {name} says nothing; it needs {self.min_runs}"
         seconds = percentile([time.seconds for time in times], self.percent / 100)
         is_exact = seconds == percentile([time.at_most_s for time in times], self.percent / 100)
         text = f"{name} is {Duration(seconds, is_exact).text()} s, and may be at most {self.limit_s:g} s"
         if unfinished := sum(not time.is_over for time in times):
-            return False, f"{GATE_MISSED}: the service never came back in {unfinished} of {len(times)} runs; {text}"
-        return (True, text) if seconds <= self.limit_s else (False, f"{GATE_MISSED}: {text}")
+            text = f"the service never came back in {unfinished} of {len(times)} runs; {text}"
+        is_met = seconds <= self.limit_s and not unfinished
+        return (Verdict.PASS, text) if is_met else (Verdict.FAIL, f"{GATE_MISSED}: {text}")
 
 
 def option_gates(config: pytest.Config) -> list[Gate]:
@@ -110,9 +115,9 @@ class GateChecker:
         """Report the gates after the last scenario."""
         result = yield
         for (test, gate), times in sorted(self._times.items()):
-            is_met, text = gate.check(times, self._unmeasured[test, gate])
+            verdict, text = gate.check(times, self._unmeasured[test, gate])
             self._lines.append(f"{test}: {text}")
-            _report(session.config, f"{test} p{gate.percent} at most {gate.limit_s:g} s", is_met, text)
+            _report(session.config, f"{test} p{gate.percent} at most {gate.limit_s:g} s", verdict, text)
         return result
 
     def pytest_terminal_summary(self, terminalreporter: pytest.TerminalReporter) -> None:
@@ -122,14 +127,14 @@ class GateChecker:
             terminalreporter.write_line("\n".join(self._lines))
 
 
-def _report(config: pytest.Config, nodeid: str, is_met: bool, text: str) -> None:
+def _report(config: pytest.Config, nodeid: str, verdict: Verdict, text: str) -> None:
     from fenceline.report.allure_bridge import report_test
 
     location = nodeid.partition("::")[0], None, nodeid.partition("::")[2]
     phases: tuple[Literal["setup", "call", "teardown"], ...] = ("setup", "call", "teardown")
     for when in phases:
-        has_failed = when == "call" and not is_met
+        has_failed = when == "call" and verdict is not Verdict.PASS
         outcome: Literal["failed", "passed"] = "failed" if has_failed else "passed"
         report = pytest.TestReport(nodeid, location, {}, outcome, text if has_failed else None, when)
         config.hook.pytest_runtest_logreport(report=report)
-    report_test(nodeid, is_met, text)
+    report_test(nodeid, verdict, text)

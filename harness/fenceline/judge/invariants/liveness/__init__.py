@@ -96,13 +96,15 @@ def _judge_incidents(history: History, tally: Tally, seen: list[Incident], sympt
         if verdict is Verdict.PASS and counted.is_growing:
             verdict, remark = Verdict.UNKNOWN, "; the log ends before its budget was used up"
         if verdict is not Verdict.PASS:
+            suffix, obstacle = _obstacle(history, incident, counted.spans)
+            kind = ("over-budget" if incident.end_ns else "never-returned") + suffix
             reason = (
                 f"{name} {symptom} from {history.at(span.start_ns)} to "
                 f"{'the end' if incident.end_ns is None else history.at(span.end_ns)}: {_seconds_text(incident)}"
                 f"{' in total' if incident.seconds < span.seconds else ''}{exempt and f', of which {exempt}'}, "
-                f"budget {allowed_s:g} s{_unfenced_remark(history, incident, counted.spans)}{remark}"
+                f"budget {allowed_s:g} s{obstacle}{remark}"
             )
-            tally.add(verdict, span, reason, kind="over-budget" if incident.end_ns else "never-returned", service=name)
+            tally.add(verdict, span, reason, kind=kind, service=name)
         elif exempt and incident.seconds > allowed_s:
             overruns.append(
                 f"{name} {symptom} for {_seconds_text(incident)}, over its budget of {allowed_s:g} s, but {exempt}"
@@ -110,15 +112,17 @@ def _judge_incidents(history: History, tally: Tally, seen: list[Incident], sympt
     return overruns
 
 
-def _unfenced_remark(history: History, incident: Incident, counted: list[Span]) -> str:
-    """Return a clause for the message if the cluster lost the service's owner and could not go on, or else ""."""
+def _obstacle(history: History, incident: Incident, counted: list[Span]) -> tuple[str, str]:
+    """Return endings for the kind and the message. They are empty unless the cluster could not replace a lost owner."""
     topology, node = history.topology, incident.owner_before
     span = Span(incident.start_ns, counted[-1].end_ns if counted else incident.start_ns)
     views = [view for view in history.of(View, during=span) if view.node != node and view.members]
     if topology.fencing.method == "none" or node not in topology.service_nodes or not views:
-        return ""
+        return "", ""
     if not any(view.quorate for view in current_views(history, span.end_ns - 1).values()):
-        return "; no running member had quorum, which the active faults do not explain"
+        return "+no-quorum", "; no running member had quorum, which the active faults do not explain"
     is_fenced, refused = fencing_outcome(history, node, span)
     was_lost = any(view.quorate and node not in view.members for view in views)
-    return f"; its owner {node} was lost and never fenced{refused}" if was_lost and not is_fenced else ""
+    if was_lost and not is_fenced:
+        return "+not-fenced", f"; its owner {node} was lost and never fenced{refused}"
+    return "", ""
