@@ -17,6 +17,7 @@ from fenceline.chaos.outcome import Outcome
 from fenceline.chaos.schedule import SCHEDULE_FILE, Schedule, dump_schedule
 from fenceline.chaos.workers.process import serve
 from fenceline.model.verdict import Verdict
+from fenceline.report.stats import Duration
 from tests.small_disk import fill
 
 
@@ -52,7 +53,18 @@ def main() -> None:
                 ("steady", "fencing"),
                 violations=(Violation("single mount", "twice", ("stun", behaviour[5:] or "hang")),),
             )
-        return Outcome(Verdict.PASS, "all invariants hold", (), str(run), 1, hits, ("steady",), (3.0,), 8.0, 12.0)
+        return Outcome(
+            Verdict.PASS,
+            "all invariants hold",
+            (),
+            str(run),
+            1,
+            hits,
+            ("steady",),
+            (Duration(3.0),),
+            Duration(8.0),
+            12.0,
+        )
 
     serve(run_episode, sys.stdin, sys.stdout)
 

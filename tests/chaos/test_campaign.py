@@ -39,6 +39,7 @@ from fenceline.core.clock import HOST_CLOCK
 from fenceline.core.errors import HostError
 from fenceline.model.load import load_topology
 from fenceline.model.verdict import Verdict
+from fenceline.report.stats import Duration
 from tests.fakecluster import ROOT
 
 PLAN = Plan(
@@ -352,8 +353,8 @@ def test_an_outcome_survives_a_json_round_trip():
         2,
         (("steady", "stun", "serves", "hang+power-off"),),
         ("steady",),
-        (1.5,),
-        2.0,
+        (Duration(1.5),),
+        Duration(2.0),
         3.0,
         (Violation("single mount", "twice", ("stun node=active",)),),
         "an observer died",
