@@ -279,4 +279,4 @@ def test_a_bond_that_keeps_its_failed_leg_fails():
 
 
 def test_healing_a_panic_after_the_node_was_fenced_costs_no_second_fencing():
-    assert judged("ledger-drbd-chaos-power-on-ledger-drbd-seed-1521752376").verdict is PASS
+    assert judged("ledger-drbd-chaos-power-a64bac").verdict is PASS
