@@ -9,11 +9,12 @@ from fenceline.core.clock import SECOND
 from fenceline.judge.check_results import Tally, judge_duration
 from fenceline.judge.exemptions.downtime import CountedDowntime, budget_s, counted_downtime
 from fenceline.judge.registry import invariant
+from fenceline.judge.timeline.downtime import downtime
 from fenceline.judge.timeline.history import History
 from fenceline.judge.timeline.incidents import incidents, incidents_of
 from fenceline.judge.timeline.intervals import IntervalSet
-from fenceline.judge.timeline.outages import routed_outages, service_outages
-from fenceline.judge.timeline.requests import ROUTED, requests_of
+from fenceline.judge.timeline.outages import routed_outages
+from fenceline.judge.timeline.requests import DIRECT, ROUTED, requests_of
 from fenceline.model.evidence import Evidence
 from fenceline.model.verdict import CheckResult, Incident, Verdict
 
@@ -64,8 +65,8 @@ def routed_incidents(history: History, service: str) -> list[Incident]:
 
 
 def shared_times(history: History, service: str) -> IntervalSet:
-    """Return the times in which the other clients were not served either, or had only just been."""
-    spans = (history.span_of(outage) for outage in service_outages(history, service))
+    """Return the times in which the other clients' reads failed too, with ``_GRACE_NS`` around them."""
+    spans = (down.span for down in downtime(history, service, DIRECT))
     return IntervalSet(span.widened(_GRACE_NS, _GRACE_NS) for span in spans)
 
 
