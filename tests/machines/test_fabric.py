@@ -373,6 +373,18 @@ def test_packet_drop_works_on_a_real_fabric(cluster, percent):
     assert fabric.link_is_up("rs-01", "heartbeat")  # the table of the cables is still there
 
 
+def test_packet_drop_does_not_spare_the_probing_client(cluster):
+    fault = make_fault("packet-drop", network="service", percent=30)
+    with answering(cluster.fabric, "rs-01", "service"):
+        assert cluster.fabric.answers_arp("rs-01", "service", 3)
+        fault.inject(cluster)
+        try:
+            cluster.fabric.flood("rs-01", "service", 100_000, 1.0, 100)
+            assert cluster.fabric.drop_counts(fault._table)[1] > 10
+        finally:
+            fault.heal(cluster)
+
+
 def test_cards_have_the_addresses_of_the_plan(fabric, topology):
     assert fabric.mac("rs-01", "service") == mac(topology, "rs-01", "service")
 

@@ -155,6 +155,13 @@ def test_a_share_is_dropped_from_any_sender(fabric, cards, clock):
     assert seen == 1000 and 230 < dropped < 370
 
 
+def test_packet_drop_does_not_spare_the_probing_client(cluster, fabric, cards):
+    fault = make_fault("packet-drop", network="service", percent=30)
+    fault.inject(cluster)
+    fabric.flood("rs-01", "service", 100_000, 1.0, 100)
+    assert fabric.drop_counts(fault._table) == (1000, pytest.approx(300, abs=70))
+
+
 def test_the_length_of_an_offloaded_packet_is_that_of_its_segments():
     header = HEADER.pack(1, 1, 54, 1448, 34, 16, 0)
     complete, cut = Frame(bytes(9014)), Frame(bytes(9014), header)

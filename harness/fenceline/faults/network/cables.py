@@ -258,7 +258,9 @@ class PacketDrop(BridgeRule, OnCluster):
         if self.network not in topology.networks:
             raise FaultError(f"no network {self.network!r}; there are {', '.join(topology.networks)}")
         interfaces = [(node, self.network) for node in topology.nodes_in(self.network)]
-        fabric.drop_packets(self._table, [Drop(self._packet_filter(topology), interfaces)], self.percent)
+        # The probes must lose as many packets as any client's. A total loss in one direction already stops them all.
+        hits_probes = topology.networks[self.network].role == "service" and self.percent < 100
+        fabric.drop_packets(self._table, [Drop(self._packet_filter(topology), interfaces, hits_probes)], self.percent)
 
     def confirm(self, cluster: ClusterHandle, since_ns: int) -> dict[str, Any]:
         total = dropped = 0

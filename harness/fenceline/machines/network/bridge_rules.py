@@ -74,17 +74,16 @@ table bridge {name} {{
             f"add counter bridge {name} dropped",
             f"add chain bridge {name} machines {{ type filter hook prerouting priority 0; }}",
         ]
-        if any(drop.senders is None for drop in drops):
+        if any(drop.senders is None or drop.includes_harness for drop in drops):
             # The harness's packets enter the bridge through the output hook. The chain "own" is for them.
             lines.append(f"add chain bridge {name} own {{ type filter hook output priority 0; }}")
         for drop in drops:
-            taps = (
-                ""
-                if drop.senders is None
-                else f"iifname {{ {', '.join(self.tap(node, network) for node, network in drop.senders)} }} "
-            )
-            match = f"{taps}{drop.packets.nft}".strip()
-            for chain in ("machines", "own") if drop.senders is None else ("machines",):
+            taps = ", ".join(self.tap(node, network) for node, network in drop.senders or ())
+            ports = {"machines": "", "own": ""} if drop.senders is None else {"machines": f"iifname {{ {taps} }}"}
+            if drop.includes_harness:
+                ports.setdefault("own", f"oifname {{ {taps} }}")
+            for chain, port_match in ports.items():
+                match = f"{port_match} {drop.packets.nft}".strip()
                 lines += [
                     f"add rule bridge {name} {chain} {match} counter name seen",
                     f"add rule bridge {name} {chain} {match} {_probability_match(percent)}counter name dropped drop",

@@ -102,11 +102,13 @@ def _ip_bytes(text: str) -> bytes:
 class Drop:
     """The ``packets`` to drop if one of the network cards ``senders`` sends them.
 
-    If ``senders`` is None, any sender counts, including the harness.
+    If ``senders`` is None, any sender counts, including the harness. With ``includes_harness``, so do the packets that
+    the harness sends in the networks of ``senders``.
     """
 
     packets: Packets
     senders: Sequence[Card] | None = None
+    includes_harness: bool = False
 
 
 @dataclass(frozen=True, slots=True)

@@ -78,7 +78,7 @@ class SwitchRules:
                     switch.add(
                         Rule(
                             f"{name} {number}",
-                            sources,
+                            None if drop.includes_harness else sources,
                             loss=percent / 100,
                             at_entry=True,
                             match=partial(_matches, drop),
