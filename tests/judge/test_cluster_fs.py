@@ -4,9 +4,9 @@ from __future__ import annotations
 
 import pytest
 
+from fenceline.judge import all_incidents
 from fenceline.judge.timeline.history import History
 from fenceline.judge.timeline.membership import cluster_fs_losses
-from fenceline.judge.timeline.outages import outages
 from fenceline.judge.verdict import judge
 from fenceline.model.impact import Impact
 from fenceline.model.verdict import Verdict
@@ -178,7 +178,7 @@ def test_single_node_invariants_do_not_apply_to_a_service_on_all_nodes():
 
 def test_an_outage_lasts_while_no_node_accepts_writes():
     log = fenced(lost())
-    (outage,) = outages(History(log.events, log.topology))
+    (outage,) = all_incidents(History(log.events, log.topology))
     assert 6.3 < outage.seconds < 6.6
     assert {phase.name: round(phase.seconds, 1) for phase in outage.phases if phase.seconds}["detect"] == 1.5
     assert "fence" in {phase.name for phase in outage.phases if phase.seconds}
@@ -189,7 +189,7 @@ def test_there_is_no_outage_while_another_node_accepts_writes():
     for number in range(150):
         log.append(10.6 + number / 10, 1000 + number, A, to=A)
     log.append(11, 2000, None, ok=False, took=2, to=B).append(14, 2001, None, ok=False, took=0.001, to=B).end(25)
-    assert outages(History(log.events, log.topology)) == ()
+    assert all_incidents(History(log.events, log.topology)) == ()
 
 
 def test_only_sequential_records_of_two_nodes_must_be_in_order():

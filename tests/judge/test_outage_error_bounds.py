@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from fenceline.judge import History, outages
+from fenceline.judge import History, all_incidents
 from tests.judge.logs import A, Log
 
 #: The timestamp errors of both ends, in seconds.
@@ -14,7 +14,8 @@ END_S = 0.024
 
 
 def error_bound_s(log: Log) -> float:
-    (outage,) = outages(History(log.events, log.topology))
+    (incident,) = all_incidents(History(log.events, log.topology))
+    outage = incident.outages[-1]
     return outage.plus_minus - LATE_S
 
 

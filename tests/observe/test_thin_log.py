@@ -9,7 +9,7 @@ from dataclasses import replace
 
 import pytest
 
-from fenceline.judge import History, judge, outages
+from fenceline.judge import History, all_incidents, judge
 from fenceline.model.event import Event
 from fenceline.model.verdict import Verdict
 from fenceline.observe.log import EventLog
@@ -146,7 +146,7 @@ def test_the_judge_gets_the_same_results_as_from_the_full_log():
     full = long_log()
     kept = thinned_long_log()
     topology = logs.topology()
-    wanted, results = outages(History(full, topology)), outages(History(kept, topology))
+    wanted, results = all_incidents(History(full, topology)), all_incidents(History(kept, topology))
     assert wanted and results == wanted  # to the nanosecond, with their phases and bounds
     verdicts = [
         {finding.check: (finding.verdict, finding.at_ns) for finding in judge(events, topology).results}
@@ -256,4 +256,4 @@ def test_wherever_it_ends(cut):
     full = [event for event in long_log() if event.t_ns < logs.ns(cut)]
     full.append(Event(logs.ns(cut), "scenario", None, "scenario.end", {}))
     topology = logs.topology()
-    assert outages(History(thinned(full).seal(), topology)) == outages(History(full, topology))
+    assert all_incidents(History(thinned(full).seal(), topology)) == all_incidents(History(full, topology))

@@ -9,7 +9,6 @@ from fenceline.judge.expectations import check
 from fenceline.judge.registry import INVARIANTS, all_invariants
 from fenceline.judge.timeline.history import History
 from fenceline.judge.timeline.incidents import all_incidents
-from fenceline.judge.timeline.outages import certain_outages, outages
 from fenceline.judge.verdict import judge, judge_folder, judgement_to_json, load_run
 from fenceline.model.survivability import is_survivable
 
@@ -18,12 +17,10 @@ __all__ = [
     "History",
     "all_incidents",
     "all_invariants",
-    "certain_outages",
     "check",
     "is_survivable",
     "judge",
     "judge_folder",
     "judgement_to_json",
     "load_run",
-    "outages",
 ]

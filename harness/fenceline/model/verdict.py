@@ -153,33 +153,6 @@ def time_scale_text(time_scale: float) -> str:
 
 
 @dataclass(frozen=True, slots=True)
-class DegradedPeriod:
-    """A time in which ``service`` kept answering, but ``failed`` out of its ``requests`` failed."""
-
-    service: str
-    start_ns: int
-    end_ns: int
-    failed: int
-    requests: int
-
-    @property
-    def seconds(self) -> float:
-        """The length of the period."""
-        return (self.end_ns - self.start_ns) / SECOND
-
-    def includes(self, outage: Outage) -> bool:
-        """Return whether ``outage`` is just one of this period's gaps between two good replies."""
-        is_within = self.start_ns - SECOND <= outage.start_ns <= self.end_ns + SECOND
-        return outage.service == self.service and outage.end_ns is not None and outage.seconds <= 1 and is_within
-
-    def __str__(self) -> str:
-        return (
-            f"{self.service} was degraded for {self.seconds:.1f} s: {100 * self.failed / self.requests:.0f} % of its "
-            f"requests failed ({self.failed} of {self.requests})"
-        )
-
-
-@dataclass(frozen=True, slots=True)
 class Judgement:
     """The judge's complete answer: the verdict, every check result and every incident.
 

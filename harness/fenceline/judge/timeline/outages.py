@@ -1,9 +1,6 @@
-"""The outages of each service: as its clients saw them, as its writer saw them, and as times without an owner."""
+"""The outages of each service: as its clients saw them, and as times without an owner."""
 
 from __future__ import annotations
-
-from collections.abc import Iterable, Iterator
-from dataclasses import replace
 
 from fenceline.core.clock import SECOND
 from fenceline.judge.timeline.downtime import Downtime, downtime, gap_downtime
@@ -18,9 +15,6 @@ from fenceline.judge.timeline.resources import ownership_keys, serves_clients, v
 from fenceline.model.topology import Service
 from fenceline.model.verdict import Outage, Phase
 
-#: A client waits up to 2 s for the acknowledgement of a write before it sends the next. This adds a margin.
-_IN_FLIGHT_NS = 5 * SECOND // 2
-
 
 @once_per_run
 def service_outages(history: History, service: str) -> list[Outage]:
@@ -28,54 +22,10 @@ def service_outages(history: History, service: str) -> list[Outage]:
     return [_outage(history, service, down) for down in downtime(history, service, DIRECT, WRITES)]
 
 
-def certain_outages(candidates: Iterable[Outage]) -> tuple[Outage, ...]:
-    """Return the outages that are longer than their error bound or have not ended."""
-    return tuple(outage for outage in candidates if outage.end_ns is None or outage.seconds > outage.plus_minus)
-
-
-def outages(history: History) -> tuple[Outage, ...]:
-    """Return the client outages of all services, in order of their start."""
-    found = (outage for name in history.topology.services for outage in client_outages(history, name))
-    return tuple(sorted(found, key=lambda outage: (outage.start_ns, outage.service)))
-
-
-@once_per_run
-def client_outages(history: History, service: str) -> list[Outage]:
-    """Return the outages that the clients of ``service`` saw, except those that ended before the cluster was ready.
-
-    Each lasts from the last good reply before it to the first good reply after it (see ``outage_gaps``).
-    """
-    return list(_find_outages(history, service, availability_requests(history, service)))
-
-
 @once_per_run
 def routed_outages(history: History, service: str) -> list[Outage]:
     """Return the outages that the client behind a router saw."""
-    return list(_find_outages(history, service, requests_of(history, service, ROUTED)))
-
-
-def write_outages(history: History, service: str) -> list[Outage]:
-    """Return the times in which a single-node service acknowledged no write for longer than it failed probes.
-
-    Its disk may be full or read-only. A write that was in flight when the log ended does not count.
-    """
-    writes = requests_of(history, service, WRITES) if history.topology.services[service].active == "one" else []
-    found = (_without_write_in_flight(history, outage) for outage in _find_outages(history, service, writes))
-    return [outage for outage in found if outage and _exceeds_client_outages(history, outage)]
-
-
-def _without_write_in_flight(history: History, outage: Outage) -> Outage | None:
-    """Return ``outage`` without its end, if the log ends so soon after the probes recovered that a write may be open.
-
-    Return None if the probes also failed for all but a moment of the rest.
-    """
-    without_replies = _without_replies(history, outage)
-    known = Span(outage.start_ns, max((span.end_ns for span in without_replies), default=outage.start_ns))
-    if outage.end_ns is not None or history.end_ns - known.end_ns > _IN_FLIGHT_NS:
-        return outage
-    if known.seconds - without_replies.seconds <= _IN_FLIGHT_NS / SECOND:
-        return None
-    return replace(outage, end_ns=known.end_ns, seconds=known.seconds)
+    return [_outage(history, service, down) for down in gap_downtime(history, requests_of(history, service, ROUTED))]
 
 
 def ownership_outages(history: History, service: str) -> list[Outage]:
@@ -107,18 +57,9 @@ def ownership_outages(history: History, service: str) -> list[Outage]:
     return result
 
 
-def _without_replies(history: History, outage: Outage) -> IntervalSet:
-    """Return the times of the client outages that touch ``outage``."""
-    spans = map(history.span_of, client_outages(history, outage.service))
-    return IntervalSet(filter(history.span_of(outage).touches, spans))
-
-
 def _exceeds_client_outages(history: History, outage: Outage) -> bool:
-    return outage.seconds - outage.plus_minus > _without_replies(history, outage).seconds
-
-
-def _find_outages(history: History, name: str, requests: list[Request]) -> Iterator[Outage]:
-    return (_outage(history, name, down) for down in gap_downtime(history, requests))
+    gaps = (down.span for down in gap_downtime(history, availability_requests(history, outage.service)))
+    return outage.seconds - outage.plus_minus > IntervalSet(filter(history.span_of(outage).touches, gaps)).seconds
 
 
 def _outage(history: History, name: str, down: Downtime) -> Outage:

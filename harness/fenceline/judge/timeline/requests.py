@@ -10,8 +10,7 @@ from itertools import pairwise
 from fenceline.core.clock import SECOND
 from fenceline.judge.timeline.events import Request
 from fenceline.judge.timeline.history import History, once_per_run
-from fenceline.judge.timeline.intervals import IntervalSet, Span
-from fenceline.model.verdict import DegradedPeriod
+from fenceline.judge.timeline.intervals import Span
 
 #: The event kinds for probes on the service network, for probes from behind a router, and for writes.
 DIRECT, ROUTED, WRITES = "reply", "reply.routed", "append"
@@ -21,10 +20,6 @@ PROBE_NS = SECOND // 100
 LONG_GAP_NS = SECOND // 4
 #: How long a client waits for the reply to a probe. A reply that takes longer counts as lost.
 SLOW_NS = SECOND
-#: A degraded service has recovered when no request has failed for this long.
-_RECOVERED_AFTER_NS = 2 * SECOND
-#: A smaller share of failures does not count as degraded, because ordinary packet loss can cause it.
-_MIN_FAILED_SHARE = 0.05
 
 
 @dataclass(frozen=True, slots=True)
@@ -123,42 +118,6 @@ def outage_gaps(requests: Sequence[Request], end_ns: int) -> list[Gap]:
         elif not request.ok and first >= 0:
             lost.add(first)
     return [Gap(good[index], good[index + 1] if index + 1 < len(good) else None) for index in sorted(lost)]
-
-
-@once_per_run
-def degraded_periods(history: History, service: str) -> list[DegradedPeriod]:
-    """Return the periods of at least a second in which a share of the requests kept failing between good replies.
-
-    For example, a director still sends clients to a dead real server, or only some writes succeed. Failures during a
-    full outage, without a good reply for a second, are left out.
-    """
-    periods = _degraded_periods(history, service, availability_requests(history, service))
-    known = IntervalSet(Span(period.start_ns, period.end_ns) for period in periods)
-    writes = requests_of(history, service, WRITES) if history.topology.services[service].active == "one" else []
-    of_writes = _degraded_periods(history, service, writes)
-    # A period of failing writes is mostly the same incident as one of failing probes.
-    outlasting = (
-        period for period in of_writes if (IntervalSet([Span(period.start_ns, period.end_ns)]) - known).seconds >= 1
-    )
-    return sorted([*periods, *outlasting], key=lambda period: period.start_ns)
-
-
-def _degraded_periods(history: History, service: str, all_requests: list[Request]) -> list[DegradedPeriod]:
-    requests = [request for request in all_requests if request.sent_ns > history.ready_ns]
-    good = [request.t_ns for request in requests if not is_lost(request)]
-
-    def is_between_replies(ns: int) -> bool:
-        index = bisect_right(good, ns)
-        return 0 < index < len(good) and good[index] - good[index - 1] <= SLOW_NS
-
-    failed = sorted(filter(is_between_replies, (request.sent_ns for request in requests if is_lost(request))))
-    periods = []
-    for with_recovery in IntervalSet(Span(ns, ns + _RECOVERED_AFTER_NS) for ns in failed):
-        span = with_recovery.widened(after_ns=-_RECOVERED_AFTER_NS)
-        failures, replies = (bisect_right(ns, span.end_ns) - bisect_left(ns, span.start_ns) for ns in (failed, good))
-        if span.length_ns >= SECOND and failures >= _MIN_FAILED_SHARE * (failures + replies):
-            periods.append(DegradedPeriod(service, span.start_ns, span.end_ns, failures, failures + replies))
-    return periods
 
 
 def client_stalls(requests: Sequence[Request], limit_ns: int) -> list[Span]:
