@@ -53,7 +53,7 @@ def test_judge_shows_phases_and_check_results_and_does_not_change_the_run(tmp_pa
     main(["judge", str(folder)])
     output = capsys.readouterr()
     for expected in (
-        "outage of web:",
+        "downtime of web:",
         "rs-01 -> rs-02",
         "\n  fence ",
         "\n  storage ",
