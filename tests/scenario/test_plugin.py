@@ -367,9 +367,10 @@ def test_a_bug_in_the_judge_does_not_hide_the_steps_own_error(run):
 def test_active_faults_are_healed_after_the_scenario(run):
     healed = [event["kind"] for event in run.events("passes") if event["kind"].startswith("fault.")]
     assert healed == ["fault.begin", "fault.injected", "fault.confirmed", "fault.healed"]
-    assert [event["kind"] for event in run.events("passes")][-5:] == [
+    assert [event["kind"] for event in run.events("passes")][-6:] == [
         "fault.healed",
         "state",
+        "health",
         "whole",
         "settled",
         "scenario.end",
