@@ -10,7 +10,9 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from fenceline.judge import History, all_incidents, judge
+from fenceline.judge.timeline.outages import routed_outages
 from fenceline.model.impact import Impact
+from fenceline.model.load import load_topology
 from fenceline.model.verdict import Incident, Verdict
 from tests.corpus.adversary import flattering_figures
 from tests.judge.logs import A, B, Log, ns
@@ -132,3 +134,15 @@ def test_the_reference_calculation_notices_a_flattering_judge():
     assert "no incident" in complaints(incidents=())
     assert "not 14.000 s" in complaints(incidents=(replace(honest.incidents[0], seconds=14),))
     assert "outside all exemptions" in complaints(verdict=Verdict.PASS)
+
+
+@pytest.mark.xfail(strict=True, reason="the client behind a router still uses the raw gaps between good replies")
+def test_a_stray_reply_does_not_end_an_outage_behind_a_router():
+    log = workload(during((5, 8), (8.02, 11)))
+    events = [replace(event, kind="reply.routed") if event.kind == "reply" else event for event in log.events]
+    assert len(routed_outages(History(events, log.topology), "web")) == 1
+
+
+@pytest.mark.xfail(strict=True, reason="PostgreSQL gets writes only if it declares guarantees, so a stall is not seen")
+def test_every_postgresql_service_is_written_to():
+    assert all(service.supports_appends for service in load_topology("pgsql-iscsi").services.values())
