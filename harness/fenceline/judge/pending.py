@@ -375,7 +375,7 @@ def _next_steps_ns(history: History, incident: Incident) -> Iterator[int]:
         (PowerOff, topology.boot_time + _BOOT_S),
         (View, max(stack.election_s, fencing_within_s(topology))),
     ):
-        # Trying the same again is no progress, so only the first of equal events counts.
+        # A retry is not progress, so only the first of equal events counts.
         events = reversed(history.of(cls, during=since))
         steps = {(event.node, event.kind, str(event.data)): event.t_ns for event in events}
         yield from (ns + to_ns(timeout_s) for ns in steps.values())
