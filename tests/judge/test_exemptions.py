@@ -165,6 +165,22 @@ def test_a_node_that_is_considered_fenced_must_have_stopped(before, verdict):
 
 
 @pytest.mark.parametrize(
+    ("then", "kinds"),
+    [
+        (lambda log: log, set()),
+        (lambda log: log.quorum(15, A, True, A), {"considered-fenced"}),
+        (lambda log: log.quorum(15, A, False, A, B), {"considered-fenced"}),
+        (lambda log: log.mount(15, A).mount(21, B), {"mount-taken-while-on"}),
+    ],
+    ids=["it waits", "it has quorum alone", "it rejoins and is lost again", "it mounts without quorum"],
+)
+def test_a_node_that_reboots_before_its_loss_is_noticed_has_stopped(then, kinds):
+    log = Log().baseline().ready().off(10, A, "reset").power(12, A, "on").quorum(14, A, False, A)
+    then(log).quorum(16, B, True, B).add(20, "guest", B, "fenced", target=A)
+    assert {problem.kind for problem in log.end(100).check(FENCING).problems} == kinds
+
+
+@pytest.mark.parametrize(
     ("why", "was_reported", "verdict"),
     [("fence", False, Verdict.PASS), ("fence", True, Verdict.FAIL), ("watchdog", False, Verdict.FAIL)],
 )

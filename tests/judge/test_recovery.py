@@ -282,7 +282,6 @@ def test_healing_a_panic_after_the_node_was_fenced_costs_no_second_fencing():
     assert judged("ledger-drbd-chaos-power-a64bac").verdict is PASS
 
 
-@pytest.mark.xfail(strict=True, raises=AssertionError, reason="a reboot before the fencing request does not count")
 def test_watchdog_fencing_of_a_node_that_has_rebooted_and_delays_its_start():
     # rs-02 is off from 30 s to 35 s, is declared fenced at 50 s, and starts Pacemaker only at 56 s.
     assert judged("web-bond-boot").verdict is PASS

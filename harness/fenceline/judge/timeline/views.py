@@ -42,11 +42,15 @@ def is_unknown_to_members(history: History, node: str, ns: int) -> bool:
 
 
 def was_member(history: History, node: str, span: Span) -> bool:
-    """Return whether ``node`` saw itself in a membership after the start of ``span``. A remote node need only boot."""
+    """Return whether ``node`` saw itself in a membership after the start of ``span``. A remote node need only boot.
+
+    Corosync starts with a membership of its own node alone, which counts only if it has quorum.
+    """
     span = span.widened(-1)
     if node not in history.topology.cluster_nodes:
         return bool(history.of(AgentStart, node, span))
-    return any(node in view.members for view in history.of(View, node, span))
+    views = history.of(View, node, span)
+    return any(node in view.members and (view.quorate or len(view.members) > 1) for view in views)
 
 
 def returned_ns(history: History, node: str, since_ns: int) -> int:
