@@ -528,37 +528,47 @@ def test_a_fenced_node_that_is_still_booting_is_not_eligible():
     assert result.verdict is PASS and "is exempt" in result.reason
 
 
-@pytest.mark.parametrize(("stopped", "verdict"), [(15, PASS), (30, FAIL)])
-def test_a_node_held_back_by_sbd_delay_start_is_not_eligible(stopped, verdict):
-    """From a real run: Corosync had quorum 14 s before Pacemaker started, and the other node was stopped in between."""
-    log = Log(topology().model_copy(update={"fencing": load_topology("web-iscsi-sbd").fencing})).baseline().ready(0.5)
-    log.fault(2, "reset", B, healed=8, impact=Impact(lost=frozenset({B}))).off(2, B, "reset").power(6, B, "on")
-    log.agent(7, B).quorum(9, B, True, A, B).fault(
-        stopped, "software-stop", A, id=2, impact=Impact(left=frozenset({A}))
-    )
-    log.quorum(stopped + 1, A, False).listen(stopped, A, False).mount(stopped + 13, B).vip(stopped + 13, B).listen(
-        stopped + 13, B
-    )
-    result = outage(log, stopped + 13, begin=stopped).check("liveness at the end")
-    assert result.verdict is verdict, result.reason
+@pytest.mark.parametrize("delay_s", [0, 15, 60])
+@pytest.mark.parametrize(("back", "verdict"), [(18, PASS), (22, FAIL)])
+def test_a_boot_is_exempt_but_sbd_delay_start_is_not(delay_s, back, verdict):
+    fencing = load_topology("web-iscsi-sbd").fencing
+    fencing = fencing.model_copy(update={"sbd": fencing.sbd.model_copy(update={"delay_start": delay_s})})
+    log = Log(topology().model_copy(update={"fencing": fencing})).baseline().ready(0.5)
+    log.fault(2, "reset", A, B, healed=8, impact=Impact(lost=frozenset({A, B})))
+    for node in (A, B):
+        log.off(2, node, "reset").power(6, node, "on").agent(7, node).quorum(9, node, True, A, B)
+    log.mount(back, B).vip(back, B).listen(back, B)
+    result = outage(log, back, begin=2).check("liveness at the end")
+    assert result.verdict is verdict and "7.000 s are exempt" in result.reason + result.caveat
+
+
+def kill_corosync(log: Log) -> Log:
+    return log.fault(5, "daemon-kill", A, id=2, healed=8, impact=Impact(victims=frozenset({A}))).quorum(5.1, A, False)
+
+
+def reset(log: Log) -> Log:
+    log.fault(5, "reset", A, id=2, healed=8, impact=Impact(lost=frozenset({A})))
+    return log.off(5, A, "reset").power(6, A, "on").agent(7, A)
 
 
 @pytest.mark.parametrize(
-    ("waits", "impact", "seen", "verdict"),
+    ("nodes", "waits", "restart", "seen", "verdict"),
     [
-        (True, Impact(victims=frozenset({B})), (A, B), PASS),
-        (False, Impact(victims=frozenset({B})), (A, B), FAIL),
-        (True, Impact(), (A, B), FAIL),
-        (True, Impact(victims=frozenset({B})), (B,), FAIL),
+        (3, True, kill_corosync, (A, C), FAIL),
+        (3, True, reset, (A, C), FAIL),
+        (3, True, kill_corosync, (A,), FAIL),
+        (2, True, kill_corosync, (A,), PASS),
+        (2, True, reset, (A,), PASS),
+        (2, False, kill_corosync, (A,), FAIL),
+        (2, True, lambda log: log.quorum(5.1, A, False), (A,), FAIL),
     ],
 )
-def test_wait_for_all_applies_after_corosync_was_killed(waits, impact, seen, verdict):
-    """rs-03 of three is off. There is no exemption without wait_for_all, without a fault, or if a live node is
-    missing."""
-    log = Log(topology(3, wait_for_all=waits)).baseline().ready(1)
-    log.fault(2, "power-cut", C, impact=Impact(lost=frozenset({C}))).off(2, C, "power_off")
-    log.fault(5, "daemon-kill", B, id=2, healed=8, impact=impact).quorum(5.1, B, False).quorum(9, B, False, *seen)
-    log.quorum(6, A, False, A)
+def test_wait_for_all_is_exempt_only_while_the_faults_leave_no_majority(nodes, waits, restart, seen, verdict):
+    log = Log(topology(nodes, wait_for_all=waits)).baseline().ready(1)
+    log.fault(2, "power-cut", B, impact=Impact(lost=frozenset({B}))).off(2, B, "power_off")
+    restart(log).quorum(9, A, False, *seen)
+    if nodes == 3:
+        log.quorum(6, C, False, C)
     result = log.listen(6, A, False).good(0, 6, A).bad(6, 299, interval_s=1).end(300).check("liveness at the end")
     assert result.verdict is verdict and ("budget" if verdict is FAIL else "no quorum") in result.reason
 

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from bisect import bisect_right
-from collections.abc import Callable, Sequence
+from collections.abc import Callable
 from dataclasses import dataclass, field, replace
 from itertools import takewhile
 
@@ -85,7 +85,7 @@ def _timeline(history: History, confirmed_only: bool) -> list[Impairment]:
         for fault_id, record in records.items()
         if record.span.end_ns != record.healed_ns
     ]
-    events = [*_with_sbd_start_delay(history.topology, history.events_of(*_KINDS, *_POWER_KINDS)), *endings]
+    events = [*history.events_of(*_KINDS, *_POWER_KINDS), *endings]
     tracker, timeline = _Tracker(history.topology, records), [Impairment(Span())]
     for event in sorted((event for event in events if event.t_ns <= history.log_end_ns), key=lambda event: event.t_ns):
         if tracker.apply(event) and replace(new := tracker.update(event.t_ns), span=timeline[-1].span) != timeline[-1]:
@@ -93,30 +93,9 @@ def _timeline(history: History, confirmed_only: bool) -> list[Impairment]:
     return timeline
 
 
-def _with_sbd_start_delay(topology: Topology, events: Sequence[Event]) -> Sequence[Event]:
-    """Return ``events``, with views postponed while SBD_DELAY_START holds back a member's Pacemaker.
-
-    The member can run nothing before the delay is over. If it loses power first, the postponed views are dropped.
-    """
-    sbd = topology.fencing.sbd
-    if sbd is None or not sbd.delay_start:
-        return events
-    adjusted: list[Event] = []
-    delay_end_ns: dict[str, int] = {}
-    for event in events:
-        if isinstance(event, PowerOn) and not event.baseline:
-            delay_end_ns[event.node] = event.t_ns + to_ns(sbd.delay_start)
-        elif isinstance(event, PowerOff):
-            adjusted = [earlier for earlier in adjusted if earlier.node != event.node or earlier.t_ns <= event.t_ns]
-        elif isinstance(event, View):
-            event = replace(event, t_ns=max(event.t_ns, delay_end_ns.get(event.node, 0)))
-        adjusted.append(event)
-    return adjusted
-
-
 @dataclass(slots=True)
 class _Absence:
-    """A machine that is off, or on again but not yet a quorate member."""
+    """A machine that is off, or on again but neither quorate nor in a majority yet."""
 
     has_cause: bool  # the loss of a node that the cluster fenced by mistake exempts from nothing
     awaits_confirmation: bool  # a fence device has cut the power and not confirmed it yet
@@ -136,7 +115,7 @@ class _Tracker:
     paused_ns: dict[str, int] = field(default_factory=dict)
     #: (fault, node) for each node that has rebooted and recovered from an active fault.
     recovered: set[tuple[str, str]] = field(default_factory=set)
-    #: The members seen by each node whose stack a fault stopped, until it is quorate again.
+    #: The members seen by each node whose stack a fault stopped, until it is quorate or in a majority.
     restarting: dict[str, frozenset[str]] = field(default_factory=dict)
     replicas: ReplicaStates = field(default_factory=ReplicaStates)
     #: The nodes that the cluster may fence now, and until when each former victim was one.
@@ -161,7 +140,8 @@ class _Tracker:
                 self._resume(event)
             case Drbd() if self.replicas.apply(event, self.topology):
                 pass
-            case View() if not event.quorate:
+            # A majority that still lacks quorum is held up by a setting, such as wait_for_all, and not by its restart.
+            case View() if not event.quorate and 2 * len(event.members) <= len(self.topology.cluster_nodes):
                 return self._track_restart(event)
             case NodeEvent():
                 return self._track_return(event)
@@ -242,9 +222,7 @@ class _Tracker:
         return Impairment(Span(at_ns), self.impact, damage | consequences, tuple(self.active.values()), down)
 
     def _waiting_for_all(self, impact: Impact) -> frozenset[str]:
-        """Return the restarted members that ``wait_for_all`` blocks only for lack of nodes that ``impact`` removes."""
+        """Return the restarted members that must wait because ``impact`` leaves them no majority, as one of two."""
         members, gone = frozenset(self.topology.cluster_nodes), impact.lost | impact.left
-        waiting = (
-            node for node, seen in self.restarting.items() if seen and seen != members and members - seen <= gone
-        )
+        waiting = (node for node, seen in self.restarting.items() if seen and members - seen <= gone)
         return frozenset(waiting if self.topology.stack.quorum.wait_for_all else ())
