@@ -30,6 +30,7 @@ from fenceline.machines.virtual.network.frames import Frame
 from fenceline.machines.virtual.network.host import Host
 from fenceline.machines.virtual.network.sockets import VirtualPoller
 from fenceline.machines.virtual.network.switch import Port
+from fenceline.machines.virtual.time_travel import MESSAGE, TimeTravelClient
 from fenceline.model.addressing import address, bmc_address
 from fenceline.model.load import load_topology
 
@@ -437,3 +438,15 @@ def test_many_machines_run_in_parallel_on_the_spare_cpus(clock, monkeypatch, nam
         assert not any(os.sched_getaffinity(0).intersection(cpus) for cpus in calls)
     finally:
         clock.end()
+
+
+def test_a_kernel_cannot_truncate_the_memory_that_it_shares_with_the_calendar():
+    connection, kernel = socket.socketpair()
+    client = TimeTravelClient(1, "node-1", connection, 0, 0, lambda: None)
+    client.acknowledge_start(0)
+    with kernel:
+        memory, log = socket.recv_fds(kernel, MESSAGE.size, 2)[1]
+    client.close()
+    os.close(log)
+    with os.fdopen(memory, "r+b") as file, pytest.raises(PermissionError):
+        file.truncate(0)

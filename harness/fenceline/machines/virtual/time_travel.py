@@ -9,6 +9,7 @@ Times are virtual nanoseconds since the simulation began.
 
 from __future__ import annotations
 
+import fcntl
 import mmap
 import os
 import socket
@@ -64,8 +65,10 @@ class TimeTravelClient:
         self.processes: Callable[[], Iterable[int]] = tuple
         self._rest = b""
         size = _HEADER_BYTES + _CLIENT_BYTES * _CLIENTS
-        self._memfd = os.memfd_create("fenceline-calendar", os.MFD_CLOEXEC)
+        self._memfd = os.memfd_create("fenceline-calendar", os.MFD_CLOEXEC | os.MFD_ALLOW_SEALING)
         os.ftruncate(self._memfd, size)
+        # The kernel gets this file. If it could truncate it, the next access would kill this process with SIGBUS.
+        fcntl.fcntl(self._memfd, fcntl.F_ADD_SEALS, fcntl.F_SEAL_SHRINK | fcntl.F_SEAL_SEAL)
         self._memory = mmap.mmap(self._memfd, size)
         struct.pack_into("<II", self._memory, 0, _VERSION, size)
         struct.pack_into("<HH", self._memory, 2 * _RUNNING_HALF, _CALENDAR, _CLIENTS)
