@@ -13,6 +13,7 @@ from fenceline.config.formats.source import Source
 from fenceline.config.formats.xml_tree import parse_xml
 from fenceline.config.source.input_files import classify_sources, read_input_files
 from fenceline.core.errors import FencelineError
+from fenceline.core.project import Project
 from fenceline.model.load import load_topology
 from fenceline.scenario.feature_checks import feature_problems
 from fenceline.stacks.keepalived.config import keepalived_conf
@@ -46,6 +47,11 @@ def adopted(name, **options):
 
 def clean_project(cluster, **options):
     return make_project(classify_sources([Source(name, text) for name, text in CLEAN[cluster].items()]), **options)
+
+
+def test_an_adopted_project_keeps_its_runs_for_a_week(tmp_path):
+    clean_project("pacemaker").write(tmp_path)
+    assert Project.of(tmp_path).keep_days() == 7
 
 
 def test_rgmanager_service_without_failback_can_be_moved():

@@ -89,6 +89,19 @@ def test_a_package_that_debian_dropped_comes_from_the_snapshot_service(archives,
     assert fetch().read_text() == PACKAGE
 
 
+def test_the_order_is_local_file_cache_mirror_snapshot_service(
+    archives, fetch, snapshot_file, tmp_path, monkeypatch, capsys
+):
+    mirror = archives.publish("default", "bookworm", PACKAGE)
+    snapshot_file.write_text(PACKAGE)
+    cached = fetch()
+    assert capsys.readouterr().out.startswith(f"downloading {mirror}/")
+    assert fetch() == cached and not capsys.readouterr().out
+    (tmp_path / "copy.deb").write_text(PACKAGE)
+    monkeypatch.setenv(LOCAL_VARIABLE, str(tmp_path))
+    assert fetch() == tmp_path / "copy.deb"
+
+
 def test_other_versions_come_only_from_suites_that_debian_signed(archives, tmp_path):
     archives.publish("default", "bookworm")
     archives.publish("default", "stable-backports", "linux_7.2.9-1", "linux_7.2.12-1", "linux-doc_7.2.20-1")

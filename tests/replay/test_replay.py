@@ -8,6 +8,7 @@ from types import SimpleNamespace
 
 import pytest
 
+from fenceline.cli import main
 from fenceline.core.errors import MachineError
 from fenceline.core.progress import Progress
 from fenceline.machines.protocol import Power
@@ -315,6 +316,56 @@ def test_a_run_of_this_installation_is_replayable(folder, web):
 )
 def test_differences_from_this_installation_are_listed(folder, web, run_info, output):
     assert re.search(output, "; ".join(differences(load_saved(folder(**run_info)), web, print)))
+
+
+@pytest.fixture
+def finished_run(folder, web, tmp_path, monkeypatch):
+    """The folder of a run in virtual time that built its image after it began."""
+    clock = VirtualClock()
+    info = run_module.RunInfo("a", "a.feature::test_a", (), 1, "virtual")
+    run = run_module.Run(run_module.Run.new_folder(tmp_path, "a"), info, EventLog(clock=clock))
+    run.begin(web, {})
+    monkeypatch.setattr(run_module, "find_image", lambda *_: fake_image(tmp_path))
+    run.end()
+    clock.end()
+    (run.folder / "schedule.yaml").write_text("topology: web-iscsi")
+    return run.folder
+
+
+@pytest.fixture
+def output_of(finished_run, tmp_path, monkeypatch, capsys):
+    """Return a function that runs a command on ``finished_run`` until machines would start, and returns its stderr."""
+
+    def start(*_, **__):
+        raise MachineError("machines would start")
+
+    def run(command):
+        assert main([*command.split(), str(finished_run)]) != 0
+        return capsys.readouterr().err
+
+    monkeypatch.setattr("fenceline.replay.saved_run.run_again", start)
+    monkeypatch.setattr("fenceline.cli.commands.chaos.console_runner", start)
+    monkeypatch.chdir(tmp_path)
+    return run
+
+
+@pytest.mark.parametrize(
+    ("command", "starts"), [("replay --until 1s", False), ("replay --until 1s --force", True), ("chaos replay", True)]
+)
+def test_a_command_names_the_differences_before_it_starts(output_of, tmp_path, command, starts):
+    fake_image(tmp_path).packages.write_text("libqb=2.0.7\n")
+    output = output_of(command)
+    assert "libqb (then 2.0.6, here 2.0.7)" in output
+    assert ("machines would start" in output) == starts
+
+
+@pytest.mark.parametrize("command", ["replay --until 1s --force", "chaos replay"])
+def test_a_replayable_run_does_not_start_once_it_is_altered(output_of, finished_run, command):
+    assert "machines would start" in output_of(command)
+    log = finished_run / "events.jsonl"
+    log.write_text(log.read_text().partition("\n")[2])
+    output = output_of(command)
+    assert "machines would start" not in output and "BROKEN" in output
 
 
 def test_a_run_in_real_time_is_not_replayable(folder):

@@ -12,6 +12,7 @@ import pytest
 
 from fenceline.cli import main
 from fenceline.cli.commands.chaos import output_folder
+from fenceline.core.errors import HostError
 from fenceline.core.project import Project, ProjectError
 from fenceline.report.retention import delete_expired
 from fenceline.scenario.run import Run
@@ -86,6 +87,21 @@ def test_pytest_applies_the_setting_of_a_generated_project(project, option, stay
     folder = old_folder(project.runs, 1)
     done = subprocess.run([sys.executable, "-m", "pytest", "topologies", option], cwd=project.root, timeout=600)
     assert done.returncode == pytest.ExitCode.NO_TESTS_COLLECTED and folder.exists() == stays
+
+
+@pytest.mark.parametrize("command", ["run web-iscsi --seed 1", "nightly plan.yaml"])
+def test_chaos_applies_the_setting_before_it_starts(project, monkeypatch, capsys, command):
+    def start(*_, **__):
+        raise HostError("machines would start")
+
+    monkeypatch.setattr("fenceline.cli.commands.chaos.console_runner", start)
+    monkeypatch.setattr("fenceline.chaos.workers.pool.WorkerPool", start)
+    monkeypatch.chdir(project.root)
+    Path("plan.yaml").write_text("{topologies: [web-iscsi], profiles: {power: 1}, episodes: 1}")
+    folder = old_folder(project.campaigns, 1)
+    main(["chaos", *command.split()])
+    assert "machines would start" in capsys.readouterr().err
+    assert not folder.exists()
 
 
 @pytest.mark.parametrize("suffix", ["", "-keep", "-4711"])
