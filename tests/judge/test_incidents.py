@@ -12,7 +12,6 @@ from hypothesis import strategies as st
 from fenceline.judge import History, all_incidents, judge
 from fenceline.judge.timeline.outages import routed_outages
 from fenceline.model.impact import Impact
-from fenceline.model.load import load_topology
 from fenceline.model.verdict import Incident, Verdict
 from tests.corpus.adversary import flattering_figures
 from tests.judge.logs import A, B, Log, ns
@@ -141,8 +140,3 @@ def test_a_stray_reply_does_not_end_an_outage_behind_a_router():
     log = workload(during((5, 8), (8.02, 11)))
     events = [replace(event, kind="reply.routed") if event.kind == "reply" else event for event in log.events]
     assert len(routed_outages(History(events, log.topology), "web")) == 1
-
-
-@pytest.mark.xfail(strict=True, reason="PostgreSQL gets writes only if it declares guarantees, so a stall is not seen")
-def test_every_postgresql_service_is_written_to():
-    assert all(service.supports_appends for service in load_topology("pgsql-iscsi").services.values())

@@ -38,6 +38,21 @@ def test_a_daemon_in_a_topology_needs_no_python():
     assert parse_topology(yaml.safe_load(dump_topology(topology)), "x") == topology
 
 
+@pytest.mark.parametrize(
+    "name", ["mariadb-galera", "mysql-iscsi", "pgsql-iscsi", "pgsql-paf", "pgsql-patroni", "redis-sentinel"]
+)
+def test_a_shipped_database_is_written_to_without_guarantees(name):
+    (service,) = load_topology(name).services.values()
+    assert service.model_copy(update={"guarantees": None}).supports_appends
+
+
+@pytest.mark.parametrize(
+    ("part", "expected"), [({}, False), ({"writable": True}, True), ({"writable": True, "probe": {"tcp": ""}}, False)]
+)
+def test_another_database_is_written_to_only_on_request(part, expected):
+    assert with_redis(part).services["web"].supports_appends == expected
+
+
 def test_every_protocol_has_a_prober():
     requests = {"http": "/", "tcp": "", "mysql": "select 1", "pgsql": "select 1", "redis": "PING", "command": "true"}
     assert set(requests) == set(PROBERS)

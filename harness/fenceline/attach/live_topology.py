@@ -72,6 +72,7 @@ def _group(copy: Topology, group: list[dict[str, Any]], name: str, service: Atta
             "daemon": service.process if service.process in copy.stack.serving_daemons else None,
             "port": service.port,
             "process": service.process,
+            "writable": False,
         }
         result.insert(position, application)
     return result

@@ -145,6 +145,8 @@ def topology_key(topology: Topology) -> str:
     """
     raw = with_former_keys(json.loads(topology.model_dump_json()), TOPOLOGY_KEYS)
     resources = [resource for service in raw["services"].values() for resource in service["group"]]
+    for resource in resources:
+        resource.pop("writable", None)  # it changes the clients, and not the cluster
     newer_fields: list[tuple[Iterable[dict[str, Any]], dict[str, Any]]] = [
         ([raw], {"side_by_side": None, "attached": False}),
         ([raw["stack"]], {"corosync": {}, "promoted_clones": {}, "avoids": {}, "cloned_ports": []}),

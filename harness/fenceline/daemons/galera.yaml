@@ -4,6 +4,7 @@ agent: ocf:heartbeat:galera
 promotable: true
 port: 3306
 process: mariadbd
+writable: true
 local_disk: {mountpoint: /srv/mysql}
 # The query reads a table, which a node refuses unless it is synced with a majority.
 probe: {mysql: "SELECT CONCAT(@@hostname, LEFT(COUNT(*), 0)) FROM fenceline.registers"}

@@ -4,6 +4,7 @@ agent: ocf:heartbeat:pgsqlms
 promotable: true
 port: 5432
 process: postgres
+writable: true
 packages: [postgresql-15, resource-agents-paf]
 local_disk: {mountpoint: /srv/pgsql}
 # Clients need the primary, so the query divides by zero on a replica.

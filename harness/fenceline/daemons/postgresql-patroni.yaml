@@ -2,6 +2,7 @@
 agent: systemd:patroni
 port: 5432
 process: postgres
+writable: true
 packages: [postgresql-15]
 local_disk: {mountpoint: /srv/pgsql}
 # Clients need the primary, so the query divides by zero on a replica.

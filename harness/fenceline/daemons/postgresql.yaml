@@ -2,6 +2,7 @@
 agent: ocf:heartbeat:pgsql
 port: 5432
 process: postgres
+writable: true
 packages: [postgresql-15]
 probe: {pgsql: show cluster_name}
 parameters:

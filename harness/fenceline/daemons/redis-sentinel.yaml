@@ -2,6 +2,7 @@
 agent: systemd:redis-server
 port: 6379
 process: redis-server
+writable: true
 packages: [redis-server, redis-sentinel]
 local_disk: {mountpoint: /srv/redis, size: 128M}
 # A replica refuses a script that starts with #!, because it might write. The configuration file has the node's name.

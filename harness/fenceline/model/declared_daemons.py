@@ -120,6 +120,13 @@ class AgentResource(Strict):
         ),
     )
     probe_interval: ProbeInterval = None
+    writable: bool = Field(
+        False,
+        description=(
+            "with a pgsql, mysql or redis probe: a client also appends records, whose failures count as downtime and "
+            "which must survive; the service's guarantees imply it"
+        ),
+    )
     packages: tuple[Annotated[str, Field(pattern=r"^[a-z0-9][a-z0-9.+-]+$")], ...] = Field(
         (), description="additional Debian packages for the guest image"
     )

@@ -12,7 +12,7 @@ from pydantic import AfterValidator, Field, IPvAnyAddress, model_validator
 
 from fenceline.model.daemon import DAEMON_KINDS, DaemonKind, default_daemon
 from fenceline.model.declared_daemons import AgentResource, Extra, LocalDisk, Options, ProbeInterval
-from fenceline.model.guarantees import Guarantees
+from fenceline.model.guarantees import DATABASE_PROTOCOLS, Guarantees
 from fenceline.model.storage import storage_kinds, with_disk_fields
 from fenceline.model.strict import GuestPath, Mountpoint, Name, Strict
 from fenceline.model.units import Duration
@@ -367,6 +367,8 @@ class Service(Strict):
     def supports_appends(self) -> bool:
         """Whether it supports the append workload: clients commit numbered records and read them back."""
         if isinstance(self.daemon, Daemon) and self.daemon.daemon_kind.supports_appends:
+            return True
+        if isinstance(self.daemon, AgentResource) and self.daemon.writable and self.protocol in DATABASE_PROTOCOLS:
             return True
         return self.client is not None or self.guarantees is not None
 
