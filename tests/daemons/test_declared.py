@@ -139,5 +139,5 @@ def test_every_disk_and_every_address_is_watched():
     assert agent_settings["mountpoints"] == ["/srv/www", "/srv/more"]
     assert agent_settings["addresses"] == ["192.168.98.244", "192.168.98.245"]
     assert services_on(topology, "more") == {"web"}
-    lanes = {(kind, value) for kind, _, value, _ in resource_lanes([], topology)}
+    lanes = set(resource_lanes(topology))
     assert {("mount", "/srv/more"), ("address", "192.168.98.245")} <= lanes

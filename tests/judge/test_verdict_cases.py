@@ -63,3 +63,9 @@ def test_the_phases_blame_what_took_the_time():
     assert longest_phase("rebooted-earlier", "web") == ("fence", 40)
     assert longest_phase("start-of-half-a-minute", "big") == ("service", 35)
     assert longest_phase("start-of-half-a-minute", "small") == ("decide", 31)
+
+
+def test_a_stall_of_commits_is_downtime_without_guarantees():
+    (incident,) = judged("commits-stall-while").failovers
+    assert incident.seconds == pytest.approx(3.88, abs=0.01)
+    assert incident.read_s < 1 < incident.write_s
