@@ -90,6 +90,7 @@ def test_failures_of_the_register_workload_count_at_the_vip(recipient, expected)
         operation = {"service": "web", "client": 0, "action": "read", "key": 1, "sent_ns": ns(t), "to": recipient}
         log.add(t, "client", None, "register.result", result="failed" if 5 <= t < 15 else "ok", **operation)
     assert [incident.seconds for incident in incidents_in(log)] == expected
+    assert not routed_outages(History(log.events, log.topology), "web")
 
 
 @pytest.mark.parametrize(
@@ -135,7 +136,6 @@ def test_the_reference_calculation_notices_a_flattering_judge():
     assert "outside all exemptions" in complaints(verdict=Verdict.PASS)
 
 
-@pytest.mark.xfail(strict=True, reason="the client behind a router still uses the raw gaps between good replies")
 def test_a_stray_reply_does_not_end_an_outage_behind_a_router():
     log = workload(during((5, 8), (8.02, 11)))
     events = [replace(event, kind="reply.routed") if event.kind == "reply" else event for event in log.events]

@@ -21,6 +21,7 @@ from fenceline.judge.timeline.registers import OK, READ, WRITE, operations_of
 from fenceline.judge.timeline.requests import (
     LONG_GAP_NS,
     PROBE_NS,
+    ROUTED,
     SLOW_NS,
     WRITES,
     counted_requests,
@@ -94,6 +95,8 @@ def _full_outages(history: History, service: str, kind: str) -> list[Downtime]:
         for gap, around_ns in zip(gaps, pairwise(pauses_ns), strict=False)
         if gap.span.length_ns > LONG_GAP_NS or min(around_ns) > SLOW_NS
     )
+    if kind == ROUTED:  # the register workload does not pass the router
+        return list(full)
     return [*full, *_register_outages(history, service, WRITE if kind == WRITES else READ)]
 
 

@@ -10,7 +10,7 @@ from fenceline.judge.timeline.intervals import FOREVER, TRUSTED_LATE_NS, Edge, I
 from fenceline.judge.timeline.node_states import ON
 from fenceline.judge.timeline.ownership import interruptions, ownership_intervals, resource_intervals
 from fenceline.judge.timeline.phases import DEGRADED, Failover
-from fenceline.judge.timeline.requests import DIRECT, ROUTED, WRITES, availability_requests, requests_of
+from fenceline.judge.timeline.requests import DIRECT, ROUTED, WRITES, availability_requests
 from fenceline.judge.timeline.resources import ownership_keys, serves_clients, vip_key
 from fenceline.model.topology import Service
 from fenceline.model.verdict import Outage, Phase
@@ -24,8 +24,8 @@ def service_outages(history: History, service: str) -> list[Outage]:
 
 @once_per_run
 def routed_outages(history: History, service: str) -> list[Outage]:
-    """Return the outages that the client behind a router saw."""
-    return [_outage(history, service, down) for down in gap_downtime(history, requests_of(history, service, ROUTED))]
+    """Return the outages and degraded periods that the client behind a router saw."""
+    return [_outage(history, service, down) for down in downtime(history, service, ROUTED)]
 
 
 def ownership_outages(history: History, service: str) -> list[Outage]:
