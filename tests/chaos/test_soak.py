@@ -16,6 +16,7 @@ from fenceline.cli.commands.chaos import sample_soak
 from fenceline.core.errors import UnreadableOutput
 from fenceline.machines.drivers import is_repeatable
 from fenceline.model.verdict import Verdict
+from fenceline.report.stats import Duration
 
 
 @pytest.fixture
@@ -33,14 +34,14 @@ def test_only_a_growing_series_is_reported_as_growing(rig, tmp_path):
     for hour in range(24):
         rig.answers["rs-01"][1] = 1000 + 20 * hour  # a leak
         rig.answers["rs-02"][1] = 1000 + hour % 2
-        assert soak.sample(rig.cluster, hour, [2.0 + 0.1 * (hour % 3)]) == []
+        assert soak.sample(rig.cluster, hour, [Duration(2.0 + 0.1 * (hour % 3))]) == []
     lines = dict(line.split(": ", 1) if not line.startswith("rs") else line.rsplit(": ", 1) for line in soak.trends())
     assert lines[f"rs-01: {MEMORY}"].startswith("1000 to 1460; GROWS by 20 an hour (n=24, p=")
     for series in (f"rs-02: {MEMORY}", f"rs-01: {FILES}", f"rs-01: {LOGS}", EPOCHS, FAILOVER):
         assert "no trend" in lines[series], series
     rows = (tmp_path / "soak.csv").read_text().splitlines()
-    assert rows[0] == "hours,what,value,block" and len(rows) == 1 + 24 * 8
-    assert rows[1] == f'0.0000,"rs-01: {MEMORY}",1000,b1'
+    assert rows[0] == "hours,what,value,block,is_lower_bound" and len(rows) == 1 + 24 * 8
+    assert rows[1] == f'0.0000,"rs-01: {MEMORY}",1000,b1,0'
 
 
 def test_reboots_do_not_hide_a_leak(rig, tmp_path):
@@ -49,6 +50,14 @@ def test_reboots_do_not_hide_a_leak(rig, tmp_path):
         rig.answers["rs-01"][:2] = [f"b{hour // 5}", 1000 + 20 * (hour % 5)]
         soak.sample(rig.cluster, hour, [])
     assert any(line.startswith(f"rs-01: {MEMORY}: ") and "GROWS by 20" in line for line in soak.trends())
+
+
+def test_a_failover_that_did_not_end_is_a_lower_bound(rig, tmp_path):
+    soak = Soak(tmp_path / "soak.csv")
+    pool = SimpleNamespace(cluster=rig.cluster, built=1, log=rig.cluster.log)
+    sample_soak(soak, pool, Outcome(Verdict.FAIL, "", failovers=(Duration(4), Duration(30.5, is_over=False))))
+    assert soak.trends()[-1].startswith(f"{FAILOVER}: 4 to ≥ 30.5; lower bounds (1 of 2) may hide growth; ")
+    assert soak.path.read_text().endswith(",30.5,,1\n")
 
 
 def test_too_few_samples_give_no_trend(rig, tmp_path):

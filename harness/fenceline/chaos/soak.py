@@ -13,6 +13,7 @@ from typing import Any
 
 from fenceline.core.errors import FencelineError, UnreadableOutput
 from fenceline.core.paths import replace_file
+from fenceline.report.stats import Duration
 from fenceline.report.trend import MIN_SAMPLES, Sample, trend
 
 _ALPHA = 0.05
@@ -45,7 +46,7 @@ class Soak:
     _start_s: float | None = None
 
     def __post_init__(self) -> None:
-        replace_file(self.path, "hours,what,value,block\n")
+        replace_file(self.path, "hours,what,value,block,is_lower_bound\n")
 
     def hours(self, now_s: float) -> float:
         """Return the hours since the first call. ``now_s`` is the time on the cluster's clock."""
@@ -54,7 +55,7 @@ class Soak:
         self.elapsed_s = now_s - self._start_s
         return self.elapsed_s / 3600
 
-    def sample(self, cluster: Any, hours: float, failovers_s: Sequence[float]) -> list[str]:
+    def sample(self, cluster: Any, hours: float, failovers: Sequence[Duration]) -> list[str]:
         """Sample ``cluster`` at the time ``hours``, and add the failover times of its last episode.
 
         Returns:
@@ -79,14 +80,14 @@ class Soak:
                 self._add(EPOCHS, Sample(hours, epoch))
         except FencelineError as error:
             problems.append(f"{EPOCHS}: {error.message}")
-        for seconds in failovers_s:
-            self._add(FAILOVER, Sample(hours, seconds))
+        for failover in failovers:
+            self._add(FAILOVER, Sample(hours, failover.seconds, is_lower_bound=not failover.is_over))
         return problems
 
     def _add(self, name: str, sample: Sample) -> None:
         self.series.setdefault(name, []).append(sample)
         with self.path.open("a") as file:
-            file.write(f'{sample.at:.4f},"{name}",{sample.value:g},{sample.block}\n')
+            file.write(f'{sample.at:.4f},"{name}",{sample.value:g},{sample.block},{sample.is_lower_bound:d}\n')
 
     def trends(self) -> list[str]:
         """Return a line for each series, with its trend per hour and the trend's significance."""
@@ -94,7 +95,9 @@ class Soak:
 
 
 def _trend_text(samples: Sequence[Sample], series_count: int) -> str:
-    span = f"{samples[0].value:g} to {samples[-1].value:g}"
+    span = " to ".join(f"{'≥ ' if end.is_lower_bound else ''}{end.value:g}" for end in (samples[0], samples[-1]))
+    if bounds := sum(sample.is_lower_bound for sample in samples):
+        span += f"; lower bounds ({bounds} of {len(samples)}) may hide growth"
     fitted = trend(samples)
     if fitted is None:
         return f"{span}; {len(samples)} samples are too few for a trend, which needs {MIN_SAMPLES} comparable ones"

@@ -25,6 +25,7 @@ class Sample:
     at: float
     value: float
     block: str = ""
+    is_lower_bound: bool = False
 
 
 @dataclass(frozen=True, slots=True)

@@ -214,7 +214,7 @@ def sample_soak(soak: Soak, pool: ClusterPool, outcome: Outcome) -> bool:
             f"{'was rebuilt' if pool.cluster else 'could not be kept'}: {outcome.verdict}: {outcome.reason}"
         )
         return False
-    for problem in soak.sample(pool.cluster, hours, [failover.seconds for failover in outcome.failovers]):
+    for problem in soak.sample(pool.cluster, hours, outcome.failovers):
         log_progress(f"not sampled: {problem}")
     return True
 
