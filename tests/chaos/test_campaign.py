@@ -330,7 +330,10 @@ def test_allure_shows_each_episode_and_whether_its_finding_is_new(tmp_path):
         5: "passed",
     }
     failed = by_number[1]
-    assert failed["statusDetails"]["message"] == "not in the baseline: single mount. Verdict FAIL: single mount: twice"
+    assert failed["statusDetails"]["message"].splitlines() == [
+        "not in the baseline: single mount. Verdict FAIL: single mount: twice",
+        "[category FAIL: single mount]",
+    ]
     assert {"name": "tag", "value": "new finding"} in failed["labels"] and failed["statusDetails"]["known"] is False
     assert [item["name"] for item in failed["attachments"]] == ["schedule", "timeline"]
     assert all((results / item["source"]).stat().st_size for item in failed["attachments"])

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 import shutil
 from typing import Any
 
@@ -9,6 +10,7 @@ import pytest
 
 from fenceline.model.verdict import CheckResult, Judgement, Verdict
 from fenceline.report.allure_bridge import attach_run, severity_of
+from fenceline.report.allure_metadata import categories, with_category
 
 
 def labels(result: dict[str, Any], name: str) -> list[str]:
@@ -214,6 +216,17 @@ def test_the_verdict_decides_between_failed_and_broken(run, tmp_path, monkeypatc
     if verdict != "PASS":
         assert f"verdict {verdict}: single mount: two nodes at 50.20 s" in result["statusDetails"]["message"]
         assert "as raised" in result["statusDetails"]["message"]
+        (category,) = categories_of(result["statusDetails"]["message"])
+        assert category.startswith("FAIL: single mount" if verdict == "FAIL" else verdict)
+
+
+def categories_of(message: str) -> list[str]:
+    return [category["name"] for category in categories() if re.search(category["messageRegex"], message)]
+
+
+@pytest.mark.parametrize("message", ["", "verdict BROKEN: no\nhost", with_category("quoted", Verdict.UNKNOWN)])
+def test_the_category_does_not_depend_on_the_wording(message):
+    assert categories_of(with_category(message, Verdict.FAIL, "durability")) == ["FAIL: durability"]
 
 
 def test_without_alluredir_everything_runs_as_before(run, tmp_path, monkeypatch):

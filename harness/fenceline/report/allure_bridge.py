@@ -35,7 +35,7 @@ from allure_pytest.utils import get_status, get_status_details
 from fenceline.core.distribution import DISTRIBUTION
 from fenceline.model.run_folder import read_run_facts
 from fenceline.model.verdict import Judgement, Verdict, time_scale_text
-from fenceline.report.allure_metadata import write_metadata
+from fenceline.report.allure_metadata import GATE_CHECK, with_category, write_metadata
 from fenceline.report.attachments import LOGGER, attach_run_files, is_active
 from fenceline.report.stats import run_failover_time
 from fenceline.report.tables import failover_durations
@@ -72,11 +72,11 @@ def attach_run(folder: Path, judgement: Judgement, explanation: str = "") -> Non
         LOGGER.warning("the run in %s is not in the report", folder, exc_info=True)
 
 
-def report_test(name: str, verdict: Verdict, message: str) -> None:
-    """Add the result of a test that pytest did not run, such as a percentile gate. Without --alluredir, do nothing."""
+def report_gate(name: str, verdict: Verdict, message: str) -> None:
+    """Add the result of a percentile gate, which pytest did not run. Without --alluredir, do nothing."""
     status = {Verdict.PASS: Status.PASSED, Verdict.FAIL: Status.FAILED}.get(verdict, Status.BROKEN)
     result = TestResult(uuid=uuid4(), name=name, fullName=name, historyId=md5(name), start=now(), stop=now())
-    result.status, result.statusDetails = status, StatusDetails(message=message)
+    result.status, result.statusDetails = status, StatusDetails(message=with_category(message, verdict, GATE_CHECK))
     result.labels.append(Label(LabelType.PARENT_SUITE, "percentile gates"))
     allure_commons.plugin_manager.hook.report_result(result=result)
 
@@ -307,6 +307,8 @@ class AllureBridge:
         if call.when == "call" and judgement is not None and judgement.verdict is not Verdict.PASS:
             result.status = Status.FAILED if judgement.verdict is Verdict.FAIL else Status.BROKEN
             _prepend_reason(result, f"verdict {judgement.verdict}: {judgement.reason}")
+            details, deciding = result.statusDetails, judgement.deciding_result
+            details.message = with_category(details.message, judgement.verdict, deciding.check if deciding else "")
         elif self._template_of(item) is not None and (
             call.when == "setup" or (call.when == "call" and state and state.failed_type == "given")
         ):
@@ -380,7 +382,7 @@ def _title(step: Any) -> str:
 
 
 def _prepend_reason(result: TestResult, reason: str) -> None:
-    """Make ``reason`` the start of the test's status message, by which the categories match."""
+    """Make ``reason`` the start of the test's status message."""
     details = result.statusDetails or StatusDetails(message="", trace="")
     message = details.message or ""
     details.message = message[message.index(reason) :] if reason in message else f"{reason}\n\n{message}".rstrip()

@@ -10,6 +10,7 @@ from typing import Any
 
 from fenceline.core.paths import replace_file
 from fenceline.judge.registry import all_invariants
+from fenceline.model.verdict import Verdict
 
 #: For each CI service: the variable that identifies it, Allure's name for it, and the templates of the build's number
 #: and address.
@@ -23,27 +24,36 @@ _SERVICES = (
     ("GITLAB_CI", "gitlab", "{CI_PIPELINE_IID}", "{CI_JOB_URL}"),
     ("JENKINS_URL", "jenkins", "{BUILD_NUMBER}", "{BUILD_URL}"),
 )
-#: The start of the message of a percentile gate that was missed.
-GATE_MISSED = "FAIL: percentile gate"
+#: The name of a percentile gate as a check.
+GATE_CHECK = "percentile gate"
+
+
+def with_category(message: str, verdict: Verdict, check: str = "") -> str:
+    """Return a status ``message`` that ends with the tag of its category. ``check`` is the one that failed.
+
+    Allure 2 can choose a category only by a regular expression. It matches this tag, so that wording does not matter.
+    """
+    return message if verdict is Verdict.PASS else f"{message}\n{_tag(verdict, check)}"
+
+
+def _tag(verdict: Verdict, check: str = "") -> str:
+    return f"[category {verdict}: {check}]" if verdict is Verdict.FAIL else f"[category {verdict}]"
 
 
 def categories() -> list[dict[str, Any]]:
-    """Return a category for each invariant and each verdict but PASS. They match a result by its status message."""
-    prefixes = {
-        **{f"FAIL: {invariant.name}": f"FAIL: {invariant.name}: " for invariant in all_invariants()},
-        "FAIL: a step of the scenario": "FAIL: steps: ",
-        "FAIL: failover too slow over repeated runs": GATE_MISSED,
-        "UNKNOWN: the evidence does not decide": "UNKNOWN: ",
-        "INVALID: a precondition did not hold, or a fault had no effect": "INVALID: ",
-        "BROKEN: the harness or its host failed": "BROKEN: ",
+    """Return a category for each invariant and each verdict but PASS. They match the tag of ``with_category``."""
+    tags = {
+        **{f"FAIL: {invariant.name}": _tag(Verdict.FAIL, invariant.name) for invariant in all_invariants()},
+        "FAIL: a step of the scenario": _tag(Verdict.FAIL, "steps"),
+        "FAIL: failover too slow over repeated runs": _tag(Verdict.FAIL, GATE_CHECK),
+        "UNKNOWN: the evidence does not decide": _tag(Verdict.UNKNOWN),
+        "INVALID: a precondition did not hold, or a fault had no effect": _tag(Verdict.INVALID),
+        "BROKEN: the harness or its host failed": _tag(Verdict.BROKEN),
     }
     # Allure 2 matches the whole message with Java's regular expressions, and Allure 3 searches with JavaScript's.
     return [
-        {
-            "name": name,
-            "messageRegex": r"^(?:[^\n]*?[Vv]erdict )?" + re.sub(r"[^\w :]", r"\\\g<0>", prefix) + r"[\s\S]*",
-        }
-        for name, prefix in prefixes.items()
+        {"name": name, "messageRegex": r"^[\s\S]*" + re.sub(r"[^\w :]", r"\\\g<0>", tag) + "$"}
+        for name, tag in tags.items()
     ]
 
 

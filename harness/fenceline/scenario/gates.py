@@ -47,8 +47,6 @@ class Gate:
 
     def check(self, times: list[Duration], unmeasured: int) -> tuple[Verdict, str]:
         """Return the gate's verdict, and why. ``unmeasured`` further runs failed without a failover time."""
-        from fenceline.report.allure_metadata import GATE_MISSED
-
         name = f"p{self.percent} of {len(times)} runs"
         if unmeasured:
             return (
@@ -63,7 +61,7 @@ class Gate:
         if unfinished := sum(not time.is_over for time in times):
             text = f"the service never came back in {unfinished} of {len(times)} runs; {text}"
         is_met = seconds <= self.limit_s and not unfinished
-        return (Verdict.PASS, text) if is_met else (Verdict.FAIL, f"{GATE_MISSED}: {text}")
+        return (Verdict.PASS, text) if is_met else (Verdict.FAIL, f"FAIL: percentile gate: {text}")
 
 
 def option_gates(config: pytest.Config) -> list[Gate]:
@@ -128,7 +126,7 @@ class GateChecker:
 
 
 def _report(config: pytest.Config, nodeid: str, verdict: Verdict, text: str) -> None:
-    from fenceline.report.allure_bridge import report_test
+    from fenceline.report.allure_bridge import report_gate
 
     location = nodeid.partition("::")[0], None, nodeid.partition("::")[2]
     phases: tuple[Literal["setup", "call", "teardown"], ...] = ("setup", "call", "teardown")
@@ -137,4 +135,4 @@ def _report(config: pytest.Config, nodeid: str, verdict: Verdict, text: str) -> 
         outcome: Literal["failed", "passed"] = "failed" if has_failed else "passed"
         report = pytest.TestReport(nodeid, location, {}, outcome, text if has_failed else None, when)
         config.hook.pytest_runtest_logreport(report=report)
-    report_test(nodeid, verdict, text)
+    report_gate(nodeid, verdict, text)

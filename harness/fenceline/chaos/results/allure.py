@@ -22,8 +22,9 @@ from fenceline.chaos.campaign_store import Episode
 from fenceline.chaos.results.summary import CONCLUSIVE_TEST, CampaignSummary, EpisodeStatus
 from fenceline.core.distribution import DISTRIBUTION
 from fenceline.model.documents import parse_yaml
+from fenceline.model.verdict import Verdict
 from fenceline.report.allure_html import RESULTS
-from fenceline.report.allure_metadata import write_metadata
+from fenceline.report.allure_metadata import with_category, write_metadata
 from fenceline.report.attachments import MAX_PICTURE_BYTES
 from fenceline.report.run_page import PAGE
 from fenceline.report.timeline import SVG_FILE
@@ -81,6 +82,12 @@ def _result(summary: CampaignSummary, episode: Episode, logger: AllureFileLogger
     result.attachments.append(_attach(episode.schedule.encode(), "schedule", AttachmentType.YAML, logger))
     (status, message), findings = summary.status_of(episode), summary.findings_of(episode)
     result.status = str(status)  # The values of EpisodeStatus are Allure's.
+    if unaccepted := [violation for finding in findings for violation in finding.unaccepted]:
+        message = with_category(message, Verdict.FAIL, unaccepted[0].invariant)
+    elif outcome and outcome.is_broken:
+        message = with_category(message, Verdict.BROKEN)
+    elif outcome and not findings:
+        message = with_category(message, outcome.verdict)
     result.statusDetails = StatusDetails(
         known=bool(findings) and status is EpisodeStatus.SKIPPED,
         message=message,
