@@ -105,10 +105,16 @@ def test_a_split_brain_needs_a_secondary_and_a_primary_that_writes(cluster):
 def test_a_split_brain_is_confirmed_by_drbd(cluster, helper):
     since = cluster.clock.now_ns()
     report(cluster, "drbd.helper", SECOND, helper=helper, status=None)
-    with pytest.raises(FaultError, match="DRBD to report a split brain"):
+    with pytest.raises(FaultError, match="not confirmed: node2 was not seen as primary"):
         fault("drbd-split-brain").confirm(cluster, since)
     report(cluster, "drbd.helper", SECOND, helper="split-brain", status=None)
     assert fault("drbd-split-brain").confirm(cluster, since)
+
+
+def test_a_split_brain_that_drbd_does_not_report_is_confirmed_by_the_promotion(cluster):
+    since = cluster.clock.now_ns()
+    report(cluster, "drbd.role", SECOND, role="Primary")
+    assert fault("drbd-split-brain").confirm(cluster, since) == {"was_primary": SECOND, "reported_by_drbd": False}
 
 
 def test_split_brain_repair_discards_the_victims_changes(cluster):

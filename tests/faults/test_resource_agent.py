@@ -6,6 +6,7 @@ Where possible, the guest's shell scripts run on the host.
 from __future__ import annotations
 
 import shlex
+import signal
 import subprocess
 
 import pytest
@@ -217,6 +218,27 @@ def test_healing_kills_the_holder(cluster):
         fault.heal(cluster)
         assert fault.confirm_healed(cluster)["process"] == "gone"
     assert any("kill -KILL" in str(command) for command in cluster.sessions[NODE].commands)
+
+
+@pytest.mark.parametrize(
+    ("command", "is_holder"),
+    [
+        (["sleep", "1000000"], True),
+        (["python3", "-S", "-c", resource_agent._HIDDEN_HOLDER_SCRIPT, ".", "unused"], True),
+        (["sleep", "600"], False),
+    ],
+)
+def test_healing_spares_a_process_that_reuses_the_holders_pid(cluster, tmp_path, monkeypatch, command, is_holder):
+    fault, pid_file = make_fault("mount-busy", node=NODE, service="web"), tmp_path / "pid"
+    monkeypatch.setattr(type(fault), "_pid_file", str(pid_file))
+    with subprocess.Popen(command, cwd=tmp_path) as process:
+        try:
+            pid_file.write_text(str(process.pid))
+            subprocess.run(["sh", "-c", fault._undo_command(cluster)], check=True, timeout=WAIT_TIMEOUT_S)
+        finally:
+            process.terminate()
+    assert -process.returncode == (signal.SIGKILL if is_holder else signal.SIGTERM)
+    assert not pid_file.exists()
 
 
 def test_hidden_holder_has_no_visible_descriptor(tmp_path):

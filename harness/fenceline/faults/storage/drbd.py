@@ -259,14 +259,17 @@ class DrbdSplitBrain(_ReplicaFault):
 
     def confirm(self, cluster: ClusterHandle, since_ns: int) -> dict[str, Any]:
         config = resource_settings(cluster, self.resource)
-        waited = wait_for_event(
-            cluster,
-            reports_split_brain(self.resource),
-            2 * config.connect_int + _NOTICE_MARGIN_S,
-            f"DRBD to report a split brain of {self.resource}",
-            since_ns,
+
+        def was_seen(matches: Callable[[Event], bool]) -> bool:
+            return any(event.t_ns >= since_ns and matches(event) for event in cluster.log.events())
+
+        # DRBD notices only when the replicas connect again. ``inject`` has seen the peer write on its own.
+        is_reported = wait_for_reaction(
+            cluster, lambda: was_seen(reports_split_brain(self.resource)), 2 * config.connect_int + _NOTICE_MARGIN_S
         )
-        return {"told": "split brain", "waited_s": round(waited, 3)}
+        if not is_reported and not was_seen(is_event("drbd.role", self.node, resource=self.resource, role="Primary")):
+            raise FaultError(f"not confirmed: {self.node} was not seen as primary of {self.resource}")
+        return {"was_primary": self.node, "reported_by_drbd": is_reported}
 
     def heal(self, cluster: ClusterHandle) -> None:
         # Replicas that have connected since the split brain agree again. This one may now have the only current data.
