@@ -325,6 +325,7 @@ class FakeCluster:
     state = ProvisionedCluster.state
     problems = ProvisionedCluster.problems
     pinned_services: frozenset[str] | None = None
+    failover_doubt: str = ""
 
     def __init__(
         self, topology: Topology, log: EventLog, consoles: Path, options: Any = None, progress: Progress | None = None

@@ -3,15 +3,16 @@
 from __future__ import annotations
 
 from dataclasses import replace
+from unittest.mock import Mock
 
 import pytest
 
 from fenceline.cluster.health import health_problems
 from fenceline.cluster.waits import Waits
-from fenceline.core.errors import ClusterError
+from fenceline.core.errors import ClusterError, FailoverUnknown
 from fenceline.faults import make_fault
 from fenceline.machines.protocol import Power
-from fenceline.model.cluster_status import FAILED_ACTION
+from fenceline.model.cluster_status import FailedAction
 from fenceline.stacks.state import MemberState, ResourceState
 
 HEALTHY = ResourceState("web-vip", "ocf:heartbeat:IPaddr2", "Started", ("rs-01",), True, False, True, "web")
@@ -171,7 +172,7 @@ FAILED = ("web-filesystem_monitor_30000 on rs-01: error: Resource agent did not 
 
 def with_failed_action(cluster, monkeypatch, *more: str) -> list[str]:
     """Give the cluster a failed action until a cleanup, plus the lasting problems ``more``. Return the cleanups."""
-    expected = [f"{FAILED_ACTION}{failure}" for failure in FAILED]
+    expected = [FailedAction.of(failure) for failure in FAILED]
     cleaned: list[str] = []
     monkeypatch.setattr(cluster, "problems", lambda: [*(() if cleaned else expected), *more], raising=False)
     monkeypatch.setattr(cluster.stack, "cleanup", lambda: cleaned.append("all"))
@@ -192,9 +193,10 @@ def test_a_running_cluster_is_not_cleaned_up(cluster, monkeypatch):
     assert cleaned == []
 
 
-def test_no_cleanup_while_other_problems_remain(cluster, monkeypatch):
-    cleaned = with_failed_action(cluster, monkeypatch, "rs-02 is not online")
-    with pytest.raises(ClusterError, match="rs-02 is not online"):
+@pytest.mark.parametrize("problem", ["rs-02 is not online", "failed action: it only reads like one"])
+def test_no_cleanup_while_other_problems_remain(cluster, monkeypatch, problem):
+    cleaned = with_failed_action(cluster, monkeypatch, problem)
+    with pytest.raises(ClusterError, match=problem):
         Waits(cluster).healthy(0.3, may_clean_up=True)
     assert cleaned == []
 
@@ -224,3 +226,17 @@ def test_a_service_that_never_could_fail_over(cluster):
     cluster.stack.obstacles = {"web": "it has one node"}
     assert cluster.problems() == cluster.problems() == []
     assert cluster.log.events()[-1].data["pinned"] == ["web"]
+
+
+def test_a_failed_first_simulation_leaves_a_doubt_until_every_service_can_move(cluster):
+    failed, banned = FailoverUnknown("the tool failed"), {"web": "it is banned"}
+    for answer, problems, doubt in (
+        (failed, [], "the tool failed"),
+        (banned, [], "the tool failed"),
+        ({}, [], None),
+        (banned, ["web can no longer fail over: it is banned"], None),
+        (failed, ["the tool failed"], None),
+    ):
+        cluster.stack.failover_obstacles = Mock(side_effect=[answer])
+        assert cluster.problems() == problems
+        assert cluster.log.events()[-1].data.get("failover_doubt") == doubt

@@ -174,6 +174,13 @@ def test_recovery_names_the_services_that_never_could_fail_over():
     assert "did not show that web could fail over" in closed(log).check("recovery").reason
 
 
+@pytest.mark.parametrize(("doubt", "verdict"), [("the tool failed", Verdict.UNKNOWN), ("", Verdict.PASS)])
+def test_recovery_is_undecided_until_the_stack_shows_that_services_can_fail_over(doubt, verdict):
+    log = green().add(18, "stack", None, "health", problems=[], failover_doubt="the tool failed")
+    log.add(19, "stack", None, "health", problems=[], failover_doubt=doubt)
+    assert closed(log).check("recovery").verdict is verdict
+
+
 def test_full_membership_alone_does_not_restore_redundancy():
     assert redundancy_of(green())["restored_s"] is None
     figures = redundancy_of(checked(green(), 18, "web can no longer fail over"))

@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from fenceline.core.errors import CommandFailed
+from fenceline.core.errors import CommandFailed, FailoverUnknown
 from fenceline.model.load import load_with_overrides
 from fenceline.stacks.base import make_stack
 from fenceline.stacks.pacemaker import redundancy
@@ -112,7 +112,8 @@ def test_pacemaker_simulates_the_loss_of_the_owner_once_for_each_cib():
         return 0, "<cib epoch='3'/>"
 
     session.answer = reject
-    assert stack.failover_obstacles(state) == {"web": "crm_simulate exited with 78 on rs-01"}
+    with pytest.raises(FailoverUnknown, match="crm_simulate exited with 78 on rs-01"):
+        stack.failover_obstacles(state)
 
 
 def test_a_backup_director_without_its_proxy_cannot_take_over():

@@ -74,6 +74,8 @@ class Cluster(ABC):
         self._is_down = False
         #: The services that could not fail over when the cluster was first healthy. None until then.
         self.pinned_services: frozenset[str] | None = None
+        #: Why the stack could not name those services. It is cleared once all services are shown to be movable.
+        self.failover_doubt = ""
         self.services = Services(self)
         self.waits = Waits(self)
         self.guest_logs = GuestLogs(self)
@@ -173,7 +175,8 @@ class Cluster(ABC):
         """Return the cluster's health problems, and record them. Empty if it is formed, healthy and answering."""
         asked_ns, problems = self.clock.now_ns(), health_problems(self)
         pinned = {"pinned": sorted(self.pinned_services)} if self.pinned_services else {}
-        self.log.record("stack", None, "health", {"asked_ns": asked_ns, "problems": problems, **pinned})
+        doubt = {"failover_doubt": self.failover_doubt} if self.failover_doubt else {}
+        self.log.record("stack", None, "health", {"asked_ns": asked_ns, "problems": problems, **pinned, **doubt})
         return problems
 
     def baseline(self) -> None:

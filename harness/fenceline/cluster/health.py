@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, cast
 
-from fenceline.core.errors import FencelineError
+from fenceline.core.errors import FailoverUnknown, FencelineError
 from fenceline.judge.timeline.resources import serves_clients
 from fenceline.machines.protocol import Power
 from fenceline.model.cluster_status import status_problems, unmanaged_problems
@@ -63,9 +63,18 @@ def health_problems(cluster: ClusterHandle) -> list[str]:
 
 def _failover_problems(cluster: ClusterHandle, state: ClusterState) -> list[str]:
     """Return a problem for each service that could fail over when the cluster was first healthy, and cannot now."""
-    obstacles = cluster.stack.failover_obstacles(state)
+    try:
+        obstacles = cluster.stack.failover_obstacles(state)
+    except FailoverUnknown as error:
+        if cluster.pinned_services is not None:
+            raise
+        # A configuration that the tool never accepts must not keep the cluster from being tested.
+        cluster.failover_doubt = error.message
+        return []
     if cluster.pinned_services is None:
-        cluster.pinned_services = frozenset(obstacles)
+        if cluster.failover_doubt and obstacles:  # they may or may not have been there at the start
+            return []
+        cluster.pinned_services, cluster.failover_doubt = frozenset(obstacles), ""
     return [
         f"{service} can no longer fail over: {reason}"
         for service, reason in obstacles.items()

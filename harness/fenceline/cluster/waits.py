@@ -14,7 +14,7 @@ from fenceline.judge.timeline.host_load import host_delay_s
 from fenceline.judge.timeline.intervals import Span
 from fenceline.machines.console import last_lines
 from fenceline.machines.protocol import Power
-from fenceline.model.cluster_status import FAILED_ACTION
+from fenceline.model.cluster_status import FailedAction
 from fenceline.model.event import is_event
 
 #: Seconds within which an NFS client tests its lock once the server's grace period is over. It retries with a backoff
@@ -148,7 +148,7 @@ class Waits:
             if problems[0] != last_shown_problem:
                 last_shown_problem = problems[0]
                 cluster.progress(f"waiting: {last_shown_problem}")
-            if is_cleanup_allowed and all(problem.startswith(FAILED_ACTION) for problem in problems):
+            if is_cleanup_allowed and all(isinstance(problem, FailedAction) for problem in problems):
                 is_cleanup_allowed = not try_cleanup(cluster)
                 if not is_cleanup_allowed:
                     cluster.progress("cleaned up actions that failed while the machines booted")

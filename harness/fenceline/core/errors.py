@@ -47,6 +47,10 @@ class CommandFailed(ClusterError):
         self.returncode = returncode
 
 
+class FailoverUnknown(ClusterError):
+    """The stack's tool could not work out whether the services could fail over."""
+
+
 class ClusterSilent(ClusterError):
     """Guests are reachable, but none of them reported the cluster's state.
 

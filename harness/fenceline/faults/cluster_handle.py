@@ -65,6 +65,7 @@ class ClusterHandle(Protocol):
     bmcs: Any
     pdus: Any
     register_clients: Any
+    failover_doubt: str
     pinned_services: frozenset[str] | None
 
     @property

@@ -7,10 +7,21 @@ from typing import Any
 
 from fenceline.model.topology import Topology
 
-#: The prefix of a problem that is a failed action in the cluster's history.
-FAILED_ACTION = "failed action: "
 #: The states of a member that is present but not doing its work.
 _IDLE_STATES = ("standby", "pending", "unclean", "maintenance")
+
+
+class FailedAction(str):
+    """The message of a problem that a cleanup removes: the failed ``action`` in the cluster's history."""
+
+    action: str
+
+    @classmethod
+    def of(cls, action: str) -> FailedAction:
+        """Return the problem for one entry of the status's ``failures``."""
+        problem = cls(f"failed action: {action}")
+        problem.action = action
+        return problem
 
 
 def status_problems(topology: Topology, status: Mapping[str, Any]) -> list[str]:
@@ -50,7 +61,7 @@ def classified_problems(topology: Topology, status: Mapping[str, Any]) -> list[t
         for fencing in status.get("fencing", ())
         if fencing["status"] == "pending"
     ]
-    return problems + [("failed-action", f"{FAILED_ACTION}{failure}") for failure in status["failures"]]
+    return problems + [("failed-action", FailedAction.of(failure)) for failure in status["failures"]]
 
 
 def unmanaged_problems(topology: Topology, status: Mapping[str, Any]) -> list[str]:

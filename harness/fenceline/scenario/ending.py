@@ -31,7 +31,7 @@ from fenceline.judge.timeline.requests import SLOW_NS
 from fenceline.judge.timeline.scsi_reservations import locked_out_nodes
 from fenceline.judge.verdict import judge
 from fenceline.machines.protocol import Power
-from fenceline.model.cluster_status import FAILED_ACTION
+from fenceline.model.cluster_status import FailedAction
 from fenceline.model.event import Event
 from fenceline.model.fencing import SCSI
 from fenceline.model.storage import storage_kinds_in
@@ -320,7 +320,7 @@ class _Recovery:
         self._switch_on()
         self._reboot()
         self.problems = self.cluster.problems()
-        failures = [problem for problem in self.problems if problem.startswith(FAILED_ACTION)]
+        failures = [problem for problem in self.problems if isinstance(problem, FailedAction)]
         if (failures or not self.problems) and self._repair_by_hand():
             self.problems, self.cleaned = self.problems or ["a member had to be repaired by hand"], []
             self._clean_up(failures)
@@ -348,11 +348,11 @@ class _Recovery:
             service.recovery in ("disable", "restart-disable") for service in topology.services.values()
         )
 
-    def _clean_up(self, failures: list[str]) -> None:
+    def _clean_up(self, failures: list[FailedAction]) -> None:
         start_ns = self.cluster.clock.now_ns()
         if try_cleanup(self.cluster):
             self.cleanup_times = {"cleanup_start_ns": start_ns, "cleanup_end_ns": self.cluster.clock.now_ns()}
-            self.cleaned = [failure.removeprefix(FAILED_ACTION) for failure in failures]
+            self.cleaned = [failure.action for failure in failures]
 
     def _switch_on(self) -> None:
         cluster = self.cluster

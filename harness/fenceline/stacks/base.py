@@ -68,6 +68,7 @@ class Stack(Protocol):
         This changes nothing in the cluster. ``state`` is the current one, in which all members and services are up.
 
         Raises:
+            FailoverUnknown: If the stack's tool fails.
             FencelineError: If a member does not answer.
         """
 

@@ -27,7 +27,7 @@ from fenceline.model.verdict import CheckResult, Verdict
         "resource is stopped or unmanaged, maintenance mode is on, an action has failed, a fencing is pending, "
         "a service could no longer fail over, "
         "replicas differ, or the configuration differs between nodes. The result is UNKNOWN if a fault could not be "
-        "healed or a member was still locked out of its disks."
+        "healed, a member was still locked out of its disks, or the stack could not say whether services can fail over."
     ),
 )
 def cluster_recovers(history: History) -> CheckResult:
@@ -86,6 +86,10 @@ def _judge_recovered(history: History, tally: Tally, check: FinalWait) -> None:
             "write to its disks: it was not seen to regain access"
         )
         tally.add(Verdict.UNKNOWN, check.t_ns, reason, check)
+    for health in history.of(HealthCheck)[-1:]:
+        if health.failover_doubt:
+            reason = f"it is unknown whether the services can fail over as at the start: {health.failover_doubt}"
+            tally.add(Verdict.UNKNOWN, check.t_ns, reason, health)
     afterwards = Span(check.t_ns + 1, history.end_ns)
     afterwards &= Span(end_ns=first_ns(history.of(FaultBegin, during=afterwards)))
     stops = (event for event in events if isinstance(event, PowerOff) or is_fencing(event))

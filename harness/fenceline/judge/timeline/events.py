@@ -305,10 +305,11 @@ class UnansweredQuery(Event):
 class HealthCheck(Event):
     """The harness checked the cluster's health, from ``asked_ns`` until now.
 
-    The ``pinned`` services could not fail over even at the start.
+    The ``pinned`` services could not fail over even at the start. ``failover_doubt`` says why that is unknown.
     """
 
     asked_ns: int = 0
+    failover_doubt: str = ""
     pinned: tuple[str, ...] = ()
     problems: tuple[str, ...] = ()
 

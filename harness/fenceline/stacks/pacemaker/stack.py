@@ -7,7 +7,7 @@ import shlex
 from collections.abc import Callable, Mapping
 from xml.etree import ElementTree as ET
 
-from fenceline.core.errors import CommandFailed, FencelineError, UnreadableOutput
+from fenceline.core.errors import CommandFailed, FailoverUnknown, FencelineError, UnreadableOutput
 from fenceline.core.key_derivation import derive_bytes
 from fenceline.daemons.seeding import seed_daemon
 from fenceline.guest.seed import SeedDisk
@@ -217,8 +217,7 @@ class PacemakerStack(SessionStack):
             try:
                 after = {node: self._owners_without(node, state.seen_by) for node in nodes}
             except CommandFailed as error:
-                # A CIB that the tool never accepts must not keep the cluster from being tested.
-                return dict.fromkeys(owners, f"crm_simulate exited with {error.returncode} on {state.seen_by}")
+                raise FailoverUnknown(f"crm_simulate exited with {error.returncode} on {state.seen_by}") from error
             self._simulated = cib, owners
             self._obstacles = {
                 name: f"no node would take over from {node}, says crm_simulate (check constraints and node attributes)"
