@@ -271,3 +271,8 @@ def test_host_label_before_a_command_is_not_a_test(label):
 @pytest.mark.parametrize("arguments", ["'%٣d' 1", "%d -"])
 def test_an_invalid_printf_does_not_end_the_script(arguments):
     assert len(read(f"do-it $(printf {arguments})").recorded) == 1
+
+
+def test_an_oversized_number_is_reported_with_its_line():
+    with pytest.raises(FencelineError, match="x.sh:2: the number .* is too large"):
+        read(f"name=abc\ndo-it ${{name:{'9' * 5000}}}")
