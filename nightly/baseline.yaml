@@ -88,6 +88,17 @@
   violations:
     liveness at the end: [any]
 
+# Evidence: the corpus's run selected/lvs-keepalived-chaos-admin. With dont_track_primary, both would hold the address.
+- reason: A director drops the address whenever its heartbeat link is down, even while the other director is stopped.
+  topologies: [lvs-keepalived]
+  causes:
+  - start-interrupted node=any + later link-flap networks=heartbeat node=active
+  - start-interrupted node=any + link-flap networks=heartbeat node=active
+  - software-stop nodes=any + later link-flap networks=heartbeat node=active
+  - software-stop nodes=any + link-flap networks=heartbeat node=active
+  violations:
+    liveness at the end: [over-budget]
+
 # Evidence: the corpus's episode with seed 23000
 - reason: Heartbeat with haresources does not monitor its resources.
   topologies: [mysql-drbd-heartbeat, web-nfs-heartbeat]
@@ -134,6 +145,15 @@
   causes: [stun node=active, stun-again node=active]
   violations:
     fenced only for cause: [{kind: fenced, nodes: [active]}]
+
+# -- Two failovers in one budget --
+
+# Evidence: the corpus's episode with seed 16000
+- reason: pacemakerd gives up on a node that can open no files only after 25 s, and an earlier failover has used the rest of the budget.
+  topologies: [services-3]
+  causes: [partition groups=any networks=heartbeat + later file-exhaustion node=active]
+  violations:
+    liveness at the end: [over-budget]
 
 # -- Defects of the cluster software; see docs/reference/defects.md --
 

@@ -335,8 +335,10 @@ def test_the_shipped_baseline_fits_real_runs(run, status):
         "haproxy-keepalived-chaos-everything",
         "kvm-ocfs2-chaos-load",
         "ledger-iscsi-chaos-everything",
+        "lvs-keepalived-chaos-admin-718cdc",
         "lvs-keepalived-chaos-power",
         "mysql-iscsi-chaos-everything",
+        "../chaos/services-3-seed-16000",
     ],
 )
 def test_the_shipped_entries_that_name_a_kind_accept_their_evidence(run):
