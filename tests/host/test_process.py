@@ -118,6 +118,20 @@ def test_stop_group_returns_when_no_thread_executes(start):
     os.killpg(busy.pid, signal.SIGCONT)
 
 
+def test_a_group_is_stopped_while_a_member_waits_in_vfork(start, tmp_path):
+    os.mkfifo(fifo := tmp_path / "fifo")
+    opening = f"[(os.POSIX_SPAWN_OPEN, 0, {str(fifo)!r}, os.O_RDONLY, 0)]"
+    spawn = f"import os; os.posix_spawnp('sleep', ['sleep', '100'], {{}}, file_actions={opening}); os.wait()"
+    parent = start(sys.executable, "-c", spawn)
+    eventually(lambda: len(process.group_members(parent.pid)) == 2)
+    (child,) = set(process.group_members(parent.pid)) - {parent.pid}
+    os.kill(child, signal.SIGSTOP)
+    eventually(lambda: not process._is_executing(child))
+    with fifo.open("r+b", buffering=0):
+        process.stop_group(parent.pid, WAIT_TIMEOUT_S)
+    assert not any(map(process._is_executing, (parent.pid, child)))
+
+
 def test_a_group_that_cannot_be_stopped_is_continued(family, monkeypatch):
     monkeypatch.setattr(process, "_is_executing", lambda pid: True)
     with pytest.raises(MachineError, match=f"group {family.pid} is not stopped 0.05 s after SIGSTOP"):

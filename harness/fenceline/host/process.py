@@ -28,6 +28,7 @@ SIGNAL_TIMEOUT_S = 60.0
 _PR_SET_CHILD_SUBREAPER = 36  # linux/prctl.h
 #: Process states in /proc/PID/stat (proc(5)): zombie and dead; stopped, and stopped under a tracer.
 _DEAD_STATES, _STOPPED_STATES = "ZX", "Tt"
+_STOP_RETRY_S = 0.1
 
 
 def adopt_orphans() -> None:
@@ -220,12 +221,18 @@ def stop_group(group: int, timeout_s: float = SIGNAL_TIMEOUT_S) -> None:
     Raises:
         MachineError: If a thread still executes after ``timeout_s``. The group is continued first.
     """
-    deadline = Deadline(HOST_CLOCK, timeout_s)
+    deadline, retry = Deadline(HOST_CLOCK, timeout_s), Deadline(HOST_CLOCK, _STOP_RETRY_S)
     os.killpg(group, signal.SIGSTOP)
     while running := [pid for pid in group_members(group) if _is_executing(pid)]:
         if deadline.has_passed:
             os.killpg(group, signal.SIGCONT)
             raise MachineError(f"process group {group} is not stopped {timeout_s:g} s after SIGSTOP: pids {running}")
+        if retry.has_passed:
+            # A parent in vfork cannot stop until its child, which has stopped, calls exec. UML starts processes so.
+            os.killpg(group, signal.SIGCONT)
+            HOST_CLOCK.sleep(0.001)
+            os.killpg(group, signal.SIGSTOP)
+            retry = Deadline(HOST_CLOCK, _STOP_RETRY_S)
         HOST_CLOCK.sleep(0.001)  # there is no notification when a grandchild stops
 
 
