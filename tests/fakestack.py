@@ -36,6 +36,9 @@ class FakeStack:
     def redundancy_problems(self) -> list[str]:
         return []
 
+    def synchronous_replicas(self, primary: str) -> frozenset[str]:
+        return frozenset()
+
     def failover_obstacles(self, state: ClusterState) -> dict[str, str]:
         return self.obstacles
 

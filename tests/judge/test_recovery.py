@@ -280,6 +280,21 @@ def test_a_replica_is_missing_from_its_power_cut_until_it_replicates():
     assert (figures["seconds"], figures["plus_minus"]) == pytest.approx((58.6, 1.5), abs=0.05)
 
 
+@pytest.mark.parametrize(
+    ("run", "seconds", "read_s"),
+    [
+        ("orders-cpu-overload", 13.5, 13.5),
+        ("pgsql-patroni-commits-hang-*-d5d52b", 21.4, 0),
+        ("ledger-drbd-writes-stall", 10.7, 0),
+    ],
+)
+def test_downtime_that_good_replies_could_hide_on_real_guests(run, seconds, read_s):
+    judgement = judged(run)
+    (incident,) = judgement.failovers
+    assert judgement.verdict is FAIL
+    assert (incident.seconds, incident.read_s) == pytest.approx((seconds, read_s), abs=0.1)
+
+
 def test_a_bond_that_keeps_its_failed_leg_fails():
     judgement = judged("web-bond-a-bond-without-link-monitoring")
     assert judgement.verdict is FAIL and judgement.failovers[0].seconds == pytest.approx(14.8, abs=0.2)

@@ -11,6 +11,7 @@ import yaml
 from fenceline.core.errors import UnreadableOutput
 from fenceline.guest.seed import SeedDisk
 from fenceline.model.load import TopologyError, load_topology, load_with_overrides
+from fenceline.scenario.roles import assign_roles
 from fenceline.stacks.base import make_stack
 from fenceline.stacks.pacemaker.redundancy import candidate_problems, promotion_problems
 from fenceline.stacks.patroni import status
@@ -168,3 +169,11 @@ def test_a_database_can_fail_over_while_one_replica_may_be_promoted(topology, ou
     session.answer = lambda command: (0, output)
     stack = make_stack(topology, dict.fromkeys(topology.nodes, session), "secret", lambda node: True)
     assert list(stack.failover_obstacles(stack.state())) == services
+
+
+def test_the_synchronous_standby_is_the_last_replica():
+    session = FakeSession("any")
+    session.answer = lambda command: (0, patroni_status())
+    stack = make_stack(PATRONI, dict.fromkeys(PATRONI.nodes, session), "secret", lambda node: True)
+    roles = assign_roles(PATRONI, "pgsql", "db-01", stack.synchronous_replicas("db-01"))
+    assert (roles["the replica"], roles["the second replica"]) == ("db-03", "db-02")

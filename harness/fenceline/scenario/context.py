@@ -103,7 +103,9 @@ class ScenarioContext:
     def _assign_roles(self, topology: Topology, service: str) -> None:
         self._service = service
         is_clone = topology.services[service].active == "all"
-        self._roles = assign_roles(topology, service, "" if is_clone else self.cluster.services.serving(service))
+        active = "" if is_clone else self.cluster.services.serving(service)
+        synchronous = self.cluster.stack.synchronous_replicas(active) if topology.is_replicated(service) else ()
+        self._roles = assign_roles(topology, service, active, synchronous)
 
     @property
     def clock(self) -> Clock:

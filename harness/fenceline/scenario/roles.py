@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import difflib
 import re
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Collection, Mapping
 
 from fenceline.core.errors import ClusterError
 from fenceline.model.topology import Topology
@@ -14,8 +14,11 @@ THE_DC = "the DC"
 _ORDINALS = ("first", "second", "third", "fourth")
 
 
-def assign_roles(topology: Topology, service: str, active: str) -> dict[str, str]:
-    """Return {role: node} while ``active`` runs ``service``. A service that runs on all nodes has no active node."""
+def assign_roles(topology: Topology, service: str, active: str, synchronous: Collection[str] = ()) -> dict[str, str]:
+    """Return {role: node} while ``active`` runs ``service``. A service that runs on all nodes has no active node.
+
+    The ``synchronous`` replicas come last, so that a scenario means the same whichever of them the cluster chose.
+    """
     preferred = topology.preferred_nodes(service)
     if topology.services[service].active == "all":
         node_by_role = {f"the {ordinal} node": node for ordinal, node in zip(_ORDINALS, preferred, strict=False)}
@@ -24,6 +27,7 @@ def assign_roles(topology: Topology, service: str, active: str) -> dict[str, str
         others = [node for node in preferred if node != active]
         node_by_role |= zip(("the standby", "the second standby"), others, strict=False)
         if topology.is_replicated(service):
+            others.sort(key=lambda node: node in synchronous)
             node_by_role |= zip(("the primary", "the replica", "the second replica"), (active, *others), strict=False)
     for number, node in enumerate(topology.nodes_with("storage"), 1):
         node_by_role["the storage host" if number == 1 else f"the storage host {number}"] = node

@@ -72,6 +72,13 @@ class Stack(Protocol):
             FencelineError: If a member does not answer.
         """
 
+    def synchronous_replicas(self, primary: str) -> frozenset[str]:
+        """Return the replicas that the stack has chosen for the commits of ``primary`` to wait for.
+
+        Raises:
+            FencelineError: If the primary does not answer.
+        """
+
     def repair_by_hand(self) -> bool:
         """Take the manual steps without which a failed member cannot rejoin. Return whether any was necessary.
 
@@ -231,6 +238,10 @@ class SessionStack(ABC):
     def failover_obstacles(self, state: ClusterState) -> dict[str, str]:
         """Return none, for a stack in which every member that is online can take over."""
         return {}
+
+    def synchronous_replicas(self, primary: str) -> frozenset[str]:
+        """Return none: most stacks treat all replicas alike."""
+        return frozenset()
 
     def repair_by_hand(self) -> bool:
         """Do nothing: the members of most stacks rejoin by themselves."""

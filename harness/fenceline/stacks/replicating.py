@@ -35,6 +35,7 @@ class MemberStatus:
         is_paused: Whether automatic failover is switched off.
         redundancy_problems: Why a failover could not happen now.
         ineligible: The members that it would not promote, even if they replicate.
+        synchronous: The replicas that commits wait for.
     """
 
     running: bool
@@ -45,6 +46,7 @@ class MemberStatus:
     is_paused: bool = False
     redundancy_problems: tuple[str, ...] = ()
     ineligible: frozenset[str] = frozenset()
+    synchronous: frozenset[str] = frozenset()
 
 
 def member_address(topology: Topology, node: str) -> str:
@@ -101,6 +103,10 @@ class ReplicatingStack(SessionStack):
         if set(nodes) - ineligible - {state.coordinator}:
             return {}
         return dict.fromkeys(self.topology.services, f"{self.name} would promote none of the replicas")
+
+    def synchronous_replicas(self, primary: str) -> frozenset[str]:
+        """Ask ``primary``. See ``Stack``."""
+        return self._status(primary, 10.0).synchronous
 
     def move(self, service: str, target: str | None) -> None:
         """Switch over to ``target``, or to the first replica."""

@@ -52,6 +52,7 @@ def parse(node: str, text: str, is_synchronous: bool) -> MemberStatus:
         is_paused=bool(cluster.get("pause")),
         redundancy_problems=tuple(problems),
         ineligible=frozenset(ineligible),
+        synchronous=frozenset(name for name, role in roles.items() if role == "sync_standby"),
     )
 
 
