@@ -296,8 +296,20 @@ def test_a_stop_that_blocks_until_its_node_leaves_belongs_to_the_phase_stop():
     assert phases(outages_of(log)[0])["stop"] > 20
 
 
-@pytest.mark.xfail(strict=True, reason="the judge sees when a stop begins, but not when it ends")
-def test_a_stop_that_blocks_after_its_port_has_closed_belongs_to_the_phase_stop():
-    log = blocked_stop().add(28, "log", A, "operation.end", resource="web-daemon", operation="stop", seconds=24)
-    log.add(29, "guest", A, "start.begin", resource="web-daemon").listen(29.9, A).good(30, 35, A)
-    assert phases(outages_of(log)[0])["stop"] > 20
+@pytest.mark.parametrize(
+    ("at", "differences", "stop_s"),
+    [
+        (28, {}, 24),
+        (28.9, {}, 24.7),
+        (5, {}, 1),
+        (29.5, {}, 0),
+        (28, {"on": B}, 0),
+        (28, {"resource": "ping"}, 0),
+        (28, {"action": "monitor"}, 0),
+    ],
+)
+def test_the_phase_stop_lasts_until_the_stop_has_returned(at, differences, stop_s):
+    operation = {"resource": "web-daemon", "action": "stop", "on": A} | differences
+    log = blocked_stop().add(at, "log", A, "operation.end", **operation)
+    log.add(29, "guest", A, "start.begin", 0.27, resource="web-daemon").listen(29.9, A).good(30, 35, A)
+    assert phases(outages_of(log)[0])["stop"] == pytest.approx(stop_s, abs=0.2)

@@ -116,7 +116,8 @@ broken             scenario  {reason}: the harness or its host failed
 =================  ========  ===============================================================================
 
 The events below are the stack's decisions, as ``node`` logged them. Their source is ``log``. They explain a run, and
-the judge ignores them. Each also has {program, line}, its log line, and is timed by the line's age in the guest.
+the judge uses them only to end the phase "stop". Each also has {program, line}, its log line, and is timed by the
+line's age in the guest.
 An ``end`` event repeats the data of its ``begin`` event, and has the ``seconds`` since then.
 
 =================  =========================================================================================

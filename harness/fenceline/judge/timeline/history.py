@@ -55,6 +55,7 @@ class History:
         disabled_exemptions: The names of exemptions that must not be granted, for testing the judge.
 
     Attributes:
+        decisions: The stack's own account of what it did. It is no evidence, so the queries below leave it out.
         start_ns: The first timestamp.
         log_end_ns: The last timestamp.
         end_ns: The end of the scenario.
@@ -62,7 +63,9 @@ class History:
 
     def __init__(self, events: Iterable[Event], topology: Topology, disabled_exemptions: Collection[str] = ()) -> None:
         self.topology, self.disabled_exemptions = topology, disabled_exemptions
-        self.events = tuple(sorted((event for event in events if event.source != DECISION_SOURCE), key=_timestamp))
+        ordered = sorted(events, key=_timestamp)
+        self.events = tuple(event for event in ordered if event.source != DECISION_SOURCE)
+        self.decisions = tuple(event for event in ordered if event.source == DECISION_SOURCE)
         self.cache: dict[Hashable, Any] = {}
         self._malformed: list[tuple[Event, str]] = []
         self._indexes: dict[str, list[int]] = defaultdict(list)

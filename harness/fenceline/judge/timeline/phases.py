@@ -79,6 +79,8 @@ class Failover:
         yield "quorum", self._quorate(dropped)
         yield "decide", stop_begun
         yield from (("stop", edge) for edge in releases if stop_begun or released)
+        if stop_begun:
+            yield from (("stop", edge) for edge in self._stops_returned(stop_begun, start_begun or started or self.end))
         if stop_begun and _earliest([dropped, wanted_fenced]) is wanted_fenced:
             yield "stop", wanted_fenced  # the stop failed
         fencing_steps = list(filter(None, self._fencing_steps(started or self.end)))
@@ -94,6 +96,16 @@ class Failover:
         since_ns = max([self._span.start_ns - timeout_ns, *(ns for ns in starts_ns if ns < self._span.start_ns)])
         actions = resource_actions(self.history, "stop.begin", node, self._names, Span(since_ns, self._span.end_ns))
         return self.begin if actions and actions[0].t_ns < self._span.start_ns else self._first(actions)
+
+    def _stops_returned(self, since: Edge, until: Edge) -> Iterator[Edge | None]:
+        """Yield the end of each stop on the old owner. A stop may block long after its port has closed."""
+        stops = [("stop", name, self.old_owner) for name in self._names]
+        # A start that follows at once is dated up to its error bound earlier; see ``_first``.
+        span = Span(since.latest_ns, until.latest_ns + until.error_ns)
+        for event in self.history.decisions:
+            is_end = event.kind == "operation.end" and event.t_ns in span
+            if is_end and tuple(map(event.data.get, ("action", "resource", "on"))) in stops:
+                yield _earliest([Edge.of(event), until])
 
     def _first(self, events: Iterable[Event]) -> Edge | None:
         """Return the first of ``events`` that may have happened during the outage.
