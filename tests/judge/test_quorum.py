@@ -6,6 +6,7 @@ import pytest
 
 from fenceline.model.fencing import Fencing, Sbd
 from fenceline.model.impact import Impact
+from fenceline.model.load import load_topology
 from fenceline.model.verdict import Verdict
 from tests.judge.logs import A, B, C, Log, ns, pass_if_not_applicable, topology
 
@@ -343,3 +344,23 @@ def test_a_quorum_device_has_one_vote(case, build, verdict):
     log = build(Log(topology(policy="qdevice", algorithm="ffsplit")).baseline().ready(1))
     result = log.end(60).check(QUORUM)
     assert pass_if_not_applicable(result) is verdict, result.reason
+
+
+@pytest.mark.parametrize(
+    ("stack_of", "meanwhile", "node", "until", "kinds"),
+    [
+        ("pgsql-patroni", lambda log: log, A, 29, []),
+        ("pgsql-patroni", lambda log: log, A, 31, ["kept-running"]),
+        ("pgsql-patroni", lambda log: log, B, 29, ["started"]),
+        ("pgsql-patroni", lambda log: log.vip(9, C).vip(12, C, False), A, 29, ["started"]),
+        ("pgsql-patroni", lambda log: log.off(8.5, A, "reset").power(9, A, "on"), A, 29, ["started"]),
+        ("pgsql-patroni", lambda log: log.quorum(50, A, True, A, B, C).vip(55, A), A, 29, []),
+        ("web-iscsi-3", lambda log: log, A, 29, ["started"]),
+    ],
+    ids=["within its lease", "beyond it", "a replica", "a former primary", "after a reboot", "reelected", "Pacemaker"],
+)
+def test_a_primary_whose_link_returns_keeps_its_address_rather_than_starts_it(stack_of, meanwhile, node, until, kinds):
+    log = Log(topology(3).model_copy(update={"stack": load_topology(stack_of).stack})).baseline()
+    meanwhile(log.mount(8, A, False).listen(8, A, False).vip(8, A, False))
+    log.quorum(10, node, False).vip(15, node).vip(until, node, False)
+    assert [problem.kind for problem in log.end(60).check(QUORUM).problems] == kinds

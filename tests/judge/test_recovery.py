@@ -307,3 +307,13 @@ def test_healing_a_panic_after_the_node_was_fenced_costs_no_second_fencing():
 def test_watchdog_fencing_of_a_node_that_has_rebooted_and_delays_its_start():
     # rs-02 is off from 30 s to 35 s, is declared fenced at 50 s, and starts Pacemaker only at 56 s.
     assert judged("web-bond-boot").verdict is PASS
+
+
+def test_a_patroni_primary_may_restore_its_address_before_etcd_is_back():
+    judgement = judged("pgsql-patroni-chaos-by-hand-*fb553c")
+    assert judgement.verdict is PASS and judgement.failovers[0].seconds == pytest.approx(17.7, abs=0.05)
+
+
+def test_a_controller_that_blocks_on_a_dead_remote_node_fails():
+    judgement = judged("web-remote-remote")
+    assert judgement.verdict is FAIL and judgement.failovers[0].seconds == pytest.approx(103.55, abs=0.05)

@@ -11,11 +11,12 @@ import yaml
 from fenceline.core.errors import UnreadableOutput
 from fenceline.guest.seed import SeedDisk
 from fenceline.model.load import TopologyError, load_topology, load_with_overrides
+from fenceline.observe.guests import late_ns
 from fenceline.scenario.roles import assign_roles
 from fenceline.stacks.base import make_stack
 from fenceline.stacks.pacemaker.redundancy import candidate_problems, promotion_problems
 from fenceline.stacks.patroni import status
-from fenceline.stacks.patroni.membership import members
+from fenceline.stacks.patroni.membership import POLL_INTERVAL_S, EtcdWatch, members
 from fenceline.stacks.replicating import cluster_state
 from fenceline.stacks.sentinel.stack import parse_status
 from tests.fakes import FakeSession
@@ -177,3 +178,11 @@ def test_the_synchronous_standby_is_the_last_replica():
     stack = make_stack(PATRONI, dict.fromkeys(PATRONI.nodes, session), "secret", lambda node: True)
     roles = assign_roles(PATRONI, "pgsql", "db-01", stack.synchronous_replicas("db-01"))
     assert (roles["the replica"], roles["the second replica"]) == ("db-03", "db-02")
+
+
+@pytest.mark.xfail(strict=True, raises=AssertionError, reason="a polled quorum has the error bound of a pushed one")
+def test_the_error_bound_of_a_quorum_report_covers_the_poll_interval(monkeypatch):
+    reports = []
+    monkeypatch.setattr(EtcdWatch, "_read_keys", lambda _: "{}")
+    EtcdWatch({"nodes": ["db-01"], "self": "db-01"}, lambda state, _: reports.append(state)).look()
+    assert late_ns("quorum", reports[0]) >= POLL_INTERVAL_S * 1e9

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
+from dataclasses import replace
 from itertools import product
 
 from fenceline.judge.check_results import Tally
@@ -54,7 +55,8 @@ def no_service_without_quorum(history: History) -> CheckResult:
     keys = [key for key in all_resource_keys(topology) if key not in keys_on_every_member(topology)]
     intervals = inquorate_intervals(history)
     for inquorate in intervals:
-        for held in history.held_any(keys, inquorate.node):
+        for taken in history.held_any(keys, inquorate.node):
+            held = _since_first_taken(history, taken) if taken.span.start_ns in inquorate.certain else taken
             if not _start_began_before(history, inquorate, held):
                 _judge_start(history, tally, inquorate, held)
             elif settings.without_quorum != "freeze":
@@ -64,6 +66,21 @@ def no_service_without_quorum(history: History) -> CheckResult:
     stopping = stopping or f" and had stopped within {settings.stop_within:g} s"
     reason = names and f"{names} started nothing while without quorum{stopping}"
     return tally.result(reason, otherwise="no node was without quorum")
+
+
+def _since_first_taken(history: History, held: Interval) -> Interval:
+    """Return ``held`` as if its node had never released it, if it is an address that follows a database's primary.
+
+    keepalived drops that address with the link, and restores it while the primary is still within its time to step
+    down. That is no new start, unless the node has stopped or another has had the address in between.
+    """
+    holders = history.held(held.key) if history.topology.stack.replicates else ()
+    for earlier in reversed([other for other in holders if other.span.start_ns < held.span.start_ns]):
+        gap = Span(earlier.span.end_ns, held.span.start_ns)
+        if earlier.node != held.node or not history.ran_throughout(held.node, gap):
+            break
+        held = replace(held, start=earlier.start)
+    return held
 
 
 def _start_began_before(history: History, inquorate: Interval, held: Interval) -> bool:
