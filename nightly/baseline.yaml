@@ -94,8 +94,6 @@
   causes:
   - start-interrupted node=any + later link-flap networks=heartbeat node=active
   - start-interrupted node=any + link-flap networks=heartbeat node=active
-  - software-stop nodes=any + later link-flap networks=heartbeat node=active
-  - software-stop nodes=any + link-flap networks=heartbeat node=active
   violations:
     liveness at the end: [over-budget]
 

@@ -7,7 +7,6 @@ from collections.abc import Iterator
 from fenceline.core.errors import Undecided
 from fenceline.judge.timeline.host_load import host_delay_s
 from fenceline.judge.timeline.intervals import Span
-from fenceline.judge.timeline.requests import SLOW_NS
 from fenceline.model.event import Event
 from fenceline.model.topology import Service
 from fenceline.scenario.context import ScenarioContext
@@ -42,7 +41,7 @@ def not_interrupted(context: ScenarioContext, service: str) -> None:
 
 def _outages(context: ScenarioContext, service: str) -> Iterator[tuple[int, str, int]]:
     """Yield (start in ns, description, end in ns) for each outage since the preceding When step."""
-    for incident in context.judge.incidents(service, context.clock.now_ns() + SLOW_NS):
+    for incident in context.judge.incidents(service):
         for outage in incident.outages:
             end_ns = outage.end_ns or context.clock.now_ns()
             if end_ns > context.moments.when_steps_start_ns:

@@ -247,6 +247,9 @@ class FakeObserver:
     def read_inherited(self) -> None:
         """Do nothing."""
 
+    def wait_for_open_probes(self, service: str, since_ns: int) -> None:
+        """Do nothing."""
+
     def wait_for_lost_probes(self) -> None:
         """Do nothing."""
 

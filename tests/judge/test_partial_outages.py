@@ -19,6 +19,7 @@ PASS, FAIL = Verdict.PASS, Verdict.FAIL
         ("the dead server is detected in time", 13, 2, Impact(lost=frozenset({"real"})), PASS),
         ("one in a hundred fails", 40, 100, Impact(lost=frozenset({"real"})), PASS),
         ("the service's network loses packets", 40, 2, services_slowed(["web"], 0.3), PASS),
+        ("its packets are too little late to fail half", 40, 2, services_slowed(["web"], 0.005), FAIL),
         ("only the standby's link does", 40, 2, services_slowed(["web"], 0.3, B), FAIL),
         ("a fault slows the cluster", 40, 2, Impact(slower_s=0.3), Verdict.UNKNOWN),
         ("the service stays on an overloaded node", 40, 2, Impact(victims=frozenset({A})), FAIL),
@@ -33,6 +34,24 @@ def test_a_persistent_share_of_failures_violates_liveness(case, until, share, im
     result = log.end(61).check("liveness at the end")
     assert result.verdict is verdict, result.reason
     assert verdict is PASS or "in total" in result.reason
+
+
+@pytest.mark.parametrize(("delay_s", "verdict"), [(0.005, FAIL), (2, Verdict.UNKNOWN)])
+def test_a_delay_does_not_excuse_repeated_stalls(delay_s, verdict):
+    log = Log().baseline().ready(1).fault(5, "a fault", A, impact=services_slowed(["web"], delay_s))
+    for step in range(1200):
+        is_good = not 100 < step < 800 or step % 80 < 2
+        log.request(1 + step / 20, 0.004, is_good, A if is_good else None)
+    assert log.end(61).check("liveness at the end").verdict is verdict
+
+
+@pytest.mark.parametrize(("delay_s", "verdict"), [(5, FAIL), (45, Verdict.UNKNOWN)])
+def test_only_a_very_slow_disk_may_explain_that_no_write_succeeds(delay_s, verdict):
+    log = Log().baseline().ready(1).good(1, 100, A, interval_s=0.1)
+    log.fault(5, "a fault", SAN, impact=services_slowed(["web"], delay_s))
+    for number in range(990):
+        log.append(1 + number / 10, number, A, ok=number < 41)
+    assert log.end(100).check("liveness at the end").verdict is verdict
 
 
 @pytest.mark.parametrize(("until", "verdict"), [(8, PASS), (13, FAIL)])

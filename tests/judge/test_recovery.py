@@ -317,3 +317,8 @@ def test_a_patroni_primary_may_restore_its_address_before_etcd_is_back():
 def test_a_controller_that_blocks_on_a_dead_remote_node_fails():
     judgement = judged("web-remote-remote")
     assert judgement.verdict is FAIL and judgement.failovers[0].seconds == pytest.approx(103.55, abs=0.05)
+
+
+@pytest.mark.xfail(strict=True, raises=AssertionError, reason="replication-lag also hides the primary from Sentinel")
+def test_sentinels_may_fail_over_when_most_of_them_cannot_reach_the_primary():
+    assert judged("red-08-redis-rpo").verdict is PASS

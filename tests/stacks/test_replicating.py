@@ -149,6 +149,11 @@ def patroni_status(state: str = "streaming", nofailover: bool = False) -> str:
     return f"\n-- cluster\n{cluster}\n-- member\n{member}\n-- addresses\n"
 
 
+def test_a_replica_of_patroni_does_not_count_while_its_replay_is_paused():
+    output = patroni_status().replace('{"replication"', '{"xlog": {"paused": true}, "replication"')
+    assert status.parse("db-02", output, True).redundancy_problems == ("db-02 has paused the replay of its WAL",)
+
+
 def test_a_replica_of_patroni_counts_once_it_streams():
     assert not status.parse("db-01", patroni_status(), is_synchronous=True).redundancy_problems
     behind = status.parse("db-01", patroni_status("catchup"), is_synchronous=True)
@@ -170,6 +175,15 @@ def test_a_database_can_fail_over_while_one_replica_may_be_promoted(topology, ou
     session.answer = lambda command: (0, output)
     stack = make_stack(topology, dict.fromkeys(topology.nodes, session), "secret", lambda node: True)
     assert list(stack.failover_obstacles(stack.state())) == services
+
+
+@pytest.mark.parametrize(("topology", "output"), [(PATRONI, patroni_status()), (SENTINEL, sentinel_status())])
+def test_a_database_cannot_fail_over_if_its_vip_cannot_follow(topology, output):
+    session = FakeSession("any")
+    session.answer = lambda command: (3, "") if "keepalived" in command else (0, output)
+    stack = make_stack(topology, dict.fromkeys(topology.nodes, session), "secret", lambda node: True)
+    (reason,) = stack.failover_obstacles(stack.state()).values()
+    assert "keepalived is not running" in reason
 
 
 def test_the_synchronous_standby_is_the_last_replica():

@@ -105,6 +105,12 @@ def test_a_stray_reply_is_no_relocation(cut, stream):
         green(assertions.relocates, cut, "web", B, "9")
 
 
+def test_a_relocation_is_not_over_while_some_requests_still_fail(cut):
+    with workload(cut, reads_fail=lambda t: 0.2 < t < 8 and t % 0.2 < 0.1):
+        red(assertions.relocates, cut, "web", B, "3", match="steady reads and writes")
+        green(assertions.relocates, cut, "web", B, "9")
+
+
 def test_no_more_than_a_pause(cut):
     cut.run.log.record("scenario", None, "ready", {"service": "web", "roles": {}})
     with answered(cut, 2.0):

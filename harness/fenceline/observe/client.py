@@ -217,6 +217,15 @@ class ClientObserver(TimedObserver):
 
         self._wait_for_results(overtaken_probes, 2 * PROBE_TIMEOUT_S)
 
+    def wait_for_open_probes(self, service: str, since_ns: int) -> None:
+        """Wait until all probes that ``service`` was sent from ``since_ns`` until now are in the log."""
+
+        def open_probes() -> list[_Probe]:
+            probes = (probe for target in self._targets.get(service, ()) for probe in self._open_probes[target])
+            return [probe for probe in probes if probe.sent_ns >= since_ns]
+
+        self._wait_for_results(open_probes, 2 * PROBE_TIMEOUT_S)
+
     def _wait_for_results(self, select: Callable[[], list[_Probe]], within: float) -> None:
         """Wait at most ``within`` seconds for the events of the probes that ``select`` returns in the loop's thread."""
         deadline = Deadline(self._log.clock, within)

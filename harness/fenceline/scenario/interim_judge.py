@@ -8,11 +8,13 @@ from typing import Any
 from fenceline.core.aliases import current_invariant
 from fenceline.core.errors import FencelineError, Timeout, Undecided
 from fenceline.core.wait import Deadline
+from fenceline.judge.exemptions.slowdowns import may_be_degraded_by_fault
 from fenceline.judge.expectations import check
 from fenceline.judge.registry import INVARIANTS
-from fenceline.judge.timeline.downtime import RECOVERED_AFTER_NS, STEADY_NS
+from fenceline.judge.timeline.downtime import RECOVERED_AFTER_NS, STEADY_NS, UNSTEADY_SHARE
 from fenceline.judge.timeline.history import History
 from fenceline.judge.timeline.incidents import incidents
+from fenceline.judge.timeline.outages import service_outages
 from fenceline.judge.timeline.requests import DIRECT, SLOW_NS, WRITES
 from fenceline.judge.timeline.resources import serves_clients
 from fenceline.model.event import Event
@@ -60,8 +62,12 @@ class InterimJudge:
         """Return whether the log shows a violation of ``invariant``, expected or not."""
         return self.check(invariant).verdict is Verdict.FAIL
 
-    def incidents(self, service: str, known_until_ns: int) -> list[Incident]:
-        """Return the incidents of ``service``, once a read and a write sent after ``known_until_ns`` have ended.
+    def incidents(self, service: str) -> list[Incident]:
+        """Return the incidents of ``service``, once the requests that are under way have ended."""
+        return incidents(self._history(service, self._context.clock.now_ns() + SLOW_NS), service)
+
+    def _history(self, service: str, known_until_ns: int) -> History:
+        """Return the log, once a read and a write sent to ``service`` after ``known_until_ns`` have ended.
 
         A request that hangs is in the log only when it has timed out.
         """
@@ -75,7 +81,8 @@ class InterimJudge:
 
             with contextlib.suppress(Timeout):  # the check "evidence" reports a client that has stalled
                 log.wait_for(is_result, _RESULT_TIMEOUT_S, f"a request to {service} to end", known_until_ns)
-        return incidents(History(log.complete_events(), self._context.cluster.topology), service)
+        self._context.cluster.client.wait_for_open_probes(service, known_until_ns - STEADY_NS)
+        return History(log.complete_events(), self._context.cluster.topology)
 
     def worst_incident(self, service: str, limit_s: float) -> Incident | None:
         """Return the incident with the most downtime, once ``service`` has recovered or one exceeds ``limit_s``.
@@ -90,7 +97,7 @@ class InterimJudge:
         deadline = Deadline(context.clock, 2 * limit_s + 2 * _RESULT_TIMEOUT_S)
         while True:
             asked_ns = context.clock.now_ns()
-            so_far = self.incidents(service, asked_ns + SLOW_NS)
+            so_far = self.incidents(service)
             worst = max(so_far, key=lambda incident: incident.seconds, default=None)
             if worst is None or worst.seconds > limit_s:
                 return worst
@@ -103,17 +110,22 @@ class InterimJudge:
     def steady_since_ns(self, service: str, reply_ns: int, due_ns: int) -> int | None:
         """Return when the outage around a good reply at ``reply_ns`` ended, or None if it lasts beyond ``due_ns``.
 
-        That is later than the reply if it was a stray one, or if writes still failed.
+        That is later than the reply if it was a stray one, or if writes or a share of the reads still failed.
         """
         end_ns: int | None = reply_ns
         while True:
             asked_ns = self._context.clock.now_ns() if end_ns is None else end_ns
-            ends_ns = [
-                outage.end_ns
-                for incident in self.incidents(service, asked_ns + STEADY_NS)
-                for outage in incident.outages
-                if outage.failed_share == 1 and outage.start_ns < reply_ns + STEADY_NS
-            ]
-            end_ns = None if None in ends_ns else max([reply_ns, *filter(None, ends_ns)])
+            end_ns = _steady_since_ns(self._history(service, asked_ns + STEADY_NS), service, reply_ns)
             if asked_ns > due_ns or (end_ns is not None and end_ns <= asked_ns):
                 return end_ns
+
+
+def _steady_since_ns(history: History, service: str, since_ns: int) -> int | None:
+    """Return the end of the series of outages and degraded periods around ``since_ns``, or None if it goes on."""
+    for outage in service_outages(history, service):
+        is_notable = outage.failed_share >= UNSTEADY_SHARE and not may_be_degraded_by_fault(history, outage)
+        if is_notable and outage.start_ns < since_ns + STEADY_NS:
+            if outage.end_ns is None:
+                return None
+            since_ns = max(since_ns, outage.end_ns)
+    return since_ns

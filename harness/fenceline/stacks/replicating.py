@@ -97,12 +97,16 @@ class ReplicatingStack(SessionStack):
         return list(dict.fromkeys(problem for status in statuses for problem in status.redundancy_problems))
 
     def failover_obstacles(self, state: ClusterState) -> dict[str, str]:
-        """Return the service if no replica may be promoted. See ``Stack``."""
+        """Return the service if no replica may be promoted, or one that may cannot take the VIP. See ``Stack``."""
         nodes = self.topology.cluster_nodes
         ineligible = {member for node in nodes for member in self._status(node, 10.0).ineligible}
-        if set(nodes) - ineligible - {state.coordinator}:
-            return {}
-        return dict.fromkeys(self.topology.services, f"{self.name} would promote none of the replicas")
+        candidates = [node for node in nodes if node not in {*ineligible, state.coordinator}]
+        if not candidates:
+            return dict.fromkeys(self.topology.services, f"{self.name} would promote none of the replicas")
+        for node in candidates:
+            if self._sessions[node].run("systemctl is-active keepalived", within=10.0, check=False).status:
+                return dict.fromkeys(self.topology.services, f"keepalived is not running on {node} to take the VIP")
+        return {}
 
     def synchronous_replicas(self, primary: str) -> frozenset[str]:
         """Ask ``primary``. See ``Stack``."""

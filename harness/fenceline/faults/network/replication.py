@@ -28,7 +28,7 @@ _DROP_TIMEOUT_S = 5.0
 @dataclass(frozen=True)
 class ReplicationLag(BridgeRule, OnNode):
     """Drops what the other members' databases of ``service`` send to ``node``, so that this replica falls behind. The
-    cluster's heartbeats and the clients are not affected.
+    cluster's heartbeats and the clients are not affected, but a Redis Sentinel on ``node`` loses sight of the primary.
     """
 
     service: Service

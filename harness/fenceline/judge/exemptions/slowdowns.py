@@ -18,8 +18,8 @@ from fenceline.judge.timeline.fault_records import FaultRecord, fault_records
 from fenceline.judge.timeline.history import History, once_per_run, times_of
 from fenceline.judge.timeline.intervals import TRUSTED_LATE_NS, IntervalSet, Span, to_ns
 from fenceline.judge.timeline.operations import ACTIONS, fencing_attempts, fencing_commands, operations
-from fenceline.judge.timeline.ownership import interruptions_during, ownership_intervals
-from fenceline.judge.timeline.requests import DIRECT, WRITES, counted_requests
+from fenceline.judge.timeline.ownership import ownership_intervals
+from fenceline.judge.timeline.requests import DIRECT, SLOW_NS, WRITES, counted_requests
 from fenceline.model.survivability import affects_service, required_services, spans_nodes
 from fenceline.model.verdict import ExemptionUse, Outage
 
@@ -31,11 +31,13 @@ SLOWED_OPERATION = Exemption(
 DEGRADED_BY_FAULT = Exemption(
     "degraded by a fault",
     "A running service may lose requests while a fault makes its network or disk lossy or slow.",
-    "The fault was confirmed, and no other affects the service. All its resources ran, and both reads and writes "
-    "succeeded at least every 5 s.",
+    "The fault was confirmed, and no other affects the service. All its resources ran, good replies kept coming, and "
+    "no larger a share of the requests failed than the injected loss or delay can explain.",
 )
 #: A service without a good reply for longer has stalled. Lost packets explain less: ARP tries for three seconds.
 _STALLED_NS = 5 * SECOND
+#: A disk that adds this much to a takeover may make every write time out: one needs up to a tenth of the round trips.
+_STALLING_DELAY_S = 30.0
 
 
 @dataclass(frozen=True, slots=True)
@@ -61,6 +63,13 @@ def slowdowns(history: History, outage: Outage) -> Iterator[Slowdown]:
             parts = certain & [span]
             uses = [use for part in parts for use in exemption.over(history, part, record.title, service=name)]
             yield Slowdown(record.title, uses, (possible & [span]) - certain)
+
+
+def may_be_degraded_by_fault(history: History, outage: Outage) -> bool:
+    """Return whether ``outage`` is a degraded period that an active loss or delay is large enough to explain."""
+    active = (record for record in fault_records(history) if record.span.overlaps(history.span_of(outage)))
+    delay_s = sum(record.impact.delay_s([outage.service], actions=()) for record in active if record.impact.slower_for)
+    return outage.failed_share < _max_failed_share(delay_s)
 
 
 def slow_fence_device(history: History, node: str, span: Span) -> Iterator[ExemptionUse]:
@@ -133,23 +142,27 @@ def _fencing_waits(history: History, record: FaultRecord, outage: Outage) -> tup
 def _lost_requests(history: History, record: FaultRecord, outage: Outage) -> tuple[IntervalSet, IntervalSet]:
     """Return the times in which the fault certainly, and possibly, failed requests to the running service."""
     name, span = outage.service, history.span_of(outage)
-    # An outage in which the service moved or restarted has another explanation.
-    has_moved = history.topology.services[name].active == "one" and outage.owner_before != outage.owner_after
-    is_recovery = outage.failed_share == 1 and (has_moved or interruptions_during(history, name, span))
     certain = possible = IntervalSet()
     for node in history.topology.service_nodes:
         seconds = record.impact.delay_s(required_services(history.topology, name), [node], actions=())
         running = times_of(ownership_intervals(history, name, node)) & [span & record.span]
         if not (seconds and running):
             continue
-        answering = running - _stalls(history, name)
+        share, stalls = _max_failed_share(seconds), _stalls(history, name)
+        max_cost_s = share * (record.span & Span(end_ns=history.end_ns)).seconds
+        answering = _at_most(running - stalls, span, max_cost_s / outage.failed_share)
         if _has_other_cause(history, record, name, node, span):
             possible |= answering
             continue
         # A slowdown of the whole cluster, such as that of name lookups, need not touch the requests.
-        certain |= answering if record.impact.slower_for and not is_recovery else ()
-        possible |= answering | _at_most(running - answering, span, seconds)
+        certain |= answering if record.impact.slower_for and outage.failed_share < share else ()
+        possible |= answering | _at_most(running & stalls, span, seconds if seconds < _STALLING_DELAY_S else max_cost_s)
     return certain, possible
+
+
+def _max_failed_share(delay_s: float) -> float:
+    """Return the largest share of requests that a mean delay in each direction can make late (Markov's inequality)."""
+    return min(2 * to_ns(delay_s) / SLOW_NS, 1.0)
 
 
 @once_per_run

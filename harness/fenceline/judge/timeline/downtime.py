@@ -35,8 +35,8 @@ STEADY_NS = SECOND // 2
 RECOVERED_AFTER_NS = 2 * SECOND
 #: A request that was sent this soon before an outage may be overtaken by the last good reply, and lost to the outage.
 _IN_FLIGHT_NS = 5 * PROBE_NS
-#: A smaller share of failures at the end of the log does not mean that the service has not returned.
-_MIN_OPEN_SHARE = 0.05
+#: A smaller share of failures does not mean that the service has not returned.
+UNSTEADY_SHARE = 0.05
 
 
 @dataclass(frozen=True, slots=True)
@@ -179,7 +179,7 @@ def _degraded_periods(history: History, streams: list[_Stream], outages: list[Sp
         share, lost = max(stream.failures(span) for stream in streams)
         if lost:
             is_last = span is pieces[-1] and all(outage < span for outage in outages[-1:])
-            is_open = is_last and share >= _MIN_OPEN_SHARE and quiet_ns < STEADY_NS
+            is_open = is_last and share >= UNSTEADY_SHARE and quiet_ns < STEADY_NS
             # The requests are a sample: allow for one more lost request, and two binomial standard deviations.
             error_ns = round(span.length_ns * share / lost * (1 + 2 * sqrt(lost * (1 - share))))
             yield Downtime(span, end_error_ns=error_ns, is_over=not is_open, failed_share=share)
