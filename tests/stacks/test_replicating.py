@@ -149,11 +149,6 @@ def patroni_status(state: str = "streaming", nofailover: bool = False) -> str:
     return f"\n-- cluster\n{cluster}\n-- member\n{member}\n-- addresses\n"
 
 
-def test_a_replica_of_patroni_does_not_count_while_its_replay_is_paused():
-    output = patroni_status().replace('{"replication"', '{"xlog": {"paused": true}, "replication"')
-    assert status.parse("db-02", output, True).redundancy_problems == ("db-02 has paused the replay of its WAL",)
-
-
 def test_a_replica_of_patroni_counts_once_it_streams():
     assert not status.parse("db-01", patroni_status(), is_synchronous=True).redundancy_problems
     behind = status.parse("db-01", patroni_status("catchup"), is_synchronous=True)

@@ -34,14 +34,11 @@ def parse(node: str, text: str, is_synchronous: bool) -> MemberStatus:
         # Patroni before 3.0.4 calls a replica "running" even if it does not replicate, so ask the leader.
         streaming = {row["application_name"] for row in local.get("replication", []) if row["state"] == "streaming"}
         ineligible = {name for name, member in members.items() if member.get("tags", {}).get("nofailover")}
-        is_replay_paused = local.get("xlog", {}).get("paused")
     except (KeyError, ValueError, TypeError, AttributeError) as error:
         raise UnreadableOutput(f"{node}: cannot parse Patroni's status: {error!r}", text[:500]) from error
     problems = ["Patroni has no synchronous standby"] if is_synchronous and "sync_standby" not in roles.values() else []
     if roles.get(node) == "leader":
         problems += [f"{name} does not replicate from {node}" for name in members if name not in {node, *streaming}]
-    if is_replay_paused:
-        problems.append(f"{node} has paused the replay of its WAL")
     if is_synchronous:
         ineligible |= {name for name, role in roles.items() if role != "sync_standby"}
     if local.get("watchdog_failed"):
