@@ -39,6 +39,9 @@ class FakeStack:
     def synchronous_replicas(self, primary: str) -> frozenset[str]:
         return frozenset()
 
+    def fencing_problems(self, state: ClusterState) -> list[str]:
+        return []
+
     def failover_obstacles(self, state: ClusterState) -> dict[str, str]:
         return self.obstacles
 

@@ -215,6 +215,13 @@ def test_an_overloaded_host_is_reported(cluster, monkeypatch, waited, is_reporte
     assert ("the host is overloaded" in caught.value.message) is is_reported
 
 
+def test_the_fence_devices_are_checked_after_a_command(cluster):
+    cluster.stack.fencing_problems = lambda state: ["no device answers"]
+    assert health_problems(cluster) == []
+    cluster.log.record("fault", None, "fault.begin", {"id": "1", "fault": "command", "targets": [], "params": {}})
+    assert health_problems(cluster) == ["no device answers"]
+
+
 def test_a_service_that_can_no_longer_fail_over(cluster):
     assert health_problems(cluster) == []
     cluster.stack.obstacles = {"web": "it is banned"}

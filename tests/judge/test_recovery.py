@@ -295,6 +295,12 @@ def test_downtime_that_good_replies_could_hide_on_real_guests(run, seconds, read
     assert (incident.seconds, incident.read_s) == pytest.approx((seconds, read_s), abs=0.1)
 
 
+@pytest.mark.parametrize("run", ["pm-03-stalls-1ms", "red-21-lag-excuses-timeout"])
+def test_a_second_fault_that_cost_nothing_excuses_nothing(run):
+    judgement = judged(run)
+    assert judgement.verdict is FAIL and "budget" in judgement.reason
+
+
 def test_a_bond_that_keeps_its_failed_leg_fails():
     judgement = judged("web-bond-a-bond-without-link-monitoring")
     assert judgement.verdict is FAIL and judgement.failovers[0].seconds == pytest.approx(14.8, abs=0.2)

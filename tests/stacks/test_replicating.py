@@ -4,11 +4,12 @@ from __future__ import annotations
 
 import base64
 import json
+import subprocess
 
 import pytest
 import yaml
 
-from fenceline.core.errors import UnreadableOutput
+from fenceline.core.errors import ClusterError, UnreadableOutput
 from fenceline.guest.seed import SeedDisk
 from fenceline.model.load import TopologyError, load_topology, load_with_overrides
 from fenceline.observe.guests import late_ns
@@ -179,6 +180,22 @@ def test_a_database_cannot_fail_over_if_its_vip_cannot_follow(topology, output):
     stack = make_stack(topology, dict.fromkeys(topology.nodes, session), "secret", lambda node: True)
     (reason,) = stack.failover_obstacles(stack.state()).values()
     assert "keepalived is not running" in reason
+
+
+def test_a_refused_switchover_says_why_and_keeps_the_priorities():
+    fakes = """sleep() { :; }
+    timeout() { case "$*" in *GET*) printf 'replica-priority\\n7\\n';; *SET*) echo "$*" >&2;; *) echo NOGOOD;; esac; }
+    """
+    stack, results = make_stack(SENTINEL, {}, "secret", lambda node: True), []
+
+    def command(arguments, node):
+        results.append(subprocess.run(["sh", "-c", fakes + arguments[-1]], capture_output=True, text=True, check=True))
+        return results[0].stdout
+
+    stack.command = command
+    with pytest.raises(ClusterError, match=r"refuses to switch over to .*: NOGOOD"):
+        stack._switch_over(*SENTINEL.cluster_nodes[:2])
+    assert [line.split()[-1] for line in results[0].stderr.splitlines()] == ["0", "7"]
 
 
 def test_the_synchronous_standby_is_the_last_replica():

@@ -11,6 +11,7 @@ from fenceline.core.errors import FailoverUnknown, FencelineError
 from fenceline.judge.timeline.resources import serves_clients
 from fenceline.machines.protocol import Power
 from fenceline.model.cluster_status import status_problems, unmanaged_problems
+from fenceline.model.event import is_event
 from fenceline.model.storage import storage_kinds_in
 from fenceline.stacks.state import ClusterState
 
@@ -56,9 +57,16 @@ def health_problems(cluster: ClusterHandle) -> list[str]:
         problems += cluster.register_clients.problems()
     try:
         # last, because they run commands on the members
-        return problems or cluster.stack.redundancy_problems() or _failover_problems(cluster, state)
+        problems = problems or cluster.stack.redundancy_problems() or _failover_problems(cluster, state)
+        return problems or _fencing_problems(cluster, state)
     except FencelineError as error:
         return [error.message]
+
+
+def _fencing_problems(cluster: ClusterHandle, state: ClusterState) -> list[str]:
+    """Check the fence devices if the scenario has run a command. Unlike other faults, that is never undone."""
+    has_run_command = any(map(is_event("fault.begin", fault="command"), cluster.log.events()))
+    return cluster.stack.fencing_problems(state) if has_run_command and cluster.topology.fencing.needs_network else []
 
 
 def _failover_problems(cluster: ClusterHandle, state: ClusterState) -> list[str]:

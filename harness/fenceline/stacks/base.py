@@ -72,6 +72,13 @@ class Stack(Protocol):
             FencelineError: If a member does not answer.
         """
 
+    def fencing_problems(self, state: ClusterState) -> list[str]:
+        """Query the fence devices, and return a problem for each service's node that no other member could fence.
+
+        Raises:
+            FencelineError: If a member does not answer.
+        """
+
     def synchronous_replicas(self, primary: str) -> frozenset[str]:
         """Return the replicas that the stack has chosen for the commits of ``primary`` to wait for.
 
@@ -238,6 +245,10 @@ class SessionStack(ABC):
     def failover_obstacles(self, state: ClusterState) -> dict[str, str]:
         """Return none, for a stack in which every member that is online can take over."""
         return {}
+
+    def fencing_problems(self, state: ClusterState) -> list[str]:
+        """Return none, for a stack that has no fence devices to query."""
+        return []
 
     def synchronous_replicas(self, primary: str) -> frozenset[str]:
         """Return none: most stacks treat all replicas alike."""

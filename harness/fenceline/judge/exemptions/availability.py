@@ -10,11 +10,13 @@ from fenceline.core.clock import SECOND
 from fenceline.judge.exemptions.registry import Exemption, exempt_times
 from fenceline.judge.timeline.events import Unclean
 from fenceline.judge.timeline.history import History, first, once_per_run
-from fenceline.judge.timeline.intervals import IntervalSet, Span
+from fenceline.judge.timeline.intervals import IntervalSet, Span, to_ns
+from fenceline.judge.timeline.membership import member_losses
 from fenceline.judge.timeline.observed_impact import Situation, situations
 from fenceline.judge.timeline.operations import fencing_attempts
 from fenceline.judge.timeline.outages import service_outages
 from fenceline.judge.timeline.ownership import interruptions_during
+from fenceline.judge.timeline.resource_actions import resource_actions, resource_names
 from fenceline.model.survivability import (
     Lack,
     affects_service,
@@ -46,7 +48,8 @@ _OBSTACLES = {
     Lack.NODE: Exemption(
         "no eligible node",
         "A service may be down while no node of its failover domain can run it.",
-        "Each node is off, is no quorate member, has a stale replica, or is made ineligible by a confirmed fault.",
+        "Each node is off, is no quorate member, has a stale replica, or is made ineligible by a confirmed fault. "
+        "The time that the cluster took to detect the failure is not exempt.",
     ),
     Lack.STORAGE_HOST: Exemption(
         "storage host unavailable",
@@ -101,7 +104,7 @@ def outage_exemptions(history: History, outage: Outage) -> list[ExemptionUse]:
             obstacle = UNMANAGED.over(
                 history, situation.span, _with_faults("it was unmanaged", situation), service=name
             )
-        uses += _once_needed(history, situation, obstacle)
+        uses += _after_detection(history, outage, _once_needed(history, situation, obstacle))
     refuted = _refuted(history, outage, uses)
     return [use for use in uses if use not in refuted]
 
@@ -142,3 +145,25 @@ def _once_needed(history: History, situation: Situation, uses: list[ExemptionUse
     attempts = (attempt for node in wanted for attempt in fencing_attempts(history, node) & [since])
     tried_ns = min((attempt.start_ns for attempt in attempts), default=since.start_ns)
     return [replace(use, start_ns=tried_ns) for use in uses if tried_ns < use.end_ns]
+
+
+def _after_detection(history: History, outage: Outage, uses: list[ExemptionUse]) -> list[ExemptionUse]:
+    """Return ``uses`` without the time in which the cluster was detecting the failure of the service's node.
+
+    An obstacle to a takeover costs nothing while the cluster waits for its member timeout or for a monitor.
+    """
+    if not uses or uses[0].name not in (_OBSTACLES[Lack.NODE].name, UNMANAGED.name):
+        return uses
+    topology, name, owner, span = history.topology, outage.service, outage.owner_before, history.span_of(outage)
+    losses = (loss.seen for loss in member_losses(history) if loss.lost == owner and loss.seen.t_ns in span)
+    failures = resource_actions(history, "monitor.failed", owner, resource_names(topology, [name]), span)
+    waits = [(event.t_ns, topology.stack.detection_s) for event in losses]
+    if uses[0].name != UNMANAGED.name:  # maintenance mode suspends the monitors
+        waits += [(event.t_ns, topology.stack.monitor_s(topology, name)) for event in failures]
+    detected_ns = span.start_ns + sum(to_ns(phase.seconds) for phase in outage.phases if phase.name == "detect")
+    detecting = [Span(ns - to_ns(timeout_s), ns) & Span(end_ns=detected_ns) for ns, timeout_s in sorted(waits)[:1]]
+    return [
+        replace(use, start_ns=part.start_ns, end_ns=part.end_ns)
+        for use in uses
+        for part in exempt_times([use]) - detecting
+    ]

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import cast
 
-from fenceline.core.errors import UnreadableOutput
+from fenceline.core.errors import ClusterError, UnreadableOutput
 from fenceline.guest.seed import SeedDisk
 from fenceline.model.topology import Topology
 from fenceline.stacks.replicating import MemberStatus, ReplicatingStack, member_address
@@ -54,16 +54,16 @@ class SentinelStack(ReplicatingStack):
         """Force a failover. Sentinel takes no target, so the other replicas get the priority 0 until it has chosen."""
         (service,) = self.topology.services.values()
         others = [node for node in self.topology.cluster_nodes if node not in (primary, target)]
-        servers = " ".join(member_address(self.topology, node) for node in others)
-        set_priority = (
-            f"for host in {servers}; do timeout 2 redis-cli -h $host -p {service.port} CONFIG SET replica-priority"
+        servers = [f"timeout 2 redis-cli -h {member_address(self.topology, node)} -p {service.port}" for node in others]
+        restore = "".join(
+            f"{cli} CONFIG SET replica-priority $({cli} CONFIG GET replica-priority | tail -n 1); " for cli in servers
         )
+        exclude = "".join(f"{cli} CONFIG SET replica-priority 0; " for cli in servers)
         # Sentinel reads the priorities every 10 s.
-        script = (
-            f"trap '{set_priority} 100; done' EXIT; {set_priority} 0; done; sleep 11; "
-            f"{_CLI} failover {MASTER_NAME} | grep -x OK && sleep 3"
-        )
-        self.command(["sh", "-c", script], primary)
+        script = f'trap "{restore}" EXIT; {exclude}sleep 11; echo "reply $({_CLI} failover {MASTER_NAME})"; sleep 3'
+        reply = self.command(["sh", "-c", script], primary).partition("reply ")[2].partition("\n")[0]
+        if reply != "OK":
+            raise ClusterError(f"Sentinel refuses to switch over to {target}: {reply or 'no reply'}")
 
 
 def redis_conf(topology: Topology, node: str) -> str:
