@@ -368,3 +368,17 @@ def test_a_scaled_run_is_not_in_the_series_of_unscaled_runs(tmp_path):
         assert history.record_run(db, plain) and history.record_run(db, scaled)
         drivers = [row[0] for row in db.execute("SELECT driver FROM run ORDER BY driver")]
     assert drivers == ["libvirt", "libvirt at time scale 5"]
+
+
+def test_the_slowest_service_does_not_hide_that_another_became_slower(tmp_path):
+    def runs_with(seconds: float) -> list[history.Figures]:
+        for number in range(4):
+            make_run(tmp_path / str(seconds), number)
+        for path in (tmp_path / str(seconds)).glob("*/verdict.json"):
+            verdict = json.loads(path.read_text())
+            verdict["incidents"].append(verdict["incidents"][0] | {"service": "mail", "seconds": seconds})
+            path.write_text(json.dumps(verdict))
+        return history.load(tmp_path / str(seconds))
+
+    slower = [row.series.scenario for row in compare(runs_with(0.3), runs_with(2.7)) if row.outcome == "slower"]
+    assert slower == ["Power-off, service mail"]

@@ -10,6 +10,8 @@ what an operator notices. So "after" counts as slower (or faster) only if all of
 
 A median hides a slow minority. So "after" is also slower if significantly more of its runs are slow (Fisher's exact
 test), or if only "after" has a run whose service never returned. Such a run ranks above all others.
+
+The slowest service hides the others. So if several had incidents, each is compared too, with its share of ``alpha``.
 """
 
 from __future__ import annotations
@@ -19,7 +21,14 @@ from dataclasses import dataclass, replace
 from statistics import median
 
 from fenceline.report.history import Figures, Series, by_series, failover_times
-from fenceline.report.stats import Distribution, cliffs_delta, distribution, fisher_p_lower, rank_test
+from fenceline.report.stats import (
+    Distribution,
+    cliffs_delta,
+    distribution,
+    fisher_p_lower,
+    rank_test,
+    run_failover_time,
+)
 
 #: The default significance level of the rank test.
 ALPHA = 0.05
@@ -98,7 +107,18 @@ def compare(
                 changed=_changed_versions(old_runs[-1].versions, new_runs[-1].versions),
             )
         )
+        services = sorted({service for run in (*old_runs, *new_runs) for service, _ in run.incidents})
+        for service in services if len(services) > 1 else ():
+            named = replace(series, scenario=f"{series.scenario}, service {service}")
+            old_alone, new_alone = _of_service(old_runs, service), _of_service(new_runs, service)
+            comparisons.append(_compare_scenario(named, old_alone, new_alone, alpha / len(services), effect))
     return comparisons
+
+
+def _of_service(runs: list[Figures], service: str) -> list[Figures]:
+    """Return the measured ``runs`` with the failover time of ``service`` alone, and without phases."""
+    times = (([time for name, time in run.incidents if name == service], run) for run in _with_failover_time(runs))
+    return [replace(run, failover=run_failover_time(own, True), phases=()) for own, run in times]
 
 
 def _runs_with_newest_software(all_runs: Iterable[Figures], any_host: bool) -> dict[Series, tuple[list[Figures], int]]:

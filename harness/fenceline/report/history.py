@@ -90,7 +90,7 @@ class Figures:
     ``downtime_s`` is that of its longest incident, or 0 if it had none, and ``plus_minus`` is its error bound.
     ``phases`` holds (name, seconds) for that incident. ``failover`` is the result of ``run_failover_time``. ``begun``
     is the run's start time, and ``versions`` maps packages to versions. ``budget`` is the failover budget of that
-    incident's service, in seconds, if it was recorded.
+    incident's service, in seconds, if it was recorded. ``incidents`` holds (service, downtime) for all incidents.
     """
 
     series: Series
@@ -105,6 +105,7 @@ class Figures:
     versions: dict[str, Any]
     failover: Duration | None
     budget: float | None = None
+    incidents: tuple[tuple[str, Duration], ...] = ()
 
 
 class _SoftwareNames:
@@ -292,9 +293,10 @@ def record_new_runs(db: sqlite3.Connection, base: Path | str) -> int:
 def runs(db: sqlite3.Connection) -> list[Figures]:
     """Return all runs, oldest first."""
     phases, failovers = {}, defaultdict(list)
-    for run, raw, downtime_s, finished in db.execute("SELECT run, phases, seconds, finished FROM outage ORDER BY 1, 3"):
+    rows = db.execute("SELECT run, service, phases, seconds, finished FROM outage ORDER BY run, seconds")
+    for run, service, raw, downtime_s, finished in rows:
         phases[run] = tuple((name, seconds) for name, seconds, _ in json.loads(raw))  # the longest incident comes last
-        failovers[run].append(Duration(downtime_s, bool(finished)))
+        failovers[run].append((service, Duration(downtime_s, bool(finished))))
     budgets = dict(db.execute("SELECT run, seconds FROM budget"))
     names = _SoftwareNames()
     # Virtual time is the same on every host.
@@ -317,8 +319,9 @@ def runs(db: sqlite3.Connection) -> list[Figures]:
             phases.get(run_id, ()),
             host,
             json.loads(versions),
-            run_failover_time(failovers[run_id], verdict == Verdict.PASS),
+            run_failover_time([time for _, time in failovers[run_id]], verdict == Verdict.PASS),
             budgets.get(run_id),
+            tuple(failovers[run_id]),
         )
         for (
             run_id,
