@@ -41,10 +41,11 @@ Feature: Virtual machines as cluster resources
     And no acknowledged record of "guest-1" is lost
     And the VIP never had two owners
 
+    # Both migrations are one incident. In each, a write may wait a second for TCP to repeat a lost packet.
     @virtual
     Examples:
       | seconds |
-      | 1       |
+      | 3       |
 
     # An emulated machine shares its host's only CPU with the resource agents, which causes outages of 4 to 8 s.
     @uml

@@ -216,10 +216,12 @@ def test_an_overloaded_host_is_reported(cluster, monkeypatch, waited, is_reporte
 
 
 def test_the_fence_devices_are_checked_after_a_command(cluster):
-    cluster.stack.fencing_problems = lambda state: ["no device answers"]
+    cluster.stack.query_fence_devices = lambda node: True
     assert health_problems(cluster) == []
     cluster.log.record("fault", None, "fault.begin", {"id": "1", "fault": "command", "targets": [], "params": {}})
-    assert health_problems(cluster) == ["no device answers"]
+    assert health_problems(cluster) == ["rs-01 could not be fenced: no other member reaches its BMC"]
+    cluster.stack.query_fence_devices = lambda node: cluster.log.record("bmc", node, "bmc.done", {"ok": True})
+    assert health_problems(cluster) == []
 
 
 def test_a_service_that_can_no_longer_fail_over(cluster):

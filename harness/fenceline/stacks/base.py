@@ -72,8 +72,8 @@ class Stack(Protocol):
             FencelineError: If a member does not answer.
         """
 
-    def fencing_problems(self, state: ClusterState) -> list[str]:
-        """Query the fence devices, and return a problem for each service's node that no other member could fence.
+    def query_fence_devices(self, target: str) -> bool:
+        """Make the other members query the fence devices of ``target``. Return whether the stack can do that.
 
         Raises:
             FencelineError: If a member does not answer.
@@ -246,9 +246,9 @@ class SessionStack(ABC):
         """Return none, for a stack in which every member that is online can take over."""
         return {}
 
-    def fencing_problems(self, state: ClusterState) -> list[str]:
-        """Return none, for a stack that has no fence devices to query."""
-        return []
+    def query_fence_devices(self, target: str) -> bool:
+        """Do nothing, for a stack that has no command for it."""
+        return False
 
     def synchronous_replicas(self, primary: str) -> frozenset[str]:
         """Return none: most stacks treat all replicas alike."""
