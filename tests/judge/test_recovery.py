@@ -328,3 +328,16 @@ def test_a_controller_that_blocks_on_a_dead_remote_node_fails():
 @pytest.mark.xfail(strict=True, raises=AssertionError, reason="replication-lag also hides the primary from Sentinel")
 def test_sentinels_may_fail_over_when_most_of_them_cannot_reach_the_primary():
     assert judged("red-08-redis-rpo").verdict is PASS
+
+
+@pytest.mark.xfail(strict=True, raises=AssertionError, reason="a false alarm in chaos; see nightly/results.md")
+@pytest.mark.parametrize(
+    ("run", "invariant"),
+    [
+        pytest.param("kvm-ocfs2-*-58385d", "fenced only for cause", id="a partition while both nodes are stopping"),
+        pytest.param("gfs2-iscsi-*-bd7f73", "liveness at the end", id="a cluster file system on a slow link"),
+        pytest.param("web-remote-*-43855f", "moved only for cause", id="a remote node loses its last member"),
+    ],
+)
+def test_the_cluster_is_not_blamed_for_what_the_faults_explain(run, invariant):
+    assert invariant not in {result.check for result in judged(run).results if result.verdict is FAIL}
