@@ -2,6 +2,8 @@
 
 import pytest
 
+from fenceline.config.convert.cluster_conf_cib import untranslated_attributes
+from fenceline.config.formats.xml_tree import Element
 from fenceline.core.errors import FencelineError
 from tests.importers.files import DATA, imported, line_of, source
 
@@ -210,3 +212,8 @@ def test_settings_that_the_translation_adds_get_no_notes():
     _, draft = imported("cluster.conf")
     added = ("timeout", "migration-threshold", "stickiness", "on-fail")
     assert [note for note in draft.notes if any(setting in note for setting in added)] == []
+
+
+def test_the_connection_settings_of_a_device_are_not_reported_as_untranslated():
+    device = Element("device", {"name": "bmc", "ipaddr": "192.0.2.1", "login": "admin", "colour": "red"}, 1)
+    assert list(untranslated_attributes(device)) == [(device, ["colour=red"])]
