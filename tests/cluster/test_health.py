@@ -224,6 +224,14 @@ def test_the_fence_devices_are_checked_after_a_command(cluster):
     assert health_problems(cluster) == []
 
 
+@pytest.mark.xfail(strict=True, raises=AssertionError, reason="only a BMC that every fencing level needs is queried")
+def test_other_fence_devices_are_checked_too(cluster, monkeypatch):
+    monkeypatch.setattr(type(cluster.topology.fencing), "effective_levels", (("virsh",),))
+    cluster.stack.query_fence_devices = lambda node: True
+    cluster.log.record("fault", None, "fault.begin", {"id": "1", "fault": "command", "targets": [], "params": {}})
+    assert health_problems(cluster)
+
+
 def test_a_service_that_can_no_longer_fail_over(cluster):
     assert health_problems(cluster) == []
     cluster.stack.obstacles = {"web": "it is banned"}

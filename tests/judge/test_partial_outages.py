@@ -19,7 +19,7 @@ PASS, FAIL = Verdict.PASS, Verdict.FAIL
         ("the dead server is detected in time", 13, 2, Impact(lost=frozenset({"real"})), PASS),
         ("one in a hundred fails", 40, 100, Impact(lost=frozenset({"real"})), PASS),
         ("the service's network loses packets", 40, 2, services_slowed(["web"], 0.3), PASS),
-        ("its packets are too little late to fail half", 40, 2, services_slowed(["web"], 0.005), FAIL),
+        ("the delay is too small to explain it", 40, 2, services_slowed(["web"], 0.005), FAIL),
         ("only the standby's link does", 40, 2, services_slowed(["web"], 0.3, B), FAIL),
         ("a fault slows the cluster", 40, 2, Impact(slower_s=0.3), Verdict.UNKNOWN),
         ("the service stays on an overloaded node", 40, 2, Impact(victims=frozenset({A})), FAIL),

@@ -9,7 +9,7 @@ import subprocess
 import pytest
 import yaml
 
-from fenceline.core.errors import ClusterError, UnreadableOutput
+from fenceline.core.errors import ClusterError, CommandIgnored, UnreadableOutput
 from fenceline.guest.seed import SeedDisk
 from fenceline.model.load import TopologyError, load_topology, load_with_overrides
 from fenceline.observe.guests import late_ns
@@ -196,6 +196,14 @@ def test_a_refused_switchover_says_why_and_keeps_the_priorities():
     with pytest.raises(ClusterError, match=r"refuses to switch over to .*: NOGOOD"):
         stack._switch_over(*SENTINEL.cluster_nodes[:2])
     assert [line.split()[-1] for line in results[0].stderr.splitlines()] == ["0", "7"]
+
+
+@pytest.mark.xfail(strict=True, raises=ClusterError, reason="a refused switchover is INVALID instead of FAIL")
+def test_a_refused_switchover_counts_against_the_cluster():
+    stack = make_stack(SENTINEL, {}, "secret", lambda node: True)
+    stack.command = lambda arguments, node: "reply NOGOODSLAVE No suitable replica to promote"
+    with pytest.raises(CommandIgnored):
+        stack._switch_over(*SENTINEL.cluster_nodes[:2])
 
 
 def test_the_synchronous_standby_is_the_last_replica():

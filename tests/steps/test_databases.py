@@ -37,6 +37,16 @@ def test_a_promotion_is_an_acknowledged_write_through_the_vip(context, operate):
     green(databases.is_promoted, context, B, "60")
 
 
+@pytest.mark.xfail(strict=True, raises=pytest.fail.Exception, reason="any new write counts as the promotion")
+def test_a_promotion_before_the_fault_does_not_count(context, operate):
+    operate("rs-02", "write", 1)
+    context.clock.sleep(0.001)
+    context.moments.mark_fault()
+    context.clock.sleep(0.001)
+    operate("rs-02", "write", 2)
+    red(databases.a_replica_is_promoted, context, "1")
+
+
 def test_a_replica_follows_when_it_returns_a_new_write_of_another_node(context, operate):
     operate("rs-01", "write", 1, sent_ago=2)
     operate("rs-02", "write", 2)

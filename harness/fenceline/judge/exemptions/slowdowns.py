@@ -36,7 +36,7 @@ DEGRADED_BY_FAULT = Exemption(
 )
 #: A service without a good reply for longer has stalled. Lost packets explain less: ARP tries for three seconds.
 _STALLED_NS = 5 * SECOND
-#: A disk that adds this much to a takeover may make every write time out: one needs up to a tenth of the round trips.
+#: If a slow disk adds this much to a takeover, writes may time out too. A write needs a tenth as many round trips.
 _STALLING_DELAY_S = 30.0
 
 
