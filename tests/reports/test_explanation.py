@@ -47,7 +47,7 @@ def double_mount() -> Log:
 
 def texts(run: RunRecord) -> list[str]:
     account = explain(run)
-    return [*(f"{link.stage}: {link.text}" for link in account.links), *account.remarks]
+    return [*(f"{link.stage}: {link.text}" for link in account.links), *account.opening]
 
 
 def test_a_double_mount_is_traced_from_the_fault(tmp_path):

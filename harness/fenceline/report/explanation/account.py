@@ -41,10 +41,10 @@ _REPORT_DELAY_NS = SECOND // 2
 
 @dataclass(frozen=True, slots=True)
 class Account:
-    """The ``links`` in time order with the violations last, and ``remarks`` on the whole."""
+    """The ``links`` in time order with the violations last, and ``opening`` on the whole."""
 
     links: tuple[Link, ...] = ()
-    remarks: tuple[str, ...] = ()
+    opening: tuple[str, ...] = ()
 
 
 def explain(run: RunRecord) -> Account:
@@ -66,8 +66,8 @@ def explain(run: RunRecord) -> Account:
     links = sorted([*(link for record in faults for link in _fault_links(record, span)), *reactions], key=_time)
     links += [Link(result.at_ns or end_ns, VIOLATION, violation_text(result)) for result in violated[:MAX_VIOLATIONS]]
     slow = _slow_operations(run, incident) if incident else ""
-    remarks = _gaps(run, Span(start_ns, end_ns), faults, reactions, is_explained=bool(slow or not violated)), slow
-    return Account(tuple(links), tuple(filter(None, remarks)))
+    opening = _gaps(run, Span(start_ns, end_ns), faults, reactions, is_explained=bool(slow or not violated)), slow
+    return Account(tuple(links), tuple(filter(None, opening)))
 
 
 def _time(link: Link) -> tuple[int, int]:

@@ -39,4 +39,4 @@ def account_text(run: RunRecord, account: Account) -> str:
         )
         if link.log_line:
             lines.append(f"{indent}| {textwrap.shorten(unwrapped(link.log_line), _MAX_LOG_LINE_LENGTH)}")
-    return "\n".join([*lines, *(f"  {unwrapped(remark)}" for remark in account.remarks)])
+    return "\n".join([*lines, *(f"  {unwrapped(remark)}" for remark in account.opening)])
