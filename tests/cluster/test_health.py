@@ -61,18 +61,23 @@ def test_a_machine_that_its_fencing_has_switched_on_again(cluster):
 
 
 @pytest.mark.parametrize(
-    "quorum",
+    ("quorum", "problem"),
     [
-        None,
-        {"quorate": False, "members": ["rs-01", "rs-02"]},
-        {"quorate": True, "members": ["rs-02"]},
-        {"quorate": True, "members": []},
-        {"quorate": True, "members": ["rs-01", "rs-02", "rs-03"]},
+        (None, "has not joined: its cluster software reports no membership"),
+        ({"quorate": True, "members": []}, "has not joined: its cluster software reports no membership"),
+        ({"quorate": False, "members": ["rs-01", "rs-02"]}, "has no quorum"),
+        ({"quorate": True, "members": ["rs-02"]}, "does not see rs-01"),
+        ({"quorate": True, "members": ["rs-01", "rs-02", "rs-03"]}, "has unexpected members: rs-03"),
     ],
 )
-def test_a_node_that_has_not_joined(cluster, quorum):
+def test_a_node_with_a_wrong_membership(cluster, quorum, problem):
     cluster.quorum["rs-02"] = quorum
-    assert health_problems(cluster) == ["rs-02 has not joined: its agent reports no quorum"]
+    assert health_problems(cluster) == [f"rs-02 {problem}"]
+
+
+def test_the_absent_node_is_named_before_the_survivor(cluster):
+    cluster.quorum |= {"rs-01": {"quorate": True, "members": ["rs-01"]}, "rs-02": None}
+    assert [problem[:18] for problem in health_problems(cluster)] == ["rs-02 has not join", "rs-01 does not see"]
 
 
 def test_a_cause_is_reported_without_its_effects(cluster):
@@ -81,7 +86,7 @@ def test_a_cause_is_reported_without_its_effects(cluster):
     cluster.answering["web"] = False
     assert health_problems(cluster) == ["rs-01 is off"]
     cluster.machines["rs-01"].state = Power.ON
-    assert health_problems(cluster) == ["rs-02 has not joined: its agent reports no quorum"]
+    assert health_problems(cluster) == ["rs-02 has not joined: its cluster software reports no membership"]
 
 
 def test_a_cluster_that_does_not_report_its_state(cluster):

@@ -343,7 +343,10 @@ def test_healing_by_a_cluster_command_waits_for_a_member(healthy, after, is_reco
 @pytest.mark.parametrize(
     ("damage", "expected"),
     [
-        (lambda cluster: cluster.quorum.update({B: None}), "rs-02 has not joined: its agent reports no quorum"),
+        (
+            lambda cluster: cluster.quorum.update({B: None}),
+            "rs-02 has not joined: its cluster software reports no membership",
+        ),
         (lambda cluster: cluster.answering.update(web=False), "web does not answer on its VIP"),
         (lambda cluster: setattr(cluster.stack, "broken", ClusterError("no member reports")), "no member reports"),
     ],

@@ -93,7 +93,7 @@ def test_properties():
 
 def test_each_node_has_a_fence_device_that_is_banned_from_it(web):
     root = cib(web)
-    for node, address, delay in (("rs-01", "10.71.4.111", None), ("rs-02", "10.71.4.112", "4s")):
+    for node, address, delay in (("rs-01", "10.71.4.111", None), ("rs-02", "10.71.4.112", "rs-02:4s")):
         device = primitive(root, f"fence-{node}")
         assert (device.get("class"), device.get("type")) == ("stonith", "fence_ipmilan")
         values = pairs(device.find("instance_attributes"))

@@ -80,7 +80,7 @@ def test_sbd_as_the_second_level():
     root = changed(**changes, **SBD_DISK)
     assert levels(root)["rs-01", "2"] == "fence-sbd" and primitive(root, "fence-sbd").get("type") == "external/sbd"
     first = pairs(primitive(root, "fence-rs-02"))
-    assert (first["pcmk_delay_base"], first["pcmk_delay_max"]) == ("3s", "2s")
+    assert (first["pcmk_delay_base"], first["pcmk_delay_max"]) == ("rs-02:3s", "2s")
     assert not {"pcmk_delay_base", "pcmk_delay_max"} & set(pairs(primitive(root, "fence-sbd"))), "only the first waits"
 
 

@@ -30,11 +30,7 @@ def health_problems(cluster: ClusterHandle) -> list[str]:
     ]
     if problems:
         return problems
-    problems += [
-        f"{node} has not joined: its agent reports no quorum"
-        for node in cluster.topology.cluster_nodes
-        if not is_quorate_and_complete(cluster, node)
-    ]
+    problems += _membership_problems(cluster)
     if problems:
         return problems
     try:
@@ -100,6 +96,22 @@ def is_quorate_and_complete(cluster: ClusterHandle, node: str) -> bool:
     """Return whether Fenceline's guest agent on ``node`` reports that the node has quorum and sees every member."""
     quorum = cluster.agents.quorum_of(node)
     return quorum is not None and quorum["quorate"] and set(quorum["members"]) == cluster.stack.members_seen_by(node)
+
+
+def _membership_problems(cluster: ClusterHandle) -> list[str]:
+    """Return the nodes without quorum, and then those that have quorum but miss a member."""
+    outside, incomplete = [], []
+    for node in cluster.topology.cluster_nodes:
+        quorum, expected = cluster.agents.quorum_of(node), cluster.stack.members_seen_by(node)
+        if quorum is None or not quorum["members"]:
+            outside.append(f"{node} has not joined: its cluster software reports no membership")
+        elif not quorum["quorate"]:
+            outside.append(f"{node} has no quorum")
+        elif missing := expected - set(quorum["members"]):
+            incomplete.append(f"{node} does not see {', '.join(sorted(missing))}")
+        elif strangers := set(quorum["members"]) - expected:
+            incomplete.append(f"{node} has unexpected members: {', '.join(sorted(strangers))}")
+    return outside + incomplete
 
 
 def state_problems(cluster: ClusterHandle, state: ClusterState) -> list[str]:

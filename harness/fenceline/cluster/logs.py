@@ -4,14 +4,24 @@ from __future__ import annotations
 
 import contextlib
 import os
+import shlex
 from pathlib import Path
 from typing import Any
 
 from fenceline.core.errors import FencelineError
 from fenceline.core.paths import create_file
+from fenceline.model.node_logs import LIVE, SETTINGS_FILE
 from fenceline.observe.node_logs import CLUSTER_FOLDER
 
 _DUMP_TIMEOUT_S, _MAX_DUMP_ATTEMPTS = 3, 3
+#: Prints the lines of the configuration files, without comments. An explanation quotes them, because a scenario or a
+#: user's set-up may have changed what the topology says.
+_PRINT_FILES = (
+    "find /etc -maxdepth 4 -type f -size -128k -regextype egrep "
+    r"-regex '.*\.(conf|cnf|cf|cfg|ya?ml|res|service)|/etc/(default/.*|fstab|exports)' "
+    r"-exec grep -HIvE '^\s*([#;]|$)' {} +"
+)
+_WITHOUT_SECRETS = "grep -aviE 'pass|secret|auth' | head -c 500000"
 
 
 class GuestLogs:
@@ -47,7 +57,7 @@ class GuestLogs:
                 return
 
     def collect(self, folder: Path) -> None:
-        """Copy the guests' cluster logs into ``folder``/NODE/. If that fails for a node, missing.txt there says why.
+        """Copy the guests' logs and settings into ``folder``/NODE/. If that fails, missing.txt there says why.
 
         If the folder cannot be written, only a progress message is shown, so that the run still gets its verdict.
         """
@@ -75,5 +85,8 @@ class GuestLogs:
                     "journalctl -b --no-pager -o short-monotonic | tail -n 3000", within=20, check=False
                 )
                 (target / "journal.txt").write_text(journal.out)
+                live = shlex.quote(cluster.topology.stack.log_format.live_settings)
+                command = f"({_PRINT_FILES}; timeout 5 sh -c {live} | sed s/^/{LIVE}:/) | {_WITHOUT_SECRETS}"
+                (target / SETTINGS_FILE).write_text(cluster.log.mask(session.run(command, within=20, check=False).out))
             except FencelineError as error:
                 (target / "missing.txt").write_text(f"{error}\n")

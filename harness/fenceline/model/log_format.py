@@ -47,6 +47,7 @@ class LogFormat:
         omitted: Matches the lines that are too bulky to be streamed.
         saved_files: {folder in the guests: pattern of file names} for files that are saved whenever they are written.
         dump: (file name, command) for printing the cluster's configuration and status, or None.
+        live_settings: A shell command that prints the settings that may differ from the files in /etc, one in a line.
     """
 
     files: tuple[str, ...] = ()
@@ -55,6 +56,7 @@ class LogFormat:
     omitted: str = ""
     saved_files: Mapping[str, str] = field(default_factory=dict)
     dump: tuple[str, tuple[str, ...]] | None = None
+    live_settings: str = ":"
 
     def parse(self, file: str, line: str) -> ParsedLine:
         """Split ``line`` of ``file``. A line of an unknown form is kept whole, with the file's name as its source."""

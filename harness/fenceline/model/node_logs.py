@@ -19,6 +19,10 @@ from fenceline.model.run_folder import MAX_EVENT_LOG_BYTES, run_file
 
 #: The file to which lines are written during a run, and the file that replaces it at the end.
 OPEN_FILE, FILE = "logs.jsonl", "logs.jsonl.gz"
+#: The file in logs/NODE with the lines of that node's configuration, each as "PATH:TEXT".
+SETTINGS_FILE = "settings.txt"
+#: The PATH of a setting that the running software reported.
+LIVE = "live"
 MAX_LINES, _MAX_LINE_BYTES = 500_000, 16 * 1024
 
 

@@ -150,7 +150,8 @@ def _per_node_devices(topology: Topology, node: str, password: str) -> Iterator[
 def _node_delay_parameters(topology: Topology, node: str, device: str) -> dict[str, str]:
     """Return the delay parameters of the device that fences ``node``. Only first-level devices have a delay."""
     fencing = topology.fencing
-    base = {"pcmk_delay_base": format_duration(fencing.delay[node])} if node in fencing.delay else {}
+    # Pacemaker 2.1 logs an error for a delay without a node's name, although it then applies it.
+    base = {"pcmk_delay_base": f"{node}:{format_duration(fencing.delay[node])}"} if node in fencing.delay else {}
     return (base if device in fencing.effective_levels[0] else {}) | _random_delay_parameters(topology, device)
 
 

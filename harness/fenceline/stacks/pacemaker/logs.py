@@ -45,4 +45,5 @@ LOG_FORMAT = LogFormat(
     omitted=r"pacemaker-based *\[\d+\] \(\w+\)\s+info:",
     saved_files={"/var/lib/pacemaker/pengine": r"pe-(?:input|warn|error)-\d{1,9}\.bz2"},
     dump=("cib.xml", ("cibadmin", "--query")),
+    live_settings="corosync-cmapctl runtime.config.totem. | sed 's/^runtime.config.totem.//; s/ (.*) =//'",
 )

@@ -28,7 +28,13 @@ class PatroniSettings(ReplicatingStackModel):
     base_units: ClassVar[tuple[str, ...]] = ("etcd", "patroni")
     first_process: ClassVar[str] = "patroni"
     log_format: ClassVar[LogFormat] = LogFormat(
-        files=(LOG,), prefixes=(r"[\d-]+ [\d:,]+ (?P<level>[A-Z]+):",), omitted="INFO: no action"
+        files=(LOG,),
+        prefixes=(r"[\d-]+ [\d:,]+ (?P<level>[A-Z]+):",),
+        omitted="INFO: no action",
+        live_settings=(
+            "curl -sm 2 localhost:8008/config | tr '{,}' '\\n'; echo; psql -XAtF ' ' -U postgres "
+            "-c \"SELECT name, current_setting(name) FROM pg_settings WHERE source <> 'default'\""
+        ),
     )
     membership: ClassVar[Path] = Path(__file__).with_name("membership.py")
     packages: ClassVar[frozenset[str]] = frozenset({"patroni", "etcd-server"})

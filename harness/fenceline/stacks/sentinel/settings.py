@@ -29,7 +29,11 @@ class SentinelSettings(ReplicatingStackModel):
     known_daemons: ClassVar[Mapping[str, str]] = {"redis-sentinel": "redis-sentinel"}
     base_units: ClassVar[tuple[str, ...]] = ("redis-server", "redis-sentinel")
     first_process: ClassVar[str] = "redis-sentinel"
-    log_format: ClassVar[LogFormat] = LogFormat(files=LOGS, prefixes=(r"\d+:\w \d+ \w+ \d+ [\d:.]+ [.*#-]",))
+    log_format: ClassVar[LogFormat] = LogFormat(
+        files=LOGS,
+        prefixes=(r"\d+:\w \d+ \w+ \d+ [\d:.]+ [.*#-]",),
+        live_settings="redis-cli CONFIG GET '*' | paste -d ' ' - -",
+    )
     membership: ClassVar[Path] = Path(__file__).with_name("membership.py")
 
     kind: Literal["sentinel"]
