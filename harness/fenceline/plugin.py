@@ -20,6 +20,7 @@ from _pytest.runner import runtestprotocol
 from fenceline.attach import EXPERIMENTAL
 from fenceline.core import trust
 from fenceline.core.aliases import TAGS
+from fenceline.core.build import begin_session
 from fenceline.core.disk_space import (
     DiskFullError,
     is_caused_by_full_disk,
@@ -116,6 +117,7 @@ def pytest_configure(config: pytest.Config) -> None:
     _check_attach_options(config)
     option_gates(config)  # report a malformed one now
     if not hasattr(config, "workerinput"):
+        begin_session()
         config.pluginmanager.register(GateChecker(), "fenceline-gates")
     if _remote_target(config):
         _configure_remote_runs(config)

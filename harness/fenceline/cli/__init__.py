@@ -14,6 +14,7 @@ from importlib.metadata import version
 from fenceline.cli.arguments import adopt, chaos, cluster, host, runs
 from fenceline.cli.arguments.base import Commands, GroupedHelp, Parser
 from fenceline.core import trust
+from fenceline.core.build import begin_session
 from fenceline.core.distribution import DISTRIBUTION
 from fenceline.core.errors import FencelineError
 from fenceline.core.terminal import printable_output
@@ -72,6 +73,7 @@ def main(argv: Sequence[str] | None = None) -> int:
     try:
         args = make_parser().parse_args(argv)  # This loads the plug-ins, for their drivers.
         trust.grant_options(args)
+        begin_session()
         makes_network = getattr(args, "makes_network", False) and not getattr(args, "live", False)
         if makes_network or getattr(args, "needs_supported_host", False):
             require_supported_host()

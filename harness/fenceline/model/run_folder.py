@@ -61,6 +61,8 @@ class _Facts(BaseModel):
     driver_used: str | None = None  # the actual driver; ``driver`` is the requested one, which may be "auto"
     time_scale: float = Field(1.0, ge=1)  # how long one second of the run lasted
     begun: str = ""  # the start time, in ISO format
+    build: str = ""  # see ``fenceline.core.build``
+    build_number: str = ""
     host: str = ""
     host_kernel: str = ""
     code: str = ""  # the hash of Fenceline's code

@@ -20,6 +20,7 @@ from collections.abc import Iterable
 from dataclasses import dataclass, replace
 from statistics import median
 
+from fenceline.report.changes import software_changes
 from fenceline.report.history import Figures, Series, by_series, failover_times
 from fenceline.report.stats import (
     Distribution,
@@ -27,7 +28,6 @@ from fenceline.report.stats import (
     distribution,
     fisher_p_lower,
     rank_test,
-    run_failover_time,
 )
 
 #: The default significance level of the rank test.
@@ -104,21 +104,15 @@ def compare(
             replace(
                 _compare_scenario(series, old_runs, new_runs, alpha, effect),
                 left_out=(ignored_before, ignored_after),
-                changed=_changed_versions(old_runs[-1].versions, new_runs[-1].versions),
+                changed=tuple(map(str, software_changes(old_runs[-1].versions, new_runs[-1].versions))),
             )
         )
-        services = sorted({service for run in (*old_runs, *new_runs) for service, _ in run.incidents})
+        services = sorted({incident.service for run in (*old_runs, *new_runs) for incident in run.incidents})
         for service in services if len(services) > 1 else ():
             named = replace(series, scenario=f"{series.scenario}, service {service}")
-            old_alone, new_alone = _of_service(old_runs, service), _of_service(new_runs, service)
+            old_alone, new_alone = ([run.of_service(service) for run in runs] for runs in (old_runs, new_runs))
             comparisons.append(_compare_scenario(named, old_alone, new_alone, alpha / len(services), effect))
     return comparisons
-
-
-def _of_service(runs: list[Figures], service: str) -> list[Figures]:
-    """Return the measured ``runs`` with the failover time of ``service`` alone, and without phases."""
-    times = (([time for name, time in run.incidents if name == service], run) for run in _with_failover_time(runs))
-    return [replace(run, failover=run_failover_time(own, True), phases=()) for own, run in times]
 
 
 def _runs_with_newest_software(all_runs: Iterable[Figures], any_host: bool) -> dict[Series, tuple[list[Figures], int]]:
@@ -133,15 +127,6 @@ def _runs_with_newest_software(all_runs: Iterable[Figures], any_host: bool) -> d
         kept = [run for run in runs if run.series.software == newest_software]
         chosen[key] = kept, len(runs) - len(kept)
     return chosen
-
-
-def _changed_versions(old: dict[str, object], new: dict[str, object]) -> tuple[str, ...]:
-    """Describe the packages whose versions differ. The entry "image" is the guest image's hash, and no package."""
-    return tuple(
-        f"{name} {old[name]} -> {new[name]}"
-        for name in sorted(old.keys() & new.keys())
-        if name != "image" and old[name] != new[name]
-    )
 
 
 def _compare_scenario(
@@ -180,10 +165,10 @@ def _compare_scenario(
         outcome = "faster"
     else:
         return replace(comparison, p_slower=p_slower, outcome="same")
-    return replace(comparison, p_slower=p_slower, outcome=outcome, phases=_changed_phases(old_runs, new_runs, error_s))
+    return replace(comparison, p_slower=p_slower, outcome=outcome, phases=changed_phases(old_runs, new_runs, error_s))
 
 
-def _changed_phases(
+def changed_phases(
     old_runs: list[Figures], new_runs: list[Figures], error_s: float
 ) -> tuple[tuple[str, float, float], ...]:
     """Return the phases whose median changed by more than ``error_s``. A missing phase counts as zero seconds."""

@@ -10,13 +10,16 @@ from __future__ import annotations
 import hashlib
 import json
 import os
+import re
 import sqlite3
 from collections import defaultdict
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterable, Iterator, Mapping
 from contextlib import closing, contextmanager, suppress
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
+from enum import StrEnum
+from functools import lru_cache
 from pathlib import Path
-from typing import Any
+from typing import Any, NamedTuple
 
 import yaml
 
@@ -33,6 +36,7 @@ from fenceline.model.run_folder import (
 )
 from fenceline.model.units import parse_duration
 from fenceline.model.verdict import Verdict, time_scale_text
+from fenceline.report.changes import flat_settings
 from fenceline.report.stats import Duration, run_failover_time
 
 NAME = "history.sqlite"
@@ -49,6 +53,11 @@ CREATE TABLE IF NOT EXISTS outage (
     seconds REAL NOT NULL, plus_minus REAL NOT NULL, finished INTEGER NOT NULL, phases TEXT NOT NULL,
     PRIMARY KEY (run, number));
 CREATE TABLE IF NOT EXISTS budget (run INTEGER PRIMARY KEY REFERENCES run(id) ON DELETE CASCADE, seconds REAL NOT NULL);
+CREATE TABLE IF NOT EXISTS build (
+    run INTEGER PRIMARY KEY REFERENCES run(id) ON DELETE CASCADE, build TEXT NOT NULL, build_number TEXT NOT NULL,
+    is_seeded INTEGER NOT NULL);
+CREATE TABLE IF NOT EXISTS settings (topology_key TEXT PRIMARY KEY, settings TEXT NOT NULL);
+CREATE TABLE IF NOT EXISTS accepted (name TEXT, begun TEXT, host TEXT, PRIMARY KEY (name, begun, host));
 CREATE INDEX IF NOT EXISTS run_key ON run (topology, scenario, driver, begun);
 """
 
@@ -77,10 +86,41 @@ class Series:
         """The same series without its software, for comparisons across versions."""
         return replace(self, software="")
 
-    def __str__(self) -> str:
+    @property
+    def has_driver(self) -> bool:
+        """Whether the runs got far enough to choose a driver."""
+        return self.driver != "auto"
+
+    @property
+    def is_scaled(self) -> bool:
+        """Whether a time scale follows the driver's name."""
+        return " " in self.driver
+
+    @property
+    def where(self) -> str:
+        """The topology, the driver and the host, as text."""
         where = ", ".join(filter(None, (self.topology, "virtual time" if self.is_virtual else self.driver, self.host)))
-        where += ", old definition of downtime" if self.has_old_definition else ""
-        return f"{self.scenario} ({where})" + (f" [{self.software}]" if self.software else "")
+        return where + (", old definition of downtime" if self.has_old_definition else "")
+
+    def __str__(self) -> str:
+        return f"{self.scenario} ({self.where})"
+
+
+class RunKind(StrEnum):
+    """A seeded defect is meant to do harm, and each chaos episode has other faults."""
+
+    SCENARIO = "scenario"
+    SEEDED_DEFECT = "seeded defect"
+    CHAOS = "chaos"
+
+
+class IncidentFigures(NamedTuple):
+    """One incident: its downtime, the error bound in seconds, and (name, seconds) for each phase."""
+
+    service: str
+    time: Duration
+    plus_minus: float
+    phases: tuple[tuple[str, float], ...]
 
 
 @dataclass(frozen=True, slots=True)
@@ -90,7 +130,9 @@ class Figures:
     ``downtime_s`` is that of its longest incident, or 0 if it had none, and ``plus_minus`` is its error bound.
     ``phases`` holds (name, seconds) for that incident. ``failover`` is the result of ``run_failover_time``. ``begun``
     is the run's start time, and ``versions`` maps packages to versions. ``budget`` is the failover budget of that
-    incident's service, in seconds, if it was recorded. ``incidents`` holds (service, downtime) for all incidents.
+    incident's service, in seconds, if it was recorded. ``incidents`` are sorted shortest first.
+    ``build`` and ``build_number`` are from ``build_facts``, and ``settings`` from ``flat_settings``; older histories
+    lack them. ``is_accepted`` marks the first run of a regression that the user has accepted.
     """
 
     series: Series
@@ -105,7 +147,27 @@ class Figures:
     versions: dict[str, Any]
     failover: Duration | None
     budget: float | None = None
-    incidents: tuple[tuple[str, Duration], ...] = ()
+    incidents: tuple[IncidentFigures, ...] = ()
+    build: str = ""
+    build_number: str = ""
+    kind: RunKind = RunKind.SCENARIO
+    settings: Mapping[str, str] = field(default_factory=dict)
+    is_accepted: bool = False
+
+    def of_service(self, service: str) -> Figures:
+        """Return the figures of ``service`` alone."""
+        own = tuple(incident for incident in self.incidents if incident.service == service)
+        longest = own[-1] if own else IncidentFigures(service, Duration(0.0), 0.0, ())
+        has_longest = bool(own) and longest is self.incidents[-1]
+        return replace(
+            self,
+            downtime_s=longest.time.seconds,
+            plus_minus=longest.plus_minus,
+            phases=longest.phases,
+            failover=run_failover_time([incident.time for incident in own], self.verdict == Verdict.PASS),
+            budget=self.budget if has_longest else _budget_s(self.settings, service),
+            incidents=own,
+        )
 
 
 class _SoftwareNames:
@@ -173,6 +235,7 @@ def _prepare(db: sqlite3.Connection) -> None:
         db.execute("DELETE FROM run WHERE id NOT IN (SELECT max(id) FROM run GROUP BY name, begun, host)")
 
 
+@lru_cache(maxsize=64)
 def topology_series_key(content: bytes) -> str:
     """Return the hash of the ``content`` of a run's topology.yaml. Renamed fields count by their old names."""
     with suppress(yaml.YAMLError, ValueError):
@@ -182,15 +245,17 @@ def topology_series_key(content: bytes) -> str:
     return hashlib.sha256(content).hexdigest()[:16]
 
 
-def record_run(db: sqlite3.Connection, folder: Path | str) -> bool:
+def record_run(db: sqlite3.Connection, folder: Path | str, build: Mapping[str, str] | None = None) -> bool:
     """Add the run in ``folder``, replacing any record of it or of a copy. Return whether it was new.
+
+    ``build`` overrides the ``build_facts`` of the run, which another host may have run for this build.
 
     Raises:
         NoRunFolder: If the folder is not a finished run.
     """
     folder = Path(folder).resolve()
     try:
-        info = read_run_facts(folder)
+        info = read_run_facts(folder) | dict(build or {})
         verdict = _checked_verdict(folder, info.get("verdict_sha256"))
         topology = read_run_file(folder, "topology.yaml")
         name, has_old_definition = original_name(folder), "incidents" not in verdict
@@ -227,8 +292,9 @@ def record_run(db: sqlite3.Connection, folder: Path | str) -> bool:
             name,
             has_old_definition,
         )
+        build_row = info.get("build", ""), info.get("build_number", ""), "known_bad" in info.get("tags", ())
         # Raise now, before anything is deleted, if SQLite cannot store one of the values.
-        db.execute(f"SELECT ?{', ?' * len(row)}", (*row, json.dumps(incidents, ensure_ascii=False)))
+        db.execute(f"SELECT ?{', ?' * len(row)}", (*row, json.dumps([incidents, build_row], ensure_ascii=False)))
     except (OSError, ValueError, KeyError, TypeError, AttributeError, OverflowError) as error:
         raise NoRunFolder(f"{folder}: not a finished run: {error!r}") from error
     replaced = db.execute(
@@ -239,7 +305,10 @@ def record_run(db: sqlite3.Connection, folder: Path | str) -> bool:
     db.executemany(
         "INSERT INTO outage VALUES (?, ?, ?, ?, ?, ?, ?)", [(inserted.lastrowid, *incident) for incident in incidents]
     )
-    if budget := _budget_s(topology, service):
+    db.execute("INSERT INTO build VALUES (?, ?, ?, ?)", (inserted.lastrowid, *build_row))
+    settings = _settings(topology)
+    db.execute("INSERT OR IGNORE INTO settings VALUES (?, ?)", (topology_series_key(topology), json.dumps(settings)))
+    if budget := _budget_s(settings, service):
         db.execute("INSERT INTO budget VALUES (?, ?)", (inserted.lastrowid, budget))
     return not replaced
 
@@ -258,10 +327,19 @@ def _checked_verdict(folder: Path, saved_hash: str | None) -> Any:
     return verdict
 
 
-def _budget_s(topology: bytes, service: str) -> float | None:
-    """Return the failover budget of ``service`` in the content of a run's topology.yaml, or None."""
-    with suppress(yaml.YAMLError, ValueError, LookupError, TypeError, OverflowError):
-        return _seconds(parse_duration(parse_yaml(topology.decode())["services"][service]["failover_budget"]))
+@lru_cache(maxsize=64)
+def _settings(topology: bytes) -> Mapping[str, str]:
+    """Return the settings in the content of a run's topology.yaml, or none if it is damaged."""
+    with suppress(yaml.YAMLError, ValueError, RecursionError):
+        return dict(flat_settings(parse_yaml(topology.decode())))
+    return {}
+
+
+def _budget_s(settings: Mapping[str, str], service: str) -> float | None:
+    """Return the failover budget of ``service``, or the smallest budget if ``service`` is "", or None."""
+    pattern = re.compile(rf"services\.{re.escape(service) or '[^.]+'}\.failover_budget")
+    with suppress(ValueError, OverflowError):
+        return min(_seconds(parse_duration(settings[name])) for name in filter(pattern.fullmatch, settings))
     return None
 
 
@@ -292,57 +370,54 @@ def record_new_runs(db: sqlite3.Connection, base: Path | str) -> int:
 
 def runs(db: sqlite3.Connection) -> list[Figures]:
     """Return all runs, oldest first."""
-    phases, failovers = {}, defaultdict(list)
-    rows = db.execute("SELECT run, service, phases, seconds, finished FROM outage ORDER BY run, seconds")
-    for run, service, raw, downtime_s, finished in rows:
-        phases[run] = tuple((name, seconds) for name, seconds, _ in json.loads(raw))  # the longest incident comes last
-        failovers[run].append((service, Duration(downtime_s, bool(finished))))
-    budgets = dict(db.execute("SELECT run, seconds FROM budget"))
+    incidents = defaultdict(list)
+    rows = db.execute("SELECT run, service, seconds, finished, plus_minus, phases FROM outage ORDER BY run, seconds")
+    for run, service, downtime_s, finished, plus_minus, raw in rows:
+        phases = tuple((name, seconds) for name, seconds, _ in json.loads(raw))
+        incidents[run].append(IncidentFigures(service, Duration(downtime_s, bool(finished)), plus_minus, phases))
+    settings = {key: json.loads(raw) for key, raw in db.execute("SELECT topology_key, settings FROM settings")}
     names = _SoftwareNames()
-    # Virtual time is the same on every host.
-    return [
-        Figures(
-            Series(
-                topology,
-                _with_examples_row(scenario, origin, topology),
-                driver,
-                "" if driver == VIRTUAL else host,
-                names.of(json.loads(versions)),
-                bool(has_old_definition),
-            ),
-            begun,
-            folder,
-            verdict,
-            reason,
-            downtime_s,
-            plus_minus,
-            phases.get(run_id, ()),
-            host,
-            json.loads(versions),
-            run_failover_time([time for _, time in failovers[run_id]], verdict == Verdict.PASS),
-            budgets.get(run_id),
-            tuple(failovers[run_id]),
-        )
-        for (
-            run_id,
-            topology,
-            scenario,
-            origin,
-            driver,
-            begun,
-            folder,
-            verdict,
-            reason,
-            downtime_s,
-            plus_minus,
-            host,
-            versions,
-            has_old_definition,
-        ) in db.execute(
-            "SELECT id, topology, scenario, origin, driver, begun, folder, verdict, reason, "
-            "outage, plus_minus, host, versions, has_old_definition FROM run ORDER BY begun, folder"
-        )
-    ]
+    cursor = db.execute(
+        "SELECT run.*, build, build_number, is_seeded, budget.seconds AS budget, accepted.rowid AS accepted FROM run "
+        "LEFT JOIN accepted USING (name, begun, host) LEFT JOIN build ON build.run = id "
+        "LEFT JOIN budget ON budget.run = id ORDER BY begun, folder"
+    )
+    named = (sqlite3.Row(cursor, values) for values in cursor)
+    return [_figures(row, incidents[row["id"]], settings.get(row["topology_key"], {}), names) for row in named]
+
+
+def _figures(
+    row: sqlite3.Row, incidents: list[IncidentFigures], settings: Mapping[str, str], names: _SoftwareNames
+) -> Figures:
+    versions = json.loads(row["versions"])
+    kind = RunKind.SEEDED_DEFECT if row["is_seeded"] else RunKind.SCENARIO
+    return Figures(
+        series=Series(
+            row["topology"],
+            _with_examples_row(row["scenario"], row["origin"], row["topology"]),
+            row["driver"],
+            "" if row["driver"] == VIRTUAL else row["host"],  # virtual time is the same on every host
+            names.of(versions),
+            bool(row["has_old_definition"]),
+        ),
+        begun=row["begun"],
+        folder=row["folder"],
+        verdict=row["verdict"],
+        reason=row["reason"],
+        downtime_s=row["outage"],
+        plus_minus=row["plus_minus"],
+        phases=incidents[-1].phases if incidents else (),
+        host=row["host"],
+        versions=versions,
+        failover=run_failover_time([incident.time for incident in incidents], row["verdict"] == Verdict.PASS),
+        budget=row["budget"],
+        incidents=tuple(incidents),
+        build=row["build"] or "",
+        build_number=row["build_number"] or "",
+        kind=RunKind.CHAOS if row["scenario"].startswith("chaos:") else kind,  # older histories have only this mark
+        settings=settings,
+        is_accepted=row["accepted"] is not None,
+    )
 
 
 def _with_examples_row(scenario: str, origin: str, topology: str) -> str:

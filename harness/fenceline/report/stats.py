@@ -56,6 +56,12 @@ def percentile(values: Sequence[float], share: float) -> float:
     return ordered[low] + (ordered[high] - ordered[low]) * (position - low)
 
 
+def duration_percentile(times: Sequence[Duration], share: float) -> Duration:
+    """Return the ``percentile`` of ``times``. It is a lower bound if it depends on one."""
+    seconds = percentile([time.seconds for time in times], share)
+    return Duration(seconds, seconds == percentile([time.at_most_s for time in times], share))
+
+
 def bootstrap(values: Sequence[float], seed: int = 1) -> tuple[float, float]:
     """Return the 95 % percentile bootstrap interval of the median. The result is deterministic for a ``seed``.
 

@@ -16,7 +16,7 @@ from typing import Literal
 import pytest
 
 from fenceline.model.verdict import Verdict
-from fenceline.report.stats import Duration, percentile, run_failover_time
+from fenceline.report.stats import Duration, duration_percentile, run_failover_time
 from fenceline.scenario.names import GATE
 from fenceline.scenario.options import option
 from fenceline.scenario.result_output import reported_failover_times
@@ -55,12 +55,11 @@ class Gate:
             )
         if len(times) < self.min_runs:
             return Verdict.UNKNOWN, f"UNKNOWN: {name} says nothing; it needs {self.min_runs}"
-        seconds = percentile([time.seconds for time in times], self.percent / 100)
-        is_exact = seconds == percentile([time.at_most_s for time in times], self.percent / 100)
-        text = f"{name} is {Duration(seconds, is_exact).text()} s, and may be at most {self.limit_s:g} s"
+        measured = duration_percentile(times, self.percent / 100)
+        text = f"{name} is {measured.text()} s, and may be at most {self.limit_s:g} s"
         if unfinished := sum(not time.is_over for time in times):
             text = f"the service never came back in {unfinished} of {len(times)} runs; {text}"
-        is_met = seconds <= self.limit_s and not unfinished
+        is_met = measured.seconds <= self.limit_s and not unfinished
         return (Verdict.PASS, text) if is_met else (Verdict.FAIL, f"FAIL: percentile gate: {text}")
 
 

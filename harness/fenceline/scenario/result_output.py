@@ -13,6 +13,7 @@ from typing import TYPE_CHECKING, cast
 
 import pytest
 
+from fenceline.core.build import build_facts
 from fenceline.core.errors import FencelineError, RunStopped
 from fenceline.core.terminal import printable, printable_stream
 from fenceline.model.verdict import Judgement, Verdict, time_scale_text
@@ -158,7 +159,7 @@ def record_in_history(config: pytest.Config, folder: Path, progress: Callable[[s
     path = option(config, "history") or folder.parent.parent / history.NAME
     try:
         with history.opened(path) as db:
-            history.record_run(db, folder)
+            history.record_run(db, folder, build_facts())
     except (sqlite3.Error, OSError, history.NoRunFolder) as error:  # must not cost the verdict
         progress(f"the run could not be recorded in the history {path}: {error}")
 

@@ -16,6 +16,7 @@ from datetime import UTC, datetime
 from pathlib import Path
 from typing import Any
 
+from fenceline.core.build import build_facts
 from fenceline.core.code_hash import code_key
 from fenceline.core.disk_space import DiskFullError, is_caused_by_full_disk, is_full
 from fenceline.core.errors import ClusterError, FencelineError, RunStopped, Timeout
@@ -145,6 +146,7 @@ class Run:
                     "driver": self.info.driver,
                     "topology": topology.name,
                     "begun": datetime.now(UTC).isoformat(timespec="seconds"),
+                    **build_facts(),
                     "host_kernel": platform.release(),
                     "host": platform.node(),
                     "versions": versions | fingerprint.get("versions", {}),

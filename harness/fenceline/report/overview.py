@@ -1,0 +1,270 @@
+"""The history as one sentence and one table, worst first. The trend page, Allure and the terminal all show them."""
+
+from __future__ import annotations
+
+import re
+from collections import Counter
+from collections.abc import Iterable, Sequence
+from dataclasses import dataclass, replace
+from pathlib import Path
+
+from fenceline.core.terminal import printable
+from fenceline.model.verdict import Verdict
+from fenceline.report.builds import Build, Point, builds_of, points_of
+from fenceline.report.history import Figures, RunKind, Series, failover_times
+from fenceline.report.regression import Regression, find_regression
+from fenceline.report.stats import Duration, duration_percentile
+
+COLUMNS = ("Scenario", "Result", "Downtime", "Budget", "Used", "Change", "p95")
+#: The plots and the p95 cover this many builds of a scenario.
+RECENT_BUILDS = 30
+_MIN_P95_RUNS = 5
+_NO_VALUE = "-"
+
+
+@dataclass(frozen=True, slots=True)
+class Row:
+    """One scenario on one topology, driver and host.
+
+    Attributes:
+        where: The topology, with the driver and host if another row differs only in those.
+        service: If several services had incidents, the one that is worst off. All figures are that service's.
+        points: The recent builds in which the scenario ran, oldest first.
+        is_current: Whether it ran in the latest build.
+    """
+
+    series: Series
+    where: str
+    service: str
+    points: tuple[Point, ...]
+    regression: Regression | None
+    is_current: bool = True
+
+    @property
+    def latest(self) -> Point:
+        """The last build in which the scenario ran."""
+        return self.points[-1]
+
+    @property
+    def kind(self) -> RunKind:
+        """Only plain scenarios are checked for regressions."""
+        return self.latest.runs[-1].kind
+
+    @property
+    def verdict(self) -> Verdict:
+        """The worst verdict in the latest build."""
+        return self.latest.verdict
+
+    @property
+    def downtime(self) -> Duration | None:
+        """The longest failover time in the latest build, or None if none was measured."""
+        return self.latest.downtime
+
+    @property
+    def budget_s(self) -> float | None:
+        """The failover budget in the latest build."""
+        return self.latest.budget_s
+
+    @property
+    def share(self) -> float | None:
+        """The downtime divided by the budget. It includes exempt time, so a run can pass with more than 1."""
+        return self.downtime.seconds / self.budget_s if self.downtime and self.budget_s else None
+
+    @property
+    def previous(self) -> Duration | None:
+        """The downtime in the last earlier build that measured one."""
+        return next((point.downtime for point in reversed(self.points[:-1]) if point.downtime), None)
+
+    @property
+    def change_s(self) -> float | None:
+        """The downtime minus the previous one, or None if that would mislead. A failed run is never an improvement."""
+        if self.kind is RunKind.CHAOS or not (self.downtime and self.previous and self.previous.is_over):
+            return None
+        change_s = self.downtime.seconds - self.previous.seconds
+        is_complete = self.downtime.is_over and self.verdict is Verdict.PASS
+        return change_s if is_complete or change_s > 0 else None
+
+    @property
+    def p95(self) -> Duration | None:
+        """The 95th percentile of all runs in ``points``, or None if they are too few."""
+        times = failover_times(run for point in self.points for run in point.runs)
+        return duration_percentile(times, 0.95) if len(times) >= _MIN_P95_RUNS else None
+
+    @property
+    def context(self) -> str:
+        """The words that follow the scenario's title, such as "web-iscsi, longest of 5 runs"."""
+        count = len(self.latest.runs)
+        parts = (
+            self.where,
+            self.service and f"service {self.service}",
+            "seeded defect" if self.kind is RunKind.SEEDED_DEFECT else "",
+            f"longest of {count} runs" if count > 1 else "",
+            "" if self.is_current else f"last ran {self.latest.build.begun[:10]}",
+        )
+        return ", ".join(filter(None, parts))
+
+    @property
+    def title(self) -> str:
+        """The scenario with its context."""
+        return f"{self.series.scenario} ({self.context})"
+
+    @property
+    def cells(self) -> dict[str, str]:
+        """The text for each of ``COLUMNS``. It is not escaped."""
+        bound = "≥ " if self.downtime and not self.downtime.is_over else ""
+        change = _NO_VALUE
+        if self.change_s is not None and self.previous:
+            before_s = self.previous.seconds
+            change = bound + (f"{100 * self.change_s / before_s:+z.0f} %" if before_s else f"{self.change_s:+.2f} s")
+        texts = (
+            self.title,
+            f"{self.verdict}, slower" if self.regression else str(self.verdict),
+            seconds_text(self.downtime),
+            f"{self.budget_s:g} s" if self.budget_s else _NO_VALUE,
+            _NO_VALUE if self.share is None else f"{bound}{100 * self.share:.0f} %",
+            change,
+            seconds_text(self.p95),
+        )
+        return dict(zip(COLUMNS, texts, strict=True))
+
+
+@dataclass(frozen=True, slots=True)
+class Overview:
+    """The ``rows`` of the table, worst first."""
+
+    rows: tuple[Row, ...]
+
+    @property
+    def regressions(self) -> list[Row]:
+        """The scenarios of the latest build that have a regression."""
+        return [row for row in self.rows if row.regression and row.is_current]
+
+    def row_of(self, folder: Path | str) -> Row | None:
+        """Return the row whose latest build has the run in ``folder``."""
+        path = str(Path(folder).resolve())
+        return next((row for row in self.rows if any(run.folder == path for run in row.latest.runs)), None)
+
+    @property
+    def sentence(self) -> str:
+        """The state of the latest build."""
+        current = [row for row in self.rows if row.is_current]
+        if not current:
+            return "No runs yet."
+        failed = sum(row.verdict is not Verdict.PASS for row in current)
+        total = f"{len(current)} scenario{'s' * (len(current) != 1)}"
+        parts = [f"{failed} of {total} did not pass" if failed else f"{total} passed"]
+        if self.regressions:
+            parts.append(f"{len(self.regressions)} became slower")
+        if missing := len(self.rows) - len(current):
+            parts.append(f"{missing} more did not run in the latest build")
+        if measured := [row for row in current if row.share and row.kind is RunKind.SCENARIO]:
+            cells = max(measured, key=_budget_use).cells
+            parts.append(f"the worst downtime for its budget is {cells['Downtime']} of {cells['Budget']}")
+        return "; ".join(parts) + "."
+
+    def text(self) -> str:
+        """Return the sentence, the table and the regressions for a terminal. The long titles are the last column."""
+        table = [COLUMNS, *(tuple(row.cells.values()) for row in self.rows)]
+        widths = [max(map(len, column)) for column in zip(*table, strict=True)]
+        lines = [
+            "  ".join([result.ljust(widths[1]), *map(str.rjust, figures, widths[2:]), title])
+            for title, result, *figures in table
+        ]
+        return "\n".join(map(_single_line, [self.sentence, *(lines if self.rows else ()), *self._regression_lines()]))
+
+    def markdown(self) -> str:
+        """Return the same as GitHub Flavored Markdown."""
+        rule = ["---", "---", *["---:"] * (len(COLUMNS) - 2)]
+        table = [list(COLUMNS), rule, *([_markdown(cell) for cell in row.cells.values()] for row in self.rows)]
+        paragraphs = [
+            "## Failover times",
+            f"**{_markdown(self.sentence)}**",
+            *(f"- {_markdown(line)}" for line in self._regression_lines()),
+            "\n".join(f"| {' | '.join(cells)} |" for cells in table),
+        ]
+        return "\n\n".join(paragraphs) + "\n"
+
+    def _regression_lines(self) -> list[str]:
+        return [f"{row.title}: {row.regression}" for row in self.rows if row.regression]
+
+
+def overview(runs: Sequence[Figures], only: Iterable[Path | str] | None = None) -> Overview:
+    """Return the table for a history.
+
+    Args:
+        runs: All runs, oldest first, as ``history.load`` returns them.
+        only: Run folders, such as those of one pytest session. The table then has only their scenarios. These runs
+            count as the latest build, and are compared with the runs before them.
+    """
+    builds, grouped = builds_of(runs), _by_scenario(runs)
+    if only is not None:
+        folders = {str(Path(folder).resolve()) for folder in only}
+        grouped = {series: kept for series, own in grouped.items() if (kept := _ending_with(own, folders))}
+        for own in grouped.values():
+            first = next(run for run in own if run.folder in folders)
+            build = Build(first.begun, first.folder, first.build_number)
+            builds |= {run.folder: build for run in own if run.folder in folders}
+    # Outside CI, a campaign is a build of its own. It does not make the scenarios before it outdated.
+    latest = max((builds[run.folder] for run in runs if run.kind is not RunKind.CHAOS), default=Build("", ""))
+    namesakes = Counter((series.scenario, series.topology) for series in grouped)
+    rows = []
+    for series, own in grouped.items():
+        is_plain = namesakes[series.scenario, series.topology] == 1 and not (
+            series.has_old_definition or series.is_scaled
+        )
+        row = _row(series, series.topology if is_plain else series.where, own, builds)
+        rows.append(replace(row, is_current=only is not None or row.latest.build >= latest))
+    return Overview(tuple(sorted(sorted(rows, key=lambda row: row.title), key=_severity, reverse=True)))
+
+
+def seconds_text(time: Duration | None) -> str:
+    """Format a downtime with its unit, or a dash if none was measured."""
+    return f"{time.text()} s" if time else _NO_VALUE
+
+
+def _by_scenario(runs: Sequence[Figures]) -> dict[Series, list[Figures]]:
+    """Group ``runs`` across software versions. A run that ended before it chose a driver joins its scenario's last."""
+    last = {(run.series.scenario, run.series.topology): run.series for run in runs if run.series.has_driver}
+    grouped: dict[Series, list[Figures]] = {}
+    for run in runs:
+        series = (
+            run.series if run.series.has_driver else last.get((run.series.scenario, run.series.topology), run.series)
+        )
+        grouped.setdefault(series.without_software, []).append(run)
+    return grouped
+
+
+def _ending_with(runs: list[Figures], folders: set[str]) -> list[Figures]:
+    """Return the runs in ``folders`` after those that preceded them, or nothing if no run is in ``folders``."""
+    chosen = [run for run in runs if run.folder in folders]
+    return runs[: runs.index(chosen[0])] + chosen if chosen else []
+
+
+def _row(series: Series, where: str, runs: list[Figures], builds: dict[str, Build]) -> Row:
+    services = sorted({incident.service for run in runs for incident in run.incidents})
+    views = {name: [run.of_service(name) for run in runs] for name in services} if len(services) > 1 else {"": runs}
+    rows = []
+    for service, own in views.items():
+        points = points_of(own, builds)
+        regression = find_regression(points) if runs[-1].kind is RunKind.SCENARIO else None
+        rows.append(Row(series, where, service, points[-RECENT_BUILDS:], regression))
+    return max(rows, key=_severity)
+
+
+def _budget_use(row: Row) -> tuple[bool, float, float]:
+    time = row.downtime or Duration(0.0)
+    return not time.is_over, row.share or 0.0, time.seconds
+
+
+def _severity(row: Row) -> tuple[float, ...]:
+    """Long outages are expected of seeded defects and chaos, so those come last unless they failed."""
+    has_failed, is_plain = row.verdict is not Verdict.PASS, row.kind is RunKind.SCENARIO
+    return row.is_current, has_failed, is_plain, row.regression is not None, *_budget_use(row)
+
+
+def _single_line(text: str) -> str:
+    return printable(text).replace("\n", " ")
+
+
+def _markdown(text: str) -> str:
+    return re.sub(r"[\\`*_\[\]<|&~$#@]|:(?=//)", r"\\\g<0>", _single_line(text))
