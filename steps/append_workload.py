@@ -4,7 +4,9 @@ from __future__ import annotations
 
 from fenceline.core.clock import paced
 from fenceline.model.event import Event
+from fenceline.model.verdict import Harm
 from fenceline.scenario.context import ScenarioContext
+from fenceline.scenario.step_requirements import detects
 from fenceline.steps.assertions import assert_invariant
 from fenceline.steps.patterns import phrase, then, when
 
@@ -30,6 +32,7 @@ def records_acknowledged(context: ScenarioContext, count: str, service: str, sec
 
 
 @then(phrase(r"(?P<count>\d+) more records are acknowledged by <service> within <seconds>"))
+@detects(Harm.DOWNTIME)
 def more_records_acknowledged(context: ScenarioContext, count: str, service: str, seconds: str) -> None:
     since_ns, has_enough = context.clock.now_ns(), _acknowledged(service, int(count))
     # Records that were sent before this step prove nothing about the time after the fault.
@@ -41,6 +44,7 @@ def more_records_acknowledged(context: ScenarioContext, count: str, service: str
 
 
 @then(phrase(r"no acknowledged record of <service> is lost"))
+@detects(Harm.DATA_LOSS)
 def nothing_lost(context: ScenarioContext, service: str) -> None:
     # The invariant covers the records of all services.
     for name in dict.fromkeys([service, *context.cluster.append_client.services]):

@@ -15,9 +15,9 @@ from fenceline.judge.registry import INVARIANTS
 from fenceline.machines.protocol import Power
 from fenceline.model.event import Event, good_reply, is_event, is_fencing
 from fenceline.model.topology import Daemon
-from fenceline.model.verdict import Verdict
+from fenceline.model.verdict import Harm, Verdict
 from fenceline.scenario.context import ScenarioContext
-from fenceline.scenario.step_requirements import needs
+from fenceline.scenario.step_requirements import detects, needs
 from fenceline.scenario.timed_assertions import DeadlineMissed
 from fenceline.scenario.vip_tracker import responders
 from fenceline.stacks.state import ClusterState
@@ -67,6 +67,7 @@ def failed_reply(service: str, since_ns: int, kinds: Collection[str] = ("reply",
 
 @then(phrase(r"<node> is fenced within <seconds>"))
 @needs("fencing")
+@detects(Harm.NO_FENCING)
 def is_fenced(context: ScenarioContext, node: str, seconds: str) -> None:
     name = context.node(node)
     is_cut, is_already_off = was_fenced(name), was_already_off(context, name)
@@ -80,6 +81,7 @@ def is_fenced(context: ScenarioContext, node: str, seconds: str) -> None:
 
 @then(phrase(r"somebody is fenced within <seconds>"))
 @needs("fencing")
+@detects(Harm.NO_FENCING)
 def somebody_fenced(context: ScenarioContext, seconds: str) -> None:
     """Assert that any node is fenced, for a split that either side may win."""
     context.since_fault.expect_event(
@@ -88,18 +90,21 @@ def somebody_fenced(context: ScenarioContext, seconds: str) -> None:
 
 
 @then(phrase(r"<node> is not fenced for <seconds>"))
+@detects(Harm.INTERRUPTION)
 def is_not_fenced(context: ScenarioContext, node: str, seconds: str) -> None:
     name = context.node(node)
     context.since_when_steps.expect_no_event(was_fenced(name), float(seconds), f"{name} was fenced")
 
 
 @then("nobody is fenced")
+@detects(Harm.INTERRUPTION)
 def nobody_fenced(context: ScenarioContext) -> None:
     context.wait_for_fault_effects()
     context.since_when_steps.expect_no_event(was_fenced(), 0.0, "a node was fenced")
 
 
 @then(phrase(r"nobody is fenced for <seconds>"))
+@detects(Harm.INTERRUPTION)
 def nobody_fenced_for(context: ScenarioContext, seconds: str) -> None:
     context.since_when_steps.expect_no_event(was_fenced(), float(seconds), "a node was fenced")
 
@@ -127,6 +132,7 @@ def _quick_reboot_hint(context: ScenarioContext, service: str) -> str:
 
 @then(phrase(r"<service> relocates to <node> within <seconds>"))
 @needs("failover {service}")
+@detects(Harm.DOWNTIME)
 def relocates(context: ScenarioContext, service: str, node: str, seconds: str) -> None:
     """Assert that ``node`` takes the service over. If it was serving before the fault, the service must leave first."""
     name, since_ns = context.node(node), context.moments.fault_injected_ns
@@ -187,6 +193,7 @@ def _responders(context: ScenarioContext, service: str) -> Callable[[Event], str
 
 
 @then(phrase(r"<service> answers within <seconds>"))
+@detects(Harm.DOWNTIME)
 def answers(context: ScenarioContext, service: str, seconds: str) -> None:
     """Assert that a request sent after the fault became active is answered by a node that the fault did not take
     out."""
@@ -207,6 +214,7 @@ def stops_answering(context: ScenarioContext, service: str, seconds: str) -> Non
 
 
 @then(phrase(r"<service> stays on <node> for <seconds>"))
+@detects(Harm.INTERRUPTION)
 def stays(context: ScenarioContext, service: str, node: str, seconds: str) -> None:
     """Assert that the service stays on the node from now on, wherever it ran before."""
     name = context.node(node)
@@ -259,6 +267,7 @@ def stays_down(context: ScenarioContext, service: str, seconds: str) -> None:
 
 @then(phrase(r"<service> is restarted in place on <node> within <seconds>"))
 @needs("restart")
+@detects(Harm.DOWNTIME)
 def restarted_in_place(context: ScenarioContext, service: str, node: str, seconds: str) -> None:
     name = context.node(node)
     settings = context.cluster.topology.services[service]
@@ -284,6 +293,7 @@ def loses_quorum(context: ScenarioContext, node: str, seconds: str) -> None:
 
 @then("the surviving partition has quorum")
 @needs("quorum")
+@detects(Harm.DOWNTIME)
 def survivors_have_quorum(context: ScenarioContext) -> None:
     # A fenced node that is back within seconds is not a survivor. It has joined Corosync, but not yet Pacemaker.
     restarted = {
@@ -369,6 +379,7 @@ def node_stops(context: ScenarioContext, node: str, service: str, seconds: str) 
 
 
 @then(phrase(r"<node> rejoins within <seconds>"))
+@detects(Harm.NO_RECOVERY)
 def rejoins(context: ScenarioContext, node: str, seconds: str) -> None:
     """Assert that a node is online again.
 
@@ -400,11 +411,13 @@ def _was_absent(context: ScenarioContext, node: str) -> bool:
 
 @when(phrase(r"the cluster has recovered within <seconds>"))
 @then(phrase(r"the cluster has recovered within <seconds>"))
+@detects(Harm.NO_RECOVERY)
 def has_recovered(context: ScenarioContext, seconds: str) -> None:
     context.since_fault.expect_healthy(float(seconds))
 
 
 @then(phrase(r"the outage of <service> was at most <seconds>"))
+@detects(Harm.DOWNTIME)
 def outage_at_most(context: ScenarioContext, service: str, seconds: str) -> None:
     """Assert the failover time of every incident so far, after the faults have had their effects."""
     worst = context.judge.worst_incident(service, float(seconds))

@@ -3,8 +3,9 @@
 from __future__ import annotations
 
 from fenceline.model.event import good_reply
+from fenceline.model.verdict import Harm
 from fenceline.scenario.context import ScenarioContext
-from fenceline.scenario.step_requirements import needs
+from fenceline.scenario.step_requirements import detects, needs
 from fenceline.steps.assertions import outage_at_most
 from fenceline.steps.patterns import phrase, then
 
@@ -13,6 +14,7 @@ _TIMEOUT_PREFIXES = ("no answer within", "connected, but no answer within", "no 
 
 
 @then(phrase(r"<service> answers clients behind a router within <seconds>"))
+@detects(Harm.UNANNOUNCED)
 def answers_routed(context: ScenarioContext, service: str, seconds: str) -> None:
     context.since_fault.expect_event(
         good_reply(service, context.moments.fault_injected_ns, kind="reply.routed"),
@@ -23,6 +25,7 @@ def answers_routed(context: ScenarioContext, service: str, seconds: str) -> None
 
 @then(phrase(r"the client of <service> saw no more than a pause of <seconds>"))
 @needs("client")
+@detects(Harm.DOWNTIME)
 def only_a_pause(context: ScenarioContext, service: str, seconds: str) -> None:
     """Assert that, since the scenario began, the client's file system returned no error and paused only briefly."""
     outage_at_most(context, service, seconds)

@@ -12,7 +12,9 @@ from fenceline.judge.invariants.cluster_fs_freeze import LOCK_MANAGER_DELAY_NS
 from fenceline.judge.timeline.history import History
 from fenceline.judge.timeline.membership import cluster_fs_losses, unknown_span
 from fenceline.model.event import Event, good_reply
+from fenceline.model.verdict import Harm
 from fenceline.scenario.context import ScenarioContext
+from fenceline.scenario.step_requirements import detects
 from fenceline.steps.assertions import assert_invariant
 from fenceline.steps.patterns import phrase, then, when
 
@@ -37,6 +39,7 @@ def acknowledged_everywhere(context: ScenarioContext, count: str, service: str, 
 
 
 @then(phrase(r"<service> is written through <node> again within <seconds>"))
+@detects(Harm.DOWNTIME)
 def written_again(context: ScenarioContext, service: str, node: str, seconds: str) -> None:
     """Assert that a node acknowledges a record after it has lost another node.
 

@@ -8,8 +8,9 @@ from fenceline.core.errors import Undecided
 from fenceline.judge.timeline.history import History
 from fenceline.judge.timeline.records import recovery_point
 from fenceline.model.event import Event, is_event
+from fenceline.model.verdict import Harm
 from fenceline.scenario.context import ScenarioContext
-from fenceline.scenario.step_requirements import needs
+from fenceline.scenario.step_requirements import detects, needs
 from fenceline.steps.patterns import phrase, then
 
 
@@ -35,6 +36,7 @@ def _write_after_fault(context: ScenarioContext, is_wanted: Callable[[str | None
 
 @then(phrase("a replica is promoted within <seconds>"))
 @needs("replicas")
+@detects(Harm.DOWNTIME)
 def a_replica_is_promoted(context: ScenarioContext, seconds: str) -> None:
     """Assert that another node than before the fault takes writes through the VIP."""
     old = _primary_before_fault(context)
@@ -44,6 +46,7 @@ def a_replica_is_promoted(context: ScenarioContext, seconds: str) -> None:
 
 @then(phrase("<node> is promoted within <seconds>"))
 @needs("replicas")
+@detects(Harm.DOWNTIME)
 def is_promoted(context: ScenarioContext, node: str, seconds: str) -> None:
     name = context.node(node)
     if name == _primary_before_fault(context):
@@ -55,6 +58,7 @@ def is_promoted(context: ScenarioContext, node: str, seconds: str) -> None:
 
 @then(phrase("<node> follows as a replica within <seconds>"))
 @needs("replicas")
+@detects(Harm.NO_RECOVERY)
 def follows(context: ScenarioContext, node: str, seconds: str) -> None:
     """Assert that a client of the node reads a value that another node has taken since the fault."""
     name, values = context.node(node), set()
@@ -71,6 +75,7 @@ def follows(context: ScenarioContext, node: str, seconds: str) -> None:
 
 @then(phrase("the RPO of <service> was at most <seconds>"))
 @needs("guarantees")
+@detects(Harm.DATA_LOSS)
 def rpo_at_most(context: ScenarioContext, service: str, seconds: str) -> None:
     """Assert for how long a time, at most, the acknowledged writes were lost."""
     context.wait_for_fault_effects()

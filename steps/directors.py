@@ -3,8 +3,10 @@
 from __future__ import annotations
 
 from fenceline.model.event import good_reply
+from fenceline.model.verdict import Harm
 from fenceline.observe.client import PROBE_TIMEOUT_S
 from fenceline.scenario.context import ScenarioContext
+from fenceline.scenario.step_requirements import detects
 from fenceline.steps.assertions import expect_served_by, failed_reply, only_answered_by, stays
 from fenceline.steps.patterns import phrase, then
 
@@ -13,6 +15,7 @@ _STABLE_S = 1.0
 
 
 @then(phrase(r"every client of <service> is answered again within <seconds>"))
+@detects(Harm.DOWNTIME)
 def all_answered(context: ScenarioContext, service: str, seconds: str) -> None:
     """Assert that all clients get replies, including those behind a router, which may have missed the move of the
     VIP."""

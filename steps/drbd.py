@@ -12,9 +12,10 @@ from fenceline.judge import History
 from fenceline.judge.timeline.events import Request
 from fenceline.judge.timeline.records import lost_records
 from fenceline.model.event import is_event
+from fenceline.model.verdict import Harm
 from fenceline.scenario.anchors import replica_behind
 from fenceline.scenario.context import ScenarioContext
-from fenceline.scenario.step_requirements import needs
+from fenceline.scenario.step_requirements import detects, needs
 from fenceline.steps.assertions import assert_invariant
 from fenceline.steps.patterns import phrase, then, when
 
@@ -76,6 +77,7 @@ def is_secondary(context: ScenarioContext, node: str, drbd: str, seconds: str) -
 
 @then(phrase(rf"both replicas of {_DRBD} are the same within <seconds>"))
 @needs("DRBD resource {drbd}")
+@detects(Harm.NO_RECOVERY)
 def in_sync(context: ScenarioContext, drbd: str, seconds: str) -> None:
     context.wait_for_fault_effects()
     context.since_fault.expect_condition(
@@ -98,6 +100,7 @@ def split_brain_reported(context: ScenarioContext, drbd: str, seconds: str) -> N
 
 @then(phrase(rf"<node> becomes primary of {_DRBD} within <seconds>"))
 @needs("DRBD resource {drbd}")
+@detects(Harm.DOWNTIME)
 def becomes_primary(context: ScenarioContext, node: str, drbd: str, seconds: str) -> None:
     name = context.node(node)
     context.since_fault.expect_event(
@@ -107,6 +110,7 @@ def becomes_primary(context: ScenarioContext, node: str, drbd: str, seconds: str
 
 @then(phrase(rf"<node> does not become primary of {_DRBD} for <seconds>"))
 @needs("DRBD resource {drbd}")
+@detects(Harm.DATA_LOSS)
 def not_primary(context: ScenarioContext, node: str, drbd: str, seconds: str) -> None:
     name = context.node(node)
     context.since_when_steps.expect_no_event(
@@ -134,6 +138,7 @@ def _read_lost_records(context: ScenarioContext, service: str) -> list[Request]:
 
 @then(phrase(r"at most (?P<count>\d+) acknowledged records of <service> are lost, as its protocol allows"))
 @needs("DRBD")
+@detects(Harm.DATA_LOSS)
 def lost_at_most(context: ScenarioContext, count: str, service: str) -> None:
     lost = _read_lost_records(context, service)
     assert len(lost) <= int(count), f"{len(lost)} acknowledged records of {service} are lost, at most {count} may be"

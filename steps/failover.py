@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from fenceline.core.errors import Undecided
 from fenceline.model.event import good_reply
-from fenceline.model.verdict import Verdict
+from fenceline.model.verdict import Harm, Verdict
 from fenceline.scenario.context import ScenarioContext
-from fenceline.scenario.step_requirements import needs
+from fenceline.scenario.step_requirements import detects, needs
 from fenceline.scenario.vip_tracker import responders
 from fenceline.steps.assertions import assert_invariant, expect_return, is_fenced, outage_at_most
 from fenceline.steps.patterns import phrase, then
@@ -29,6 +29,7 @@ def _budget(context: ScenarioContext, service: str) -> str:
 @then(phrase("the service fails over within <seconds>"))
 @then(phrase("the service fails over to <node>"))
 @then(phrase("the service fails over to <node> within <seconds>"))
+@detects(Harm.DOWNTIME)
 def fails_over(
     context: ScenarioContext, service: str | None = None, node: str | None = None, seconds: str | None = None
 ) -> None:
@@ -58,11 +59,13 @@ def fails_over(
 
 @then(phrase("<node> is fenced"))
 @needs("fencing")
+@detects(Harm.NO_FENCING)
 def is_fenced_within_budget(context: ScenarioContext, node: str) -> None:
     is_fenced(context, node, _budget(context, context.service))
 
 
 @then(phrase("the downtime is at most <seconds>"))
+@detects(Harm.DOWNTIME)
 def downtime_at_most(context: ScenarioContext, seconds: str) -> None:
     outage_at_most(context, context.service, seconds)
 

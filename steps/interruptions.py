@@ -9,12 +9,15 @@ from fenceline.judge.timeline.host_load import host_delay_s
 from fenceline.judge.timeline.intervals import Span
 from fenceline.model.event import Event
 from fenceline.model.topology import Service
+from fenceline.model.verdict import Harm
 from fenceline.scenario.context import ScenarioContext
+from fenceline.scenario.step_requirements import detects
 from fenceline.steps.assertions import failed_reply
 from fenceline.steps.patterns import phrase, then
 
 
 @then(phrase(r"<service> was not interrupted"))
+@detects(Harm.INTERRUPTION)
 def not_interrupted(context: ScenarioContext, service: str) -> None:
     """Assert that the service answers, and was not stopped, restarted, moved or unresponsive since the preceding When.
 

@@ -675,7 +675,11 @@ def pytest_bdd_after_step(request: pytest.FixtureRequest, step: Step) -> None:
     _record_step(request, step, "passed")
 
 
-def pytest_bdd_step_error(request: pytest.FixtureRequest, step: Step, exception: BaseException) -> None:
+def pytest_bdd_step_error(
+    request: pytest.FixtureRequest, step: Step, step_func: Callable, exception: BaseException
+) -> None:
+    from fenceline.scenario.step_requirements import detected_harm
+
     # Only a failed assertion is the cluster's failure. Other errors reach the judge as the events `broken` and
     # `fault.unconfirmed`. If the cluster did not answer, the judge decides whether that lasted too long.
     if isinstance(exception, AssertionError):
@@ -685,14 +689,19 @@ def pytest_bdd_step_error(request: pytest.FixtureRequest, step: Step, exception:
     else:
         status = "error"
     # pytest appends the values of the failed expression to the message of an assert statement.
-    _record_step(request, step, status, str(exception).partition("\nassert ")[0])
+    _record_step(request, step, status, str(exception).partition("\nassert ")[0], harm=detected_harm(step_func))
 
 
-def _record_step(request: pytest.FixtureRequest, step: Step, status: str, error: str | None = None) -> None:
+def _record_step(
+    request: pytest.FixtureRequest, step: Step, status: str, error: str | None = None, **data: object
+) -> None:
     context = request.node.stash.get(_CONTEXT, None)
     if context is not None:
         context.run.log.record(
-            "scenario", None, "step", {"text": f"{step.keyword} {step.name}".strip(), "status": status, "error": error}
+            "scenario",
+            None,
+            "step",
+            {"text": f"{step.keyword} {step.name}".strip(), "status": status, "error": error} | data,
         )
         if status == "begin":
             context.moments.mark_step_start(step.type)

@@ -17,7 +17,7 @@ from dataclasses import dataclass
 from fenceline.core.registry import Registry
 from fenceline.judge.timeline.history import History
 from fenceline.model.evidence import Evidence
-from fenceline.model.verdict import CheckResult
+from fenceline.model.verdict import CheckResult, Harm
 
 Check = Callable[[History], CheckResult]
 
@@ -39,6 +39,7 @@ class Invariant:
         may_be_vacuous: The step passes if the check is N/A, because "it never happened" is what the step asks for.
         evidence: What the check must see. In a run that cannot collect it, the result is "not observable" or FAIL.
         applies_widely: It concerns nearly every cluster, so missing evidence is reported even if the check is N/A.
+        harm: What a violation means, if the explanation of a run can trace it.
     """
 
     name: str
@@ -53,6 +54,7 @@ class Invariant:
     may_be_vacuous: bool = False
     evidence: tuple[Evidence, ...] = ()
     applies_widely: bool = False
+    harm: Harm | None = None
 
 
 #: All invariants, by name.
@@ -72,6 +74,7 @@ def invariant(
     may_be_vacuous: bool = False,
     evidence: tuple[Evidence, ...] = (),
     applies_widely: bool = False,
+    harm: Harm | None = None,
 ) -> Callable[[Check], Check]:
     """Return a decorator that registers a check function as the invariant ``name``.
 
@@ -83,7 +86,7 @@ def invariant(
 
     def register(check: Check) -> Check:
         options = safety, step_text, needs, needs_status, needs_healing, may_be_vacuous, evidence, applies_widely
-        INVARIANTS.register(name, Invariant(name, check, order, violated_when, *options))
+        INVARIANTS.register(name, Invariant(name, check, order, violated_when, *options, harm))
         return check
 
     return register

@@ -93,7 +93,8 @@ fault.unhealed     fault     {id, reason}
 scenario.begin     scenario  {name, feature, tags, seed}
 ready              scenario  {service, roles, time_scale}: the precondition held: the cluster is healthy, answers and
                              acknowledges writes. Each second of the log lasted ``time_scale`` seconds
-step               scenario  {text, status: begin | passed | failed | undecided | error, error, seconds}
+step               scenario  {text, status: begin | passed | failed | undecided | error, error, seconds}; {harm}
+                             says what a failure means (see ``Harm``)
 command            scenario  {command, status}: a step ran the shell command on node
 expect             scenario  {break: invariant name, always: false if the violation is optional} or
                              {outage: service, why}

@@ -20,6 +20,21 @@ class Verdict(StrEnum):
     NOT_APPLICABLE = "N/A"  # only for a single check: the topology or the run gave it nothing to look at
 
 
+class Harm(StrEnum):
+    """What the failure of a step or an invariant means. It decides where the explanation looks for the cause."""
+
+    DOWNTIME = "downtime"  # a service came back late, or not at all
+    INTERRUPTION = "interruption"  # a needless fencing, move or restart
+    TWO_OWNERS = "two owners"  # of a disk, an address or the primary role
+    DATA_LOSS = "data loss"
+    STALE_READ = "stale read"
+    NO_FENCING = "no fencing"  # a node was fenced late, or not at all
+    NO_RECOVERY = "no recovery"  # a node or a replica did not come back
+    PLACEMENT = "placement"  # a service did not move to the node that should have it
+    NO_QUORUM = "no quorum"  # a service ran without quorum
+    UNANNOUNCED = "unannounced"  # the neighbours did not learn that an address moved
+
+
 @dataclass(frozen=True, slots=True)
 class ExemptionUse:
     """A time in which the exemption ``name`` applied to a ``service``, to some ``nodes``, or to the whole cluster.

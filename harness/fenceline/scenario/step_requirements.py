@@ -19,6 +19,7 @@ from fenceline.core.errors import FencelineError
 from fenceline.model.documents import parse_yaml
 from fenceline.model.load import TopologyError, load_with_overrides
 from fenceline.model.topology import Topology
+from fenceline.model.verdict import Harm
 from fenceline.scenario.roles import THE_DC
 from fenceline.scenario.static_context import StaticContext, static_contexts
 from fenceline.stacks.capabilities import missing_capabilities_reason
@@ -47,6 +48,21 @@ def injects(*names: str) -> Callable:
         return function
 
     return mark
+
+
+def detects(harm: Harm) -> Callable:
+    """Mark a step function whose failure means ``harm``."""
+
+    def mark(function: Callable) -> Callable:
+        vars(function)["harm"] = harm
+        return function
+
+    return mark
+
+
+def detected_harm(function: Callable) -> Harm | None:
+    """Return what the failure of a step ``function`` means, or None if it has no such mark."""
+    return _mark(function, "harm") or None
 
 
 def plans(plan: Callable[[Any, dict[str, str]], list[Any]]) -> Callable:

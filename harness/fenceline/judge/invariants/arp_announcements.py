@@ -19,7 +19,7 @@ from fenceline.judge.timeline.history import History, first, first_ns
 from fenceline.judge.timeline.intervals import CLEAN_GAP_NS, TRUSTED_LATE_NS, Edge, Interval, Span, to_ns
 from fenceline.judge.timeline.resources import addresses
 from fenceline.model.evidence import Evidence
-from fenceline.model.verdict import CheckResult, Verdict
+from fenceline.model.verdict import CheckResult, Harm, Verdict
 
 #: A new owner must announce itself within this time. A VRRP master does so at once (RFC 5798, 6.4.2). IPaddr2 runs
 #: send_arp after adding the address: five announcements 200 ms apart (arp_count, arp_interval), so the last is out
@@ -29,6 +29,7 @@ WITHIN_S = 2.0
 
 @invariant(
     "new owner announces itself",
+    harm=Harm.UNANNOUNCED,
     order=220,
     step_text="the new owner announced itself",
     evidence=(Evidence.ARP,),

@@ -10,7 +10,7 @@ from fenceline.judge.timeline.intervals import FOREVER, Span
 from fenceline.judge.timeline.membership import cluster_fs_losses, known_stopped_ns, unknown_span
 from fenceline.judge.timeline.records import writes_to
 from fenceline.model.evidence import Evidence
-from fenceline.model.verdict import CheckResult
+from fenceline.model.verdict import CheckResult, Harm
 
 #: Corosync notifies all listeners at once, but the lock manager of a busy guest may react this much later.
 LOCK_MANAGER_DELAY_NS = SECOND
@@ -18,6 +18,7 @@ LOCK_MANAGER_DELAY_NS = SECOND
 
 @invariant(
     "cluster file system freezes",
+    harm=Harm.TWO_OWNERS,
     order=120,
     safety=True,
     evidence=(Evidence.CLIENT_WRITES,),

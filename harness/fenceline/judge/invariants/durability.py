@@ -24,7 +24,7 @@ from fenceline.judge.timeline.records import (
 from fenceline.model.event import Event
 from fenceline.model.evidence import Evidence
 from fenceline.model.storage import storage_kinds
-from fenceline.model.verdict import CheckResult, ExemptionUse, Verdict
+from fenceline.model.verdict import CheckResult, ExemptionUse, Harm, Verdict
 
 #: The timestamps of a power-off and of a request come from different threads, and may differ by this much.
 SLACK_NS = SECOND // 10
@@ -36,6 +36,7 @@ _REPLICATED_NS = SECOND
 
 @invariant(
     "durability",
+    harm=Harm.DATA_LOSS,
     order=80,
     safety=True,
     evidence=(Evidence.CLIENT_WRITES,),

@@ -17,7 +17,7 @@ from fenceline.model.cluster_status import status_problems, unmanaged_problems
 from fenceline.model.impact import Impact
 from fenceline.model.survivability import is_independent, spans_nodes
 from fenceline.model.topology import Topology
-from fenceline.model.verdict import CheckResult
+from fenceline.model.verdict import CheckResult, Harm
 
 #: A recovered cluster starts the failback at once. A busy one gets this much time.
 _WITHIN_S = 30.0
@@ -36,6 +36,7 @@ class MissingFailback:
 
 @invariant(
     "failback",
+    harm=Harm.PLACEMENT,
     order=185,
     needs_healing=True,
     violated_when=(

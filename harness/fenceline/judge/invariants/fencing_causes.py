@@ -24,11 +24,12 @@ from fenceline.judge.timeline.membership import member_losses
 from fenceline.judge.timeline.views import was_loss_detected
 from fenceline.model.event import is_self_shutdown
 from fenceline.model.impact import Impact
-from fenceline.model.verdict import CheckResult
+from fenceline.model.verdict import CheckResult, Harm
 
 
 @invariant(
     "fenced only for cause",
+    harm=Harm.INTERRUPTION,
     order=150,
     violated_when=(
         "After the first fault, a node was fenced (or its fence device was asked to fence it), or it rebooted or "

@@ -18,11 +18,12 @@ from fenceline.judge.timeline.history import History
 from fenceline.judge.timeline.intervals import FOREVER, Span
 from fenceline.judge.timeline.resources import all_resource_keys, describe_start
 from fenceline.model.event import Event, is_self_shutdown
-from fenceline.model.verdict import CheckResult
+from fenceline.model.verdict import CheckResult, Harm
 
 
 @invariant(
     "healthy cluster fences nobody",
+    harm=Harm.INTERRUPTION,
     order=140,
     violated_when=(
         "Before the first fault, a node was fenced, even while the cluster was forming. Or, between the cluster "

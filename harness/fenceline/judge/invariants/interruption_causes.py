@@ -19,11 +19,12 @@ from fenceline.judge.timeline.interruption_causes import faults_behind, lost_car
 from fenceline.judge.timeline.intervals import Span
 from fenceline.judge.timeline.ownership import Interruption, instance_interruptions, interruptions
 from fenceline.judge.timeline.resources import ownership_keys, resource_key
-from fenceline.model.verdict import CheckResult
+from fenceline.model.verdict import CheckResult, Harm
 
 
 @invariant(
     "moved only for cause",
+    harm=Harm.INTERRUPTION,
     order=170,
     violated_when=(
         "A service was moved, restarted or stopped although no fault affected it, or was interrupted a second time "

@@ -14,13 +14,14 @@ from fenceline.judge.timeline.events import RegisterOperation
 from fenceline.judge.timeline.history import History
 from fenceline.judge.timeline.registers import OK, WRITE, databases, describe_operation, reads_with, registers_of
 from fenceline.model.evidence import Evidence
-from fenceline.model.verdict import CheckResult, Verdict
+from fenceline.model.verdict import CheckResult, Harm, Verdict
 
 T = TypeVar("T")
 
 
 @invariant(
     "linearizability",
+    harm=Harm.STALE_READ,
     order=86,
     safety=True,
     step_text="the history was linearizable",

@@ -18,11 +18,12 @@ from fenceline.judge.timeline.impairment import impaired_times, impairments
 from fenceline.judge.timeline.intervals import Edge, IntervalSet, Span
 from fenceline.judge.timeline.membership import Loss, all_losses, stopped_since_ns, unknown_span
 from fenceline.model.fencing import SBD
-from fenceline.model.verdict import CheckResult, ExemptionUse
+from fenceline.model.verdict import CheckResult, ExemptionUse, Harm
 
 
 @invariant(
     "lost member is fenced",
+    harm=Harm.NO_FENCING,
     order=145,
     violated_when=(
         "A quorate member lost another node because of a fault, and that node was neither fenced nor back within the "

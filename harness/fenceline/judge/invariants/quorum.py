@@ -22,11 +22,12 @@ from fenceline.judge.timeline.resources import (
     service_of,
 )
 from fenceline.model.common_impacts import services_on
-from fenceline.model.verdict import CheckResult, ExemptionUse, Verdict
+from fenceline.model.verdict import CheckResult, ExemptionUse, Harm, Verdict
 
 
 @invariant(
     "no service without quorum",
+    harm=Harm.NO_QUORUM,
     order=70,
     safety=True,
     step_text="no service ran without quorum",

@@ -13,11 +13,12 @@ from fenceline.judge.timeline.history import History
 from fenceline.judge.timeline.intervals import to_ns
 from fenceline.judge.timeline.registers import OK, Register, databases, describe_operation, reads_with, registers_of
 from fenceline.model.evidence import Evidence
-from fenceline.model.verdict import CheckResult
+from fenceline.model.verdict import CheckResult, Harm
 
 
 @invariant(
     "no stale reads",
+    harm=Harm.STALE_READ,
     order=84,
     safety=True,
     step_text="no read was stale",
@@ -70,6 +71,7 @@ class _Successors:
 
 @invariant(
     "monotonic reads",
+    harm=Harm.STALE_READ,
     order=85,
     safety=True,
     step_text="no client read backwards in time",

@@ -14,11 +14,12 @@ from fenceline.judge.timeline.intervals import Span
 from fenceline.judge.timeline.scsi_reservations import locked_out_nodes
 from fenceline.model.cluster_status import classified_problems
 from fenceline.model.event import is_fencing
-from fenceline.model.verdict import CheckResult, Verdict
+from fenceline.model.verdict import CheckResult, Harm, Verdict
 
 
 @invariant(
     "recovery",
+    harm=Harm.NO_RECOVERY,
     order=250,
     needs_healing=True,
     violated_when=(

@@ -16,7 +16,7 @@ from fenceline.judge.timeline.fencings import Fencing, describe_fencing, describ
 from fenceline.judge.timeline.history import History, first
 from fenceline.judge.timeline.intervals import Span
 from fenceline.model.event import is_self_shutdown
-from fenceline.model.verdict import CheckResult, ExemptionUse
+from fenceline.model.verdict import CheckResult, ExemptionUse, Harm
 
 #: If more membership losses than this are expected, they cannot be distinguished from a fencing loop.
 _MAX_EXPECTED_LOSSES = 100.0
@@ -24,6 +24,7 @@ _MAX_EXPECTED_LOSSES = 100.0
 
 @invariant(
     "one fault, one fencing",
+    harm=Harm.INTERRUPTION,
     order=160,
     violated_when=(
         "A node was fenced twice for the same fault, or the survivor of a network partition was fenced too after the "

@@ -16,7 +16,7 @@ from fenceline.judge.timeline.intervals import IntervalSet
 from fenceline.judge.timeline.outages import routed_outages
 from fenceline.judge.timeline.requests import DIRECT, ROUTED, requests_of
 from fenceline.model.evidence import Evidence
-from fenceline.model.verdict import CheckResult, Incident, Verdict
+from fenceline.model.verdict import CheckResult, Harm, Incident, Verdict
 
 #: Clients behind a router may be served this much later than the others, even beyond the budget: the time for the new
 #: owner's announcement and one more probe.
@@ -25,6 +25,7 @@ _GRACE_NS = 3 * SECOND
 
 @invariant(
     "clients behind a router",
+    harm=Harm.UNANNOUNCED,
     order=240,
     evidence=(Evidence.ROUTED_CLIENT,),
     applies_widely=True,

@@ -8,11 +8,12 @@ from fenceline.judge.timeline.history import History
 from fenceline.judge.timeline.intervals import overlaps
 from fenceline.judge.timeline.resources import exclusive_mounts, service_of
 from fenceline.judge.timeline.scsi_reservations import held_with_access
-from fenceline.model.verdict import CheckResult, Verdict
+from fenceline.model.verdict import CheckResult, Harm, Verdict
 
 
 @invariant(
     "single mount",
+    harm=Harm.TWO_OWNERS,
     order=10,
     safety=True,
     step_text="the file system was never mounted on two nodes",

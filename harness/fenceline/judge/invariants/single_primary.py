@@ -11,11 +11,12 @@ from fenceline.judge.timeline.events import RegisterOperation
 from fenceline.judge.timeline.history import History, first
 from fenceline.judge.timeline.registers import OK, WRITE, databases, describe_operation, operations_of
 from fenceline.model.evidence import Evidence
-from fenceline.model.verdict import CheckResult, Verdict
+from fenceline.model.verdict import CheckResult, Harm, Verdict
 
 
 @invariant(
     "single primary",
+    harm=Harm.TWO_OWNERS,
     order=82,
     safety=True,
     step_text="there were never two primaries",

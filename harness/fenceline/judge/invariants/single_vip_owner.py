@@ -14,11 +14,12 @@ from fenceline.judge.timeline.intervals import Key, Span, overlaps
 from fenceline.judge.timeline.requests import DIRECT, ROUTED, requests_of
 from fenceline.judge.timeline.resources import addresses, service_of, vip_key
 from fenceline.model.event import Event
-from fenceline.model.verdict import CheckResult, Verdict
+from fenceline.model.verdict import CheckResult, Harm, Verdict
 
 
 @invariant(
     "single VIP owner",
+    harm=Harm.TWO_OWNERS,
     order=40,
     safety=True,
     step_text="the VIP never had two owners",

@@ -24,7 +24,7 @@ from fenceline.judge.timeline.resources import exclusive_mounts
 from fenceline.judge.timeline.scsi_reservations import is_refused
 from fenceline.model.evidence import Evidence
 from fenceline.model.storage import storage_kinds_in
-from fenceline.model.verdict import CheckResult, Verdict
+from fenceline.model.verdict import CheckResult, Harm, Verdict
 
 #: Packets that a machine queued just before it stopped may pass the switch for this long.
 DRAIN_NS = SECOND // 10
@@ -43,6 +43,7 @@ _EARLY_BOOT_NS = 10 * SECOND
 
 @invariant(
     "single writer",
+    harm=Harm.TWO_OWNERS,
     order=20,
     safety=True,
     step_text="the shared disk never had two writers",

@@ -15,11 +15,12 @@ from fenceline.judge.timeline.impairment import impact_at
 from fenceline.judge.timeline.intervals import Span
 from fenceline.judge.timeline.ownership import interruptions, owner_at
 from fenceline.model.event import Event
-from fenceline.model.verdict import CheckResult
+from fenceline.model.verdict import CheckResult, Harm
 
 
 @invariant(
     "serving side survives",
+    harm=Harm.INTERRUPTION,
     order=190,
     violated_when=(
         "In a network partition that either side could survive, the side that ran the services was fenced or had a "

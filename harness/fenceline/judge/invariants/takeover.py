@@ -20,7 +20,7 @@ from fenceline.judge.timeline.ownership import Interruption, interruptions, reso
 from fenceline.judge.timeline.views import views_during
 from fenceline.model.event import Event
 from fenceline.model.fencing import SBD
-from fenceline.model.verdict import CheckResult, Verdict
+from fenceline.model.verdict import CheckResult, Harm, Verdict
 
 #: After SBD's ``msgwait`` has passed, the fencing node may need this long to begin starting the services.
 _TAKEOVER_START_NS = 10 * SECOND
@@ -28,6 +28,7 @@ _TAKEOVER_START_NS = 10 * SECOND
 
 @invariant(
     "standby takes over",
+    harm=Harm.DOWNTIME,
     order=180,
     violated_when=(
         "A service whose node lost power came back only when that node did, although another node was eligible to "

@@ -13,7 +13,7 @@ from fenceline.judge.timeline.intervals import Ended, Interval, is_after
 from fenceline.judge.timeline.node_states import OFF, ON, PAUSED
 from fenceline.judge.timeline.resources import addresses, describe_start, exclusive_mounts, exclusive_ports, service_of
 from fenceline.judge.timeline.scsi_reservations import held_with_access
-from fenceline.model.verdict import CheckResult, Verdict
+from fenceline.model.verdict import CheckResult, Harm, Verdict
 
 _POWER_TEXTS = {ON: "kept running", PAUSED: "was only paused, not fenced", OFF: "was off"}
 _END_TEXTS = {
@@ -27,6 +27,7 @@ _END_TEXTS = {
 
 @invariant(
     "fence before takeover",
+    harm=Harm.TWO_OWNERS,
     order=60,
     safety=True,
     step_text="nothing was taken over before the fencing",

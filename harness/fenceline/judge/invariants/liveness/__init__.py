@@ -23,7 +23,7 @@ from fenceline.judge.timeline.outages import ownership_outages, service_outages
 from fenceline.judge.timeline.requests import availability_requests
 from fenceline.judge.timeline.resources import ownership_keys, serves_clients
 from fenceline.judge.timeline.views import current_views
-from fenceline.model.verdict import CheckResult, Incident, Verdict
+from fenceline.model.verdict import CheckResult, Harm, Incident, Verdict
 
 #: If the last request to a service ended longer than this before the end, its final state is unknown.
 _FRESH_NS = 2 * SECOND
@@ -31,6 +31,7 @@ _FRESH_NS = 2 * SECOND
 
 @invariant(
     "liveness at the end",
+    harm=Harm.DOWNTIME,
     order=230,
     violated_when=(
         "The downtime of one incident, less its exempt time, was longer than the service's `failover_budget`. Outages "

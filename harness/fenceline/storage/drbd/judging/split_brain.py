@@ -9,7 +9,7 @@ from fenceline.judge.check_results import Tally
 from fenceline.judge.registry import invariant
 from fenceline.judge.timeline.events import Drbd
 from fenceline.judge.timeline.history import History
-from fenceline.model.verdict import CheckResult, Verdict
+from fenceline.model.verdict import CheckResult, Harm, Verdict
 
 #: The handlers that DRBD calls when two replicas with diverged data connect.
 SPLIT_BRAIN = frozenset({"initial-split-brain", "split-brain"})
@@ -21,6 +21,7 @@ _SAME_CHANGE_NS = SECOND
 
 @invariant(
     "no split brain",
+    harm=Harm.DATA_LOSS,
     order=30,
     safety=True,
     step_text="no replica had a history of its own",
