@@ -24,6 +24,11 @@ class Build:
     folder: str
     number: str = ""
 
+    @property
+    def label(self) -> str:
+        """The number, or else the time of day, to be shown with the date."""
+        return f"#{self.number}" if self.number else self.begun[11:16]
+
     def __str__(self) -> str:
         return f"build {self.number}" if self.number else f"the build of {self.begun[:16].replace('T', ' ')} UTC"
 

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any, Literal
 
@@ -22,6 +22,11 @@ class Change:
 
     def __str__(self) -> str:
         return self.name if self.old == self.new else f"{self.name} {self.old} -> {self.new}"
+
+
+def changes_text(changes: Sequence[Change], most: int = 4) -> str:
+    """List the first ``most`` of ``changes``, and count the others."""
+    return ", ".join(map(str, changes[:most])) + (f" and {len(changes) - most} more" if len(changes) > most else "")
 
 
 def flat_settings(value: Any, path: str = "") -> Iterator[tuple[str, str]]:

@@ -368,6 +368,11 @@ def record_new_runs(db: sqlite3.Connection, base: Path | str) -> int:
     return count
 
 
+def accept(db: sqlite3.Connection, folder: str) -> None:
+    """Make the build of the recorded run in ``folder`` the start of its scenario's baseline."""
+    db.execute("INSERT OR IGNORE INTO accepted SELECT name, begun, host FROM run WHERE folder = ?", (folder,))
+
+
 def runs(db: sqlite3.Connection) -> list[Figures]:
     """Return all runs, oldest first."""
     incidents = defaultdict(list)

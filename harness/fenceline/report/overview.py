@@ -116,6 +116,7 @@ class Row:
         if self.change_s is not None and self.previous:
             before_s = self.previous.seconds
             change = bound + (f"{100 * self.change_s / before_s:+z.0f} %" if before_s else f"{self.change_s:+.2f} s")
+            change = change.replace("+0 %", "0 %") if self.change_s else bound + "0 %"
         texts = (
             self.title,
             f"{self.verdict}, slower" if self.regression else str(self.verdict),
@@ -154,12 +155,16 @@ class Overview:
         total = f"{len(current)} scenario{'s' * (len(current) != 1)}"
         parts = [f"{failed} of {total} did not pass" if failed else f"{total} passed"]
         if self.regressions:
-            parts.append(f"{len(self.regressions)} became slower")
+            parts[0] += f", {'and' if failed else 'but'} {len(self.regressions)} became slower"
         if missing := len(self.rows) - len(current):
             parts.append(f"{missing} more did not run in the latest build")
-        if measured := [row for row in current if row.share and row.kind is RunKind.SCENARIO]:
-            cells = max(measured, key=_budget_use).cells
-            parts.append(f"the worst downtime for its budget is {cells['Downtime']} of {cells['Budget']}")
+        if down := sum(not row.downtime.is_over for row in current if row.downtime):
+            parts.append(f"in {down} the service did not return")
+        elif measured := [row for row in current if row.share and row.kind is RunKind.SCENARIO]:
+            cells = max(measured, key=lambda row: row.share or 0.0).cells
+            parts.append(
+                f"the highest use of a downtime budget is {cells['Used']} ({cells['Downtime']} of {cells['Budget']})"
+            )
         return "; ".join(parts) + "."
 
     def text(self) -> str:

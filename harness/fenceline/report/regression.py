@@ -1,44 +1,169 @@
-"""Finds the build since which a scenario's failover is slower."""
+"""Finds the build since which a scenario's failover is slower.
+
+Every earlier build is tried as the first slow one, against the builds before it. So a regression never becomes the
+baseline by lasting: it ends when the failover is fast again, or when the user accepts it.
+
+The rank test of ``fenceline compare`` ignores the size of a step, and so can decide nothing from one or two runs.
+Student's t-test can. ``benchmarks/regression_detection.py`` measures the effect of the constants.
+"""
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
-from statistics import median
+from statistics import fmean, median, median_low
+from typing import NamedTuple
 
+from fenceline.model.verdict import Verdict
 from fenceline.report.builds import Build, Point
-from fenceline.report.changes import Change
+from fenceline.report.changes import Change, changes_text
 from fenceline.report.compare import changed_phases
-from fenceline.report.stats import Duration
+from fenceline.report.history import Figures
+from fenceline.report.stats import Duration, t_test
+
+#: A rise must exceed this share of the earlier downtime, these seconds, and the error bound.
+MIN_RISE, MIN_RISE_S = 0.1, 0.1
+#: The significance levels for a build with and without a recorded change. There are many more of the latter.
+ALPHA_AFTER_CHANGE, ALPHA = 0.003, 0.0003
+#: A rise without a recorded change may be a busy host or a rare slow path, until it has lasted this many builds.
+CONFIRMING_BUILDS = 3
+#: The most builds on either side of a test.
+_WINDOW = 20
+#: The runs of one build share their host's load. From this many earlier builds on, a build counts as one sample.
+_ENOUGH_BUILDS = 4
+#: An earlier build that took this many times as long as the slow ones is an outlier, whose variance would hide them.
+_OUTLIER_FACTOR = 1.5
 
 
 @dataclass(frozen=True, slots=True)
 class Regression:
-    """A lasting rise of the median failover time.
+    """A lasting rise of the failover time.
 
     Attributes:
         since: The first slow build.
+        first_run: The folder of a run in that build.
+        before_s: The median of the builds before it. Each build counts with the mean of its runs.
+        after: The same for the latest slow builds.
         phase: (name, seconds before, seconds after) for the phase that grew most, if one did.
-        changes: The differences between that build and the last one that was measured before it.
+        changes: The differences between the first slow build and the last one that was measured before it.
     """
 
     since: Build
+    first_run: str
     before_s: float
     after: Duration
     phase: tuple[str, float, float] | None
     changes: tuple[Change, ...]
 
     def __str__(self) -> str:
-        return f"Slower since {self.since}: {self.before_s:.2f} -> {self.after.text()} s."
+        bound = "" if self.after.is_over else "≥ "
+        rise = f" ({bound}{100 * (self.after.seconds / self.before_s - 1):+.0f} %)" if self.before_s else ""
+        text = f"Slower since {self.since}: {self.before_s:.2f} -> {self.after.text()} s{rise}."
+        if self.phase:
+            name, before_s, after_s = self.phase
+            text += f' The phase "{name}" grew from {before_s:.2f} to {bound}{after_s:.2f} s.'
+        if self.changes:
+            return f"{text} Changed: {changes_text(self.changes)}."
+        return f"{text} No change of a package or of the topology was recorded."
+
+
+class _Sample(NamedTuple):
+    """The ``runs`` of a build that count, their mean downtime, and the changes since the previous sample."""
+
+    build: Build
+    runs: list[Figures]
+    mean_s: float
+    changes: tuple[Change, ...]
 
 
 def find_regression(points: Sequence[Point]) -> Regression | None:
-    """Return the regression that lasts until the last of ``points``, if there is one."""
-    for index in range(3, len(points)):
-        old, new = ([run for point in part for run in point.runs] for part in (points[:index], points[index:]))
-        if min(run.downtime_s for run in new) > 1.1 * max(run.downtime_s for run in old):
-            phase = max(changed_phases(old, new, 0), key=lambda phase: phase[2] - phase[1], default=None)
-            before_s, after_s = (median(run.downtime_s for run in runs) for runs in (old, new))
-            is_over = all(run.failover and run.failover.is_over for run in new)
-            return Regression(points[index].build, before_s, Duration(after_s, is_over), phase, points[index].changes)
-    return None
+    """Return the regression that lasts until the last of ``points``. Of several, return the most certain."""
+    samples = _samples(points)
+    steps = [
+        (p_value / _alpha(samples[start]), start, before)
+        for start in range(1, len(samples))
+        for before in _baselines(samples[max(start - _WINDOW, 0) : start])
+        if (p_value := _p_slower(before, samples[start:])) < _alpha(samples[start])
+    ]
+    if not steps:
+        return None
+    _, start, before = min(steps, key=lambda step: step[0])
+    first, recent = samples[start], samples[start:][-CONFIRMING_BUILDS:]
+    phases = [phase for phase in changed_phases(_runs(before), _runs(recent), 0.0) if phase[2] > phase[1]]
+    return Regression(
+        since=first.build,
+        first_run=first.runs[0].folder,
+        before_s=_level_s(before),
+        after=Duration(_level_s(recent), all(run.failover and run.failover.is_over for run in _runs(recent))),
+        phase=max(phases, key=lambda phase: phase[2] - phase[1], default=None),
+        changes=first.changes,
+    )
+
+
+def _samples(points: Sequence[Point]) -> list[_Sample]:
+    """Return the builds that measured a downtime, from the last accepted regression on."""
+    samples: list[_Sample] = []
+    changes: tuple[Change, ...] = ()
+    for point in points:
+        changes += point.changes
+        usual_s = _level_s(samples[-CONFIRMING_BUILDS:]) if samples else 0.0
+        if any(run.is_accepted for run in point.runs):
+            samples = []
+        if runs := [run for run in point.runs if _counts(run, usual_s)]:
+            samples.append(_Sample(point.build, runs, fmean([run.downtime_s for run in runs]), changes))
+            changes = ()
+    return samples
+
+
+def _counts(run: Figures, usual_s: float) -> bool:
+    """A run that failed or gave a lower bound may have ended early, so it cannot show that failover became faster."""
+    if run.failover is None or run.verdict in (Verdict.BROKEN, Verdict.INVALID):
+        return False
+    is_complete = run.verdict == Verdict.PASS and run.failover.is_over
+    return is_complete or run.downtime_s >= usual_s * (1 - MIN_RISE / 2)
+
+
+def _baselines(earlier: list[_Sample]) -> Iterator[list[_Sample]]:
+    """Yield the ``earlier`` builds, and those since their last change, which may have made the failover faster."""
+    finished = [sample for sample in earlier if all(run.failover and run.failover.is_over for run in sample.runs)]
+    if finished:
+        yield finished
+    last_change = max((index for index, sample in enumerate(finished) if sample.changes), default=0)
+    if last_change and len(finished) - last_change >= CONFIRMING_BUILDS:
+        yield finished[last_change:]
+
+
+def _p_slower(before: list[_Sample], after: list[_Sample]) -> float:
+    """Return the p-value for "``after`` was slower at first and still is", or 1 if the rise is small or unconfirmed."""
+    if not after[0].changes and len(after) < CONFIRMING_BUILDS:
+        return 1.0
+    before_s = _level_s(before)
+    rise_s = max(MIN_RISE * before_s, MIN_RISE_S, median(run.plus_minus for run in _runs(before)))
+    is_slow = min(_level_s(after[-CONFIRMING_BUILDS:]), _level_s(after[-_WINDOW:])) > before_s + rise_s
+    # Half the rise, so that noise does not turn the flag off and on.
+    if not is_slow or min(after[0].mean_s, after[-1].mean_s) <= before_s + rise_s / 2:
+        return 1.0
+    limit_s = _OUTLIER_FACTOR * max(_level_s(after[:_WINDOW]), before_s)
+    usual = [sample for sample in before if sample.mean_s <= limit_s]
+
+    def values(samples: list[_Sample]) -> list[float]:
+        if len(usual) >= _ENOUGH_BUILDS:
+            return [sample.mean_s for sample in samples]
+        return [run.downtime_s for run in _runs(samples)]
+
+    # A build that is slower still adds variance. It is capped, so that it does not take the flag away.
+    slow_s = values(after[:_WINDOW])
+    cap_s = median_low(slow_s) + rise_s
+    return t_test(values(usual), [min(seconds, cap_s) for seconds in slow_s])
+
+
+def _alpha(first: _Sample) -> float:
+    return ALPHA_AFTER_CHANGE if first.changes else ALPHA
+
+
+def _level_s(samples: Sequence[_Sample]) -> float:
+    return median(sample.mean_s for sample in samples)
+
+
+def _runs(samples: Sequence[_Sample]) -> list[Figures]:
+    return [run for sample in samples for run in sample.runs]

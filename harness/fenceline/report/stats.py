@@ -170,6 +170,24 @@ def _orderings(m: int, n: int, u: int) -> int:
     return _orderings(m, n - 1, u - m) + _orderings(m - 1, n, u)
 
 
+def t_test(before: Sequence[float], after: Sequence[float]) -> float:
+    """Return the one-sided p-value of Student's t-test that the mean of ``after`` is larger. Neither may be empty.
+
+    The variance is pooled, so one side may have a single value. Two values in all give 1.
+    """
+    freedom = len(before) + len(after) - 2
+    if not freedom:
+        return 1.0
+    old, new = statistics.fmean(before), statistics.fmean(after)
+    squares = sum((value - old) ** 2 for value in before) + sum((value - new) ** 2 for value in after)
+    # With t = sqrt(freedom) / tan(angle), the density is proportional to sin(angle) ** (freedom - 1). The midpoint
+    # rule keeps its relative accuracy far out in the tail.
+    angle = math.atan2(math.sqrt(squares * (1 / len(before) + 1 / len(after))) + 1e-9, new - old)
+    steps = 100
+    area = sum(math.sin(angle * (step + 0.5) / steps) ** (freedom - 1) for step in range(steps)) * angle / steps
+    return area * math.exp(math.lgamma((freedom + 1) / 2) - math.lgamma(freedom / 2)) / math.sqrt(math.pi)
+
+
 def share_interval(count: int, trials: int) -> tuple[float, float]:
     """Return the 95 % Wilson interval for ``count`` successes in ``trials``. Without trials it is (0, 1).
 
