@@ -80,10 +80,10 @@ def _flags(points: list[Point], first: int) -> Iterator[bool]:
 
 def record(folder: Path) -> None:
     """Save the downtimes of the runs in ``folder``, one line for each scenario."""
-    lines = (
-        f"{json.dumps(str(series))}: {[[round(run.downtime_s, 3), round(run.plus_minus, 3)] for run in runs if run.failover]}"
-        for series, runs in history.by_series(history.load(folder)).items()
-    )
+    lines = []
+    for series, runs in history.by_series(history.load(folder)).items():
+        samples = [[round(run.downtime_s, 3), round(run.plus_minus, 3)] for run in runs if run.failover]
+        lines.append(f"{json.dumps(str(series))}: {samples}")
     SAMPLES.write_text("{\n" + ",\n".join(lines) + "\n}\n")
 
 
@@ -94,7 +94,8 @@ def main() -> None:
     parser.add_argument("--record", type=Path, metavar="RUNS")
     args = parser.parse_args()
     if args.record:
-        return record(args.record)
+        record(args.record)
+        return
     print("| Noise | Runs a night | Found, with a recorded change | Found, without | False flags | Months with one |")
     print("|---|---|---|---|---|---|")
     for name, noise in noises():

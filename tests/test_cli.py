@@ -61,6 +61,7 @@ def test_the_set_of_commands():
         ("replay",),
         ("sweep",),
         ("report",),
+        ("trend",),
         ("compare",),
         ("matrix",),
         ("worker",),

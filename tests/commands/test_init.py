@@ -78,7 +78,7 @@ def run_pytest(folder: Path, command: list[str], **environment: str) -> subproce
 
 def commands(text: str) -> list[list[str]]:
     """Return the arguments of each call of fenceline or pytest in a CI file."""
-    calls = re.findall(r"\b(?:fenceline|pytest) [a-z-][^\n')]*", text)
+    calls = re.findall(r"\b(?:fenceline|pytest) [a-z-][^\n')>]*", text)
     return [shlex.split(line) for line in calls if "github.io" not in line]
 
 
@@ -168,6 +168,9 @@ def test_the_commands_of_a_ci_file_are_valid(new_project, service):
     assert {" ".join(arguments) for arguments in fenceline_calls} >= {
         "image build",
         "doctor",
+        "trend --markdown",
+        "trend --accept",
+        "trend --fail-on-regression",
         "report --allure allure-results",
     }
     for arguments in fenceline_calls:
@@ -226,7 +229,7 @@ def test_the_nightly_plan_generates_a_schedule(new_project):
 def test_github(new_project):
     folder = new_project("--ci", "github")
     workflow = yaml.safe_load((folder / ".github/workflows/fenceline.yml").read_text())
-    assert set(workflow[True]) == {"push", "pull_request", "schedule"}  # YAML reads the key "on" as a boolean
+    assert set(workflow[True]) == {"push", "pull_request", "schedule", "workflow_dispatch"}  # YAML reads "on" as True
     job = workflow["jobs"]["features"]
     steps = job["steps"]
     assert job["container"]["options"] == "--privileged --hostname fenceline-ci"

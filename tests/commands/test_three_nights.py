@@ -59,9 +59,11 @@ def run_night(project: Path, number: int, cache: Path) -> Path:
         "FENCELINE_STATE": str(checkout / "state"),
         "GITHUB_ACTIONS": "true",
         "GITHUB_RUN_NUMBER": str(number),
+        "GITHUB_RUN_ID": str(9000 + number),
+        "GITHUB_STEP_SUMMARY": str(checkout / "summary.md"),
     }
     for step in yaml.safe_load((checkout / WORKFLOW).read_text())["jobs"]["features"]["steps"]:
-        if "run" in step and not SKIPPED.search(step["run"]) and "!= 'schedule'" not in step.get("if", ""):
+        if "run" in step and not SKIPPED.search(step["run"]) and not re.search("NIGHTLY !=|inputs", step.get("if", "")):
             done = subprocess.run(["bash", "-ec", step["run"]], cwd=checkout, env=variables, timeout=900, check=False)
             assert done.returncode == step["run"].startswith("pytest")  # one scenario fails
         elif "history" in step.get("with", {}).get("key", ""):
@@ -85,6 +87,8 @@ def test_the_third_night_knows_the_first_two(project, tmp_path):
         night = run_night(project, number, tmp_path / "cache")
     series = history.by_series(history.load(night / "reports/history.sqlite"))
     assert {key.scenario: len(runs) for key, runs in series.items()} == {"It fails over": 15, "It mounts twice": 15}
+    assert [run.build_number for run in next(iter(series.values()))] == sorted("123" * 5)
+    assert "**1 of 2 scenarios did not pass" in (night / "summary.md").read_text()
     assert "budget 30 s" in (night / "reports/history.html").read_text()
     assert re.search(r'<body[^>]*><a href="history.html"', (night / "reports/allure.html").read_text())
     nights = [json.loads(line) for line in (night / "reports/allure.history.jsonl").read_text().splitlines()]

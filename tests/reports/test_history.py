@@ -223,6 +223,7 @@ def test_an_old_history_file_keeps_its_runs_apart_and_loses_its_duplicates(tmp_p
     with history.opened(path) as db:
         for number in (1, 2):
             history.record_run(db, make_run(tmp_path, number))
+        db.executescript("DROP TABLE build; DROP TABLE settings; DROP TABLE accepted")
         db.execute("ALTER TABLE run DROP COLUMN name")
         db.execute("ALTER TABLE run DROP COLUMN has_old_definition")
         db.execute(
@@ -314,9 +315,7 @@ def test_the_page_is_self_contained_and_links_to_the_runs(tmp_path):
     assert "http" not in page and "<script" not in page
     assert 'href="runs/20260101-run"' in page
     assert "Nothing &lt;happens&gt;" in page and "every &lt;promise&gt; was kept" in page
-    assert "median 4.25 s" in page
-    assert "No outage in any run." in page
-    assert f"[{runs[0].series.software}] pacemaker 2.1.5" in page and "host box" in page
+    assert "web, uml, box; pacemaker 2.1.5" in page
 
 
 def test_a_run_whose_folder_is_gone_has_no_link(tmp_path):
@@ -326,7 +325,7 @@ def test_a_run_whose_folder_is_gone_has_no_link(tmp_path):
     shutil.rmtree(gone)
     page = history_page(runs, tmp_path)
     assert gone.name not in page and page.count("(its folder is gone)") == 1
-    assert page.count("<a href") == 2 * (len(runs) - 1), "of the dot, and of the line"
+    assert page.count('<a href="runs') == 2 * (len(runs) - 1), "of the dot, and of the line"
 
 
 def test_a_page_without_runs(tmp_path):

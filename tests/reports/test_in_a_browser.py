@@ -1,18 +1,22 @@
 """Tests of the report pages in headless Chromium."""
 
 import html
+import json
 import re
 import shutil
+import statistics
 import subprocess
 from urllib.parse import unquote
 
 import pytest
 
 from fenceline.config.adopt import acceptance
+from fenceline.model.load import load_run_topology
+from fenceline.report import history
 from fenceline.report.history_page import history_page
 from fenceline.report.run_page import write_run_page
 from tests.accept.test_acceptance import project, run_folder  # noqa: F401  (a fixture)
-from tests.reports import sample
+from tests.reports import nights, sample
 from tests.reports.test_history import OLD, make_runs
 from tests.reports.test_run_page import save
 
@@ -83,6 +87,42 @@ def test_a_page_can_be_printed(page, tmp_path):
     printed = tmp_path / "page.pdf"
     opened(page, tmp_path / "profile", "--no-pdf-header-footer", f"--print-to-pdf={printed}")
     assert printed.read_bytes().startswith(b"%PDF") and printed.stat().st_size > 5000
+
+
+#: Follows the link of the last row, and then prints what the reader saw.
+READ_TREND = """<script>onload = () => {
+    const rows = [...document.querySelectorAll("#overview tbody")], bottom = rows.at(-1).getBoundingClientRect().bottom;
+    const cells = rows.map(row => [...row.querySelectorAll("td")].map(cell => cell.innerText));
+    rows.at(-1).querySelector("a").click();
+    const open = [...document.querySelectorAll("details[open] > summary")].map(summary => summary.innerText);
+    document.body.textContent = JSON.stringify({bottom, cells, open});
+}</script>"""
+
+
+def test_the_first_screen_of_the_trend_has_the_figures_of_the_verdicts(tmp_path):
+    expected = {}
+    for scenario, *folders in zip(nights.SCENARIOS, *nights.make_nights(tmp_path / "runs"), strict=True):
+        verdicts = [json.loads((folder / "verdict.json").read_text()) for folder in folders]
+        seconds = [sum(incident["seconds"] for incident in verdict["incidents"]) for verdict in verdicts]
+        service, *_ = load_run_topology(folders[-1]).services.values()
+        expected[f"{scenario.title} {scenario.topology}"] = [
+            pytest.approx(seconds[-1], abs=0.0051),
+            service.failover_budget,
+            round(100 * seconds[-1] / service.failover_budget),
+            seconds[-2] and round(100 * (seconds[-1] / seconds[-2] - 1)),
+            pytest.approx(statistics.quantiles(seconds, n=20, method="inclusive")[-1], abs=0.0051),
+        ]
+    path = tmp_path / "history.html"
+    path.write_text(history_page(history.load(tmp_path / "runs"), tmp_path) + READ_TREND)
+    output = opened(path, tmp_path / "profile", "--dump-dom").stdout
+    seen = json.loads(html.unescape(re.search("<body>(.*)</body>", output)[1]))
+    rows = seen["cells"]
+    assert {row[0]: [float(cell.split()[0]) for cell in row[2:7]] for row in rows} == expected
+    assert [row[1] for row in rows] == ["PASS, slower"] + ["PASS"] * 19 and nights.REGRESSED.title in rows[0][0]
+    assert re.fullmatch(r'Slower since build 112: .*\+32 %.*"detect".* Changed: stack.token 1s → 3s.', rows[0][-1])
+    shares = [expected[row[0]][2] for row in rows[1:]]
+    assert shares == sorted(shares, reverse=True)
+    assert seen["bottom"] < 900 and seen["open"] == [rows[0][0], rows[-1][0]]
 
 
 def test_no_link_is_broken(page):

@@ -3,12 +3,18 @@
 from __future__ import annotations
 
 import re
+import zlib
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any, Literal
 
 _MAX_VALUE_LENGTH = 60
 _SECRET = re.compile(r"pass|secret|key|auth|community", re.IGNORECASE)
+#: The lines that are recorded as they are: a single word, or a setting in a file that ends with a number or a switch.
+_WORD, _TUNABLE = (
+    re.compile(r"[\w./:+-]{0,40}"),
+    re.compile(r"[\w -]{1,40}[:= ] ?([\d.]{1,8}[a-z]{0,3}|yes|no|on|off|true|false);?"),
+)
 
 
 @dataclass(frozen=True, slots=True)
@@ -35,7 +41,16 @@ def flat_settings(value: Any, path: str = "") -> Iterator[tuple[str, str]]:
         for key, item in value.items() if isinstance(value, dict) else enumerate(value):
             yield from flat_settings(item, f"{path}.{key}" if path else str(key))
     elif value is not None and path != "description":
-        yield path, f"{value:.12g}" if isinstance(value, float) else str(value)
+        lines = [line.strip() for line in str(value).splitlines()]
+        yield path, "\n".join(_masked(path, line, _TUNABLE if len(lines) > 1 else _WORD) for line in lines)
+
+
+def _masked(path: str, line: str, harmless: re.Pattern[str]) -> str:
+    """Replace a line that may hold a secret with a short checksum. Job summaries have more readers than run folders."""
+    is_budget = path.endswith(".failover_budget")  # the service may be called "auth"
+    if harmless.fullmatch(line) and (is_budget or not _SECRET.search(f"{path} {line}")):
+        return line
+    return f"(text {zlib.crc32(line.encode(errors='replace')) % 2**16:04x})"
 
 
 def software_changes(old: Mapping[str, object], new: Mapping[str, object]) -> list[Change]:
@@ -50,16 +65,14 @@ def topology_changes(old: Mapping[str, str], new: Mapping[str, str]) -> list[Cha
         return []
     values = ((name, old.get(name, ""), new.get(name, "")) for name in {**old, **new})
     return [
-        Change("topology", name, _shown(name, before, after), _shown(name, after, before))
+        Change("topology", name, _shown(before, after), _shown(after, before))
         for name, before, after in values
         if before != after
     ]
 
 
-def _shown(name: str, value: str, other: str) -> str:
+def _shown(value: str, other: str) -> str:
     """Return the lines of ``value`` that ``other`` lacks, because a setting may hold a whole configuration file."""
     common = set(other.splitlines())
-    text = "; ".join(line.strip() for line in value.splitlines() if line not in common) or "unset"
-    if _SECRET.search(f"{name} {text}"):  # a job summary has more readers than a run folder
-        return "(hidden)"
+    text = "; ".join(line for line in value.splitlines() if line not in common) or "unset"
     return text if len(text) <= _MAX_VALUE_LENGTH else text[:_MAX_VALUE_LENGTH] + "..."

@@ -1,8 +1,8 @@
 """The figures of all runs in one SQLite file, so that runs can be compared over time.
 
-Runs are grouped by topology, scenario, driver, versions and host. All data comes from run folders, so a lost file can
-be rebuilt. A run is identified by its original name, start time and host, wherever its folder is now. The table
-``outage`` has one row for each incident.
+Runs are grouped by topology, scenario, driver, versions and host. All data but the accepted regressions comes from run
+folders, so a lost file can be rebuilt. A run is identified by its original name, start time and host, wherever its
+folder is now. The table ``outage`` has one row for each incident.
 """
 
 from __future__ import annotations
@@ -370,17 +370,36 @@ def record_new_runs(db: sqlite3.Connection, base: Path | str) -> int:
 
 def accept(db: sqlite3.Connection, folder: str) -> None:
     """Make the build of the recorded run in ``folder`` the start of its scenario's baseline."""
-    db.execute("INSERT OR IGNORE INTO accepted SELECT name, begun, host FROM run WHERE folder = ?", (folder,))
+    db.execute("INSERT INTO accepted SELECT name, begun, host FROM run WHERE folder = ?", (folder,))
+
+
+def run_count(db: sqlite3.Connection) -> int:
+    """Return the number of recorded runs."""
+    return int(db.execute("SELECT count(*) FROM run").fetchone()[0])
 
 
 def runs(db: sqlite3.Connection) -> list[Figures]:
-    """Return all runs, oldest first."""
+    """Return all runs, oldest first.
+
+    Raises:
+        sqlite3.Error: If the history is damaged.
+    """
+    try:
+        return _runs(db)
+    except (ValueError, TypeError, AttributeError) as error:
+        raise sqlite3.DataError(f"a run's record is damaged: {error}") from error
+
+
+def _runs(db: sqlite3.Connection) -> list[Figures]:
     incidents = defaultdict(list)
     rows = db.execute("SELECT run, service, seconds, finished, plus_minus, phases FROM outage ORDER BY run, seconds")
     for run, service, downtime_s, finished, plus_minus, raw in rows:
         phases = tuple((name, seconds) for name, seconds, _ in json.loads(raw))
         incidents[run].append(IncidentFigures(service, Duration(downtime_s, bool(finished)), plus_minus, phases))
-    settings = {key: json.loads(raw) for key, raw in db.execute("SELECT topology_key, settings FROM settings")}
+    settings = {
+        key: {name: str(text) for name, text in json.loads(raw).items()}
+        for key, raw in db.execute("SELECT topology_key, settings FROM settings")
+    }
     names = _SoftwareNames()
     cursor = db.execute(
         "SELECT run.*, build, build_number, is_seeded, budget.seconds AS budget, accepted.rowid AS accepted FROM run "

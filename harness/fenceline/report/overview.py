@@ -19,6 +19,7 @@ COLUMNS = ("Scenario", "Result", "Downtime", "Budget", "Used", "Change", "p95")
 #: The plots and the p95 cover this many builds of a scenario.
 RECENT_BUILDS = 30
 _MIN_P95_RUNS = 5
+_SMALLEST_SHOWN_S = 0.005
 _NO_VALUE = "-"
 
 
@@ -112,21 +113,24 @@ class Row:
     def cells(self) -> dict[str, str]:
         """The text for each of ``COLUMNS``. It is not escaped."""
         bound = "≥ " if self.downtime and not self.downtime.is_over else ""
-        change = _NO_VALUE
-        if self.change_s is not None and self.previous:
-            before_s = self.previous.seconds
-            change = bound + (f"{100 * self.change_s / before_s:+z.0f} %" if before_s else f"{self.change_s:+.2f} s")
-            change = change.replace("+0 %", "0 %") if self.change_s else bound + "0 %"
         texts = (
             self.title,
             f"{self.verdict}, slower" if self.regression else str(self.verdict),
             seconds_text(self.downtime),
             f"{self.budget_s:g} s" if self.budget_s else _NO_VALUE,
             _NO_VALUE if self.share is None else f"{bound}{100 * self.share:.0f} %",
-            change,
+            self._change_text(bound),
             seconds_text(self.p95),
         )
         return dict(zip(COLUMNS, texts, strict=True))
+
+    def _change_text(self, bound: str) -> str:
+        if self.change_s is None or self.previous is None:
+            return _NO_VALUE
+        if self.previous.seconds < _SMALLEST_SHOWN_S:
+            return f"{bound}{self.change_s:+.2f} s" if self.change_s else "0 %"
+        percent = round(100 * self.change_s / self.previous.seconds)
+        return f"{bound}{percent:+d} %" if percent else f"{bound}0 %"
 
 
 @dataclass(frozen=True, slots=True)
@@ -165,6 +169,8 @@ class Overview:
             parts.append(
                 f"the highest use of a downtime budget is {cells['Used']} ({cells['Downtime']} of {cells['Budget']})"
             )
+            if any(row.kind is not RunKind.SCENARIO for row in current):
+                parts[-1] += ", not counting chaos and seeded defects"
         return "; ".join(parts) + "."
 
     def text(self) -> str:
@@ -210,7 +216,9 @@ def overview(runs: Sequence[Figures], only: Iterable[Path | str] | None = None) 
             build = Build(first.begun, first.folder, first.build_number)
             builds |= {run.folder: build for run in own if run.folder in folders}
     # Outside CI, a campaign is a build of its own. It does not make the scenarios before it outdated.
-    latest = max((builds[run.folder] for run in runs if run.kind is not RunKind.CHAOS), default=Build("", ""))
+    latest = max(
+        (builds[run.folder] for run in runs if run.build_number or run.kind is not RunKind.CHAOS), default=Build("", "")
+    )
     namesakes = Counter((series.scenario, series.topology) for series in grouped)
     rows = []
     for series, own in grouped.items():

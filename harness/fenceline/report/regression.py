@@ -11,6 +11,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
+from itertools import groupby
 from statistics import fmean, median, median_low
 from typing import NamedTuple
 
@@ -22,11 +23,13 @@ from fenceline.report.history import Figures
 from fenceline.report.stats import Duration, t_test
 
 #: A rise must exceed this share of the earlier downtime, these seconds, and the error bound.
-MIN_RISE, MIN_RISE_S = 0.1, 0.1
+MIN_RISE, MIN_RISE_S = 0.1, 0.05
 #: The significance levels for a build with and without a recorded change. There are many more of the latter.
 ALPHA_AFTER_CHANGE, ALPHA = 0.003, 0.0003
 #: A rise without a recorded change may be a busy host or a rare slow path, until it has lasted this many builds.
 CONFIRMING_BUILDS = 3
+#: After this many fast builds in a row, another rise is another regression.
+_RECOVERED_BUILDS = 5
 #: The most builds on either side of a test.
 _WINDOW = 20
 #: The runs of one build share their host's load. From this many earlier builds on, a build counts as one sample.
@@ -120,7 +123,7 @@ def _counts(run: Figures, usual_s: float) -> bool:
     if run.failover is None or run.verdict in (Verdict.BROKEN, Verdict.INVALID):
         return False
     is_complete = run.verdict == Verdict.PASS and run.failover.is_over
-    return is_complete or run.downtime_s >= usual_s * (1 - MIN_RISE / 2)
+    return is_complete or run.downtime_s >= usual_s
 
 
 def _baselines(earlier: list[_Sample]) -> Iterator[list[_Sample]]:
@@ -140,8 +143,7 @@ def _p_slower(before: list[_Sample], after: list[_Sample]) -> float:
     before_s = _level_s(before)
     rise_s = max(MIN_RISE * before_s, MIN_RISE_S, median(run.plus_minus for run in _runs(before)))
     is_slow = min(_level_s(after[-CONFIRMING_BUILDS:]), _level_s(after[-_WINDOW:])) > before_s + rise_s
-    # Half the rise, so that noise does not turn the flag off and on.
-    if not is_slow or min(after[0].mean_s, after[-1].mean_s) <= before_s + rise_s / 2:
+    if not is_slow or not _stays_above(after, before_s + rise_s / 2):  # half, so that noise does not end the flag
         return 1.0
     limit_s = _OUTLIER_FACTOR * max(_level_s(after[:_WINDOW]), before_s)
     usual = [sample for sample in before if sample.mean_s <= limit_s]
@@ -155,6 +157,14 @@ def _p_slower(before: list[_Sample], after: list[_Sample]) -> float:
     slow_s = values(after[:_WINDOW])
     cap_s = median_low(slow_s) + rise_s
     return t_test(values(usual), [min(seconds, cap_s) for seconds in slow_s])
+
+
+def _stays_above(samples: list[_Sample], limit_s: float) -> bool:
+    """Return whether ``samples`` begin and end above ``limit_s``, and do not recover in between."""
+    stretches = groupby(sample.mean_s > limit_s for sample in samples)
+    return min(samples[0].mean_s, samples[-1].mean_s) > limit_s and all(
+        is_above or len(list(stretch)) < _RECOVERED_BUILDS for is_above, stretch in stretches
+    )
 
 
 def _alpha(first: _Sample) -> float:

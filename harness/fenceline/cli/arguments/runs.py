@@ -120,6 +120,21 @@ def add_history(commands: Commands) -> None:
         ),
     )
     add_runs_dir(report)
+    trend = commands.add(
+        "trend",
+        lazy("history", "trend"),
+        "print each scenario's latest downtime, and flag regressions",
+        "This is the table of the page that report writes. A regression stays until it is fixed or accepted.\n"
+        "exit status: 0 printed; 1 a regression, with --fail-on-regression; 2 no runs, or unreadable input.",
+        is_check=True,
+    )
+    trend.add_argument("--history", metavar="FILE", help="the SQLite file (default: reports/history.sqlite)")
+    trend.add_argument("--markdown", action="store_true", help="print Markdown, for a CI job's summary")
+    trend.add_argument(
+        "--fail-on-regression", action="store_true", help="fail if a scenario of the latest build has one"
+    )
+    trend.add_argument("--accept", action="store_true", help="make the flagged downtimes the new baseline")
+    add_runs_dir(trend)
     compare = commands.add(
         "compare",
         lazy("history", "compare"),

@@ -1,15 +1,22 @@
-"""The commands ``report``, ``compare`` and ``matrix``, which analyse many runs."""
+"""The commands ``report``, ``trend``, ``compare`` and ``matrix``, which analyse many runs."""
 
 from __future__ import annotations
 
 import argparse
+from collections.abc import Iterator
+from contextlib import contextmanager
 from dataclasses import asdict
 from pathlib import Path
+from typing import TYPE_CHECKING
 
 from fenceline.cli.commands.cluster import log_progress, runs_dir
 from fenceline.cli.commands.formatting import print_json
+from fenceline.core.build import build_facts
 from fenceline.core.errors import FencelineError
 from fenceline.core.paths import confined, write_output
+
+if TYPE_CHECKING:
+    import sqlite3
 
 
 class NoHistoryError(FencelineError):
@@ -20,30 +27,40 @@ def _no_runs(base: Path) -> NoHistoryError:
     return NoHistoryError(f"no finished runs in {base}: run pytest first, or name their folder with --runs-dir")
 
 
-def report(args: argparse.Namespace) -> int:
-    """Add new runs to the history database, and write an HTML page of all its runs, and the Allure report."""
+@contextmanager
+def _updated_history(args: argparse.Namespace) -> Iterator[sqlite3.Connection]:
+    """Open the history, and add the new runs to it. Raise ``NoHistoryError`` if it is empty or damaged."""
     import sqlite3
 
     from fenceline.report import history
-    from fenceline.report.allure_html import NoAllure, allure_html, results_folder
-    from fenceline.report.history_page import history_page
 
     base = runs_dir(args.runs_dir)
     path = Path(args.history) if args.history else base.parent / history.NAME
-    target = Path(args.output) if args.output else confined(base.parent, "history.html")
     if not path.is_file() and not any(base.glob("*/verdict.json")):
         raise _no_runs(base)  # Check first, so that no empty history is created.
     try:
         with history.opened(path) as db:
             new_count = history.record_new_runs(db, base)
-            runs = history.runs(db)
-        if not runs:
-            raise _no_runs(base)
-        target.parent.mkdir(parents=True, exist_ok=True)
-        write_output(target, history_page(runs, target.parent.resolve()))
+            if not (count := history.run_count(db)):
+                raise _no_runs(base)
+            yield db
     except sqlite3.Error as error:
         raise NoHistoryError(f"{path}: not a usable history: {error}") from error
-    log_progress(f"{len(runs)} runs, {new_count} of them new in {path}")
+    log_progress(f"{count} runs, {new_count} of them new in {path}")
+
+
+def report(args: argparse.Namespace) -> int:
+    """Add new runs to the history database, and write an HTML page of all its runs, and the Allure report."""
+    from fenceline.report import history
+    from fenceline.report.allure_html import NoAllure, allure_html, results_folder
+    from fenceline.report.history_page import history_page
+
+    base = runs_dir(args.runs_dir)
+    target = Path(args.output) if args.output else confined(base.parent, "history.html")
+    with _updated_history(args) as db:
+        runs = history.runs(db)
+    target.parent.mkdir(parents=True, exist_ok=True)
+    write_output(target, history_page(runs, target.parent.resolve()))
     print(target)
     try:
         print(allure_html(results_folder(args.allure, base.parent), confined(target.parent, "allure.html"), target))
@@ -52,6 +69,27 @@ def report(args: argparse.Namespace) -> int:
             raise
         log_progress(error.message)
     return 0
+
+
+def trend(args: argparse.Namespace) -> int:
+    """Print the overview of the history. Return 1 for a regression if that was asked for."""
+    from fenceline.report import history
+    from fenceline.report.overview import overview
+
+    with _updated_history(args) as db:
+        runs, build = history.runs(db), build_facts()
+        # Otherwise a job whose tests never started would show the previous build's results as its summary.
+        if build["build_number"] and not any(run.build == build["build"] for run in runs):
+            raise NoHistoryError(f"build {build['build_number']} has no finished runs: see the output of pytest")
+        table = overview(runs)
+        # One regression may hide a second one of the same scenario.
+        while args.accept and (flagged := [(row, row.regression) for row in table.rows if row.regression]):
+            for row, regression in flagged:
+                history.accept(db, regression.first_run)
+                log_progress(f"accepted: {row.title}: {regression}")
+            table = overview(history.runs(db))
+    print(table.markdown() if args.markdown else table.text())
+    return int(args.fail_on_regression and bool(table.regressions))
 
 
 def compare(args: argparse.Namespace) -> int:

@@ -5,6 +5,11 @@ on:
   pull_request:
   schedule:
     - cron: "23 1 * * *"
+  workflow_dispatch:  # "Run workflow" starts the nightly job
+    inputs:
+      accept_regressions:
+        description: Accept the slower failover times as the new baseline
+        type: boolean
 jobs:
   features:
     runs-on: ubuntu-latest
@@ -17,6 +22,7 @@ jobs:
     env:
       FENCELINE: vendor/pytest_fenceline-@VERSION@-py3-none-any.whl  # any pip requirement: a wheel, git+https://...
       DEBIAN_FRONTEND: noninteractive
+      NIGHTLY: ${{ github.event_name == 'schedule' || github.event_name == 'workflow_dispatch' }}
     steps:
       - uses: actions/checkout@v4
       - name: Install
@@ -57,16 +63,16 @@ jobs:
         run: echo "key=$(fenceline kernel key)" >> "$GITHUB_OUTPUT"
       - name: Restore the kernel
         id: kernel-cache
-        if: github.event_name == 'schedule'
+        if: env.NIGHTLY == 'true'
         uses: actions/cache/restore@v4
         with:
           path: .fenceline/kernels
           key: fenceline-kernel-${{ steps.kernel.outputs.key }}
       - name: Build the kernel if it is missing
-        if: github.event_name == 'schedule'
+        if: env.NIGHTLY == 'true'
         run: fenceline kernel build
       - name: Cache the kernel
-        if: github.event_name == 'schedule' && steps.kernel-cache.outputs.cache-hit != 'true'
+        if: env.NIGHTLY == 'true' && steps.kernel-cache.outputs.cache-hit != 'true'
         uses: actions/cache/save@v4
         with:
           path: .fenceline/kernels
@@ -74,14 +80,22 @@ jobs:
       - name: Check the host
         run: fenceline doctor
       - name: Features
-        if: github.event_name != 'schedule'
+        if: env.NIGHTLY != 'true'
         run: pytest --fenceline-driver=uml --junitxml=junit.xml --alluredir=allure-results
       - name: Repeat the features to measure the spread of failover times
-        if: github.event_name == 'schedule'
+        if: env.NIGHTLY == 'true'
         run: pytest --fenceline-driver=uml --fenceline-repeat=5 --fenceline-seed="$GITHUB_RUN_NUMBER" --junitxml=junit.xml --alluredir=allure-results
       - name: Chaos
-        if: github.event_name == 'schedule' && !cancelled()
+        if: env.NIGHTLY == 'true' && !cancelled()
         run: fenceline chaos nightly nightly.yaml --baseline baseline.yaml --seed "$GITHUB_RUN_NUMBER"
+      - name: Accept the regressions
+        if: inputs.accept_regressions && !cancelled()
+        run: fenceline trend --accept
+      - name: Write the job summary
+        if: always()
+        run: fenceline trend --markdown >> "$GITHUB_STEP_SUMMARY"
+      - name: Fail if a failover became slower
+        run: fenceline trend --fail-on-regression
       - name: Write the Allure report and the trend of failover times
         if: always()
         run: fenceline report --allure allure-results

@@ -3,6 +3,10 @@ variables:
   FENCELINE: vendor/pytest_fenceline-@VERSION@-py3-none-any.whl  # any pip requirement: a wheel, git+https://...
   FENCELINE_CACHE: $CI_PROJECT_DIR/.fenceline
   DEBIAN_FRONTEND: noninteractive
+  ACCEPT_REGRESSIONS:
+    description: Accept the slower failover times as the new baseline
+    value: "false"
+    options: ["false", "true"]
 
 workflow:
   rules:
@@ -34,6 +38,7 @@ workflow:
     - fenceline image build
     - fenceline doctor
   after_script:
+    - .venv/bin/fenceline trend --markdown > reports/summary.md
     - .venv/bin/fenceline report --allure allure-results
   artifacts:
     when: always
@@ -48,23 +53,32 @@ features:
     - if: $CI_PIPELINE_SOURCE != "schedule"
   script:
     - pytest --fenceline-driver=uml --junitxml=junit.xml --alluredir=allure-results
+    - &fail-if-slower |
+      if [ "$ACCEPT_REGRESSIONS" = true ]; then
+        fenceline trend --accept
+      fi
+      fenceline trend --fail-on-regression
 
-# Create a nightly schedule under Build > Pipeline schedules > New schedule.
+# Create a nightly schedule under Build > Pipeline schedules > New schedule. "New pipeline" runs all jobs now.
 nightly:
   extends: .fenceline
   rules:
     - if: $CI_PIPELINE_SOURCE == "schedule"
+    - if: $CI_PIPELINE_SOURCE == "web"
   script:
     - pytest --fenceline-driver=uml --fenceline-repeat=5 --fenceline-seed="$CI_PIPELINE_IID" --junitxml=junit.xml --alluredir=allure-results
+    - *fail-if-slower
 
 chaos:
   extends: .fenceline
   rules:
     - if: $CI_PIPELINE_SOURCE == "schedule"
+    - if: $CI_PIPELINE_SOURCE == "web"
   script:
     - fenceline kernel build
     - fenceline chaos nightly nightly.yaml --baseline baseline.yaml --seed "$CI_PIPELINE_IID"
   after_script:
+    - .venv/bin/fenceline trend --markdown > reports/summary.md
     - .venv/bin/fenceline report --allure reports/chaos/*/allure-results
   artifacts:
     reports:
