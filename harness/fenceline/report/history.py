@@ -255,7 +255,8 @@ def record_run(db: sqlite3.Connection, folder: Path | str, build: Mapping[str, s
     """
     folder = Path(folder).resolve()
     try:
-        info = read_run_facts(folder) | dict(build or {})
+        info = read_run_facts(folder)
+        info.update(build or {})
         verdict = _checked_verdict(folder, info.get("verdict_sha256"))
         topology = read_run_file(folder, "topology.yaml")
         name, has_old_definition = original_name(folder), "incidents" not in verdict
