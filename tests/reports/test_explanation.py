@@ -78,7 +78,7 @@ def test_a_false_fencing_is_named(tmp_path, is_off, ending):
 
 def test_a_violation_without_any_cause_says_so(tmp_path):
     log = decide(Log().baseline().ready(1).ticks(0.1, 20, A, B).mount(12, B).end(20), 0.5, "dc.elected")
-    assert texts(saved(tmp_path, log))[-1] == "No fault had been injected. The events do not show a cause."
+    assert texts(saved(tmp_path, log))[-1] == "The run does not show the cause."
 
 
 def outage(until: float) -> Log:
@@ -87,17 +87,23 @@ def outage(until: float) -> Log:
     return decide(log, 0.5, "dc.elected").mount(until - 0.3, B).vip(until - 0.2, B).listen(until - 0.1, B).end(40)
 
 
-def test_a_slow_failover_names_the_operations_that_took_the_time(tmp_path):
-    log = decide(outage(30), 12, "fencing.end", target=A, result="OK", seconds=5.0)
-    decide(log, 29.9, "operation.end", action="start", resource="web-daemon", result="ok", seconds=17.0)
-    decide(log, 12.5, "operation.end", action="start", resource="web-vip", result="ok", seconds=0.1)
-    assert texts(saved(tmp_path, log))[-1] == (
-        "Of the downtime of 25.0 s, the start of web-daemon took 17.0 s, the fencing of rs-01 took 5.0 s."
-    )
+def slow_failover(lost_s: float, fenced_s: float) -> Log:
+    log = decide(decide(outage(30), lost_s, "member.lost", member=A), lost_s, "fencing.begin", target=A)
+    decide(log, fenced_s, "fencing.end", target=A, result="OK", seconds=fenced_s - lost_s)
+    start = {"action": "start", "resource": "web-daemon", "on": B}
+    return decide(log, 29.9, "operation.end", **start, result="ok", seconds=29.9 - fenced_s)
 
 
-def test_a_fault_that_the_cluster_never_noticed(tmp_path):
-    assert "it lost no member, and no monitor or check failed" in texts(saved(tmp_path, outage(30)))[-1]
+@pytest.mark.parametrize(
+    ("lost_s", "fenced_s", "cause"),
+    [
+        (23, 28, "for 18.0 s, the cluster had not yet detected the loss of rs-01"),
+        (7, 28, "for 21.0 s, the cluster waited for the fencing of rs-01"),
+        (7, 12, "for 17.9 s, the cluster waited for the start of web-daemon on rs-02"),
+    ],
+)
+def test_a_slow_failover_is_put_down_to_its_longest_wait(tmp_path, lost_s, fenced_s, cause):
+    assert explain(saved(tmp_path, slow_failover(lost_s, fenced_s))).opening[1] == f"Cause: {cause}."
 
 
 def test_the_terminal_leads_with_the_harm_folds_what_passed_and_ends_with_commands(tmp_path):
@@ -130,6 +136,6 @@ def test_an_unfencing_is_no_false_fencing(tmp_path):
 
 def test_an_ordinary_reaction_is_not_presented_as_the_cause(tmp_path):
     log = decide(decide(outage(30), 7, "member.lost", member=A), 8, "fencing.end", target=A, result="OK", seconds=0.1)
-    assert "the events show no further cause" in texts(saved(tmp_path, log))[-1]
+    assert "The run does not show the cause" in texts(saved(tmp_path, log))[-1]
     decide(log, 2, "config.changed", change="create maintenance-mode=true")
     assert texts(saved(tmp_path, log))[0] == "decision: The configuration was changed: create maintenance-mode=true"

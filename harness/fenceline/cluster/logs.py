@@ -17,8 +17,8 @@ _DUMP_TIMEOUT_S, _MAX_DUMP_ATTEMPTS = 3, 3
 #: Prints the lines of the configuration files, without comments. An explanation quotes them, because a scenario or a
 #: user's set-up may have changed what the topology says.
 _PRINT_FILES = (
-    "find /etc -maxdepth 4 -type f -size -128k -regextype egrep "
-    r"-regex '.*\.(conf|cnf|cf|cfg|ya?ml|res|service)|/etc/(default/.*|fstab|exports)' "
+    "find /etc -maxdepth 5 -type f -size -128k -regextype egrep "
+    r"-regex '.*\.(conf|cnf|cf|cfg|ya?ml|res|service)|/etc/(default/.*|.*/default|fstab|exports|.*resources)' "
     r"-exec grep -HIvE '^\s*([#;]|$)' {} +"
 )
 _WITHOUT_SECRETS = "grep -aviE 'pass|secret|auth' | head -c 500000"

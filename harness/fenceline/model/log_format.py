@@ -45,6 +45,7 @@ class LogFormat:
         prefixes: Each matches the start of one form of line, with the optional groups ``source`` and ``level``.
         decisions: (event kind, pattern) for the messages that become events. The named groups are the event's data.
         omitted: Matches the lines that are too bulky to be streamed.
+        routine: Matches "PROGRAM: MESSAGE" for complaints that accompany any failover, and so explain nothing.
         saved_files: {folder in the guests: pattern of file names} for files that are saved whenever they are written.
         dump: (file name, command) for printing the cluster's configuration and status, or None.
         live_settings: A shell command that prints the settings that may differ from the files in /etc, one in a line.
@@ -54,6 +55,7 @@ class LogFormat:
     prefixes: tuple[str, ...] = ()
     decisions: tuple[tuple[str, str], ...] = ()
     omitted: str = ""
+    routine: str = ""
     saved_files: Mapping[str, str] = field(default_factory=dict)
     dump: tuple[str, tuple[str, ...]] | None = None
     live_settings: str = ":"

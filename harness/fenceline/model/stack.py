@@ -311,6 +311,10 @@ class StackModel(Strict):
         """Return what the stack does not support in ``topology``. Each line starts with the path to the field."""
         raise NotImplementedError
 
+    def diagnosis(self, failure: Any) -> Any:
+        """Return a ``fenceline.report.explanation.diagnosis.Diagnosis`` of the ``failure`` of a run, or None."""
+        return None
+
     def make(
         self,
         topology: TopologyView,

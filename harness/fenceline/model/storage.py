@@ -207,6 +207,10 @@ class StorageKind:
         """Return how to detect writes on the storage network, or None if they cannot be seen there."""
         return None
 
+    def diagnosis(self, failure: Any) -> Any:
+        """Return a ``fenceline.report.explanation.diagnosis.Diagnosis`` of the ``failure`` of a run, or None."""
+        return None
+
     def health_problems(self, cluster: Any) -> list[str]:
         """Return the health problems of this storage in the running ``cluster``, as messages."""
         return []

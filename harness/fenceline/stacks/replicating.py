@@ -7,19 +7,26 @@ node is the primary.
 from __future__ import annotations
 
 from abc import abstractmethod
-from collections.abc import Mapping
+from collections.abc import Iterator, Mapping
 from dataclasses import dataclass
 
 from fenceline.core.errors import ClusterError
 from fenceline.daemons.seeding import seed_daemon
 from fenceline.guest.seed import SeedDisk
+from fenceline.judge.timeline.history import times_of
+from fenceline.judge.timeline.intervals import Span
+from fenceline.judge.timeline.resources import vip_key
 from fenceline.model.addressing import address, device, vip_with_prefix
 from fenceline.model.replicating_stack import ADVERT_INTERVAL_S
 from fenceline.model.topology import Topology
+from fenceline.report.explanation.diagnosis import Cause, Wait
+from fenceline.report.explanation.failure import Failure, cited
 from fenceline.stacks.base import SessionStack
 from fenceline.stacks.state import ClusterState, MemberState, ResourceState
 
 _CHECK = "/usr/lib/fenceline/is-primary"
+#: The VIP follows a new primary within this time: two checks and three advertisements, with a margin.
+_VIP_MOVE_S = 6.0
 
 
 @dataclass(frozen=True, slots=True)
@@ -197,3 +204,14 @@ vrrp_instance primary {{
     }}
 }}
 """
+
+
+def vip_waits(failure: Failure, primary: str, since: Span) -> Iterator[Wait]:
+    """Yield the time ``since`` its promotion in which the new ``primary`` did not have the VIP."""
+    held = failure.history.held(vip_key(failure.history.topology.services[failure.service]), primary)
+    lines = failure.new_lines.ranked(failure.span, primary)
+    said = cited(next((line for line in lines if "keepalived" in (line.source + line.data["line"]).lower()), None))
+    settings = failure.settings.quote("keepalived.conf", "script", "interval", "rise", "advert_int", node=primary)
+    for span in times_of(held).complement() & [since]:
+        cause = Cause(f"{primary} had been promoted, but keepalived had not given it the address{said}", settings)
+        yield Wait(span, cause, is_obstacle=span.seconds > _VIP_MOVE_S)

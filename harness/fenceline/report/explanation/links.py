@@ -24,7 +24,6 @@ LOG = "log"
 #: An operation or a fencing that takes this many seconds is named.
 SLOW_S = 1.0
 _SUCCESS = re.compile(r"(ok|success|promoted|now reset)\b", re.IGNORECASE)
-_MAX_ERROR_LINES = 3
 
 
 class Weight(IntEnum):
@@ -66,7 +65,7 @@ def links_during(run: RunRecord, span: Span) -> list[Link]:
     """Return a link for everything that the cluster detected, decided and did during ``span``, in no order."""
     decisions = [event for event in run.decisions if event.t_ns in span]
     events = [event for event in run.history.events if event.t_ns in span and not event.data.get("baseline")]
-    links = [
+    return [
         *_membership(run, span, decisions),
         *(_logged(event, *_SENTENCES[event.kind]) for event in decisions if event.kind in _SENTENCES),
         # A change may have its effect much later.
@@ -82,7 +81,6 @@ def links_during(run: RunRecord, span: Span) -> list[Link]:
         *_replicas(events),
         *_acquisitions(run, span, decisions),
     ]
-    return [*links, *_error_lines(run, span, links)]
 
 
 def has_succeeded(end: Event) -> bool:
@@ -218,7 +216,8 @@ def _fencings(run: RunRecord, span: Span, decisions: list[Event], events: list[E
             weight = Weight.ABNORMAL if stayed_on or during.seconds >= SLOW_S else Weight.BACKGROUND
             yield _logged(event, ACTION, weight, text + (", but {target} was not powered off" if stayed_on else ""))
     losses = [link for link in _membership(run, span, decisions) if link.weight is Weight.ESSENTIAL]
-    if losses and not attempts and not fenced:
+    can_fence = not run.history.topology.stack.runs_everywhere
+    if can_fence and losses and not (attempts or fenced):
         decided_ns = [event.t_ns for event in decisions if event.kind == "fencing.decided"][:1]
         yield _no_fencing(run, max([*decided_ns, *(loss.t_ns for loss in losses)]))
 
@@ -274,23 +273,3 @@ def _acquisitions(run: RunRecord, span: Span, decisions: list[Event]) -> Iterato
             if others and start is None and any(event.kind == "transition.begin" for event in run.decisions):
                 text += ". The cluster logged no start for it"
             yield Link(t_ns, ACTION, text, _line_of(start), Weight.ABNORMAL if others else Weight.BACKGROUND)
-
-
-def _error_lines(run: RunRecord, span: Span, links: list[Link]) -> Iterator[Link]:
-    """Yield the first errors in the nodes' logs that no link cites, and that were not logged before ``span`` too."""
-
-    def pattern(text: str) -> str:
-        # An agent's message is logged again by the daemon that ran it.
-        return re.sub(r"[\d\W]+", "", text.partition(" | ")[0].rpartition("ERROR:")[2])
-
-    seen = {pattern(link.log_line.partition(": ")[2]) for link in links}
-    count = 0
-    for line in run.lines:
-        text = line.data["line"]
-        if line.t_ns > span.end_ns or count == _MAX_ERROR_LINES:
-            return
-        if (line.data["level"] == "error" or "ERROR" in text) and pattern(text) not in seen:
-            seen.add(pattern(text))
-            if line.t_ns in span:
-                count += 1
-                yield Link(line.t_ns, LOG, f"{line.node} logged an error", f"{line.node} {line.source}: {text}")

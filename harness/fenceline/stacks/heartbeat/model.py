@@ -21,6 +21,11 @@ class Heartbeat(HeartbeatSettings):
 
         return problems(cast("Topology", topology))
 
+    def diagnosis(self, failure: Any) -> Any:
+        from fenceline.stacks.heartbeat.diagnosis import HeartbeatDiagnosis
+
+        return HeartbeatDiagnosis(failure)
+
     def make(
         self,
         topology: TopologyView,

@@ -23,6 +23,11 @@ class Keepalived(KeepalivedSettings):
 
         return problems(cast("Topology", topology))
 
+    def diagnosis(self, failure: Any) -> Any:
+        from fenceline.stacks.keepalived.diagnosis import KeepalivedDiagnosis
+
+        return KeepalivedDiagnosis(failure)
+
     def make(
         self,
         topology: TopologyView,

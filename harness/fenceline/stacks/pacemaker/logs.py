@@ -43,6 +43,10 @@ LOG_FORMAT = LogFormat(
     ),
     # The differences between versions of the CIB make up two thirds of the log. The scheduler's inputs have them too.
     omitted=r"pacemaker-based *\[\d+\] \(\w+\)\s+info:",
+    routine=(
+        r"^pacemaker-(?:schedulerd|controld|attrd|based): (?!.*output \[)|^pacemaker-execd: (?!.*output \[)"
+        r"|^corosync: .*(?:A processor failed|Failed to receive the leave|Waiting for all cluster members)"
+    ),
     saved_files={"/var/lib/pacemaker/pengine": r"pe-(?:input|warn|error)-\d{1,9}\.bz2"},
     dump=("cib.xml", ("cibadmin", "--query")),
     live_settings="corosync-cmapctl runtime.config.totem. | sed 's/^runtime.config.totem.//; s/ (.*) =//'",

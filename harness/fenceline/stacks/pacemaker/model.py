@@ -35,6 +35,11 @@ class Pacemaker(PacemakerSettings):
 
         return problems(cast("Topology", topology))
 
+    def diagnosis(self, failure: Any) -> Any:
+        from fenceline.stacks.pacemaker.diagnosis.causes import PacemakerDiagnosis
+
+        return PacemakerDiagnosis(failure)
+
     def make(
         self,
         topology: TopologyView,

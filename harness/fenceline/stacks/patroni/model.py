@@ -16,6 +16,11 @@ if TYPE_CHECKING:
 class Patroni(PatroniSettings):
     """Patroni, with etcd on every member. The PostgreSQL instance that holds the leader key is the primary."""
 
+    def diagnosis(self, failure: Any) -> Any:
+        from fenceline.stacks.patroni.diagnosis import PatroniDiagnosis
+
+        return PatroniDiagnosis(failure)
+
     def make(
         self,
         topology: TopologyView,

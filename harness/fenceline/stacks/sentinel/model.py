@@ -16,6 +16,11 @@ if TYPE_CHECKING:
 class Sentinel(SentinelSettings):
     """Redis, with a Sentinel on every member. A majority of the Sentinels promotes a replica."""
 
+    def diagnosis(self, failure: Any) -> Any:
+        from fenceline.stacks.sentinel.diagnosis import SentinelDiagnosis
+
+        return SentinelDiagnosis(failure)
+
     def make(
         self,
         topology: TopologyView,

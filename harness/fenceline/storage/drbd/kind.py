@@ -131,6 +131,11 @@ class DrbdKind(StorageKind):
     def packets_lost(self, topology: Topology) -> Impact:
         return reduce(or_, (self.replication_lost(topology, drbd.name) for drbd in self.settings(topology)), Impact())
 
+    def diagnosis(self, failure: Any) -> Any:
+        from fenceline.storage.drbd.diagnosis import DrbdDiagnosis
+
+        return DrbdDiagnosis(failure)
+
     def device(self, topology: Topology, name: str) -> str:
         from fenceline.storage.drbd.resources import device
 

@@ -98,6 +98,11 @@ class IscsiKind(StorageKind):
         luns = [disk.name for disk in self.disks(topology)]
         return storage_lost(topology, services) | sbd_disks_lost(topology, luns)
 
+    def diagnosis(self, failure: Any) -> Any:
+        from fenceline.storage.iscsi.diagnosis import IscsiDiagnosis
+
+        return IscsiDiagnosis(failure)
+
     def device(self, topology: Topology, name: str) -> str:
         from fenceline.storage.iscsi.target import disk_path
 

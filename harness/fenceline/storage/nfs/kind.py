@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 from pathlib import Path
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Any
 
 from fenceline.model.common_impacts import services_of, storage_lost
 from fenceline.model.impact import Impact
@@ -51,6 +51,11 @@ class NfsKind(StorageKind):
 
     def packets_lost(self, topology: Topology) -> Impact:
         return storage_lost(topology, services_of(topology, self.host(topology)))
+
+    def diagnosis(self, failure: Any) -> Any:
+        from fenceline.storage.nfs.diagnosis import NfsDiagnosis
+
+        return NfsDiagnosis(failure)
 
     def device(self, topology: Topology, name: str) -> str:
         from fenceline.storage.nfs.server import device

@@ -1,0 +1,111 @@
+"""The first sentences of an account: the harm, its cause, and the settings to look at."""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from collections.abc import Iterator
+from itertools import chain
+
+from fenceline.core.clock import SECOND
+from fenceline.judge.timeline.history import first
+from fenceline.model.storage import storage_kinds_in
+from fenceline.model.verdict import Harm
+from fenceline.report.explanation.diagnosis import Cause, Diagnosis, listed
+from fenceline.report.explanation.failure import Failure
+from fenceline.report.explanation.observed_causes import ObservedCauses
+from fenceline.report.tables import lead_text, violations
+
+#: A wait explains an outage if it took at least this share of it.
+_MIN_SHARE = 0.25
+_NOT_SHOWN = "The run does not show the cause"
+
+
+def opening(failure: Failure) -> tuple[str, ...]:
+    """Return two or three sentences. The second says so if the run does not show the cause."""
+    run = failure.run
+    harm = lead_text(run.judgement, run.history.has("reply")).rstrip(".") + "."
+    is_violated = bool(violations(run.judgement))
+    cause = first(_causes(failure)) if failure.service else None
+    if cause is None:
+        return (harm, f"{_NOT_SHOWN}{_longest_phase(failure)}.") if is_violated else (harm,)
+    settings = [f"Look at {cause.settings}."] if cause.settings and is_violated else []
+    return harm, f"{'Cause' if is_violated else 'Longest wait'}: {cause.text}.", *settings
+
+
+def _causes(failure: Failure) -> Iterator[Cause]:
+    topology = failure.history.topology
+    storage = [found for kind in storage_kinds_in(topology) if (found := kind.diagnosis(failure))]
+    stack = topology.stack.diagnosis(failure) or Diagnosis(failure)
+    diagnoses: list[Diagnosis] = [*storage, stack, ObservedCauses(failure)]
+    match failure.harm:
+        case Harm.DOWNTIME:
+            if _has_stayed(failure):
+                yield from stack.why_not_moved()
+            elif failure.incident:
+                yield from _longest_wait(failure, diagnoses)
+        case Harm.NO_FENCING:
+            yield from _longest_wait(failure, [stack])
+        case Harm.PLACEMENT:
+            yield from stack.why_not_moved()
+        case Harm.NO_QUORUM:
+            yield from stack.why_ran_without_quorum()
+        case Harm.INTERRUPTION:
+            yield from chain.from_iterable(diagnosis.why_interrupted() for diagnosis in diagnoses)
+        case Harm.TWO_OWNERS:
+            yield from chain.from_iterable(diagnosis.why_two_owners() for diagnosis in diagnoses)
+        case Harm.DATA_LOSS:
+            yield from chain.from_iterable(diagnosis.why_data_lost() for diagnosis in diagnoses)
+        case Harm.NO_RECOVERY:
+            yield from chain.from_iterable(diagnosis.why_not_recovered() for diagnosis in diagnoses)
+        case Harm.UNANNOUNCED:
+            yield from _unannounced(failure, stack)
+
+
+def _has_stayed(failure: Failure) -> bool:
+    """Return whether a step waited in vain for a move, while the service answered on its old node."""
+    incident = failure.incident
+    if incident is None:
+        return True
+    begins = [step for step in failure.history.events_of("step") if step.data.get("status") == "begin"]
+    step_ns = max((step.t_ns for step in begins if step.t_ns <= failure.problem.start_ns), default=0)
+    answered_ns = failure.problem.start_ns - max(failure.end_ns, step_ns)
+    is_brief = incident.seconds * SECOND < answered_ns
+    return is_brief and failure.owner_at(failure.problem.start_ns) == failure.old_owner
+
+
+def _longest_wait(failure: Failure, diagnoses: list[Diagnosis]) -> Iterator[Cause]:
+    """Divide the downtime among the waits, and yield the obstacle that remained, or else what took longest."""
+    unexplained, total_s = failure.downtime, failure.down_s(failure.downtime)
+    seconds: dict[Cause, float] = defaultdict(float)
+    obstacles, last_ns = set(), failure.end_ns - SECOND // 10
+    is_over = failure.incident is not None and failure.incident.end_ns == failure.end_ns
+    for wait in chain.from_iterable(diagnosis.waits() for diagnosis in diagnoses):
+        share = unexplained & [wait.span]
+        if wait.is_obstacle and share.holds_at(last_ns) and not is_over:
+            yield wait.cause
+            return
+        unexplained -= share
+        seconds[wait.cause] += failure.down_s(share)
+        obstacles |= {wait.cause} if wait.is_obstacle else set()
+    large = [cause for cause in seconds if seconds[cause] > max(_MIN_SHARE * total_s, failure.down_s(unexplained))]
+    large = sorted(large, key=lambda cause: -seconds[cause] * (2 if cause in obstacles else 1))[:2]
+    named = [cause for cause in large if 2 * seconds[cause] > seconds[large[0]]]
+    if named:
+        text = "; and ".join(f"for {seconds[cause]:.1f} s, {cause.text}" for cause in named)
+        yield Cause(text, listed(*(cause.settings for cause in named)))
+
+
+def _unannounced(failure: Failure, stack: Diagnosis) -> Iterator[Cause]:
+    node, span = failure.owner_at(stack.aftermath.end_ns), stack.aftermath
+    sent = [event for event in failure.history.events_of("arp.sent") if event.node == node and event.t_ns in span]
+    if node != failure.old_owner and failure.history.has("wire.watch"):
+        fate = "its announcements did not reach the router" if sent else "did not announce it"
+        text = f"{node} took the address, but {fate}, so neighbours kept the old owner's MAC address"
+        yield Cause(text + ("" if sent else failure.complaint(span, node, ["arp"])), stack.announcement_settings())
+
+
+def _longest_phase(failure: Failure) -> str:
+    if failure.incident is None or not failure.incident.phases or _has_stayed(failure):
+        return ""
+    phase = max(failure.incident.phases, key=lambda phase: phase.seconds)
+    return f'; the longest phase of the outage was "{phase.name}", with {phase.seconds:.1f} s'

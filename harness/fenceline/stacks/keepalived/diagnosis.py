@@ -1,0 +1,162 @@
+"""The causes of a failure in a keepalived cluster. See keepalived.conf(5) and RFC 5798."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterator
+
+from fenceline.core.clock import SECOND
+from fenceline.judge.timeline.history import first, first_ns, times_of
+from fenceline.judge.timeline.intervals import Span
+from fenceline.judge.timeline.resources import vip_key
+from fenceline.model.event import Event
+from fenceline.report.explanation.diagnosis import Cause, Diagnosis, Wait, listed
+from fenceline.report.explanation.failure import cited
+from fenceline.report.merged_log import filled
+
+_CONF = "keepalived.conf"
+
+
+class KeepalivedDiagnosis(Diagnosis):
+    """See ``Diagnosis``."""
+
+    def _instance(self, *keys: str, node: str | None = None) -> str:
+        return self.failure.settings.quote(_CONF, *keys, node=node, section="^vrrp_instance")
+
+    def _script(self, name: object, *keys: str, node: str | None = None) -> str:
+        lines = self.failure.settings.quote(_CONF, *keys, node=node, section=f"^vrrp_script {re.escape(str(name))} ")
+        return lines and f"the vrrp_script {name}: {lines}"
+
+    def _entered(self, state: str, span: Span) -> list[Event]:
+        return [event for event in self.failure.decisions("vrrp.state", span) if event.data.get("state") == state]
+
+    def _failed_scripts(self, node: str | None, span: Span) -> list[Event]:
+        checks = self.failure.decisions("check.failed", span)
+        return [event for event in checks if event.node == node and "VRRP_Script" in str(event.data.get("line"))]
+
+    def waits(self) -> Iterator[Wait]:
+        failure, owner = self.failure, self.failure.old_owner
+        record = failure.fault_before(failure.outage.start_ns)
+        since = Span(record.begin.t_ns if record else failure.span.start_ns, failure.end_ns)
+        until_takeover = Span(since.start_ns, first_ns(self._entered("MASTER", since)))
+        if record and not (record.impact.lost | record.impact.ineligible).isdisjoint(self._real_servers):
+            yield from self._dead_real_server(since)
+            return
+        yield from self._unable_backups(until_takeover)
+        vip = vip_key(self.topology.services[failure.service])
+        has_vip = times_of(self.history.while_running(self.history.held(vip, owner)))
+        has_left = first(event for event in failure.decisions("vrrp.state", since) if event.node == owner)
+        for span in has_vip.complement() & [until_takeover]:
+            if has_left or owner not in self.running_nodes((span & since).scaled(0.5).end_ns):
+                settings = self._instance("advert_int", "down_timer_adverts")
+                yield Wait(span, Cause(f"the backup waited for the advertisements of {owner} to time out", settings))
+        check = first(self._failed_scripts(owner, since))
+        if check and not has_left:
+            yield Wait(Span(check.t_ns, until_takeover.end_ns), self._stayed_master(check), is_obstacle=True)
+        if record and (owner in record.begin.targets or failure.service in record.impact.disturbed):
+            unnoticed = Span(since.start_ns, first_ns(filter(None, (check, has_left)))) & until_takeover
+            yield Wait(unnoticed, self._unnoticed(failure.fault_name(record), check))
+
+    @property
+    def _real_servers(self) -> tuple[str, ...]:
+        return self.topology.nodes_with("real-server")
+
+    def _dead_real_server(self, since: Span) -> Iterator[Wait]:
+        failure = self.failure
+        removed_ns = first_ns(failure.logged("Removing service| is DOWN", failure.old_owner, since))
+        checks = failure.settings.quote(_CONF, "delay_loop", "retry", "delay_before_retry", r"\w+_(?:CHECK|GET)")
+        fault = failure.fault_name(failure.fault_before(since.start_ns))
+        text = f"the health check had not removed the real server after {fault}, so it still got requests"
+        yield Wait(Span(since.start_ns, removed_ns), Cause(text, checks or failure.settings.quote("haproxy", "server")))
+        if persistence := failure.settings.quote(_CONF, "persistence_timeout", "inhibit_on_failure"):
+            yield Wait(since, Cause("clients stayed bound to the failed real server", persistence))
+
+    def _unable_backups(self, span: Span) -> Iterator[Wait]:
+        failure = self.failure
+        until = Span(0, (span & failure.outage).scaled(0.5).end_ns)
+        backups = [node for node in self.topology.cluster_nodes if node != failure.old_owner]
+        causes = []
+        for node in backups:
+            last = first(reversed(failure.logged(r"Entering \w+ STATE|^Stopped|^Starting Keepalived", node, until)))
+            if last and "FAULT" in last.data["line"]:
+                check = first(reversed(self._failed_scripts(node, Span(last.t_ns - SECOND, until.end_ns))))
+                why = failure.logged("VRRP_Script|down|track", node, Span(last.t_ns - SECOND, last.t_ns))[-1:]
+                script = self._script(check.data.get("check"), "script", node=node) if check else ""
+                causes.append(Cause(f"the backup {node} was in the FAULT state{cited(first(why))}", script))
+            elif last and "Entering" not in last.data["line"]:
+                said = failure.complaint(failure.span, node, ["keepalived"])
+                causes.append(Cause(f"VRRP was not running on the backup {node}{said or cited(last)}"))
+        if causes and len(causes) == len(backups):
+            yield Wait(span, causes[0], is_obstacle=True)
+
+    def _stayed_master(self, check: Event) -> Cause:
+        text = filled("the check {check} failed on {node}, but that only lowered its priority", check)
+        changes = [event for event in self.failure.decisions("vrrp.priority") if event.node == check.node]
+        if not changes:
+            return Cause(filled("the check {check} failed on {node}, but it stayed master", check))
+        priority = str(changes[-1].data.get("priority"))
+        others = [entry.value for entry in self.failure.settings.all(_CONF, "priority") if entry.node != check.node]
+        weight = self._script(check.data.get("check"), "weight", node=check.node)
+        if others and all(other.zfill(3) <= priority.zfill(3) for other in others):
+            return Cause(f"{text} to {priority}, which is not below the backup's {others[0]}", weight)
+        settings = listed(self._instance("nopreempt", "preempt_delay"), weight)
+        return Cause(f"{text} to {priority}, and the backup did not preempt it", settings)
+
+    def _unnoticed(self, fault: str, check: Event | None) -> Cause:
+        settings, owner = self.failure.settings, self.failure.old_owner
+        text = f"{owner} stayed master, because no check had noticed {fault}"
+        sections = [entry.section.split() for entry in settings.all(_CONF, "script", owner, r"^vrrp_script \S")]
+        names = [check.data.get("check")] if check else [words[1] for words in sections]
+        keys = ("interval", "fall") if check else ("script", "interval", "fall")
+        if self._instance("priority") and not self._instance("track_script|track_process", node=owner):
+            return Cause(text, "`track_script`, which the VRRP instance does not have")
+        return Cause(text, listed(*(self._script(name, *keys, node=owner) for name in names[:2])))
+
+    def why_interrupted(self) -> Iterator[Cause]:
+        failure = self.failure
+        for check in self._failed_scripts(failure.old_owner, failure.span)[:1]:
+            settings = self._script(check.data.get("check"), "script", "interval", "timeout", "fall", node=check.node)
+            text = filled('keepalived on {node} logged "{line}"', check) + self.since_fault(check.t_ns)
+            yield Cause(f"{text}, and gave the address up", settings)
+        if (node := self.failback()) and failure.decisions("vrrp.preempted"):
+            missing = not self._instance("nopreempt", node=node) and self._instance("priority")
+            settings = self._instance("state MASTER", "priority 255", node=node)
+            settings = settings or (f"`nopreempt`, which {node} does not have" if missing else "")
+            if settings or self.history.boots(node, failure.span):
+                yield Cause(f"{node} came back with the higher priority, and preempted the master", settings)
+        yield from self.why_two_owners()
+
+    def why_two_owners(self) -> Iterator[Cause]:
+        failure, span = self.failure, self.failure.span
+        keys = "virtual_router_id", "vrrp_version", "version", "vrrp_mcast_group4"
+        for master in self._entered("MASTER", span)[-1:]:
+            node = str(master.node)
+            record = failure.fault_before(master.t_ns)
+            rejected = first(failure.logged("(?i)invalid|mismatch|bogus|wrong|not a unicast peer|unknown VRID"))
+            if difference := failure.settings.difference(_CONF, *keys):
+                yield Cause(
+                    "both directors became master, because they ignored each other's advertisements", difference
+                )
+            if record and record.begin.fault == "daemon-kill":
+                yield Cause(f"keepalived could not remove its address after {failure.fault_name(record)}")
+            if self.history.boots(node, span) and (state := self._instance("state MASTER", node=node)):
+                yield Cause(f"{node} took the address as soon as it had booted", state)
+            text = f"{node} accepted no advertisement and became master{self.since_fault(master.t_ns)}"
+            peers = failure.settings.all(_CONF, r"[\d.]+$", section="^vrrp_instance")
+            sources = {entry.value for entry in failure.settings.all(_CONF, "unicast_src_ip")}
+            if stray := first(peer for peer in peers if sources and peer.text not in sources):
+                text += f", because {stray.node} sends its advertisements to an address that is no director's"
+                yield Cause(text, f"the unicast_peer {stray} on {stray.node}")
+            is_brief = record and record.begin.targets and record.span.end_ns <= span.end_ns + 5 * SECOND
+            settings = self._instance("advert_int") if is_brief else f"the path of VRRP packets to {node}"
+            yield Cause(f"{text}, while the old master kept the address{cited(rejected)}", "" if rejected else settings)
+
+    def why_not_moved(self) -> Iterator[Cause]:
+        failure = self.failure
+        owner = failure.owner_at(failure.problem.end_ns)
+        yield from map(self._stayed_master, self._failed_scripts(owner, failure.span))
+        if owner != failure.old_owner and (settings := self._instance("nopreempt", "preempt_delay")):
+            yield Cause(f"{failure.old_owner} did not preempt {owner}", settings)
+
+    def announcement_settings(self) -> str:
+        return self.failure.settings.quote(_CONF, r"\w*garp_master_repeat", r"\w*garp_master_refresh")

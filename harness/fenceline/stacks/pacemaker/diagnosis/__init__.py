@@ -1,0 +1,1 @@
+"""Why a Pacemaker cluster failed."""

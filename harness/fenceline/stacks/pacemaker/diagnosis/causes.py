@@ -1,0 +1,289 @@
+"""The causes of a failure in a Pacemaker cluster, from its logs and from the inputs of its scheduler."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterator
+from itertools import pairwise
+
+from fenceline.core.clock import SECOND
+from fenceline.judge.timeline.events import PowerOff, View
+from fenceline.judge.timeline.fencings import fencing_events
+from fenceline.judge.timeline.history import first, times_of
+from fenceline.judge.timeline.intervals import FOREVER, Span
+from fenceline.judge.timeline.node_states import OFF, QUORUM
+from fenceline.judge.timeline.resources import describe_start, ownership_keys
+from fenceline.model.booleans import PACEMAKER
+from fenceline.model.node_logs import LIVE
+from fenceline.report.explanation.diagnosis import Cause, Diagnosis, Wait, listed
+from fenceline.report.explanation.failure import Failure, cited
+from fenceline.report.explanation.links import has_succeeded
+from fenceline.report.explanation.observed_causes import UNFLUSHED, unflushed
+from fenceline.report.merged_log import filled
+from fenceline.stacks.pacemaker.diagnosis.fencing import Fencings
+from fenceline.stacks.pacemaker.diagnosis.monitoring import Monitoring
+from fenceline.stacks.pacemaker.diagnosis.placement import Placement
+from fenceline.stacks.pacemaker.diagnosis.resources import ServiceResources
+from fenceline.stacks.pacemaker.diagnosis.scheduler_input import SchedulerInputs, interval_s, quoted
+
+#: The scheduler answers a failure within this time.
+_REACTION_NS = 2 * SECOND
+
+
+class PacemakerDiagnosis(Diagnosis):
+    """See ``Diagnosis``."""
+
+    def __init__(self, failure: Failure) -> None:
+        super().__init__(failure)
+        self._inputs = SchedulerInputs(failure.run)
+        self._cib = self._inputs.at(failure.end_ns)
+        self._fencings, self._service = Fencings(failure, self._inputs), ServiceResources(failure, self._inputs)
+
+    # -- downtime --
+
+    def waits(self) -> Iterator[Wait]:
+        if detection := self.member_detection():
+            node, span = detection
+            yield Wait(span, Cause(f"the cluster had not yet detected the loss of {node}", self._timeouts(node)))
+        yield from self._fencings.mutual()
+        yield from self._without_quorum()
+        yield from self._fencings.waits()
+        yield from self._service.slow_operations()
+        for start_ns, end_ns in pairwise([*self._inputs.times_ns, FOREVER]):
+            span = Span(start_ns, end_ns)
+            if span.overlaps(self.failure.outage) and (cause := first(self._service.obstacles(start_ns))):
+                yield Wait(span, cause, is_obstacle=True)
+        yield from self._service.repeated_failures()
+        yield from Monitoring(self.failure, self._cib, self._service).waits()
+        yield from self._deliberate_waits()
+
+    def _timeouts(self, node: str = "") -> str:
+        if node and node not in self.topology.cluster_nodes:
+            return self._cib.operation_text(node, "monitor", "interval|timeout")
+        settings = self.failure.settings
+        live = settings.quote(f"^{LIVE}|corosync.conf", "token", "consensus")
+        device = settings.quote("corosync.conf", "sync_timeout")
+        return f"Corosync's {listed(live, device)} (ms)" if live else f"the `token` of {self.topology.stack.token:g} s"
+
+    def _without_quorum(self) -> Iterator[Wait]:
+        history, failure = self.history, self.failure
+        if self._cib.properties.get("no-quorum-policy") == "ignore":
+            return
+        reported = times_of(history.while_running(history.held(QUORUM)))
+        for span in (reported - times_of(history.while_running(history.quorate()))) & [failure.outage]:
+            middle_ns = span.scaled(0.5).end_ns
+            views = [view for node in self.running_nodes(middle_ns) if (view := history.last(View, node, middle_ns))]
+            nodes = [view.node for view in views if view.members]
+            if not nodes:
+                yield Wait(span, Cause("Corosync ran on no node" + failure.complaint(span, None, ["corosync"])), True)
+                continue
+            keys = ["two_node", "expected_votes", "auto_tie_breaker", "auto_tie_breaker_node", "last_man_standing"]
+            keys += ["quorum_votes: [^1]", "algorithm", "tie_breaker", "host", r"exec_\w+"]
+            said = cited(first(failure.logged("Waiting for all cluster members", nodes[0], span.widened(SECOND))))
+            settings = failure.settings.quote("corosync.conf", *(["wait_for_all"] if said else keys), node=nodes[0])
+            if self.topology.device_votes:
+                said = said or ", and no vote from the quorum device" + failure.complaint(
+                    failure.span, nodes[0], ["qd"]
+                )
+            elif len(self.topology.cluster_nodes) == 2 and failure.settings.get("corosync.conf", "provider"):
+                settings = settings or "`two_node`, which corosync.conf does not set"
+            yield Wait(span, Cause(f"{' and '.join(nodes)} had no quorum{said}", settings), is_obstacle=True)
+
+    def _deliberate_waits(self) -> Iterator[Wait]:
+        failure = self.failure
+        for line in failure.logged(r"NFSD: starting \d+-second grace period"):
+            seconds = int(re.findall(r"(\d{1,9})-second", line.data["line"])[0])
+            settings = failure.settings.quote("nfs.conf", "grace-time", "lease-time", node=line.node)
+            cause = Cause(f"the NFS server on {line.node} was in its grace period of {seconds} s", settings)
+            yield Wait(Span(line.t_ns, line.t_ns + seconds * SECOND), cause)
+        if delay := quoted(self._cib.properties, "^transition-delay=[^0]"):
+            delay_ns = round(interval_s(self._cib.properties["transition-delay"]) * SECOND)
+            for t_ns in (*self._inputs.times_ns, failure.end_ns):
+                yield Wait(Span(t_ns - delay_ns, t_ns), Cause("Pacemaker postponed its next transition", delay))
+
+    # -- interruptions --
+
+    def why_interrupted(self) -> Iterator[Cause]:
+        """Work back from the last fencing or stop before the failure was found."""
+        failure = self.failure
+        yield from (wait.cause for wait in self._fencings.mutual())
+        victims = failure.problem.nodes or self.topology.service_nodes
+        fenced = [event for event in fencing_events(self.history, during=failure.span) if event.node in victims]
+        wanted = [event for event in failure.decisions("fencing.decided") if event.data.get("target") in victims]
+        stops = [
+            span
+            for span, event in self._service.operations
+            if event.data.get("action") in ("stop", "demote") and span.start_ns in failure.span
+            if event.data.get("resource") in self._service.placement.together
+        ]
+        stop_ns = max((span.start_ns for span in stops), default=0)
+        if fenced and fenced[-1].t_ns > stop_ns:
+            yield from self._why_fenced(fenced[-1].node, fenced[-1].t_ns)
+        elif wanted and wanted[-1].t_ns > stop_ns:
+            yield from self._why_fenced(str(wanted[-1].data.get("target")), wanted[-1].t_ns)
+        elif stops:
+            yield from self._why_stopped(stop_ns)
+
+    def _why_fenced(self, victim: str, t_ns: int) -> Iterator[Cause]:
+        failure, history = self.failure, self.history
+        boots = history.boots(victim, Span(failure.span.start_ns, t_ns - 1))
+        before = Span(boots[-1].t_ns if boots else failure.span.start_ns, t_ns)
+        decisions = [
+            event for event in failure.decisions("fencing.decided", before) if event.data.get("target") == victim
+        ]
+        if not decisions:
+            if any(off.why in ("watchdog", "sysrq") for off in history.of(PowerOff, victim, before)):
+                settings = failure.settings.quote("sbd", "SBD_WATCHDOG_TIMEOUT", "SBD_PACEMAKER=no")
+                said = failure.complaint(before, victim, ["sbd"])
+                yield Cause(f"{victim} reset itself{self.since_fault(t_ns)}{said}", settings)
+            for line in failure.logged(rf"Client (?!pacemaker-controld).* wants to fence .*{re.escape(victim)}"):
+                yield Cause(f"the scheduler had not asked for that fencing{cited(line)}")
+            return
+        decision, node = decisions[0], str(decisions[0].node)
+        if "failed there" in str(decision.data.get("why")):
+            yield from self._failures_before(decision.t_ns)
+        elif loss := self.loss_of_live_member(victim, node):
+            is_split = any(record.impact.dead_links and t_ns in record.span for record in failure.faults)
+            if is_split and any(event.node == victim for event in failure.decisions("fencing.begin", before)):
+                yield Cause(f"{loss}, and won the fence race", self._fencings.race_settings())
+            yield Cause(loss, self._timeouts(victim))
+        elif history.boots(node, before) and victim in self.topology.cluster_nodes:
+            settings = failure.settings.quote("corosync.conf", "wait_for_all", "two_node")
+            policy = quoted(self._cib.properties, "^no-quorum-policy=ignore")
+            yield Cause(f"{node} booted, did not see {victim}, and fenced it", policy or settings)
+        text = filled('{node} decided to fence {target} ("{why}")', decision) + self.since_fault(decision.t_ns)
+        yield Cause(text, "" if victim in self.topology.cluster_nodes else self._timeouts(victim))
+
+    def _failures_before(self, t_ns: int) -> Iterator[Cause]:
+        """Yield the failed operations to which the scheduler reacted at ``t_ns``, the latest first."""
+        for span, event in reversed(self._service.operations):
+            if event.kind == "operation.end" and abs(t_ns - event.t_ns) < _REACTION_NS and not has_succeeded(event):
+                resource, action, node = (str(event.data.get(key)) for key in ("resource", "action", "on"))
+                cause = self._service.failed_operation(span, event)
+                policy = action != "stop" and self._cib.operation_text(resource, action, "on-fail=(?:fence|standby)")
+                has_left = action == "monitor" and any(self._service.placement.failed_on(node))
+                threshold = has_left and self._cib.meta(resource, "migration-threshold")[1]
+                text = f"{self.since_fault(event.t_ns).strip() or 'without a fault'}, {cause.text}"
+                yield Cause(text, listed(policy, cause.settings, threshold))
+
+    def _why_stopped(self, t_ns: int) -> Iterator[Cause]:
+        failure = self.failure
+        planned = [
+            action
+            for action in failure.decisions("transition.action", Span(failure.span.start_ns, t_ns))
+            if str(action.data.get("subject")).partition(":")[0] in self._service.placement.needed
+        ]
+        action = first(action for action in planned if planned[-1].t_ns - action.t_ns < _REACTION_NS)
+        if action is None:
+            return
+        yield from self._failures_before(action.t_ns)
+        yield from (wait.cause for wait in self._without_quorum() if t_ns in wait.span)
+        cib = self._inputs.at(first(ns for ns in self._inputs.times_ns if ns >= action.t_ns) or t_ns)
+        placement, when = Placement(cib, self._service.names), self.since_fault(action.t_ns)
+        for reason in placement.why_not_on(failure.owner_at(action.t_ns) or ""):
+            yield Cause(f"the service had to leave its node{when}, because {reason.text}", reason.settings)
+        if move := re.fullmatch(r"\( (?:\w+ )?\S+ -> (\S+) \)", str(action.data.get("detail"))):
+            text = f"the scheduler moved the service to {move[1]}, whose score outweighed the stickiness"
+            yield Cause(text, placement.preference(move[1]))
+        yield Cause(filled('the scheduler planned "{action} {subject} {detail}"', action) + when)
+
+    # -- the other harms --
+
+    def why_two_owners(self) -> Iterator[Cause]:
+        failure, cib = self.failure, self._cib
+        yield from self._fencings.false_confirmations()
+        is_disabled = PACEMAKER.is_false(cib.properties.get("stonith-enabled", ""))
+        was_disabled = not cib.is_known and failure.decisions("fencing.disabled", Span())
+        for loss in failure.decisions("member.lost") if is_disabled or was_disabled else ():
+            if loss.data.get("member") == failure.old_owner:
+                text = filled("{node} lost {member} and took over without fencing it, because fencing is off", loss)
+                yield Cause(text, listed("`stonith-enabled=false`", quoted(cib.properties, "^no-quorum-policy=ignore")))
+        keys = ownership_keys(self.topology, failure.service) if cib.is_known else []
+        for held in self.history.held_any(keys):
+            others = [other for other in self.history.held(held.key) if other.node != held.node]
+            overlaps = any(other.span.overlaps(held.span & failure.span) for other in others)
+            if not overlaps or not (resource := self._service.resource_for(held.key[0])):
+                continue
+            boot_ns = max([0, *(boot.t_ns for boot in self.history.boots(held.node, Span(0, held.span.start_ns)))])
+            actions = [
+                event
+                for span, event in self._service.operations
+                if (event.data.get("resource"), event.data.get("on")) == (resource, held.node)
+                if event.data.get("action") in ("start", "stop") and boot_ns <= span.start_ns <= failure.end_ns
+            ]
+            is_stopped = actions and actions[-1].data["action"] == "stop" and has_succeeded(actions[-1])
+            if is_stopped and actions[-1].t_ns in held.span:
+                unit = self._service.unit_settings(resource, held.node, "KillMode", "ExecStop", "Type")
+                text = f"the stop of {resource} on {held.node} reported success, but left it active"
+                yield Cause(text, unit or f"the agent `{cib.agent(resource)}` and its parameters")
+            elif (is_stopped or not actions) and (held.node != failure.old_owner or held.span.start_ns in failure.span):
+                when = f", {Span(boot_ns, held.span.start_ns).seconds:.0f} s after its boot," if boot_ns else ""
+                text = (
+                    f"{held.node} {describe_start(held.key)}{when} although Pacemaker had not started {resource} there"
+                )
+                fstab = failure.settings.quote("fstab", rf"\S+ {re.escape(str(held.key[1]))}", node=held.node)
+                yield Cause(text, fstab or f"what else starts it on {held.node}, such as an enabled unit or a script")
+        requires = [cib.meta(resource, "requires") for resource in self._service.placement.together]
+        exempt = first(setting for value, setting in requires if value in ("nothing", "quorum"))
+        if setting := exempt or quoted(cib.properties, "^startup-fencing=f"):
+            yield Cause("Pacemaker started the service without waiting for a fencing", setting)
+
+    def why_data_lost(self) -> Iterator[Cause]:
+        stop = first(self.history.of(PowerOff, during=self.failure.span))
+        for resource in self._service.placement.together:
+            if stop and (setting := quoted(self._cib.parameters(resource), rf"\b(?:{UNFLUSHED})\b", resource)):
+                yield unflushed(stop.node, setting)
+
+    def why_not_recovered(self) -> Iterator[Cause]:
+        failure = self.failure
+        for line in failure.logged("We were allegedly just fenced"):
+            text = f"{line.node} rejoined before its fencing was confirmed, then learned of it and stopped Pacemaker"
+            delay = failure.settings.quote("sbd", "SBD_DELAY_START") if self.topology.fencing.sbd else ""
+            yield Cause(text, delay or f"the time that the fence device takes, and how soon {line.node} boots")
+        if absent := self.absent_node():
+            node, since = absent
+            if self.history.power_at(node, since.end_ns) == OFF and fencing_events(self.history, node, since):
+                devices = (quoted(self._cib.parameters(name), "action=", name) for name in self._cib.devices_for(node))
+                settings = listed(quoted(self._cib.properties, "^stonith-action="), *devices)
+                yield Cause(f"the fencing switched {node} off, and nothing switched it on again", settings)
+            keys = "cluster_name", "config_version", r"crypto_\w+", "transport", "mcastport", r"ring\d_addr", "nodeid"
+            if difference := failure.settings.difference("corosync.conf", *keys):
+                yield Cause(f"{node} did not rejoin, and its corosync.conf differs from the others", difference)
+            if said := cited(first(failure.logged("(?i)unable to decrypt|invalid digest|digest does not match"))):
+                yield Cause(f"{node} could not rejoin{said}", f"/etc/corosync/authkey on {node}")
+            return
+        yield from self._service.obstacles(failure.end_ns)
+        for node in self._cib.online_nodes():
+            for reason in self._service.why_not_on(self._service.placement, node, failure.end_ns):
+                yield Cause(f"the service could not fail over, because {reason.text}", reason.settings)
+
+    def why_not_moved(self) -> Iterator[Cause]:
+        at_ns = self.failure.problem.end_ns
+        cib, owner = self._inputs.at(at_ns), self.failure.owner_at(at_ns)
+        placement, others = Placement(cib, self._service.names), [node for node in cib.online_nodes() if node != owner]
+        yield from placement.why_left_alone(owner)
+        for node in others:
+            for reason in self._service.why_not_on(placement, node, at_ns):
+                yield Cause(f"the service did not move, because {reason.text}", reason.settings)
+        yield from (wait.cause for wait in self._fencings.waits() if at_ns in wait.span)
+        for _, event in self._service.failed[-1:]:
+            threshold = cib.meta(str(event.data.get("resource")), "migration-threshold")[1]
+            yield Cause(filled("Pacemaker restarted {resource} in place on {on}", event), threshold)
+        for node in others if owner else ():
+            if (
+                max(placement.locations(node), default=(0, ""))[0]
+                > max(placement.locations(str(owner)), default=(0, ""))[0]
+            ):
+                yield Cause(
+                    f"the stickiness on {owner} outweighed the preference for {node}", placement.preference(node)
+                )
+
+    def why_ran_without_quorum(self) -> Iterator[Cause]:
+        if policy := quoted(self._cib.properties, "^no-quorum-policy=(?:ignore|freeze)"):
+            yield Cause("Pacemaker is configured to leave services running without quorum", policy)
+        yield from self._service.placement.why_left_alone(self.failure.old_owner)
+        yield from (wait.cause for wait in self._service.slow_operations())
+
+    def announcement_settings(self) -> str:
+        vip = self._service.resource_for("address")
+        return quoted(self._cib.parameters(vip), r"^\w*arp", vip)

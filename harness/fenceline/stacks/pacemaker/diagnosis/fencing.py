@@ -1,0 +1,133 @@
+"""Why a fencing was slow, failed, or did not stop its target (Pacemaker Explained, "Fencing")."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from itertools import pairwise
+
+from fenceline.core.clock import SECOND
+from fenceline.judge.timeline.fencings import fencing_events
+from fenceline.judge.timeline.history import first, first_ns
+from fenceline.judge.timeline.intervals import Span
+from fenceline.judge.timeline.node_states import OFF
+from fenceline.model.event import Event
+from fenceline.report.explanation.diagnosis import Cause, Wait, listed
+from fenceline.report.explanation.failure import Failure, cited
+from fenceline.report.explanation.links import has_succeeded
+from fenceline.stacks.pacemaker.diagnosis.scheduler_input import Cib, SchedulerInputs, quoted
+
+#: No node boots and fences its peer within this time, so two such fencings were requested together.
+_RACE_NS = 4 * SECOND
+_ADDRESS = "^(?:ip|ipaddr|ipport|plug|port|username|login|lanplus|privlvl|method|sbd_device|devices|pcmk_host_map)="
+_AGENT_ERROR = r"(?:stderr|error output).*(?:ERROR|Failed|Unable|[Tt]imed out|not found|No such)"
+
+
+class Fencings:
+    """The fencings during ``failure``."""
+
+    def __init__(self, failure: Failure, inputs: SchedulerInputs) -> None:
+        self._failure, self._inputs = failure, inputs
+        self._ends = [end for end in failure.decisions("fencing.end") if end.data.get("action") != "on"]
+
+    def waits(self) -> Iterator[Wait]:
+        """Yield the time from each decision to fence until a success, or until the deciding node went down."""
+        failure, until_ns = self._failure, dict[tuple[str | None, str], int]()
+        requests = [begin for begin in failure.decisions("fencing.begin") if begin.data.get("action") != "on"]
+        for request in requests:
+            target = str(request.data.get("target"))
+            if request.t_ns <= until_ns.get((request.node, target), 0):
+                continue
+            ends = [end for end in self._ends if end.data.get("target") == target and end.t_ns >= request.t_ns]
+            stops_ns = [off.span.start_ns for off in failure.history.off(str(request.node))]
+            end_ns = min([first_ns(filter(has_succeeded, ends)), *(ns for ns in stops_ns if ns > request.t_ns)])
+            span, until_ns[request.node, target] = Span(request.t_ns, end_ns), end_ns
+            failed = first(end for end in ends if end.t_ns < end_ns and not has_succeeded(end))
+            if failed or failure.logged(_AGENT_ERROR, span=span):
+                yield Wait(span, self._failed(target, span, failed), is_obstacle=True)
+            else:
+                yield Wait(span, self._slow(target, span))
+
+    def _failed(self, target: str, span: Span, end: Event | None) -> Cause:
+        failure, cib = self._failure, self._inputs.at(span.start_ns)
+        text, devices = f"the fencing of {target} failed", cib.devices_for(target)
+        if fault := self._device_fault(target):
+            bmc = "`bmc_supply: node`" if failure.history.topology.fencing.bmc_supply == "node" else ""
+            return Cause(f"{text} after {fault}", listed(bmc, self._device_settings(cib, target, "timeout=")))
+        if cib.is_known and not devices:
+            lists = (quoted(cib.parameters(name), "^pcmk_host_(?:list|map)=", name) for name in cib.with_agent("^ston"))
+            return Cause(f"{text}, because no fence device has it as a target", listed(*lists))
+        roles = [cib.meta(device, "target-role") for device in devices]
+        if roles and all(role.lower() == "stopped" for role, _ in roles):
+            return Cause(f"{text}, because its fence device was disabled", roles[0][1])
+        if error := first(failure.logged(_AGENT_ERROR, span=span)):
+            settings = self._device_settings(cib, target, f"{_ADDRESS}|timeout=")
+            return Cause(text + cited(error), settings and f"the credentials and {settings}")
+        if timeout := first(failure.logged(r"(?i)(?:fenc|targeting).*(?:timed out|timer expired)", span=span)):
+            limits = quoted(cib.properties, "^stonith-timeout="), self._device_settings(cib, target, "timeout=")
+            return Cause(text + cited(timeout), listed(*limits, self._slow(target, span).settings))
+        said = failure.complaint(span, None, ["fence", *devices])
+        return Cause(text + (said or f" ({end and end.data.get('result')})"), listed(*devices))
+
+    def _slow(self, target: str, span: Span) -> Cause:
+        failure, cib = self._failure, self._inputs.at(span.start_ns)
+        text = f"the cluster waited for the fencing of {target}"
+        delays = [event for event in failure.decisions("fencing.delayed", span) if event.data.get("target") == target]
+        if delays and 2 * int(delay := delays[0].data.get("delay", 0)) >= (span & failure.span).seconds:
+            return Cause(f"{text}, which it delayed by {delay} s on purpose", self._delays(cib, target))
+        if fault := self._device_fault(target):
+            return Cause(f"{text} after {fault}", self._device_settings(cib, target, "timeout="))
+        return Cause(text, listed(self._sbd_waits(cib), self._device_settings(cib, target, "delay|wait")))
+
+    def _delays(self, cib: Cib, *targets: str) -> str:
+        """Return a phrase with the settings that delay the fencing of ``targets``, or ""."""
+        devices = (self._device_settings(cib, target, "delay") for target in targets)
+        return listed(*devices, quoted(cib.properties, "^priority-fencing-delay=[^0]"))
+
+    def _sbd_waits(self, cib: Cib) -> str:
+        sbd = self._failure.history.topology.fencing.sbd
+        if sbd and sbd.luns:
+            return f"SBD's `msgwait` ({sbd.message_wait:g} s in the topology)"
+        return quoted(cib.properties, "^stonith-watchdog-timeout=[^0]")
+
+    def _device_settings(self, cib: Cib, target: str, pattern: str) -> str:
+        return listed(*(quoted(cib.parameters(device), pattern, device) for device in cib.devices_for(target)))
+
+    def _device_fault(self, target: str) -> str:
+        for record in self._failure.faults:
+            impact = record.impact
+            nodes = {*impact.unfenceable, *(node for node, _ in (*impact.dead_devices, *impact.fencing_slower))}
+            if target in nodes or impact.unable_to_fence - {target}:
+                return self._failure.fault_name(record)
+        return ""
+
+    def false_confirmations(self) -> Iterator[Cause]:
+        """Yield each fencing that was reported as done while its target kept running."""
+        failure, history = self._failure, self._failure.history
+        for end in filter(has_succeeded, self._ends):
+            target, cib = str(end.data.get("target")), self._inputs.at(end.t_ns)
+            effects = {event.kind for event in fencing_events(history, target, Span(failure.span.start_ns, end.t_ns))}
+            if effects == {"scsi.key"}:
+                agents = listed(*map(cib.agent, cib.devices_for(target)))
+                yield Cause(f"{target} was fenced only from its disks, and kept running", agents)
+            elif not effects and history.power_at(target, end.t_ns) != OFF:
+                waits = self._sbd_waits(cib)
+                watchdog = waits and failure.settings.quote("sbd", "SBD_WATCHDOG_TIMEOUT", "SBD_WATCHDOG_DEV")
+                device = self._device_settings(cib, target, "^(?:ip|ipaddr|plug|method|pcmk_host_map|.*action)=")
+                text = f"the fencing of {target} was reported as done, but {target} still had power"
+                yield Cause(text, listed(waits, watchdog, device) or listed(*cib.devices_for(target)))
+
+    def mutual(self) -> Iterator[Wait]:
+        """Yield the time without quorum after two nodes fenced each other."""
+        failure, history = self._failure, self._failure.history
+        for one, other in pairwise(fencing_events(history, during=failure.span.widened(0, _RACE_NS))):
+            requests = failure.decisions("fencing.begin", Span(failure.span.start_ns, one.t_ns))
+            pairs = {(event.node, event.data.get("target")) for event in requests}
+            if {(one.node, other.node), (other.node, one.node)} <= pairs and other.t_ns - one.t_ns < _RACE_NS:
+                cause = Cause(f"{one.node} and {other.node} fenced each other at the same time", self.race_settings())
+                yield Wait(Span(one.t_ns, history.first_quorate_ns(other.t_ns + 1)), cause, is_obstacle=True)
+
+    def race_settings(self) -> str:
+        """Return a phrase with the settings that decide a fence race."""
+        cib = self._inputs.at(self._failure.end_ns)
+        delays = self._delays(cib, *self._failure.history.topology.cluster_nodes)
+        return delays or ("`pcmk_delay_base`, which no fence device has" if cib.is_known else "")

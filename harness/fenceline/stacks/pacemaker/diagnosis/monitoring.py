@@ -1,0 +1,92 @@
+"""Why Pacemaker noticed the failure of a resource late, or not at all."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from fenceline.core.clock import SECOND
+from fenceline.judge.timeline.history import first, first_ns
+from fenceline.judge.timeline.intervals import Ended, IntervalSet, Span
+from fenceline.judge.timeline.resources import resource_keys
+from fenceline.model.booleans import PACEMAKER
+from fenceline.report.explanation.diagnosis import Cause, Wait, listed
+from fenceline.report.explanation.failure import Failure
+from fenceline.report.explanation.links import SLOW_S
+from fenceline.stacks.pacemaker.diagnosis.placement import score_of
+from fenceline.stacks.pacemaker.diagnosis.resources import ServiceResources
+from fenceline.stacks.pacemaker.diagnosis.scheduler_input import Cib, interval_s, quoted
+
+_MONITOR = "interval|timeout|enabled|on-fail|OCF_CHECK_LEVEL"
+
+
+class Monitoring:
+    """The monitors that ``cib`` has for the resources of a ``service``."""
+
+    def __init__(self, failure: Failure, cib: Cib, service: ServiceResources) -> None:
+        self._failure, self._history, self._cib, self._service = failure, failure.history, cib, service
+
+    def waits(self) -> Iterator[Wait]:
+        """Yield the time from the start of each outage until Pacemaker reacted in any way."""
+        failure, cib = self._failure, self._cib
+        reactions = [event for _, event in self._service.failed] + failure.decisions("member.lost")
+        reactions += [
+            event
+            for event in failure.decisions("transition.action")
+            if str(event.data.get("subject")).partition(":")[0] in self._service.placement.needed
+        ]
+        for outage in failure.downtime if cib.is_known and failure.incident else ():
+            record = failure.fault_before(outage.start_ns)
+            since_ns = record.begin.t_ns if record else outage.start_ns - SECOND
+            later = sorted((event for event in reactions if event.t_ns >= since_ns), key=lambda event: event.t_ns)
+            span, fault = Span(outage.start_ns, min(first_ns(later), outage.end_ns)), failure.fault_name(record)
+            if span.length_ns <= 0:
+                continue
+            noticed = str(later[0].data.get("resource", "")) if later else ""
+            networks = self._history.topology.networks_with("service")
+            cuts = IntervalSet(
+                cut for net in networks for cut in self._history.cable_cuts(failure.old_owner or "", net)
+            )
+            if not noticed and (cuts & [span]):
+                yield Wait(span, self._unnoticed_cut(fault))
+            else:
+                is_storage = bool(record and record.impact.io_timeout_s)
+                yield Wait(span, self._unnoticed_failure(noticed or self._suspect(span, is_storage), fault, span))
+
+    def _unnoticed_cut(self, fault: str) -> Cause:
+        cib = self._cib
+        if ping := first(cib.with_agent(":(?:ping|ethmonitor)$")):
+            parameters = quoted(cib.parameters(ping), "^(?:host_list|dampen|attempts|interface|multiplier)=", ping)
+            settings = listed(parameters, cib.operation_text(ping, "monitor", "interval"))
+            return Cause(f"{ping} did not make Pacemaker react to {fault}", settings)
+        text = f"Pacemaker did not notice {fault}, because no resource watches the service network"
+        return Cause(text, "ocf:pacemaker:ping, which is not configured")
+
+    def _suspect(self, span: Span, is_storage: bool) -> str:
+        """Return the resource that vanished when ``span`` began. Failing that, the file system or the application."""
+        keys = resource_keys(self._history.topology.services[self._failure.service])
+        ended = (held for held in self._history.held_any(keys) if held.ended is Ended.RELEASED)
+        kind = first(held.key[0] for held in ended if abs(held.span.end_ns - span.start_ns) < SECOND)
+        return self._service.resource_for(kind or ("mount" if is_storage else "listen"))
+
+    def _unnoticed_failure(self, resource: str, fault: str, span: Span) -> Cause:
+        cib, text = self._cib, f"Pacemaker did not notice {fault}"
+        settings, agent = cib.operation_text(resource, "monitor", _MONITOR), cib.agent(resource)
+        monitors = [op for op in cib.operations(resource, "monitor") if not PACEMAKER.is_false(op.get("enabled", ""))]
+        cycles_s = [interval_s(op.get("interval", "")) for op in monitors]
+        if not resource:
+            return Cause(text)
+        if not any(cycles_s):
+            return Cause(
+                f"{text}, because {resource} has no active monitor", settings or f"the operations of {resource}"
+            )
+        if span.end_ns < self._failure.end_ns or span.seconds <= max(cycles_s) + SLOW_S:
+            return Cause(f"the monitor of {resource} had not yet reported {fault}", settings)
+        if agent.startswith(("systemd:", "service:", "lsb:")):
+            unit = self._service.unit_settings(
+                resource, self._failure.old_owner, "RemainAfterExit", "Restart", "RestartSec"
+            )
+            text += f", because the monitor of {agent} only asks whether it is running, and sends no request"
+            return Cause(text, listed(unit, f"the agent `{agent}` of {resource}"))
+        is_shallow = not any(score_of(op.get("OCF_CHECK_LEVEL")) for op in monitors)
+        text += f": the monitor of {resource} ({agent}) reported no failure"
+        return Cause(text, settings + (", which has no `OCF_CHECK_LEVEL`" if is_shallow else ""))

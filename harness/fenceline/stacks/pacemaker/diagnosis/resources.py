@@ -1,0 +1,163 @@
+"""The resources of a service: their slow and failed operations, and what kept the scheduler from running them."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterator
+from typing import cast
+
+from fenceline.core.clock import SECOND
+from fenceline.judge.timeline.history import first
+from fenceline.judge.timeline.intervals import Span
+from fenceline.judge.timeline.resource_actions import resource_names
+from fenceline.model.booleans import PACEMAKER
+from fenceline.model.event import Event
+from fenceline.report.explanation.diagnosis import Cause, Wait, listed
+from fenceline.report.explanation.failure import Failure
+from fenceline.report.explanation.links import SLOW_S, has_succeeded, timed_decisions
+from fenceline.report.merged_log import filled
+from fenceline.stacks.pacemaker.diagnosis.placement import Placement
+from fenceline.stacks.pacemaker.diagnosis.scheduler_input import SchedulerInputs, quoted
+from fenceline.stacks.pacemaker.settings import PacemakerSettings
+
+#: The agents of the resources that Fenceline observes, apart from applications.
+_AGENTS = {"address": ":IP(?:v6)?addr", "mount": ":Filesystem$"}
+
+
+class ServiceResources:
+    """The resources of the service that ``failure`` harmed.
+
+    Attributes:
+        names: Their ids, and that of their group.
+        placement: Their constraints at the end of the failure.
+        operations: (span, last event) for each operation of any resource, in the order of their ends.
+        failed: Those of the service and its dependencies that failed since the cluster was ready.
+    """
+
+    def __init__(self, failure: Failure, inputs: SchedulerInputs) -> None:
+        self._failure, self._inputs, self._cib = failure, inputs, inputs.at(failure.end_ns)
+        topology, service = failure.history.topology, failure.service
+        self.names = sorted(filter(None, resource_names(topology, [service])))
+        self.names.append(cast(PacemakerSettings, topology.stack).resource_ids.get(service, service))
+        self.placement = Placement(self._cib, self.names)
+        self.operations = sorted(timed_decisions(failure.run, "operation"), key=lambda entry: entry[0].end_ns)
+        needed = self.placement.needed or self.names
+        self.failed = [
+            (span, event)
+            for span, event in self.operations
+            if event.kind == "operation.end" and not has_succeeded(event) and event.data.get("resource") in needed
+            if failure.history.ready_ns <= event.t_ns <= failure.span.end_ns
+        ]
+
+    def slow_operations(self) -> Iterator[Wait]:
+        """Yield the operations that took long during the outage."""
+        needed = self.placement.needed
+        slow = [
+            (span, event)
+            for span, event in self.operations
+            if span.seconds >= SLOW_S and span.overlaps(self._failure.outage) and event.data.get("action") != "monitor"
+        ]
+        for span, event in slow:
+            if event.kind == "operation.end" and not has_succeeded(event):
+                if event.data.get("resource") in needed or not needed:
+                    yield Wait(span, self.failed_operation(span, event), is_obstacle=True)
+            elif event.data.get("resource") in needed or not needed:
+                text = filled("the cluster waited for the {action} of {resource} on {on}", event)
+                yield Wait(span, Cause(text + self._output(span, event), self._durations(event)))
+
+    def _output(self, span: Span, event: Event) -> str:
+        """Return a clause with what the agent, the unit or the application logged during an operation."""
+        resource, node = str(event.data.get("resource")), str(event.data.get("on", event.node))
+        terms = list(filter(None, [resource, self._cib.agent(resource).rpartition(":")[2]]))
+        if event.data.get("action") == "monitor":  # it finds what happened since the previous one
+            span = Span(min(span.start_ns, self._failure.span.start_ns), span.end_ns)
+        return self._failure.complaint(span.widened(0, SECOND // 20), node, terms)
+
+    def _durations(self, event: Event) -> str:
+        """Return the parameters and the lines of a unit that govern how long an operation takes."""
+        resource, action = str(event.data.get("resource")), str(event.data.get("action"))
+        parameters = quoted(self._cib.parameters(resource), r"^\w*(?:wait|delay|time|grace|fsck|unmount)", resource)
+        keys = ("ExecStop", "TimeoutStopSec", "KillSignal") if action == "stop" else ("ExecStartPre", "ExecStartPost")
+        is_lease = "leasetime" in parameters
+        lease = self._failure.settings.quote("nfs.conf", "lease-time") if is_lease else ""
+        delay = self._cib.operation_text(resource, action, "start-delay")
+        return listed(parameters, lease, self.unit_settings(resource, str(event.data.get("on")), *keys), delay)
+
+    def unit_settings(self, resource: str, node: str | None, *keys: str) -> str:
+        """Return a phrase with the ``keys`` of the unit of a systemd ``resource``, or ""."""
+        standard, _, unit = self._cib.agent(resource).partition(":")
+        path = rf"/{re.escape(unit.removesuffix('.service'))}\.service"
+        return self._failure.settings.quote(path, *keys, node=node) if standard in ("systemd", "service") else ""
+
+    def failed_operation(self, span: Span, event: Event) -> Cause:
+        """Describe the operation that took ``span`` and ended with ``event``."""
+        resource, action, result = (str(event.data.get(key)) for key in ("resource", "action", "result"))
+        text, said = filled("the {action} of {resource} on {on} ", event), self._output(span, event)
+        if result.lower().startswith("timed out"):
+            timeout = self._cib.operation_text(resource, action, "timeout")
+            durations = "" if action == "monitor" else self._durations(event)
+            return Cause(f"{text}{result.partition(' (')[0].lower()}{said}", listed(durations, timeout))
+        parameters = self._cib.parameters(resource)
+        named = {name: value for name, value in parameters.items() if len(value) > 3 and value in result + said}
+        settings = self._durations(event) if action == "stop" else ""
+        return Cause(f'{text}returned "{result}"{said}', settings or quoted(named, "", resource))
+
+    def obstacles(self, t_ns: int) -> Iterator[Cause]:
+        """Yield why the transition that began at ``t_ns`` could not bring the service back."""
+        cib = self._inputs.at(t_ns)
+        placement = Placement(cib, self.names)
+        yield from placement.why_left_alone(self._failure.old_owner)
+        failed = [(span, event) for span, event in self.failed if self._failure.span.start_ns <= event.t_ns <= t_ns]
+        for span, event in failed[-1:]:
+            resource, action = str(event.data.get("resource")), str(event.data.get("action"))
+            policy = cib.operation_text(resource, action, "on-fail=(?:block|ignore|stop)")
+            if action == "stop" and PACEMAKER.is_false(cib.properties.get("stonith-enabled", "")):
+                policy = policy or quoted(cib.properties, "^stonith-enabled=")
+            if policy or str(event.data.get("result")).startswith("not configured"):
+                cause = self.failed_operation(span, event)
+                yield Cause(f"Pacemaker attempted no recovery after {cause.text}", listed(policy, cause.settings))
+        nodes = sorted(cib.online_nodes(), key=lambda node: node == self._failure.old_owner)
+        for resources in (placement.together, *([name] for name in placement.needed if name not in placement.together)):
+            reasons = [first(self.why_not_on(Placement(cib, resources), node, t_ns)) for node in nodes]
+            if resources and reasons and all(reasons):
+                name = self._failure.service if resources is placement.together else f"its dependency {resources[0]}"
+                named = list(filter(None, reasons))[:2]
+                text = f"the scheduler had no node for {name}, because {', and '.join(cause.text for cause in named)}"
+                yield Cause(text, listed(*(cause.settings for cause in named)))
+
+    def why_not_on(self, placement: Placement, node: str, t_ns: int) -> Iterator[Cause]:
+        """Like ``Placement.why_not_on``, but name the failure behind a fail count."""
+        refused = [event for event in self._failure.run.decisions if event.kind == "placement.refused"]
+        hard = {event.data.get("resource") for event in refused if f"on {node} because" in str(event.data.get("why"))}
+        resources = hard.intersection(placement.together) | {name for name, _ in placement.failed_on(node)}
+        reason = first(placement.why_not_on(node))
+        for span, event in reversed(self.failed):
+            is_behind = event.t_ns <= t_ns and event.data.get("on") == node and event.data.get("resource") in resources
+            if is_behind and event.t_ns >= self._failure.outage.start_ns and event.data.get("action") != "monitor":
+                cause = self.failed_operation(span, event)
+                is_past = all(record.span.end_ns < self._failure.end_ns for record in self._failure.faults)
+                yield Cause(cause.text, listed(cause.settings, is_past and reason and reason.settings))
+            elif is_behind and not reason:
+                yield self.failed_operation(span, event)
+        yield from filter(None, [reason])
+
+    def repeated_failures(self) -> Iterator[Wait]:
+        """Yield the time for which a resource failed on one node again and again."""
+        failed = [(span, event) for span, event in self.failed if event.t_ns in self._failure.outage]
+        for span, event in failed[-1:]:
+            keys = ("resource", "on")
+            same = [other for _, other in failed if all(other.data.get(key) == event.data.get(key) for key in keys)]
+            if len(same) > 1:
+                cause, resource = self.failed_operation(span, event), str(event.data.get("resource"))
+                threshold = self._cib.meta(resource, "migration-threshold")[1] or "the unset `migration-threshold`"
+                settings = listed(cause.settings, threshold, quoted(self._cib.properties, "^start-failure-is-fatal=f"))
+                text = f"Pacemaker kept retrying on the same node, with {len(same)} failures: {cause.text}"
+                period_ns = event.t_ns - same[-2].t_ns
+                yield Wait(Span(same[0].t_ns, event.t_ns + period_ns), Cause(text, settings), is_obstacle=True)
+
+    def resource_for(self, kind: str) -> str:
+        """Return the resource behind an observed "address", "mount" or "listen", or ""."""
+        own = [name for resource in self.names for name in self._cib.primitives(resource)]
+        if kind in _AGENTS:
+            return first(name for name in own if name in self._cib.with_agent(_AGENTS[kind])) or ""
+        return first(name for name in own if name not in self._cib.with_agent("|".join(_AGENTS.values()))) or ""

@@ -1,0 +1,137 @@
+"""The causes of a failure in a Patroni cluster. The messages are those of version 3.0 (patroni/ha.py)."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from fenceline.judge.timeline.events import PowerOff
+from fenceline.judge.timeline.history import first, first_ns
+from fenceline.judge.timeline.intervals import FOREVER, Span
+from fenceline.model.event import Event
+from fenceline.model.node_logs import LIVE
+from fenceline.report.explanation.diagnosis import Cause, Diagnosis, Wait, listed
+from fenceline.report.explanation.failure import cited
+from fenceline.stacks.replicating import vip_waits
+
+_PROMOTED = "promoted self to leader|acquired session lock as a leader"
+_SOURCES = f"^{LIVE}|patroni/config"
+#: (message, what it means, the settings that govern it) for the decisions that keep a service down.
+_REFUSALS = (
+    ("^PAUSE: ", "Patroni was paused, so it promoted no replica", ("pause",)),
+    (
+        "exceeds maximum replication lag",
+        "Patroni promoted no replica, because of their lag",
+        ("maximum_lag_on_failover",),
+    ),
+    ("not allowed to promote", "Patroni was not allowed to promote a replica", ("nofailover",)),
+    ("[Ww]atchdog.*(?:not usable|not be activated)", "no replica had a usable watchdog", ("mode", "device")),
+    ("My timeline .* is behind", "Patroni promoted no replica, because of their timeline", ("check_timeline",)),
+    ("pre_promote script .* exited with [^0]", "the pre_promote script cancelled the promotion", ("pre_promote",)),
+    ("DCS is not accessible", "Patroni could not use etcd, so no node could be the primary", ("failsafe_mode",)),
+)
+
+
+class PatroniDiagnosis(Diagnosis):
+    """See ``Diagnosis``."""
+
+    def _settings(self, *keys: str, node: str | None = None) -> str:
+        return self.failure.settings.quote(_SOURCES, *keys, node=node)
+
+    def waits(self) -> Iterator[Wait]:
+        failure, owner = self.failure, self.failure.old_owner
+        promotion = first(failure.logged(_PROMOTED, span=failure.outage))
+        leaderless = Span(failure.outage.start_ns, promotion.t_ns if promotion else FOREVER)
+        if paused := self._settings("pause: true"):
+            yield Wait(leaderless, Cause(_REFUSALS[0][1], paused), is_obstacle=True)
+        yield from self._refusals(leaderless & failure.outage)
+        retries = failure.logged(
+            "starting (?:primary after failure|as readonly)|before failing over|crash recov", owner
+        )
+        if retries and not self.history.boots(owner or "", failure.span):
+            timeout = self._settings("(?:primary|master)_start_timeout") or "`primary_start_timeout` (default 300 s)"
+            said = failure.complaint(failure.outage, owner, ["postgres"])
+            text = f"Patroni on {owner} kept the leader key while it tried to restart PostgreSQL{said}"
+            yield Wait(Span(retries[0].t_ns, leaderless.end_ns), Cause(text, timeout))
+            cause = Cause("Patroni had not yet noticed that PostgreSQL was down", self._settings("loop_wait"))
+            yield Wait(Span(0, retries[0].t_ns), cause)
+        elif any(owner in record.impact.lost | record.impact.ineligible for record in failure.faults):
+            expired_ns = first_ns(failure.logged("Got response from|Request failed to", span=failure.outage))
+            cause = Cause(f"the replicas waited for the leader key of {owner} to expire", self._settings("ttl"))
+            yield Wait(leaderless & Span(0, expired_ns), cause)
+        if promotion:
+            yield from self._after_promotion(promotion)
+        yield from self._blocked_commits()
+
+    def _refusals(self, span: Span) -> Iterator[Wait]:
+        """Yield the reasons that the replicas still gave in the last part of the time without a leader."""
+        failure, causes, starts_ns = self.failure, {}, []
+        for pattern, meaning, keys in _REFUSALS:
+            lines = [line for line in failure.logged(pattern, span=span) if line.node != failure.old_owner]
+            if lines and lines[-1].t_ns >= span.scaled(0.5).end_ns:
+                causes[meaning + cited(lines[0])] = self._settings(*keys, node=lines[0].node)
+                starts_ns.append(lines[0].t_ns)
+        if causes:
+            cause = Cause("; and ".join(list(causes)[:2]), listed(*causes.values()))
+            yield Wait(Span(min(starts_ns), span.end_ns), cause, is_obstacle=True)
+        elif lines := failure.logged("not the healthiest node", span=span):
+            mode = self._settings("synchronous_mode: true")
+            why = "no synchronous standby was left to promote" if mode else "no replica found itself fit to be promoted"
+            yield Wait(Span(lines[0].t_ns, span.end_ns), Cause(why + cited(lines[0]), mode), is_obstacle=True)
+
+    def _after_promotion(self, promotion: Event) -> Iterator[Wait]:
+        failure, node, since = self.failure, promotion.node, Span(promotion.t_ns, self.failure.end_ns)
+        ready_ns = first_ns(failure.logged("ready to accept connections", node, since))
+        settings = self._settings("pre_promote", "recovery_min_apply_delay", node=node)
+        if ready_ns < FOREVER or settings:
+            yield Wait(Span(promotion.t_ns, ready_ns), Cause(f"the promotion of {node} was in progress", settings))
+        yield from vip_waits(failure, str(node), since)
+
+    def _blocked_commits(self) -> Iterator[Wait]:
+        incident = self.failure.incident
+        only_writes = incident and (incident.write_s or 0) > 2 * (incident.read_s or 0)
+        if only_writes and (names := self._settings(r"synchronous_standby_names \S+")):
+            mode = self._settings("synchronous_mode_strict: true") or self._settings("synchronous_mode: true", "ttl")
+            cause = Cause("commits waited for a synchronous standby, and none answered", mode or names)
+            yield Wait(self.failure.outage, cause)
+
+    def why_interrupted(self) -> Iterator[Cause]:
+        failure = self.failure
+        for reset in self.history.of(PowerOff, during=failure.span):
+            if reset.why == "watchdog":
+                text = f"Patroni did not feed the watchdog, which reset {reset.node}{self.since_fault(reset.t_ns)}"
+                yield Cause(text, self._settings("ttl", "safety_margin"))
+        for line in failure.logged("demot.* self because (?:DCS|failed to update)"):
+            text = f"{line.node} could not renew its leader key, and demoted itself{self.since_fault(line.t_ns)}"
+            yield Cause(text, self._settings("retry_timeout", "ttl", "failsafe_mode"))
+        for line in failure.logged(_PROMOTED):
+            text = f"the leader key became free, and {line.node} took it{self.since_fault(line.t_ns)}"
+            yield Cause(text, self._settings("ttl"))
+
+    def why_two_owners(self) -> Iterator[Cause]:
+        failure, owner = self.failure, self.failure.old_owner
+        for line in failure.logged(_PROMOTED):
+            if not self.history.of(PowerOff, owner, failure.span):
+                text = f"{line.node} was promoted{self.since_fault(line.t_ns)}, and neither Patroni nor a watchdog"
+                mode = self._settings("mode", "device", "safety_margin", node=owner)
+                yield Cause(f"{text} had stopped {owner}", mode and f"the watchdog's {mode}")
+
+    def why_data_lost(self) -> Iterator[Cause]:
+        for line in self.failure.logged(_PROMOTED):
+            text = f"{line.node} was promoted without the last commits, which had not waited for a replica"
+            if mode := self._settings("synchronous_mode: false"):
+                yield Cause(text, listed(mode, self._settings("maximum_lag_on_failover")))
+            elif commit := self._settings("synchronous_commit:? (?:off|local)"):
+                yield Cause(text, commit)
+
+    def why_not_recovered(self) -> Iterator[Cause]:
+        failure = self.failure
+        for pattern, meaning, keys in (
+            ("has already been removed", "lacks WAL that the primary has removed", ("use_slots", "wal_keep_size")),
+            (
+                "forked off|not in this server's history|is not a child of",
+                "has diverged from the new primary, and was not rewound",
+                ("use_pg_rewind", "remove_data_directory_on_diverged_timelines"),
+            ),
+        ):
+            for line in failure.logged(pattern, span=Span(failure.span.scaled(0.7).end_ns, failure.end_ns)):
+                yield Cause(f"{line.node} {meaning}{cited(line)}", self._settings(*keys, node=line.node))

@@ -1,0 +1,119 @@
+"""The causes of a failure in a Sentinel cluster. See "High availability with Redis Sentinel" for its messages."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from fenceline.core.clock import SECOND
+from fenceline.judge.timeline.history import first, first_ns
+from fenceline.judge.timeline.intervals import FOREVER, Span
+from fenceline.model.event import Event
+from fenceline.model.node_logs import LIVE
+from fenceline.report.explanation.diagnosis import Cause, Diagnosis, Wait, listed
+from fenceline.report.explanation.failure import cited, shortened
+from fenceline.report.explanation.observed_causes import unflushed
+from fenceline.stacks.replicating import vip_waits
+
+
+class SentinelDiagnosis(Diagnosis):
+    """See ``Diagnosis``."""
+
+    def _sentinel(self, key: str) -> str:
+        settings = self.failure.settings
+        return settings.difference("sentinel.conf", f"sentinel {key}") or settings.quote(
+            "sentinel.conf", f"sentinel {key}"
+        )
+
+    def _quorum(self, node: str | None) -> str:
+        setting = self.failure.settings.get("sentinel.conf", "sentinel monitor", node)
+        return f"the quorum of {setting.value} in {setting}" if setting else ""
+
+    def _redis(self, *keys: str, node: str | None = None) -> str:
+        return self.failure.settings.quote(f"^{LIVE}", *keys, node=node)
+
+    def waits(self) -> Iterator[Wait]:
+        failure, owner = self.failure, self.failure.old_owner
+        since = failure.outage.widened(SECOND)
+        suspicions = [line for line in failure.logged(r"^\+sdown master", span=since) if line.node != owner]
+        agreed_ns = first_ns(failure.logged(r"^\+odown master", span=since))
+        promotion = first(failure.logged("MASTER MODE enabled", span=since))
+        promoted_ns = promotion.t_ns if promotion else FOREVER
+        yield from self._refused_writes()
+        for line in failure.logged(r"^\+tilt"):
+            span = Span(line.t_ns, min(promoted_ns, first_ns(failure.logged("^-tilt", line.node, Span(line.t_ns)))))
+            if line.node != owner:
+                text = f"the Sentinel on {line.node} was in TILT mode, which it entered{self.since_fault(line.t_ns)}"
+                yield Wait(span, Cause(text), is_obstacle=True)
+        if suspicions or any(owner in record.impact.lost for record in failure.faults):
+            last_ns = max((line.t_ns for line in suspicions if line.t_ns <= agreed_ns), default=FOREVER)
+            text = f"the Sentinels had not yet found the master {owner} down"
+            yield Wait(Span(0, min(last_ns, promoted_ns)), Cause(text, self._sentinel("down-after-milliseconds")))
+        if suspicions and agreed_ns == FOREVER:
+            nodes = " and ".join(sorted({str(line.node) for line in suspicions}))
+            uneven = failure.settings.difference("sentinel.conf", "sentinel down-after-milliseconds")
+            text = f"only {nodes} found the master down, which did not make the quorum for a failover"
+            yield Wait(since, Cause(text, uneven or self._quorum(suspicions[0].node)), is_obstacle=True)
+        for line in failure.logged("^-failover-abort", span=since):
+            yield Wait(Span(agreed_ns, promoted_ns), self._aborted(line), is_obstacle=True)
+        for line in failure.logged("^Next failover delay", span=since):
+            cause = Cause(
+                f"the Sentinels waited to try a failover again{cited(line)}", self._sentinel("failover-timeout")
+            )
+            yield Wait(Span(agreed_ns, promoted_ns), cause)
+        if promotion:
+            yield from vip_waits(failure, str(promotion.node), Span(promoted_ns, failure.end_ns))
+
+    def _aborted(self, line: Event) -> Cause:
+        failure, message = self.failure, line.data["line"]
+        if "no-good-slave" in message:
+            zeros = failure.settings.all(f"^{LIVE}", "replica-priority 0")
+            settings = f"{zeros[0]} on {' and '.join(zero.node for zero in zeros)}" if zeros else ""
+            said = "" if zeros else failure.complaint(Span(failure.span.start_ns, failure.outage.start_ns), None)
+            return Cause(f"Sentinel found no replica that it may promote{said or cited(line)}", settings)
+        if "not-elected" in message:
+            return Cause("no Sentinel got a majority of the votes" + cited(line), self._sentinel("failover-timeout"))
+        settings = failure.settings.quote("/redis/", "rename-command", "user .* -")
+        return Cause(f"the chosen replica did not become a master{cited(line)}", settings)
+
+    def _refused_writes(self) -> Iterator[Wait]:
+        for code, keys in (
+            ("NOREPLICAS", ("min-replicas-to-write", "min-replicas-max-lag")),
+            ("OOM", ("maxmemory", "maxmemory-policy")),
+            ("MISCONF", ("stop-writes-on-bgsave-error", "dir")),
+            ("max number of clients", ("maxclients",)),
+        ):
+            requests = (event for event in self.history.events_of("append", "reply") if event.t_ns in self.failure.span)
+            if refused := [request for request in requests if code in str(request.data.get("error"))]:
+                node = self.failure.owner_at(refused[0].t_ns)
+                text = f'the master {node} refused requests with "{shortened(str(refused[0].data["error"]))}"'
+                yield Wait(Span(refused[0].t_ns, refused[-1].t_ns), Cause(text, self._redis(*keys, node=node)), True)
+
+    def why_interrupted(self) -> Iterator[Cause]:
+        for line in self.failure.logged(r"^\+odown master"):
+            text = f"the Sentinels found the master down{self.since_fault(line.t_ns)}, and replaced it"
+            is_alone = line.data["line"].endswith("1/1")
+            yield Cause(text, listed(is_alone and self._quorum(line.node), self._sentinel("down-after-milliseconds")))
+
+    def why_two_owners(self) -> Iterator[Cause]:
+        owner = self.failure.old_owner
+        for line in self.failure.logged("MASTER MODE enabled"):
+            text = f"{line.node} was promoted{self.since_fault(line.t_ns)}, while {owner} still acted as a master"
+            was_paused = any(event.t_ns in self.failure.span for event in self.history.events_of("power.resumed"))
+            timeout = was_paused and self._sentinel("down-after-milliseconds")
+            yield Cause(text, listed(timeout, self._redis("min-replicas-to-write", "min-replicas-max-lag", node=owner)))
+
+    def why_data_lost(self) -> Iterator[Cause]:
+        failure, owner = self.failure, self.failure.old_owner
+        promotion = first(failure.logged("MASTER MODE enabled"))
+        if failure.logged("Redis is starting", owner) and not promotion:
+            if storage := self._redis("appendonly no", node=owner):
+                text = f"the master {owner} restarted without its data before a failover, and its replicas copied that"
+                yield Cause(text, storage)
+            elif flush := self._redis("appendfsync (?:no|everysec)", node=owner):
+                yield unflushed(str(owner), flush)
+        if self._redis(r"maxmemory [1-9]\d*") and self._redis(r"maxmemory-policy allkeys-\w+"):
+            yield Cause("Redis may have evicted the keys", self._redis("maxmemory", "maxmemory-policy"))
+        if promotion:
+            text = f"{promotion.node} was promoted without the last writes, which {owner} had acknowledged on its own"
+            priorities = failure.settings.difference(f"^{LIVE}", "replica-priority")
+            yield Cause(text, listed(priorities, self._redis("min-replicas-to-write", "min-replicas-max-lag")))

@@ -1,0 +1,66 @@
+"""The causes of a failure that lie in DRBD. See drbd.conf(5)."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from fenceline.judge.timeline.history import first_ns
+from fenceline.judge.timeline.intervals import Span
+from fenceline.model.event import Event
+from fenceline.report.explanation.diagnosis import Cause, Diagnosis, Wait
+from fenceline.report.explanation.failure import cited
+
+
+class DrbdDiagnosis(Diagnosis):
+    """See ``Diagnosis``."""
+
+    def _settings(self, *keys: str) -> str:
+        lines = self.failure.settings.quote("/drbd", *keys)
+        return lines and f"DRBD's {lines}"
+
+    def _events(self, kind: str, node: str | None = None, span: Span | None = None) -> list[Event]:
+        events = (event for event in self.history.events_of(kind) if not event.data.get("baseline"))
+        return [event for event in events if event.t_ns in (span or self.failure.span) and node in (None, event.node)]
+
+    def waits(self) -> Iterator[Wait]:
+        failure, outage = self.failure, self.failure.outage
+        disconnections = [event for event in self._events("drbd.connection") if event.t_ns > outage.start_ns]
+        is_cut = any(record.impact.slower_for or record.impact.io_timeout_s for record in failure.faults)
+        if is_cut and len(self.running_nodes(min(first_ns(disconnections), outage.end_ns))) > 1:
+            cause = Cause(
+                "DRBD blocked writes until it gave up its peer", self._settings("timeout", "ping-int", "ko-count")
+            )
+            if not failure.decisions("member.lost") and not failure.decisions(
+                "operation.end", Span(outage.start_ns, first_ns(disconnections)) & outage
+            ):
+                yield Wait(Span(0, first_ns(disconnections)), cause)
+        for line in failure.logged("fence-peer helper broken"):
+            settings = self._settings("fencing", "fence-peer")
+            yield Wait(Span(line.t_ns), Cause(f"DRBD's fence-peer handler failed{cited(line)}", settings), True)
+
+    def why_data_lost(self) -> Iterator[Cause]:
+        for promotion in (event for event in self._events("drbd.role") if event.data.get("role") == "Primary"):
+            node, owner, before = (
+                promotion.node,
+                self.failure.old_owner,
+                Span(self.failure.span.start_ns, promotion.t_ns),
+            )
+            # A primary goes on alone only after it has noticed that the connection is lost.
+            alone = [event for event in self._events("drbd.connection", owner, before)][-1:]
+            if node != owner and alone and alone[0].data.get("connection") != "Connected":
+                text = f"the stale replica on {node} was promoted, after {owner} had gone on without it"
+                yield Cause(f"{text}, and no resource fencing prevented that", self._settings("fencing", "fence-peer"))
+            elif node != owner and (protocol := self._settings("protocol [AB]")):
+                yield Cause(f"{owner} acknowledged writes before they had reached {node}, which took over", protocol)
+
+    def why_not_recovered(self) -> Iterator[Cause]:
+        failure = self.failure
+        for line in failure.logged("Split-Brain detected but unresolved"):
+            yield Cause(f"the replicas had diverged{cited(line)}", self._settings("fencing", "after-sb-1pri"))
+        for line in failure.logged("drbd.*(?:Authentication of peer failed|incompatible|too small|Unrelated data)"):
+            secret = "DRBD's `shared-secret` on both nodes" if "Authentication" in line.data["line"] else ""
+            settings = secret or failure.settings.difference("/drbd", "protocol", r"after-sb-\w+")
+            yield Cause(f"DRBD refused its peer{cited(line)}", settings)
+        for event in self._events("drbd.disk")[-1:]:
+            if str(event.data.get("replication")).startswith("Sync"):
+                yield Cause("DRBD was still resynchronizing", self._settings("resync-rate", "c-max-rate"))
