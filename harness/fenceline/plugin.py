@@ -31,6 +31,7 @@ from fenceline.core.disk_space import (
 from fenceline.core.errors import ClusterSilent, FencelineError, HostError, Undecided
 from fenceline.core.lock import mark_in_use
 from fenceline.core.project import KEEP_DAYS_INI
+from fenceline.core.repetition import REPETITION_PARAMETER, repetition_seed
 from fenceline.machines.supported_host import platform_problem, require_supported_host
 from fenceline.model.verdict import Verdict
 from fenceline.scenario.feature_file import FeatureFile, collect, group_by_cluster
@@ -50,6 +51,7 @@ from fenceline.scenario.result_output import (
     TerminalWriter,
     escape_terminal_output,
     failover_times,
+    history_file,
     record_in_history,
     report_result,
     reraise_interrupt,
@@ -81,7 +83,6 @@ _WORKERS = pytest.StashKey[list[subprocess.Popen]]()  # the xdist workers that h
 # A scenario with a sweep step ("at every moment between A and B: STEP") is rerun once for each injection point, a time
 # (ns) at which to run STEP. These are all its points, and that of the current rerun: see fenceline.scenario.sweep_step.
 _POINTS, _POINT = pytest.StashKey[list[int]](), pytest.StashKey[int]()
-_REPETITION = "fenceline_repetition"  # the parameter of a repeated scenario
 
 
 class Terminated(KeyboardInterrupt):
@@ -111,8 +112,10 @@ def pytest_configure(config: pytest.Config) -> None:
     if config.getoption("--alluredir", None):
         from fenceline.report.allure_bridge import AllureBridge
 
+        is_remote_worker = config.pluginmanager.has_plugin("fenceline.chaos.workers.remote_scenarios")
+        history = None if is_remote_worker else lambda: history_file(config, _runs_dir(config))
         config.pluginmanager.register(
-            AllureBridge(config, lambda item: isinstance(item.parent, FeatureFile)), "fenceline-allure"
+            AllureBridge(config, lambda item: isinstance(item.parent, FeatureFile), history), "fenceline-allure"
         )
     _check_attach_options(config)
     option_gates(config)  # report a malformed one now
@@ -226,8 +229,8 @@ def pytest_generate_tests(metafunc: pytest.Metafunc) -> None:
     count = option(metafunc.config, "repeat") or (tag.args[0] if tag else 1)
     count = max([count, *(gate.min_runs for gate in gates_of(metafunc.definition))])
     if count > 1 and isinstance(metafunc.definition.parent, FeatureFile):
-        metafunc.fixturenames.append(_REPETITION)
-        metafunc.parametrize(_REPETITION, range(1, count + 1))
+        metafunc.fixturenames.append(REPETITION_PARAMETER)
+        metafunc.parametrize(REPETITION_PARAMETER, range(1, count + 1))
 
 
 @pytest.hookimpl(tryfirst=True)  # pytest-bdd's own hook would take every tag
@@ -423,17 +426,16 @@ def fenceline_context(request: pytest.FixtureRequest, fenceline_pool: ClusterPoo
     tags = tuple(sorted(mark.name for mark in request.node.iter_markers()))
     title = (request.node.function.__doc__ or "").partition(": ")[2] or request.node.name
     callspec = getattr(request.node, "callspec", None)
-    repetition = callspec.params.get(_REPETITION, 1) if callspec is not None else 1
-    # each repetition has its own seed, counted up from the session's
+    repetition = callspec.params.get(REPETITION_PARAMETER, 1) if callspec is not None else 1
     info = RunInfo(
         title,
         request.node.nodeid,
         tags,
-        option(config, "seed") + repetition - 1,
+        repetition_seed(option(config, "seed"), repetition),
         option(config, "driver"),
         repetition,
         request.node.stash.get(_POINT, option(config, "point")),
-        callspec is not None and _REPETITION in callspec.params,
+        callspec is not None and REPETITION_PARAMETER in callspec.params,
     )
     with reporting_full_disk(_runs_dir(config)):
         require_space(_runs_dir(config))
@@ -467,6 +469,8 @@ def pytest_runtest_protocol(item: pytest.Item, nextitem: pytest.Item | None) -> 
             break
         item.stash[_POINT] = point
         runtestprotocol(item, nextitem=nextitem)
+        # Allure ends a result here. Otherwise the next point would overwrite its status.
+        item.ihook.pytest_runtest_logfinish(nodeid=item.nodeid, location=item.location)
     return result
 
 

@@ -35,12 +35,14 @@ from fenceline.chaos.results.summary import CampaignSummary, junit
 from fenceline.chaos.workers import pool
 from fenceline.chaos.workers.pool import WorkerPool
 from fenceline.chaos.workers.process import save_outcome
+from fenceline.cli.commands.nightly import write_reports
 from fenceline.core.clock import HOST_CLOCK
 from fenceline.core.errors import HostError
 from fenceline.model.load import load_topology
 from fenceline.model.verdict import Verdict
 from fenceline.report.stats import Duration
 from tests.fakecluster import ROOT
+from tests.reports.allure_nights import night_results
 
 PLAN = Plan(
     topologies=("web-iscsi",), profiles={"power": 1}, time=3600, length=20, seed=4, episodes=6, clusters=2, guided=False
@@ -319,7 +321,7 @@ def allure_results(folder):
 
 def test_allure_shows_each_episode_and_whether_its_finding_is_new(tmp_path):
     summary, _ = run_and_summarize(tmp_path, "night-1", {"1": "fail", "2": "die"})
-    results = write_allure(summary, tmp_path / "night-1")
+    write_allure(summary, results := tmp_path / "allure-results")
     by_number = allure_results(results)
     assert {number: item["status"] for number, item in by_number.items()} == {
         0: "passed",
@@ -329,6 +331,7 @@ def test_allure_shows_each_episode_and_whether_its_finding_is_new(tmp_path):
         4: "passed",
         5: "passed",
     }
+    assert "downtime not measured" in by_number[2]["name"] and "stop" not in by_number[2]
     failed = by_number[1]
     assert failed["statusDetails"]["message"].splitlines() == [
         "not in the baseline: single mount. Verdict FAIL: single mount: twice",
@@ -343,8 +346,17 @@ def test_allure_shows_each_episode_and_whether_its_finding_is_new(tmp_path):
 def test_writing_allure_results_twice_does_not_duplicate_them(tmp_path):
     summary, _ = run_and_summarize(tmp_path, "night-1", {})
     for _ in range(2):
-        results = write_allure(summary, tmp_path / "night-1")
+        write_allure(summary, results := tmp_path / "allure-results")
     assert len(list(results.glob("*-result.json"))) == 6
+
+
+def test_a_campaign_leaves_the_allure_results_of_pytest_as_they_are(tmp_path):
+    results = night_results(tmp_path, 1)
+    before = {path: path.read_bytes() for path in results.iterdir()}
+    summary, _ = run_and_summarize(tmp_path, "night-1", {})
+    write_reports(tmp_path / "night-1", summary, tmp_path / "history.sqlite", results)
+    assert {path: path.read_bytes() for path in before} == before
+    assert len(list(results.glob("*-result.json"))) == 20 + 6
 
 
 def test_an_outcome_survives_a_json_round_trip():

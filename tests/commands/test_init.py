@@ -175,8 +175,8 @@ def test_the_commands_of_a_ci_file_are_valid(new_project, service):
     }
     for arguments in fenceline_calls:
         assert callable(make_parser().parse_args([re.sub(r"\$\w+", "77", argument) for argument in arguments]).run)
-    assert [arguments[:5] for arguments in fenceline_calls if arguments[0] == "chaos"] == [
-        ["chaos", "nightly", "nightly.yaml", "--baseline", "baseline.yaml"]
+    assert [arguments[:7] for arguments in fenceline_calls if arguments[0] == "chaos"] == [
+        ["chaos", "nightly", "nightly.yaml", "--baseline", "baseline.yaml", "--alluredir", "allure-results"]
     ]
     runs = [arguments[1:] for arguments in calls if arguments[0] == "pytest"]
     assert len(runs) == 2 and all(

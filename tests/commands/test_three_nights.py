@@ -95,7 +95,7 @@ def test_the_third_night_knows_the_first_two(project, tmp_path):
     assert len(nights) == 3 and len({frozenset(entry["testResults"]) for entry in nights}) == 1  # the same history ids
     results = night / "allure-results"
     assert json.loads((results / "executor.json").read_text())["buildOrder"] == 3
-    assert {"driver=uml", "pacemaker=2.1.5", "seed=3"} <= set((results / "environment.properties").read_text().split())
+    assert re.search(r"uml on .*, seed 3\n.*pacemaker 2.1.5", (results / "environment.properties").read_text())
     categories = json.loads((results / "categories.json").read_text())
     details = (json.loads(path.read_text()).get("statusDetails", {}) for path in results.glob("*-result.json"))
     assert {

@@ -10,18 +10,15 @@ Given step or a fixture, and after the verdicts UNKNOWN, INVALID and BROKEN.
 from __future__ import annotations
 
 import functools
-import json
 import os
 import re
 import sys
-from collections import defaultdict
 from collections.abc import Callable, Generator
 from contextlib import suppress
 from dataclasses import dataclass, field
 from importlib.metadata import version
 from pathlib import Path
 from typing import Any
-from urllib.parse import unquote, urlsplit
 
 import allure
 import allure_commons
@@ -33,9 +30,12 @@ from allure_commons.utils import md5, now, represent, uuid4
 from allure_pytest.utils import get_status, get_status_details
 
 from fenceline.core.distribution import DISTRIBUTION
+from fenceline.core.repetition import REPETITION_PARAMETER, repetition_seed
 from fenceline.model.run_folder import read_run_facts
 from fenceline.model.verdict import Judgement, Verdict, time_scale_text
+from fenceline.report import history
 from fenceline.report.allure_metadata import GATE_CHECK, with_category, write_metadata
+from fenceline.report.allure_results import POINT, REPETITION, RUN_LABEL, merge_runs, read_results, run_folders
 from fenceline.report.attachments import LOGGER, attach_run_files, is_active
 from fenceline.report.stats import run_failover_time
 from fenceline.report.tables import failover_durations
@@ -68,6 +68,8 @@ def attach_run(folder: Path, judgement: Judgement, explanation: str = "") -> Non
         if explanation:
             allure.attach(explanation, "why", AttachmentType.TEXT)
         attach_run_files(Path(folder), judgement)
+        if point_ns := read_run_facts(folder).get("point_ns"):
+            result.parameters.append(Parameter(name=POINT, value=f"{point_ns / 1e9:.9f} s"))
     except Exception:
         LOGGER.warning("the run in %s is not in the report", folder, exc_info=True)
 
@@ -77,7 +79,7 @@ def report_gate(name: str, verdict: Verdict, message: str) -> None:
     status = {Verdict.PASS: Status.PASSED, Verdict.FAIL: Status.FAILED}.get(verdict, Status.BROKEN)
     result = TestResult(uuid=uuid4(), name=name, fullName=name, historyId=md5(name), start=now(), stop=now())
     result.status, result.statusDetails = status, StatusDetails(message=with_category(message, verdict, GATE_CHECK))
-    result.labels.append(Label(LabelType.PARENT_SUITE, "percentile gates"))
+    result.labels.append(Label(RUN_LABEL, "percentile gate"))
     allure_commons.plugin_manager.hook.report_result(result=result)
 
 
@@ -116,10 +118,17 @@ class AllureBridge:
     """The pytest plugin.
 
     ``concerns`` selects the items that it handles, and allure-pytest handles the rest. ``problems`` holds one line for
-    each of its own errors.
+    each of its own errors. ``history_file`` returns the path of the history, from which the scenarios get their
+    figures. Without it, the results of the runs are left for another process to merge.
     """
 
-    def __init__(self, config: pytest.Config, concerns: Callable[[pytest.Item], bool] = lambda item: True) -> None:
+    def __init__(
+        self,
+        config: pytest.Config,
+        concerns: Callable[[pytest.Item], bool] = lambda item: True,
+        history_file: Callable[[], Path] | None = None,
+    ) -> None:
+        self.history_file = history_file
         self.config = config
         self.concerns = concerns
         self.problems: list[str] = []
@@ -178,7 +187,9 @@ class AllureBridge:
         result = reporter.get_test(None) if reporter and template else None
         if result is None:
             return
-        row = dict(getattr(getattr(item, "callspec", None), "params", {}).get(EXAMPLE) or {})
+        result.labels.append(Label(RUN_LABEL, "scenario"))
+        arguments = getattr(getattr(item, "callspec", None), "params", {})
+        row, repetition = dict(arguments.get(EXAMPLE) or {}), arguments.get(REPETITION_PARAMETER)
         scenario = template.render(row)
         # The rows of one outline need distinct names.
         distinct = scenario.name != template.name or not row
@@ -196,12 +207,15 @@ class AllureBridge:
         )
         topology = next(filter(None, (_TOPOLOGY.search(step.name) for step in scenario.steps)), None)
         driver, seed = (self.config.getoption(f"fenceline_{name}", None) for name in ("driver", "seed"))
-        values = {**row, "driver": driver, "topology": topology and topology[1]}
-        result.parameters[:] = [parameter for parameter in result.parameters if parameter.name != EXAMPLE]
+        values = {**row, "driver": driver, "topology": topology and topology[1], REPETITION: repetition}
+        result.parameters[:] = [
+            parameter for parameter in result.parameters if parameter.name not in (EXAMPLE, REPETITION_PARAMETER)
+        ]
         result.parameters += [
             Parameter(name=name, value=represent(value)) for name, value in values.items() if value is not None
         ]
         if seed is not None:
+            seed = repetition_seed(seed, repetition or 1)
             # Excluded, because a scenario's history would otherwise start again with every new seed.
             result.parameters.append(Parameter(name="seed", value=represent(seed), excluded=True))
 
@@ -292,6 +306,17 @@ class AllureBridge:
         self._correct(item, call)
         return report
 
+    @pytest.hookimpl(wrapper=True)
+    def pytest_runtest_call(self, item: pytest.Item) -> Generator[None, None, None]:
+        """Show an interrupted scenario as broken. It gets no report, and would keep the status of its set-up."""
+        try:
+            return (yield)
+        except KeyboardInterrupt:
+            if self.concerns(item) and (result := _current_test()):
+                result.status = Status.BROKEN
+                _prepend_reason(result, "the session was interrupted")
+            raise
+
     @_never_raises
     def _correct(self, item: pytest.Item, call: pytest.CallInfo[None]) -> None:
         reporter = self.reporter
@@ -317,21 +342,19 @@ class AllureBridge:
 
     @_never_raises
     def pytest_sessionfinish(self) -> None:
-        """Describe the session, with the driver and the guests' software of its runs."""
+        """Merge the runs of each scenario, wherever they ran, and describe the session."""
         results = self.config.getoption("--alluredir", None)
-        if not results or hasattr(self.config, "workerinput") or not (runs := _linked_runs(Path(results))):
+        if not results or self.history_file is None or hasattr(self.config, "workerinput"):
             return
-        environment: dict[str, object] = {
-            "fenceline": version(DISTRIBUTION),
-            "seed": self.config.getoption("fenceline_seed", None),
-        }
-        values = defaultdict(set)
-        for facts in runs:
-            driver = f"{facts.get('driver_used') or facts.get('driver')}{time_scale_text(facts.get('time_scale', 1))}"
-            for name, value in {"driver": driver, "host": facts.get("host"), **(facts.get("versions") or {})}.items():
-                values[name].add(str(value))
-        environment |= {name: ", ".join(sorted(same_name)) for name, same_name in values.items()}
-        write_metadata(Path(results), environment, os.environ)
+        folders = run_folders(read_results(Path(results)).values())
+        runs = []
+        if folders:
+            write_metadata(Path(results), environment(folders, self.config.getoption("fenceline_seed")), os.environ)
+            try:
+                runs = history.load(self.history_file())
+            except (OSError, ValueError) as error:
+                self.problems.append(f"no downtimes, because the history cannot be read: {error}")
+        merge_runs(Path(results), runs)
 
     @_never_raises
     def pytest_terminal_summary(self, terminalreporter: Any) -> None:
@@ -342,16 +365,22 @@ class AllureBridge:
                 terminalreporter.write_line(problem)
 
 
-def _linked_runs(results: Path) -> list[dict[str, Any]]:
-    """Return the run.json of each run that a result in the folder ``results`` links to, wherever it ran."""
-    runs = []
-    for path in results.glob("*-result.json"):
+def environment(folders: list[Path], seed: int) -> dict[str, str]:
+    """Return Allure's environment for the runs in ``folders``: where they ran, and with which software.
+
+    It has few entries, because Allure 3 shows them above the scenarios.
+    """
+    places, software = set(), set()
+    for folder in folders:
         with suppress(OSError, ValueError):
-            for link in json.loads(path.read_text()).get("links", ()):
-                if (url := urlsplit(link.get("url", ""))).scheme == "file":
-                    target = Path(unquote(url.path))
-                    runs.append(read_run_facts(target if target.is_dir() else target.parent))
-    return runs
+            facts = read_run_facts(folder)
+            driver = f"{facts.get('driver_used') or facts.get('driver')}{time_scale_text(facts.get('time_scale', 1))}"
+            places.add(f"{driver} on {facts.get('host')}")
+            software |= {f"{name} {number}" for name, number in (facts.get("versions") or {}).items() if number}
+    return {
+        "session": ", ".join([*sorted(places), f"seed {seed}"]),
+        "software": ", ".join([f"fenceline {version(DISTRIBUTION)}", *sorted(software)]),
+    }
 
 
 def severity_of(tags: set[str]) -> str:

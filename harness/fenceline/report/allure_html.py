@@ -25,11 +25,11 @@ VERSION = "3.18.0"
 INSTALL_TIMEOUT_S, GENERATE_TIMEOUT_S = 300, 300
 #: Allure embeds a tracking script in its page, which is removed.
 _ANALYTICS = re.compile(r'<script async\s+src="https://www\.googletagmanager\.com/[^"]*">\s*</script>')
-#: Allure has charts for test durations only, and no place for a link on its first page.
+#: Allure has no place for a relative link on its first page. This bar is above the page, which shrinks by its height.
 _TREND_LINK = (
-    '<a href="{}" style="position: fixed; left: 50%; top: 6px; transform: translateX(-50%); z-index: 1000; '
-    'padding: 3px 14px; border-radius: 4px; background: #2a6f97; color: #fff; font: bold 14px sans-serif">'
-    "Failover times: the trend across runs</a>"
+    '<a href="{}" style="display: block; height: 28px; overflow: hidden; background: #2a6f97; color: #fff; '
+    'font: bold 13px/28px sans-serif; text-align: center">Open the trend of failover times</a>'
+    "<style>#app, #app > * {{ height: calc(100vh - 28px) !important; min-height: 0 !important }}</style>"
 )
 RESULTS = "allure-results"  # the conventional name of pytest's --alluredir
 

@@ -4,11 +4,13 @@ from __future__ import annotations
 
 import json
 import re
-from collections.abc import Mapping
+import xml.etree.ElementTree as ET
+from collections.abc import Mapping, Sequence
 from pathlib import Path
 from typing import Any
 
 from fenceline.core.paths import replace_file
+from fenceline.core.terminal import printable
 from fenceline.judge.registry import all_invariants
 from fenceline.model.verdict import Verdict
 
@@ -26,6 +28,13 @@ _SERVICES = (
 )
 #: The name of a percentile gate as a check.
 GATE_CHECK = "percentile gate"
+#: The end of the message of a scenario that passed, but has a regression.
+SLOWER_TAG = "[category SLOWER]"
+ENVIRONMENT_FILE = "environment.properties"
+#: The first entry of the environment. In Allure 2, the value from environment.xml replaces the one from that file.
+_DOWNTIME_KEY = "downtime"
+#: Allure 2 escapes markup and collapses newlines. A browser lets ideographic spaces fill the rest of the line.
+_LINE_BREAK = "\u3000" * 80 + " "
 
 
 def with_category(message: str, verdict: Verdict, check: str = "") -> str:
@@ -49,6 +58,7 @@ def categories() -> list[dict[str, Any]]:
         "UNKNOWN: the evidence does not decide": _tag(Verdict.UNKNOWN),
         "INVALID: a precondition did not hold, or a fault had no effect": _tag(Verdict.INVALID),
         "BROKEN: the harness or its host failed": _tag(Verdict.BROKEN),
+        "SLOWER: passed, but the downtime has grown": SLOWER_TAG,
     }
     # Allure 2 matches the whole message with Java's regular expressions, and Allure 3 searches with JavaScript's.
     return [
@@ -80,10 +90,29 @@ def write_metadata(results: Path, environment: Mapping[str, object], variables: 
     Raises:
         OSError: If they cannot be written.
     """
+    environment = {_DOWNTIME_KEY: "is shown as the duration of each test", **environment}
     lines = (f"{_property(name)}={_property(value)}\n" for name, value in environment.items() if value is not None)
-    replace_file(results / "environment.properties", "".join(lines))
+    replace_file(results / ENVIRONMENT_FILE, "".join(lines))
     replace_file(results / "categories.json", json.dumps(categories(), indent=1))
     replace_file(results / "executor.json", json.dumps(executor(variables), indent=1))
+
+
+def write_downtimes(results: Path, scenarios: Sequence[tuple[str, str]]) -> None:
+    """List (title, figures) of the ``scenarios`` on the first page of Allure 2, which shows no names of results.
+
+    Its widgets end after five or ten rows, so the whole list is one entry of the environment. Allure 3 does not need
+    it, and ignores the file because its root element is not <environment>.
+
+    Raises:
+        OSError: If the file cannot be written.
+    """
+    root = ET.Element("downtimes")
+    if scenarios:
+        entry = ET.SubElement(root, "parameter")
+        ET.SubElement(entry, "key").text = _DOWNTIME_KEY
+        paragraphs = (f"{printable(title)}{_LINE_BREAK}{figures}" for title, figures in scenarios)
+        ET.SubElement(entry, "value").text = f"{_LINE_BREAK}\N{NO-BREAK SPACE}{_LINE_BREAK}".join(paragraphs)
+    replace_file(results / "environment.xml", ET.tostring(root, encoding="utf-8"))
 
 
 def _property(value: object) -> str:

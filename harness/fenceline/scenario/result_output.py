@@ -150,13 +150,20 @@ def _record_measurements(item: pytest.Function, context: ScenarioContext, judgem
     record_in_history(item.config, context.run.folder, context.progress)
 
 
+def history_file(config: pytest.Config, runs: Path) -> Path:
+    """Return the path of the history for the run folders in ``runs``."""
+    from fenceline.report.history import NAME
+
+    return Path(option(config, "history") or runs.parent / NAME)
+
+
 def record_in_history(config: pytest.Config, folder: Path, progress: Callable[[str], None]) -> None:
     """Record the run in ``folder`` in the project's history. A failure is reported to ``progress`` and not raised."""
     import sqlite3
 
     from fenceline.report import history
 
-    path = option(config, "history") or folder.parent.parent / history.NAME
+    path = history_file(config, folder.parent)
     try:
         with history.opened(path) as db:
             history.record_run(db, folder, build_facts())

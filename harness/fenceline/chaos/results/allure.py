@@ -23,24 +23,31 @@ from fenceline.chaos.results.summary import CONCLUSIVE_TEST, CampaignSummary, Ep
 from fenceline.core.distribution import DISTRIBUTION
 from fenceline.model.documents import parse_yaml
 from fenceline.model.verdict import Verdict
-from fenceline.report.allure_html import RESULTS
-from fenceline.report.allure_metadata import with_category, write_metadata
+from fenceline.report.allure_metadata import ENVIRONMENT_FILE, with_category, write_metadata
+from fenceline.report.allure_results import downtime_text, read_results, supersede, timing
 from fenceline.report.attachments import MAX_PICTURE_BYTES
 from fenceline.report.run_page import PAGE
+from fenceline.report.stats import run_failover_time
 from fenceline.report.timeline import SVG_FILE
 from fenceline.report.untrusted import safe_svg
 
+_CAMPAIGN_LABEL = "campaign"
 
-def write_allure(summary: CampaignSummary, folder: Path) -> Path:
-    """Replace the Allure results below ``folder`` with those of ``summary``, and return their folder.
+
+def write_allure(summary: CampaignSummary, results: Path) -> None:
+    """Write ``summary`` into the folder ``results``, which may have the results of pytest or of other campaigns.
 
     Raises:
         OSError: If they cannot be written.
     """
-    results = folder / RESULTS
-    logger = AllureFileLogger(results, clean=True)
+    logger, earlier = AllureFileLogger(results), read_results(results)
+    for path, result in earlier.items():
+        if {"name": _CAMPAIGN_LABEL, "value": summary.name} in result.get("labels", ()):  # it was resumed
+            path.unlink()
     for episode in summary.episodes:
-        logger.report_result(_result(summary, episode, logger))
+        test = _result(summary, episode, logger)
+        logger.report_result(test)
+        supersede(earlier, test.historyId, test.start)
     if summary.inconclusive_reason:
         logger.report_result(
             TestResult(
@@ -48,39 +55,47 @@ def write_allure(summary: CampaignSummary, folder: Path) -> Path:
                 name=CONCLUSIVE_TEST,
                 status=Status.BROKEN,
                 statusDetails=StatusDetails(message=summary.inconclusive_reason),
-                labels=[Label(LabelType.PARENT_SUITE, f"chaos {summary.name}"), Label(LabelType.EPIC, "chaos")],
+                labels=_labels(summary),
             )
         )
-    write_metadata(results, {"fenceline": version(DISTRIBUTION), "campaign": summary.name}, os.environ)
-    return results
+    if not (results / ENVIRONMENT_FILE).exists():  # pytest's says more
+        write_metadata(results, {"fenceline": version(DISTRIBUTION), "campaign": summary.name}, os.environ)
+
+
+def _labels(summary: CampaignSummary) -> list[Label]:
+    return [
+        Label(_CAMPAIGN_LABEL, summary.name),
+        Label(LabelType.PARENT_SUITE, f"chaos {summary.name}"),
+        Label(LabelType.EPIC, "chaos"),
+    ]
 
 
 def _result(summary: CampaignSummary, episode: Episode, logger: AllureFileLogger) -> TestResult:
     schedule, outcome = parse_yaml(episode.schedule), episode.outcome
     topology, profile, seed = schedule["topology"], schedule.get("profile", "by hand"), schedule.get("seed", 0)
     name = f"chaos.{topology}: {profile}, seed {seed}"
-    identity = hashlib.md5(name.encode(), usedforsecurity=False).hexdigest()
+    # In a guided campaign, the seed alone does not determine the schedule.
+    identity = hashlib.md5(episode.schedule.encode(), usedforsecurity=False).hexdigest()
     start_ms = round(datetime.fromisoformat(episode.begun).timestamp() * 1000)
+    downtime = run_failover_time(outcome.failovers, outcome.verdict is Verdict.PASS) if outcome else None
+    (status, message), findings = summary.status_of(episode), summary.findings_of(episode)
     result = TestResult(
         uuid=uuid4(),
-        name=f"episode {episode.number}: {profile}, seed {seed}",
+        name=f"episode {episode.number}: {downtime_text(downtime)} ({topology}, {profile}, seed {seed})",
         fullName=name,
         historyId=identity,
         testCaseId=identity,
-        start=start_ms,
-        stop=start_ms + round(episode.seconds * 1000),
+        **timing(start_ms, downtime),
         parameters=[Parameter("topology", topology), Parameter("profile", profile), Parameter("seed", str(seed))],
         labels=[
-            Label(LabelType.PARENT_SUITE, f"chaos {summary.name}"),
-            Label(LabelType.SUITE, topology),
-            Label(LabelType.SUB_SUITE, profile),
-            Label(LabelType.EPIC, "chaos"),
+            *_labels(summary),
+            # Allure 3 unfolds a group that has a failure, and hundreds of episodes would bury the scenarios.
+            Label(LabelType.SUITE, str(status)),
             Label(LabelType.FEATURE, topology),
             Label(LabelType.STORY, profile),
         ],
     )
     result.attachments.append(_attach(episode.schedule.encode(), "schedule", AttachmentType.YAML, logger))
-    (status, message), findings = summary.status_of(episode), summary.findings_of(episode)
     result.status = str(status)  # The values of EpisodeStatus are Allure's.
     if unaccepted := [violation for finding in findings for violation in finding.unaccepted]:
         message = with_category(message, Verdict.FAIL, unaccepted[0].invariant)

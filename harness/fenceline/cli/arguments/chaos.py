@@ -219,6 +219,12 @@ def _add_nightly(chaos: Commands) -> None:
     )
     _add_certificates_option(nightly, "client")
     nightly.add_argument(
+        "--alluredir",
+        type=Path,
+        metavar="DIR",
+        help="add the Allure results to this folder, such as pytest's (default: one in the campaign's folder)",
+    )
+    nightly.add_argument(
         "-o", "--output", metavar="DIR", help="the campaign's folder (default: a new one in reports/chaos)"
     )
 

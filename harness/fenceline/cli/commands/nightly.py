@@ -68,9 +68,8 @@ def nightly(args: argparse.Namespace) -> int:
     else:
         workers = WorkerPool(worker_command(plan.driver, history, plan.reuse), plan.clusters)
     interrupt_on_termination()
-    options = (f" --baseline {args.baseline}" if args.baseline else "") + (
-        "" if args.seed is None else f" --seed {args.seed}"
-    )
+    given = {"baseline": args.baseline, "seed": args.seed, "alluredir": args.alluredir}
+    options = "".join(f" --{name} {value}" for name, value in given.items() if value is not None)
     log_progress(f"{folder}: to resume: fenceline chaos nightly {args.plan}{options} --output {folder}")
     campaign = Campaign(
         folder,
@@ -108,7 +107,7 @@ def nightly(args: argparse.Namespace) -> int:
                 accept_options(project, folder, baseline.path),
                 was_stopped=not is_complete,
             )
-            write_reports(folder, summary, history)
+            write_reports(folder, summary, history, args.alluredir)
     return INTERRUPTED if is_interrupted and summary.status != VIOLATED else summary.status
 
 
@@ -206,8 +205,8 @@ def confirm(
         confirm_store.close()
 
 
-def write_reports(folder: Path, summary: CampaignSummary, history: Path) -> None:
-    """Write the campaign's reports into ``folder``, and print its summary.
+def write_reports(folder: Path, summary: CampaignSummary, history: Path, allure: Path | None = None) -> None:
+    """Write the campaign's reports into ``folder``, and print its summary. Allure's may go to ``allure`` instead.
 
     Raises:
         HostError: If the history or a report cannot be written. The summary is printed all the same.
@@ -218,6 +217,7 @@ def write_reports(folder: Path, summary: CampaignSummary, history: Path) -> None
     from fenceline.chaos.results.allure import write_allure
     from fenceline.chaos.results.page import campaign_page
     from fenceline.chaos.results.summary import junit
+    from fenceline.report.allure_html import RESULTS
 
     try:
         with reporting_full_disk(history.parent), open_chaos_history(history) as chaos_history:
@@ -226,7 +226,7 @@ def write_reports(folder: Path, summary: CampaignSummary, history: Path) -> None
             save_findings(folder, (item.finding for item in summary.findings))
             replace_file(folder / "junit.xml", junit(summary))
             replace_file(folder / "report.html", page)
-            write_allure(summary, folder)
+            write_allure(summary, allure or confined(folder, RESULTS))
     except OSError as error:
         raise HostError(f"{error.filename}: {error.strerror}; the results are in {folder / STORE_FILE}") from error
     finally:

@@ -87,7 +87,7 @@ jobs:
         run: pytest --fenceline-driver=uml --fenceline-repeat=5 --fenceline-seed="$GITHUB_RUN_NUMBER" --junitxml=junit.xml --alluredir=allure-results
       - name: Chaos
         if: env.NIGHTLY == 'true' && !cancelled()
-        run: fenceline chaos nightly nightly.yaml --baseline baseline.yaml --seed "$GITHUB_RUN_NUMBER"
+        run: fenceline chaos nightly nightly.yaml --baseline baseline.yaml --alluredir allure-results --seed "$GITHUB_RUN_NUMBER"
       - name: Accept the regressions
         if: inputs.accept_regressions && !cancelled()
         run: fenceline trend --accept

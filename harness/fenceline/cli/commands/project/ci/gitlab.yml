@@ -76,10 +76,7 @@ chaos:
     - if: $CI_PIPELINE_SOURCE == "web"
   script:
     - fenceline kernel build
-    - fenceline chaos nightly nightly.yaml --baseline baseline.yaml --seed "$CI_PIPELINE_IID"
-  after_script:
-    - .venv/bin/fenceline trend --markdown > reports/summary.md
-    - .venv/bin/fenceline report --allure reports/chaos/*/allure-results
+    - fenceline chaos nightly nightly.yaml --baseline baseline.yaml --alluredir allure-results --seed "$CI_PIPELINE_IID"
   artifacts:
     reports:
       junit: reports/chaos/*/junit.xml
