@@ -109,10 +109,11 @@ def pytest_configure(config: pytest.Config) -> None:
         config.addinivalue_line("markers", marker)
     if option(config, "seed") is None:
         config.option.fenceline_seed = random.SystemRandom().randrange(2**32)
+    # A worker may have only some repetitions of a scenario, so it neither merges them nor checks their gates.
+    is_remote_worker = config.pluginmanager.has_plugin("fenceline.chaos.workers.remote_scenarios")
     if config.getoption("--alluredir", None):
         from fenceline.report.allure_bridge import AllureBridge
 
-        is_remote_worker = config.pluginmanager.has_plugin("fenceline.chaos.workers.remote_scenarios")
         history = None if is_remote_worker else lambda: history_file(config, _runs_dir(config))
         config.pluginmanager.register(
             AllureBridge(config, lambda item: isinstance(item.parent, FeatureFile), history), "fenceline-allure"
@@ -121,7 +122,8 @@ def pytest_configure(config: pytest.Config) -> None:
     option_gates(config)  # report a malformed one now
     if not hasattr(config, "workerinput"):
         begin_session()
-        config.pluginmanager.register(GateChecker(), "fenceline-gates")
+        if not is_remote_worker:
+            config.pluginmanager.register(GateChecker(), "fenceline-gates")
     if _remote_target(config):
         _configure_remote_runs(config)
 

@@ -69,7 +69,8 @@ def check_lines(lines: list[str]) -> None:
         now_s, before_s = downtime_s(scenario, NIGHTS), downtime_s(scenario, NIGHTS - 1)
         budget_s = next(iter(load_topology(scenario.topology).services.values())).failover_budget
         assert f"down {now_s:.2f} s, budget {budget_s:g} s" in line
-        assert not before_s or f"change {100 * (now_s / before_s - 1):+z.0f} %" in line
+        if before_s:
+            assert int(re.search(r"change (\S+) %", line)[1]) == round(100 * (now_s / before_s - 1))
 
 
 def check_allure_3(page, report: Path) -> None:

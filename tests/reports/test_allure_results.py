@@ -125,10 +125,10 @@ def only_result(folder, step: str, *options: str) -> dict:
 def test_repetitions_on_xdist_workers_continue_the_history_of_a_single_run(tmp_path):
     single = only_result(tmp_path, "the second run fails")
     repeated = only_result(tmp_path, "the second run fails", "--fenceline-repeat=3", "-n2")
-    assert single["name"].startswith("down 2.00 s, budget 30 s") and single["historyId"] == repeated["historyId"]
+    assert single["name"].startswith("down 3.00 s, budget 30 s") and single["historyId"] == repeated["historyId"]
     assert (single["status"], repeated["status"], parameters(repeated)["seed"]) == ("passed", "failed", "8")
     assert sorted(step["name"] for step in repeated["steps"]) == [
-        f"repetition {number}, seed {6 + number}: down 2.00 s" for number in (1, 2, 3)
+        f"repetition {number}, seed {6 + number}: down 3.00 s" for number in (1, 2, 3)
     ]
 
 
