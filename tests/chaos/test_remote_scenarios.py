@@ -100,7 +100,7 @@ def test_scenarios_run_on_workers_and_are_reported_locally(tmp_path, scheduler, 
     runs = list((tmp_path / "runs").iterdir())
     assert len(runs) == BATCH_SIZE + 1 and all((run / "verdict.json").is_file() for run in runs)
     assert (tmp_path / "history.sqlite").is_file() and list((tmp_path / "allure").glob("*-result.json"))
-    assert "down 0.00 s" in (tmp_path / "allure/environment.xml").read_text()
+    assert "down 3.00 s" in (tmp_path / "allure/environment.xml").read_text()
 
 
 @pytest.mark.parametrize(

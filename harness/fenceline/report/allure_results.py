@@ -196,8 +196,10 @@ def _show_figures(result: Result, row: Row) -> None:
         details = result.setdefault("statusDetails", {})
         details["message"] = f"{row.regression}\n{details.get('message') or SLOWER_TAG}"
     figures = ", ".join(parts)
-    result["name"] = f"{figures}\N{EM SPACE}{row.title}"
-    result["labels"] += [{"name": _FIGURES_LABEL, "value": figures}, {"name": _TITLE_LABEL, "value": row.title}]
+    # Unlike the row's title, the result's name has the placeholders of an outline filled in.
+    title = result["name"].removesuffix(f" ({row.series.topology})") + f" ({row.context})"
+    result["name"] = f"{figures}\N{EM SPACE}{title}"
+    result["labels"] += [{"name": _FIGURES_LABEL, "value": figures}, {"name": _TITLE_LABEL, "value": title}]
 
 
 def _downtimes(results: Iterable[Result]) -> list[tuple[str, str]]:
