@@ -7,6 +7,7 @@ from dataclasses import replace
 import pytest
 
 from fenceline.judge import History, judge
+from fenceline.judge.timeline.phases import detection_ns
 from fenceline.judge.timeline.redundancy import redundancy
 from fenceline.model.load import load_topology
 from fenceline.model.verdict import Verdict
@@ -389,11 +390,20 @@ def test_only_a_member_on_a_lossy_link_may_lose_quorum_and_stop_its_service(link
     ] is verdict
 
 
-@pytest.mark.xfail(strict=True, raises=AssertionError, reason="an outage with two moves has the phases of one")
 def test_the_wait_before_a_second_move_is_not_the_time_to_move_the_address():
     # The guest arrives on a congested host at 99 s. The cluster decides to move it again only at 130 s.
     outage = judged("kvm-machines-chaos-everything-8ac463").failovers[0].outages[-1]
-    assert sum(phase.seconds for phase in outage.phases if phase.name == "vip") < 10
+    assert sum(phase.seconds for phase in outage.phases if phase.name == "vip") < 1
+    assert [round(phase.seconds) for phase in outage.phases if phase.name == "detect"] == [0, 37]
+    assert sum(phase.seconds for phase in outage.phases) == pytest.approx(outage.seconds)
+    assert detection_ns(outage) < 1e9  # the exemptions count from the start of the outage
+
+
+@pytest.mark.parametrize(("run", "expected_s"), [("web-remote-fencing-delay", (6, 41)), ("web-remote-remote", (97, 0))])
+def test_a_lost_remote_node_is_detected_when_the_cluster_gives_up_its_connection(run, expected_s):
+    # In the first run, a fence device starts meanwhile. In the second, the cluster tries to reconnect for a minute.
+    seconds = {phase.name: round(phase.seconds) for phase in judged(run).failovers[0].phases}
+    assert (seconds["detect"], seconds["fence"]) == expected_s
 
 
 @pytest.mark.xfail(

@@ -126,7 +126,7 @@ class Outage:
         end_ns: None if the log ends first. ``seconds`` is then a lower bound.
         seconds: The downtime: the length times ``failed_share``.
         plus_minus: The error bound of ``seconds``.
-        phases: They add up to ``seconds``.
+        phases: They add up to ``seconds``. An outage repeats them for each move, and an incident has their sums.
         healing: Whether it began while the faults were being healed after the last step.
         time_scale: How many of the host's seconds each of its seconds lasted.
         failed_share: Less than 1 for a degraded period, in which the other requests were answered.

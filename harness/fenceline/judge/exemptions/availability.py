@@ -16,6 +16,7 @@ from fenceline.judge.timeline.observed_impact import Situation, situations
 from fenceline.judge.timeline.operations import fencing_attempts
 from fenceline.judge.timeline.outages import service_outages
 from fenceline.judge.timeline.ownership import interruptions_during
+from fenceline.judge.timeline.phases import detection_ns
 from fenceline.judge.timeline.resource_actions import resource_actions, resource_names
 from fenceline.model.survivability import (
     Lack,
@@ -175,7 +176,7 @@ def _detecting(history: History, outage: Outage, is_lost: bool, is_managed: bool
     waits = [Span(event.t_ns - member_ns, event.t_ns) for event in losses]
     waits += [Span(event.t_ns - monitor_ns, event.t_ns) for event in failures if is_managed]
     unnoticed = Span(span.start_ns, span.start_ns + (member_ns if is_lost else monitor_ns))
-    detected_ns = span.start_ns + sum(to_ns(phase.seconds) for phase in outage.phases if phase.name == "detect")
+    detected_ns = span.start_ns + detection_ns(outage)
     return min(waits, key=lambda wait: wait.end_ns, default=unnoticed) & Span(end_ns=detected_ns)
 
 

@@ -20,6 +20,7 @@ from fenceline.judge.timeline.history import History, once_per_run, times_of
 from fenceline.judge.timeline.intervals import TRUSTED_LATE_NS, IntervalSet, Span, to_ns
 from fenceline.judge.timeline.operations import ACTIONS, fencing_attempts, fencing_commands, operations
 from fenceline.judge.timeline.ownership import ownership_intervals
+from fenceline.judge.timeline.phases import detection_ns
 from fenceline.judge.timeline.requests import DIRECT, LONG_GAP_NS, SLOW_NS, WRITES, counted_requests, is_lost
 from fenceline.model.survivability import affects_service, required_services, spans_nodes
 from fenceline.model.verdict import ExemptionUse, Outage
@@ -130,7 +131,7 @@ def _fencing_waits(history: History, record: FaultRecord, outage: Outage) -> tup
         span = history.span_of(outage)
         if node != outage.owner_before and not spans_nodes(history.topology, outage.service):
             # The service does not wait for another node's fencing while its own failure is still unnoticed.
-            span = span.widened(-sum(to_ns(phase.seconds) for phase in outage.phases if phase.name == "detect"))
+            span = span.widened(-detection_ns(outage))
         held = _held_commands(history, record, node, span)
         certain |= held
         # The device does not see the time that packets lose on their way to it.

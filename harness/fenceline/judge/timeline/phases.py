@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from itertools import pairwise
 
 from fenceline.core.clock import SECOND
@@ -13,11 +13,12 @@ from fenceline.judge.timeline.history import History, first
 from fenceline.judge.timeline.intervals import Edge, Ended, Key, Span, to_ns
 from fenceline.judge.timeline.membership import member_losses
 from fenceline.judge.timeline.node_states import OFF
+from fenceline.judge.timeline.ownership import interruptions_during, ownership_intervals
 from fenceline.judge.timeline.resource_actions import resource_actions, resource_names
 from fenceline.judge.timeline.resources import resource_keys
 from fenceline.judge.timeline.views import views_during
 from fenceline.model.event import Event
-from fenceline.model.verdict import Phase
+from fenceline.model.verdict import Outage, Phase
 
 PHASES = ("detect", "quorum", "stop", "fence", "decide", "storage", "vip", "service", "first reply")
 #: The name of the last phase if the log ends before the outage does.
@@ -27,9 +28,17 @@ DEGRADED = "degraded"
 _START_PHASES = {"mount": "storage", "address": "vip", "listen": "service"}
 
 
+def detection_ns(outage: Outage) -> int:
+    """Return how long the failure that began ``outage`` went unnoticed."""
+    return next((to_ns(phase.seconds) for phase in outage.phases if phase.name == "detect"), 0)
+
+
 @dataclass
 class Failover:
-    """The recovery of the service ``name``, from the last good reply (``begin``) to the next (``end``)."""
+    """The recovery of the service ``name``, from the last good reply (``begin``) to the next (``end``).
+
+    If it ``follows_move``, it begins instead when an earlier move in the same outage was complete.
+    """
 
     history: History
     name: str
@@ -37,6 +46,7 @@ class Failover:
     end: Edge
     old_owner: str | None
     new_owner: str | None
+    follows_move: bool = False
 
     def __post_init__(self) -> None:
         self._span = Span(self.begin.latest_ns, self.end.latest_ns)
@@ -49,7 +59,26 @@ class Failover:
             self.old_owner = first(losses) or self.old_owner
 
     def phases(self, is_over: bool) -> tuple[Phase, ...]:
-        """Return all ``PHASES``, which add up exactly to the outage. One whose step was not observed has length 0."""
+        """Return all ``PHASES`` for each move of the service in turn. They add up exactly to the outage.
+
+        A phase whose step was not observed has length 0.
+        """
+        phases: list[Phase] = []
+        rest = self
+        for node, arrival in self._interim_owners():
+            phases += replace(rest, end=arrival, new_owner=node)._phases_of_move(is_over=True)
+            rest = replace(rest, begin=arrival, old_owner=node, follows_move=True)
+        return (*phases, *rest._phases_of_move(is_over))
+
+    def _interim_owners(self) -> Iterator[tuple[str, Edge]]:
+        """Yield each node that acquired the whole service and lost it again within the outage, and when it had it."""
+        for before, after in pairwise(interruptions_during(self.history, self.name, self._span)):
+            for owned in ownership_intervals(self.history, self.name, after.old_owner):
+                was_paused = owned.start.event is not None and owned.start.event.kind == "power.resumed"
+                if owned.start.latest_ns == before.span.end_ns and not was_paused:
+                    yield owned.node, owned.start
+
+    def _phases_of_move(self, is_over: bool) -> tuple[Phase, ...]:
         names = (*PHASES[:-1], PHASES[-1] if is_over else NO_REPLY)
         lengths_ns, errors_ns, last = dict.fromkeys(names, 0), dict.fromkeys(names, 0), self.begin
         steps = sorted(((edge, name) for name, edge in self._steps() if edge), key=lambda step: step[0].latest_ns)
@@ -65,14 +94,17 @@ class Failover:
     def _steps(self) -> Iterator[tuple[str, Edge | None]]:
         """Yield each step with the phase that it ends, or None if it was not observed."""
         starts = [(_START_PHASES[key[0]], self._resource_start(key)) for key in self._keys]
-        stop_begun, start_begun, dropped = self._stop_begun(), self._start_begun(), self._dropped()
+        stop_begun, dropped = self._stop_begun(), self._dropped()
         resources = self.history.held_any(self._keys, self.old_owner or "")
         releases = [held.end for held in resources if held.ended is Ended.RELEASED and held.span.end_ns in self._span]
         # A port that closes may be the fault itself.
         released = _earliest(edge for edge in releases if not isinstance(edge.event, Listen))
         failed = self._first(resource_actions(self.history, "monitor.failed", None, self._names, self._span))
         started, wanted_fenced = _earliest(edge for _, edge in starts), self._wanted_fenced()
-        yield "detect", _earliest([dropped, failed, stop_begun, released, wanted_fenced, start_begun, started])
+        noticed = _earliest([dropped, failed, stop_begun, released, wanted_fenced])
+        noticed_ns = max(noticed.earliest_ns if noticed else 0, self._span.start_ns)
+        start_begun = self._start_begun(noticed_ns)
+        yield "detect", _earliest([noticed, start_begun, started])
         losses = [held.end for held in resources if held.ended is Ended.OFF and held.span.end_ns in self._span]
         if stop_begun and losses:
             yield "stop", _earliest([dropped, wanted_fenced, *losses])  # the stop blocked until its node was lost
@@ -83,7 +115,9 @@ class Failover:
             yield from (("stop", edge) for edge in self._stops_returned(stop_begun, start_begun or started or self.end))
         if stop_begun and _earliest([dropped, wanted_fenced]) is wanted_fenced:
             yield "stop", wanted_fenced  # the stop failed
-        fencing_steps = list(filter(None, self._fencing_steps(started or self.end)))
+        fencing_steps = list(filter(None, self._fencing_steps(Span(noticed_ns, (started or self.end).latest_ns))))
+        if fenced := _earliest(fencing_steps):
+            yield from (("detect", edge) for edge in self._failed_reconnections(fenced))
         yield from (("fence", edge) for edge in fencing_steps)
         if start_begun and all(edge.latest_ns < start_begun.latest_ns for edge in fencing_steps):
             yield "decide", start_begun
@@ -93,7 +127,7 @@ class Failover:
         """Return when the old owner began to stop the service, which may have been before the outage."""
         node, timeout_ns = self.old_owner or "", to_ns(self.history.topology.stack.action_timeout_s)
         starts_ns = (held.span.start_ns for held in self.history.held_any(self._keys, node))
-        since_ns = max([self._span.start_ns - timeout_ns, *(ns for ns in starts_ns if ns < self._span.start_ns)])
+        since_ns = max([self._span.start_ns - timeout_ns, *(ns for ns in starts_ns if ns <= self._span.start_ns)])
         actions = resource_actions(self.history, "stop.begin", node, self._names, Span(since_ns, self._span.end_ns))
         return self.begin if actions and actions[0].t_ns < self._span.start_ns else self._first(actions)
 
@@ -107,13 +141,17 @@ class Failover:
             if is_end and tuple(map(event.data.get, ("action", "resource", "on"))) in stops:
                 yield _earliest([Edge.of(event), until])
 
+    def _may_include(self, edge: Edge) -> bool:
+        """Return whether ``edge`` may be a step of this move. In doubt it belongs to the preceding move, if any."""
+        return edge.span.touches(self._span) and not (self.follows_move and edge.earliest_ns <= self._span.start_ns)
+
     def _first(self, events: Iterable[Event]) -> Edge | None:
         """Return the first of ``events`` that may have happened during the outage.
 
         A line of the stack's log is found only at the next poll, possibly after the effects of the action. Its earliest
         time is used, so that the preceding phase gets only the time that it certainly took.
         """
-        edge = first(edge for edge in map(Edge.of, events) if edge.span.touches(self._span))
+        edge = first(filter(self._may_include, map(Edge.of, events)))
         if edge and isinstance(edge.event, ResourceAction | Unclean | ConsideredFenced):
             return Edge(edge.earliest_ns - edge.error_ns, edge.earliest_ns)
         return edge
@@ -147,37 +185,49 @@ class Failover:
         decisions = (event for event in self.history.of(Unclean) if event.target == self.old_owner)
         return self._first(decisions) or self._first(cut_requests(self.history, self.old_owner or ""))
 
-    def _fencing_steps(self, started: Edge) -> Iterator[Edge | None]:
-        """Yield the steps of the fencing that the service waited for before it was ``started``.
+    def _failed_reconnections(self, fenced: Edge) -> Iterator[Edge]:
+        """Yield the end of each attempt to reconnect to a remote node. Only then does the cluster consider it lost."""
+        span = Span(self._span.start_ns, fenced.latest_ns)
+        for event in self.history.decisions:
+            is_end = event.kind == "operation.end" and event.t_ns in span
+            if is_end and (event.data.get("action"), event.data.get("resource")) == ("start", self.old_owner):
+                yield Edge.of(event)
+
+    def _fencing_steps(self, waiting: Span) -> Iterator[Edge | None]:
+        """Yield the steps of the fencing for which the service was ``waiting``, from the detection to its start.
 
         A node that was already off has to be confirmed as off. The stack then waits until the device has switched it on
         again, or until SBD's ``msgwait`` has passed.
         """
-        history, span = self.history, Span(self._span.start_ns, started.latest_ns)
+        history, span = self.history, Span(self._span.start_ns, waiting.end_ns)
         # A service that stays on its node may have to wait for the fencing of another, as a DRBD primary does.
         others = (request.node for request in cut_requests(history, during=span) if self.old_owner == self.new_owner)
         node = first(others) or self.old_owner or ""
         replies = [reply for reply in history.of(DeviceReply, node, span) if reply.ok]
-        yield self._first(
-            reply for reply in replies if reply.action == "status" and history.power_at(node, reply.t_ns) == OFF
-        )
+        # An earlier query comes from the start or the monitor of the fence device.
+        queries = (reply for reply in replies if reply.action == "status" and reply.t_ns in waiting)
+        yield self._first(query for query in queries if history.power_at(node, query.t_ns) == OFF)
         yield self._first(fencing_events(history, node, span))
         yield from (Edge.of(reply) for reply in replies if reply.cuts_power or reply.action == "on")
         yield self._first(event for event in history.of(ConsideredFenced) if event.target == node)
 
-    def _start_begun(self) -> Edge | None:
-        """Return when a node first began to start the service, or anything under it such as a replica."""
+    def _start_begun(self, noticed_ns: int) -> Edge | None:
+        """Return when a node first began to start the service, or anything under it such as a replica.
+
+        Other resources, such as fence devices, also start for reasons of their own. They count from ``noticed_ns``.
+        """
         topology = self.history.topology
         unrelated = resource_names(topology, topology.services) - self._names
         actions = resource_actions(self.history, "start.begin", None, set(), self._span)
-        return self._first(action for action in actions if action.resource not in unrelated)
+        related = (action for action in actions if action.resource not in unrelated)
+        return self._first(action for action in related if action.resource in self._names or action.t_ns >= noticed_ns)
 
     def _resource_start(self, key: Key) -> Edge | None:
         """Return the last start of ``key`` on the new owner. Earlier, failed attempts did not restore the service.
 
         For an address without an observed start, return its first gratuitous ARP.
         """
-        starts = [held.start for held in self.history.held(key, self.new_owner) if held.start.span.touches(self._span)]
+        starts = [held.start for held in self.history.held(key, self.new_owner) if self._may_include(held.start)]
         if starts or key[0] != "address":
             return starts[-1] if starts else None
         claims = self.history.of(Arp, self.new_owner, self._span, "arp")
