@@ -13,16 +13,19 @@ import yaml
 from fenceline.core.paths import replace_file
 from fenceline.model.log_format import LEVELS
 from fenceline.model.topology import Topology
+from fenceline.model.verdict import Verdict
 from fenceline.report.drawing import lanes
 from fenceline.report.explanation.account import explain
 from fenceline.report.explanation.commands import next_commands
+from fenceline.report.explanation.links import VIOLATION
+from fenceline.report.explanation.terminal import opening_of
 from fenceline.report.merged_log import LogLine, merged_log
 from fenceline.report.pages import render, template_file
 from fenceline.report.run_record import RunRecord, load_run_record
-from fenceline.report.tables import closing_text, data_loss_texts, headline, lead_text, violations
+from fenceline.report.tables import closing_text, data_loss_texts, headline, violations
 from fenceline.report.timeline import timeline_svg, write_timeline
 from fenceline.report.viewer.trace import TRACE_FILE, trace_of
-from fenceline.report.viewer.tracks import Track, proofs_of, step_bars, tracks_of
+from fenceline.report.viewer.tracks import Track, legend_of, proofs_of, step_bars, tracks_of
 
 PAGE = "report.html"
 
@@ -43,22 +46,17 @@ def write_run_files(run: RunRecord) -> Path:
     write_timeline(run.folder, picture)
     tracks, lines = tracks_of(run), merged_log(run)
     replace_file(run.folder / TRACE_FILE, _compressed(trace_of(run, tracks, lines)))
-    lead = lead_text(judgement, history.has("reply"))
-    failover = headline(judgement, history.has("reply"))
+    account = explain(run)
     changes = (run.facts.get("given") or {}).get("changes")
     page = render(
         "run.html.j2",
         run=run,
         name=str(lanes.scenario_of(history.events).get("name") or run.folder.name),
-        lead=lead,
-        summary=[
-            failover if failover != lead else judgement.reason,
-            *data_loss_texts(judgement),
-            *closing_text(judgement).splitlines(),
-        ],
+        opening=opening_of(run, account),
+        summary=_summary(run),
+        legend=legend_of(tracks),
         proofs=proofs_of(run),
-        account=explain(run),
-        is_violated=bool(violations(judgement)),
+        links=[link for link in account.links if link.stage != VIOLATION],
         commands=next_commands(run),
         steps=step_bars(run),
         changes=yaml.safe_dump(changes, sort_keys=False) if changes else "",
@@ -73,6 +71,20 @@ def write_run_files(run: RunRecord) -> Path:
         ],
     )
     return replace_file(run.folder / PAGE, page)
+
+
+def _summary(run: RunRecord) -> list[str]:
+    """Return the figures and the caveats that the opening sentences leave out."""
+    judgement = run.judgement
+    has_passed = judgement.verdict is Verdict.PASS
+    opens_with_downtime = has_passed and not violations(judgement)
+    parts = [
+        judgement.reason if has_passed else judgement.caveat,
+        "" if opens_with_downtime else headline(judgement, run.history.has("reply")),
+        *data_loss_texts(judgement),
+        *closing_text(judgement).splitlines(),
+    ]
+    return list(filter(None, parts))
 
 
 def _viewer_data(run: RunRecord, tracks: list[Track], lines: list[LogLine]) -> dict[str, Any]:
@@ -93,7 +105,10 @@ def _viewer_data(run: RunRecord, tracks: list[Track], lines: list[LogLine]) -> d
                 "group": track.group,
                 "name": track.name,
                 "rows": [
-                    [(seconds(bar.start_ns), seconds(bar.end_ns), bar.label, *bar.colours, bar.detail) for bar in row]
+                    [
+                        (seconds(bar.start_ns), seconds(bar.end_ns), bar.label, bar.short, *bar.colours, bar.detail)
+                        for bar in row
+                    ]
                     for row in track.rows
                 ],
             }

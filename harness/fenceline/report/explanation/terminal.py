@@ -27,6 +27,12 @@ def failure_text(run: RunRecord) -> str:
     return "\n\n".join(filter(None, parts))
 
 
+def opening_of(run: RunRecord, account: Account) -> tuple[str, ...]:
+    """Return the sentences that follow the verdict: the opening of ``account``, or why the run is undecided."""
+    is_decided = run.judgement.verdict in (Verdict.PASS, Verdict.FAIL)
+    return account.opening if is_decided and account.opening else (lead_text(run.judgement, run.history.has("reply")),)
+
+
 def account_text(run: RunRecord, account: Account) -> str:
     """Format ``account``: one row for each link, with its log line below it."""
     lines = []

@@ -2,7 +2,8 @@
 // The data comes from guests and must never be inserted as markup. Times are seconds since the start of the log.
 "use strict";
 
-const ROW_PX = 17, GROUP_GAP_PX = 7, LABELS_PX = 230, AXIS_PX = 28, LINE_PX = 17;
+const ROW_PX = 19, GROUP_GAP_PX = 7, MAX_NAMES_PX = 400, AXIS_PX = 28, LINE_PX = 17;
+const FONT = "12px sans-serif", GROUP_FONT = `bold ${FONT}`;
 const MIN_VIEW_S = 0.01;
 const MARGIN_S = 0.05; // lines this close to a selection are shown too, because their times have an error bound
 const INSTANT_S = 1; // for a selected instant, the lines this close to it are shown
@@ -83,6 +84,19 @@ class Log {
   }
 }
 
+// Returns the place for the label of a bar that spans `left` to `right`, with free room from `before` to `after` (pixels).
+// A label is shown in full or not at all: in its bar, or else beside it.
+function placeLabel(ctx, bar, before, left, right, after) {
+  if (after - before < 10) return null; // a long run has thousands of bars without room
+  for (const text of [bar.label, bar.short].filter(Boolean)) {
+    const width = ctx.measureText(text).width + 6;
+    if (width <= right - left) return { text, left, right, ink: bar.ink };
+    if (width + 6 <= after - right) return { text, left: right, right: right + width, ink: "#111" };
+    if (width + 30 <= left - before) return { text, left: left - width, right, ink: "#111" };
+  }
+  return null;
+}
+
 class Timeline {
   constructor(data, onSelect) {
     this.data = data;
@@ -95,17 +109,18 @@ class Timeline {
       top += isNewGroup ? GROUP_GAP_PX : 0;
       group = track.group;
       track.rows.forEach((row, index) => {
-        const bars = row.map(([start, end, label, fill, ink, detail]) => ({ start, end, label, fill, ink, detail }));
+        const bars = row.map(([start, end, label, short, fill, ink, detail]) => ({ start, end, label, short, fill, ink, detail }));
         this.rows.push({ top, bars, track, isFirst: !index, isNewGroup: isNewGroup && !index });
         top += ROW_PX;
       });
     }
+    this.namesPx = Math.min(this.measureNames(), MAX_NAMES_PX);
     const height = top + 2 * AXIS_PX + GROUP_GAP_PX, axis = { size: AXIS_PX, space: 70, values: (_, ticks) => ticks.map((t) => `${t} s`) };
     this.plot = new uPlot(
       {
         width: element("timeline").clientWidth,
         height,
-        padding: [0, 20, 0, LABELS_PX],
+        padding: [0, 20, 0, this.namesPx],
         legend: { show: false },
         scales: { x: { time: false, min: data.view[0], max: data.view[1] } },
         axes: [axis, { ...axis, scale: "x", side: 0, grid: { show: false } }],
@@ -119,6 +134,14 @@ class Timeline {
     new ResizeObserver(() => this.plot.setSize({ width: element("timeline").clientWidth, height })).observe(element("timeline"));
     this.bindPointer(this.plot.over);
     this.bindButtons();
+  }
+
+  // Returns the width that the names of the groups and lanes need.
+  measureNames() {
+    const ctx = document.createElement("canvas").getContext("2d");
+    const measure = (text, font) => Object.assign(ctx, { font }).measureText(text).width;
+    const widths = this.rows.map(({ track, isNewGroup }) => measure(track.name, FONT) + (isNewGroup ? measure(track.group, GROUP_FONT) : 0));
+    return Math.ceil(Math.max(0, ...widths)) + 24;
   }
 
   bindPointer(area) {
@@ -214,15 +237,14 @@ class Timeline {
     ctx.translate(bbox.left, bbox.top);
     ctx.scale(ratio, ratio);
     ctx.textBaseline = "middle";
+    ctx.fillStyle = "#f0f1f3";
+    ctx.fillRect(0, 0, Math.min(Math.max(x(this.data.ready), 0), width), height); // the cluster's start-up
     this.drawNames(ctx, width);
     ctx.beginPath();
     ctx.rect(0, 0, width, height);
     ctx.clip();
-    ctx.font = "11px sans-serif";
-    ctx.textAlign = "left";
+    Object.assign(ctx, { font: FONT, textAlign: "left" });
     for (const row of this.rows) this.drawBars(ctx, row, x, width);
-    ctx.fillStyle = "rgba(225, 227, 230, 0.7)"; // the cluster's start-up
-    ctx.fillRect(0, 0, Math.max(x(this.data.ready), 0), height);
     if (this.selection) {
       const left = x(this.selection.start), length = Math.max(x(this.selection.end) - left, 1);
       ctx.fillStyle = "rgba(42, 111, 151, 0.15)";
@@ -236,34 +258,30 @@ class Timeline {
 
   drawNames(ctx, width) {
     for (const row of this.rows.filter((row) => row.isFirst)) {
-      if (row.isNewGroup) {
-        ctx.fillStyle = "#9aa3ad";
-        ctx.fillRect(-LABELS_PX, row.top - GROUP_GAP_PX / 2, LABELS_PX + width, 1);
-        Object.assign(ctx, { font: "bold 12px sans-serif", textAlign: "left", fillStyle: "#111" });
-        ctx.fillText(row.track.group, -LABELS_PX, row.top + ROW_PX / 2, LABELS_PX / 2);
-      }
-      Object.assign(ctx, { font: "11px sans-serif", textAlign: "right", fillStyle: "#555" });
-      ctx.fillText(row.track.name, -8, row.top + ROW_PX / 2, LABELS_PX / (row.isNewGroup ? 2 : 1) - 10);
+      Object.assign(ctx, { font: FONT, textAlign: "right", fillStyle: "#444" });
+      ctx.fillText(row.track.name, -8, row.top + ROW_PX / 2, this.namesPx - 8);
+      if (!row.isNewGroup) continue;
+      const room = this.namesPx - ctx.measureText(row.track.name).width - 16;
+      ctx.fillStyle = "#9aa3ad";
+      ctx.fillRect(-this.namesPx, row.top - GROUP_GAP_PX / 2, this.namesPx + width, 1);
+      Object.assign(ctx, { font: GROUP_FONT, textAlign: "left", fillStyle: "#111" });
+      ctx.fillText(row.track.group, -this.namesPx, row.top + ROW_PX / 2, room);
     }
   }
 
   drawBars(ctx, row, x, width) {
     const { min, max } = this.plot.scales.x, bars = row.bars.filter((bar) => bar.end >= min && bar.start <= max);
+    let taken = 0; // where the previous bar or its label ends
     bars.forEach((bar, index) => {
       const left = Math.max(x(bar.start), 0), right = Math.min(x(bar.end), width), length = Math.max(right - left - 1, 2);
       ctx.fillStyle = bar.fill;
       ctx.fillRect(left, row.top + 1, length, ROW_PX - 3);
-      const free = (index + 1 < bars.length ? x(bars[index + 1].start) : width) - left - length;
-      if (!bar.label || Math.max(length, free) < 25) return;
-      // A label that does not fit into its bar goes beside it, if there is more room.
-      const isInside = ctx.measureText(bar.label).width + 6 <= length || length >= free;
-      ctx.save();
-      ctx.beginPath();
-      ctx.rect(isInside ? left : left + length, row.top, (isInside ? length : free) - 2, ROW_PX);
-      ctx.clip();
-      ctx.fillStyle = isInside ? bar.ink : "#111";
-      ctx.fillText(bar.label, left + 3 + (isInside ? 0 : length), row.top + ROW_PX / 2);
-      ctx.restore();
+      const next = index + 1 < bars.length ? x(bars[index + 1].start) : width;
+      const label = placeLabel(ctx, bar, taken, left, left + length, next);
+      taken = Math.max(left + length, label?.right ?? 0);
+      if (!label) return;
+      ctx.fillStyle = label.ink;
+      ctx.fillText(label.text, label.left + 3, row.top + ROW_PX / 2);
     });
   }
 }
@@ -276,6 +294,8 @@ loadData().then((data) => {
     row.onclick = () => select({ start: Number(row.dataset.start), end: Number(row.dataset.end) });
     row.onkeydown = (event) => event.key === "Enter" && row.click();
   }
+  const failedStep = document.querySelector("#steps .violation");
+  if (failedStep) element("steps").scrollTop = failedStep.offsetTop;
   element("clear").onclick = () => select(null);
   window.viewer = { log, timeline }; // for the browser's console, and for tests
 });

@@ -4,33 +4,53 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Iterator
 from dataclasses import dataclass
-from itertools import groupby
+from itertools import cycle, groupby
 
 from fenceline.judge.timeline.events import RegisterOperation
 from fenceline.judge.timeline.intervals import Span
 from fenceline.judge.timeline.registers import describe_operation
 from fenceline.model.event import Event
+from fenceline.model.verdict import Incident
 from fenceline.report.drawing import lanes, palette
 from fenceline.report.explanation.links import has_succeeded, timed_decisions
 from fenceline.report.merged_log import filled
 from fenceline.report.run_record import RunRecord
 from fenceline.report.tables import detail_text, outage_text, violation_text, violations
+from fenceline.report.viewer.holders import Holders, holders_of
 
 #: Colours as (fill, text).
 Colours = tuple[str, str]
-_BAD, _GOOD, _PLAIN = (palette.FLAG, "#ffffff"), (palette.GOOD_REPLY, "#ffffff"), ("#d5dfe9", palette.INK)
-_FAULT, _GREY = ("#f0cf87", palette.INK), ("#e4e6e9", palette.INK)
+_BAD, _GOOD, _PLAIN = (palette.FLAG, "#ffffff"), ("#a9d3a0", palette.INK), ("#d5dfe9", palette.INK)
+_FAULT, _GREY, _SEVERAL = ("#f0cf87", palette.INK), ("#e4e6e9", palette.INK), ("#66717d", "#ffffff")
+_MARK = (palette.INK, "#ffffff")
+#: The colours of the nodes that hold a resource. Dark and light alternate, so that a hand-over shows in greyscale.
+_HOLDERS = [
+    ("#1f5fb0", "#ffffff"),
+    ("#7fd6e3", palette.INK),
+    ("#9a4fa8", "#ffffff"),
+    ("#c9bdf5", palette.INK),
+    ("#0b7a80", "#ffffff"),
+    ("#9dc3fa", palette.INK),
+]
 
 
 @dataclass(frozen=True, slots=True)
 class Bar:
-    """Something that lasted from ``start_ns`` to ``end_ns``. ``detail`` is its longer description, if it has one."""
+    """Something that lasted from ``start_ns`` to ``end_ns``.
+
+    Attributes:
+        detail: Its longer description, if it has one.
+        short: What is shown where ``label`` does not fit.
+        legend: The heading and the name under which the legend explains its colours, if it does.
+    """
 
     start_ns: int
     end_ns: int
     label: str
     colours: Colours
     detail: str = ""
+    short: str = ""
+    legend: tuple[str, str] | None = None
 
 
 @dataclass(frozen=True, slots=True)
@@ -43,33 +63,45 @@ class Track:
 
 
 def tracks_of(run: RunRecord) -> list[Track]:
-    """Return the lanes of ``run`` that have something in them."""
-    # Most events are requests, and each lane would scan them all.
-    requests = [event for event in run.history.events if event.kind in ("reply", "append")]
-    all_lanes = [
-        ("scenario", "steps", step_bars(run)),
-        ("scenario", "faults", _fault_bars(run)),
-        *(("proof", check, bars) for check, bars in proofs_of(run).items()),
-        *_client_lanes(run, requests),
-        *_node_lanes(run),
+    """Return the lanes of ``run`` that have something in them: the scenario's, each service's, and each node's."""
+
+    def packed(all_lanes: Iterable[tuple[str, str, Iterable[Bar]]]) -> list[Track]:
+        return [Track(group, name, _packed(bars)) for group, name, bars in all_lanes]
+
+    tracks = [
+        Track("scenario", "steps", [step_bars(run)]),
+        Track("scenario", "faults", _packed(_fault_bars(run))),
+        *packed(_service_lanes(run)),
+        # Each violation has its own row, so that there is room for its label.
+        Track("checks", "violations", [[bar] for bar in _violation_bars(run)]),
+        *packed(("proof", check, bars) for check, bars in proofs_of(run).items()),
+        *packed(_node_lanes(run)),
     ]
-    # Each violation has its own row, so that there is room for its label.
-    tracks = [Track("scenario", "violations", [[bar] for bar in _violation_bars(run)])]
-    tracks += [Track(group, name, _packed(bars)) for group, name, bars in all_lanes]
-    return [track for track in tracks if track.rows]
+    return [track for track in tracks if any(track.rows)]
+
+
+def legend_of(tracks: list[Track]) -> dict[str, dict[str, str]]:
+    """Return {heading: {meaning: fill colour}} for the bars in ``tracks``."""
+    legend = {"State": {"working": _GOOD[0], "failed or violated": _BAD[0], "fault or impaired": _FAULT[0]}}
+    for bar in (bar for track in tracks for row in track.rows for bar in row):
+        if bar.legend:
+            legend.setdefault(bar.legend[0], {})[bar.legend[1]] = bar.colours[0]
+    return legend
 
 
 def step_bars(run: RunRecord) -> list[Bar]:
-    """Return a bar for each step. That of the first step begins with the log, which is opened during that step."""
-    bars, start_ns = [], run.history.start_ns
+    """Return a bar for each step, with a ``detail`` unless it passed. The log is opened during the first step."""
+    bars: list[Bar] = []
+    start_ns = run.history.start_ns
     for event in run.history.events_of("step"):
         status, error = event.data.get("status"), event.data.get("error")
         if status == "begin":
             start_ns = event.t_ns
         else:
-            text = filled("{text}", event)
-            detail = f"{text}: {status}" + (f": {error}" if error else "")
-            bars.append(Bar(start_ns, event.t_ns, text, _PLAIN if status == "passed" else _BAD, detail))
+            number = str(len(bars) + 1)
+            label = f"{number}. {filled('{text}', event)}"
+            detail = "" if status == "passed" else f"{status}: {error}" if error else str(status)
+            bars.append(Bar(start_ns, event.t_ns, label, _BAD if detail else _PLAIN, detail, number))
     return bars
 
 
@@ -107,18 +139,48 @@ def _violation_bars(run: RunRecord) -> list[Bar]:
 
 def _fault_bars(run: RunRecord) -> Iterator[Bar]:
     for span in lanes.fault_spans(run.history):
-        yield Bar(span.start_ns, span.end_ns, " ".join(filter(None, (span.fault, *span.targets, span.note))), _FAULT)
+        label = " ".join(filter(None, (span.fault, *span.targets, span.note)))
+        yield Bar(span.start_ns, span.end_ns, label, _FAULT, short=span.note or span.fault)
 
 
-def _client_lanes(run: RunRecord, requests: list[Event]) -> Iterator[tuple[str, str, Iterable[Bar]]]:
-    for service in run.history.topology.services:
-        yield service, "outage phases", _phase_bars(run, service)
-        for kind, name in (("reply", "requests"), ("append", "writes")):
+def _services_worst_first(run: RunRecord) -> list[str]:
+    harmed = (problem.service for result in violations(run.judgement) for problem in result.problems)
+    services = run.history.topology.services
+    names = dict.fromkeys([*harmed, *(incident.service for incident in _incidents_worst_first(run)), *services])
+    return [name for name in names if name in services]
+
+
+def _incidents_worst_first(run: RunRecord) -> list[Incident]:
+    return sorted(run.judgement.incidents, key=lambda incident: (incident.end_ns is not None, -incident.seconds))
+
+
+def _service_lanes(run: RunRecord) -> Iterator[tuple[str, str, Iterable[Bar]]]:
+    """Yield the hand-over of each service: what its clients saw, and which nodes held its resources."""
+    # Most events are requests, and each lane would scan them all.
+    requests = [event for event in run.history.events if event.kind in ("reply", "append")]
+    holders = {service: holders_of(run, service) for service in _services_worst_first(run)}
+    periods = (held for by_lane in holders.values() for lane in by_lane.values() for held in lane)
+    colours = dict(zip(dict.fromkeys(held.nodes for held in periods if len(held.nodes) == 1), cycle(_HOLDERS)))
+    for service, by_lane in holders.items():
+        settings = run.history.topology.services[service]
+        is_balanced = bool(settings.real_servers) or settings.active == "all"
+        for kind, name in (("reply", "client requests"), ("append", "client writes")):
             own = [event for event in requests if event.kind == kind and event.data.get("service") == service]
-            yield service, name, _request_bars(run, own)
+            yield service, name, _request_bars(run, own, is_balanced)
+        yield service, "outage phases", _phase_bars(run, service)
         lost = lanes.lost_writes(run.history, run.judgement, service)
         label = f"{len(lost)} acknowledged writes were lost"
         yield service, "lost writes", [Bar(lost[0].t_ns, lost[-1].t_ns, label, _BAD)] if lost else []
+        for name, lane in by_lane.items():
+            yield service, name, [_holder_bar(held, colours.get(held.nodes, _SEVERAL)) for held in lane]
+
+
+def _holder_bar(held: Holders, colours: Colours) -> Bar:
+    label, count = " + ".join(held.nodes), f"{len(held.nodes)} nodes" if len(held.nodes) > 1 else ""
+    if held.is_conflict:
+        return Bar(held.start_ns, held.end_ns, label, _BAD, f"held by {label} at once", count)
+    legend = "Held by", "several nodes" if count else label
+    return Bar(held.start_ns, held.end_ns, label, colours, f"held by {label}", count, legend)
 
 
 def _phase_bars(run: RunRecord, service: str) -> Iterator[Bar]:
@@ -130,53 +192,51 @@ def _phase_bars(run: RunRecord, service: str) -> Iterator[Bar]:
             for index, (phase, start_ns, end_ns) in enumerate(lanes.phase_times(outage)):
                 label = f"{phase.name} {phase.seconds:.2f} s"
                 if end_ns > start_ns:
-                    yield Bar(start_ns, end_ns, label, palette.phase_style(phase.name, index), f"{label}; {text}")
+                    colours, legend = palette.phase_style(phase.name, index), ("Outage phase", phase.name)
+                    yield Bar(start_ns, end_ns, label, colours, f"{label}; {text}", phase.name, legend)
 
 
-def _request_bars(run: RunRecord, requests: list[Event]) -> Iterator[Bar]:
-    """Yield a bar for each series of requests with the same outcome."""
+def _request_bars(run: RunRecord, requests: list[Event], is_balanced: bool) -> Iterator[Bar]:
+    """Yield a bar for each series of requests with one outcome and, unless the service ``is_balanced``, one server."""
     ordered = sorted(requests, key=lanes.request_time_ns)
     for (is_ok, sender, is_startup), group in groupby(
         ordered,
         lambda event: (
             bool(event.data.get("ok")),
-            event.data.get("ok") and event.data.get("from"),
+            event.data.get("ok") and not is_balanced and event.data.get("from"),
             not event.data.get("ok") and lanes.request_time_ns(event) < run.history.ready_ns,
         ),
     ):
         series = list(group)
-        label = f"answered by {sender or '?'}" if is_ok else "failed"
+        label = f"answered by {sender}" if sender else "answered" if is_ok else "failed"
         error = "" if is_ok else f"; the first: {series[0].data.get('error')}"
         colours = _GOOD if is_ok else _GREY if is_startup else _BAD
         start_ns, end_ns = lanes.request_time_ns(series[0]), lanes.request_time_ns(series[-1])
-        yield Bar(start_ns, end_ns, label, colours, f"{len(series)} requests {label}{error}")
+        detail = f"{len(series)} requests {label}{error}"
+        yield Bar(start_ns, end_ns, "start-up" if is_startup else label, colours, detail, str(sender or ""))
 
 
 def _node_lanes(run: RunRecord) -> Iterator[tuple[str, str, Iterable[Bar]]]:
     history, topology = run.history, run.history.topology
-    overlaps = lanes.overlaps(run.history, run.judgement)
     decided = _decision_bars(run)
     shown = {node for node, _ in lanes.shown_nodes(history.events, topology)} | set(topology.service_nodes)
-    for node in (node for node in topology.nodes if node in shown):
-        yield node, "power", _state_bars("power", lanes.power_spans(history, node))
-        yield node, "cables", _state_bars("link", lanes.link_spans(history, node))
-        yield node, "quorum, members", _state_bars("quorum", lanes.quorum_spans(history, node))
+    owners = (node for worst in _incidents_worst_first(run) for node in (worst.owner_before, worst.owner_after))
+    targets = (node for span in lanes.fault_spans(history) for node in span.targets)
+    for node in (node for node in dict.fromkeys([*owners, *targets, *topology.nodes]) if node in shown):
+        yield node, "power", _state_bars(lanes.power_spans(history, node))
+        yield node, "cables", _state_bars(lanes.link_spans(history, node))
+        yield node, "quorum, members", _state_bars(lanes.quorum_spans(history, node))
         for lane in ("transitions", "fencing", "operations", "VRRP"):
             yield node, lane, [bar for on, name, bar in decided if (on, name) == (node, lane)]
         for resource in lanes.replicas(history):
-            yield node, f"DRBD {resource}", _state_bars("drbd", lanes.drbd_spans(history, node, resource))
-        for (kind, value), name in lanes.resource_lanes(topology).items():
-            bars = _state_bars(kind, lanes.resource_spans(history, node, (kind, value)))
-            shared = overlaps.get((node, kind, value), ())
-            yield node, name, [*bars, *(Bar(span.start_ns, span.end_ns, span.label, _BAD) for span in shared)]
+            yield node, f"DRBD {resource}", _state_bars(lanes.drbd_spans(history, node, resource))
 
 
-def _state_bars(kind: str, spans: list[lanes.Span]) -> list[Bar]:
+def _state_bars(spans: list[lanes.Span]) -> list[Bar]:
     bars = []
     for span in spans:
-        fill, _, text = palette.STATES[kind, span.state]
-        is_abnormal = fill.startswith("url") or span.state == "off"  # the static picture hatches these
-        bars.append(Bar(span.start_ns, span.end_ns, span.label, _FAULT if is_abnormal else (fill, text)))
+        colours = _GOOD if span.state in ("on", "quorate", "primary", "secondary") else _FAULT
+        bars.append(Bar(span.start_ns, span.end_ns, span.label or span.state, colours, short=span.state))
     return bars
 
 
@@ -198,7 +258,7 @@ def _decision_bars(run: RunRecord) -> list[tuple[str | None, str, Bar]]:
     marks = {"dc.elected": ("transitions", "became DC"), "vrrp.state": ("VRRP", "{instance} {state}")}
     for event in (event for event in run.decisions if event.kind in marks):
         lane, label = marks[event.kind]
-        bars.append((str(event.node), lane, Bar(event.t_ns, event.t_ns, filled(label, event), _GOOD)))
+        bars.append((str(event.node), lane, Bar(event.t_ns, event.t_ns, filled(label, event), _MARK)))
     return list(bars)
 
 
