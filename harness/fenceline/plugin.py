@@ -50,13 +50,14 @@ from fenceline.scenario.result_output import (
     FAILURE_TEXT,
     TerminalWriter,
     escape_terminal_output,
-    failover_times,
     history_file,
+    is_quiet,
     record_in_history,
     report_result,
     reraise_interrupt,
     show_failure_text,
 )
+from fenceline.scenario.session_summary import RUN_FOLDER, SessionSummary
 
 if TYPE_CHECKING:
     from pytest_bdd.parser import Scenario, Step
@@ -120,12 +121,14 @@ def pytest_configure(config: pytest.Config) -> None:
         )
     _check_attach_options(config)
     option_gates(config)  # report a malformed one now
+    summary = SessionSummary()
     if not hasattr(config, "workerinput"):
         begin_session()
         if not is_remote_worker:
             config.pluginmanager.register(GateChecker(), "fenceline-gates")
+            config.pluginmanager.register(summary, "fenceline-summary")
     if _remote_target(config):
-        _configure_remote_runs(config)
+        _configure_remote_runs(config, summary)
 
 
 def _is_attached(config: pytest.Config) -> bool:
@@ -149,7 +152,7 @@ def _remote_target(config: pytest.Config) -> str | None:
     return option(config, "scheduler") or (uri if "+ssh:" in (uri or "") else None)
 
 
-def _configure_remote_runs(config: pytest.Config) -> None:
+def _configure_remote_runs(config: pytest.Config, summary: SessionSummary) -> None:
     """Register the plugin that runs the scenarios on other hosts."""
     from fenceline.chaos.workers.fleet import Fleet
     from fenceline.chaos.workers.identity import identity
@@ -177,14 +180,13 @@ def _configure_remote_runs(config: pytest.Config) -> None:
         options += (
             ["--fenceline-driver=libvirt"] if option(config, "driver") == AUTO else option_arguments(config, "driver")
         )
+
+    def record(folder: Path) -> None:
+        record_in_history(config, folder, progress)
+        summary.folders.append(folder)
+
     config.pluginmanager.register(
-        RemoteScenarios(
-            connect,
-            options,
-            _runs_dir(config),
-            Path(allure) if allure else None,
-            lambda folder: record_in_history(config, folder, progress),
-        ),
+        RemoteScenarios(connect, options, _runs_dir(config), Path(allure) if allure else None, record),
         "fenceline-elsewhere",
     )
 
@@ -246,20 +248,6 @@ def pytest_bdd_apply_tag(tag: str, function: Callable[..., object]) -> bool | No
         return None
     getattr(pytest.mark, REPEAT)(int(match[1]))(function)
     return True
-
-
-def pytest_terminal_summary(terminalreporter: pytest.TerminalReporter, config: pytest.Config) -> None:
-    """Print the distribution of failover times for each scenario that ran more than once."""
-    reports = (
-        report
-        for outcome in ("passed", "failed", "xpassed", "xfailed")
-        for report in terminalreporter.getreports(outcome)
-    )
-    lines = failover_times(reports, option(config, "seed"))
-    if lines:
-        terminalreporter.section("failover times")
-    for line in lines:
-        terminalreporter.write_line(line)
 
 
 def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item]) -> None:
@@ -393,7 +381,7 @@ def _make_pool(config: pytest.Config) -> ClusterPool:
     )
     return ClusterPool(
         options,
-        Progress(TerminalWriter(config)),
+        Progress(TerminalWriter(config), is_quiet(config)),
         reuse=not option(config, "rebuild"),
         reuse_simulations=option(config, "reuse"),
         snapshots=not option(config, "no-snapshots"),
@@ -450,12 +438,12 @@ def fenceline_context(request: pytest.FixtureRequest, fenceline_pool: ClusterPoo
     if context.has_cluster and request.node.stash[FAILURE_TEXT] and option(config, "keep-on-failure"):
         from fenceline.lab.kept_cluster import keep_until_down
 
-        context.progress("\n" + request.node.stash[FAILURE_TEXT])
+        fenceline_pool.progress.notice("\n" + request.node.stash[FAILURE_TEXT])
         keep_until_down(context)
     elif context.has_cluster:
         problems = fenceline_pool.release(context.cluster, context.run.judgement)
         if problems:
-            context.cluster.progress(
+            fenceline_pool.progress.notice(
                 "the cluster was taken down, because it could not be healed: " + "; ".join(problems)
             )
     if fenceline_pool.stop_reason:
@@ -526,6 +514,8 @@ def pytest_runtest_makereport(
 
     Report a full disk in one line, and end the session."""
     report = yield
+    if call.when == "call" and (context := item.stash.get(_CONTEXT, None)) and context.run.judgement:
+        setattr(report, RUN_FOLDER, str(context.run.folder))
     if report.failed and call.when == "call" and call.excinfo:
         show_failure_text(item, report, call.excinfo.value)
     if (
@@ -548,7 +538,9 @@ def pytest_runtest_makereport(
 
 @pytest.hookimpl(tryfirst=True)
 def pytest_report_teststatus(report: pytest.TestReport, config: pytest.Config) -> tuple[str, str, str] | None:
-    """Print no "s" for a scenario that is not run on an attached cluster: it has a line of its own."""
+    """Print no letter for a scenario that has a line of its own: with ``-q``, or skipped on an attached cluster."""
+    if is_quiet(config) and hasattr(report, RUN_FOLDER) and not hasattr(report, "wasxfail"):
+        return report.outcome, "", report.outcome.upper()
     return ("skipped", "", "SKIPPED") if report.skipped and _is_attached(config) else None
 
 
@@ -588,7 +580,7 @@ def pytest_pyfunc_call(pyfuncitem: pytest.Function) -> Generator[None, object, o
             report_result(pyfuncitem, context, judgement, failed)
         except Exception as failure:  # a reporting error must hide neither the verdict nor the step's error
             reraise_interrupt(failure)
-            context.progress(f"the result could not be reported: {failure!r}")
+            context.pool.progress.notice(f"the result could not be reported: {failure!r}")
     if error is not None:
         raise error
     if context.sweep_range is not None and context.run.info.point_ns is None:

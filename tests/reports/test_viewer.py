@@ -5,6 +5,7 @@ from __future__ import annotations
 import gzip
 import json
 import re
+from itertools import pairwise
 
 import pytest
 from playwright.sync_api import expect, sync_playwright
@@ -12,8 +13,11 @@ from playwright.sync_api import expect, sync_playwright
 from fenceline.model.event import Event
 from fenceline.model.node_logs import FILE
 from fenceline.report.drawing import lanes, palette
+from fenceline.report.explanation.account import Account
 from fenceline.report.run_page import write_run_page
+from fenceline.report.viewer.holders import holders_of
 from fenceline.report.viewer.trace import TRACE_FILE
+from tests.corpus import runs
 from tests.judge import logs
 from tests.judge.logs import A, B
 from tests.reports.test_explanation import double_mount, outage, saved
@@ -138,6 +142,67 @@ def test_a_log_line_is_never_markup(page):
     page.fill("#search", "IMG SRC")
     expect(page.locator("#rows")).to_contain_text(HOSTILE)
     assert page.evaluate("window.hacked") is None
+
+
+#: Records each text on the canvas, with its box in the viewport.
+RECORD_TEXTS = """
+const {fillText, clearRect} = CanvasRenderingContext2D.prototype;
+CanvasRenderingContext2D.prototype.clearRect = function (...box) { window.texts = []; clearRect.apply(this, box); };
+CanvasRenderingContext2D.prototype.fillText = function (text, x, y, room = 1e6) {
+    const width = this.measureText(text).width, {e, f} = this.getTransform(), box = this.canvas.getBoundingClientRect();
+    const left = box.left + e + x - width * {left: 0, center: 0.5, right: 1}[this.textAlign];
+    const fits = width <= room && left >= box.left && left + width <= box.right;
+    texts.push({text, left, right: left + width, y: box.top + f + y, fits});
+    fillText.call(this, text, x, y, room);
+};
+"""
+LONGEST_OPENING = tuple(f"The {part} is {'very ' * 36}long." for part in ("harm", "cause", "setting"))
+
+
+@pytest.mark.parametrize(
+    ("run", "expected"),
+    [
+        (
+            "tour/web-iscsi-heartbeat-cut-triggers",
+            {"VIP 192.168.98.244": [A, B], "mount /srv/www": [A, B], "client requests": [f"answered by {B}"]},
+        ),
+        ("known-bad/web-iscsi-heartbeat-cut-without-fencing-mounts", {"mount /srv/www": [A], "violations": []}),
+        ("selected/pgsql-patroni-without-a-watchdog", {"primary (took writes)": ["db-03", "db-01 + db-03"]}),
+        ("cases/services-3-chaos-everything", {"VIP 192.168.77.200": ["node1"], "VIP 192.168.77.201": ["node3"]}),
+        ("chaos/web-16", {"mount /srv/www": [A]}),
+    ],
+)
+def test_the_first_screen_shows_the_hand_over(browser, tmp_path, monkeypatch, run, expected):
+    for name, text in runs.unpack(next(runs.RUNS.glob(f"{run}*"))).items():
+        (tmp_path / name).write_text(text)
+    monkeypatch.setattr("fenceline.report.run_page.explain", lambda run: Account(opening=LONGEST_OPENING))
+    with browser.new_page(viewport={"width": 1440, "height": 900}) as page:
+        page.add_init_script(RECORD_TEXTS)
+        page.goto(write_run_page(tmp_path).as_uri())
+        page.wait_for_selector("#view:not(:empty)")
+        expect(page.locator("#opening")).to_have_text(" ".join(LONGEST_OPENING))
+        expect(page.locator("#legend")).to_contain_text("Held by")
+        assert page.locator("#steps tr").count() or "chaos" in run
+        for part in page.locator("#opening, #legend, #steps tr, #scroller, #log").all():
+            expect(part).to_be_in_viewport(ratio=0.99)
+        box, texts = page.locator("#scroller").bounding_box(), page.evaluate("texts")
+    assert [text for text in texts if not text["fits"]] == []
+    for first, second in pairwise(sorted(texts, key=lambda text: (text["y"], text["left"]))):
+        assert first["y"] != second["y"] or first["right"] <= second["left"]
+    for lane, labels in ({"client requests": []} | expected).items():
+        y = max(text["y"] for text in texts if text["text"] == lane)
+        assert y + 8 <= box["y"] + box["height"]
+        assert set(labels) <= {text["text"] for text in texts if text["y"] == y}
+
+
+def test_a_second_holder_is_a_conflict(tmp_path):
+    holders = holders_of(saved(tmp_path, double_mount()), "web")["mount /srv/www"]
+    assert [(held.nodes, held.is_conflict) for held in holders] == [((A,), False), ((A, B), True)]
+    assert holders[1].start_ns == logs.ns(12.1)
+
+
+def test_the_harm_is_stated_once_above_the_log(page):
+    assert "".join(page.locator(".verdict, aside").all_inner_texts()).count("mounted on two nodes") == 1
 
 
 def test_the_trace_has_the_bars_and_the_lines(tmp_path):

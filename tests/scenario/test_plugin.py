@@ -474,18 +474,40 @@ AWAY = """
 
 @pytest.mark.parametrize("workers", [(), ("-n", "2")], ids=["alone", "workers"])
 def test_the_summary_keeps_the_rows_of_an_outline_apart(tmp_path, workers):
-    """Distributions are per scenario and topology, so two clusters must not give n=2."""
-    summary = session(tmp_path, AWAY, options=workers).output.partition("failover times")[2]
-    assert "Away" not in summary and "Once" not in summary
-    summary = session(tmp_path, AWAY, options=(*workers, "--repeat", "2")).output.partition("failover times")[2]
-    assert "Away (web-iscsi, web): n=2 median 3.00 s" in summary
-    assert "Away (web-iscsi-3, webservice): n=2 median 4.00 s" in summary
-    assert "Once (web-iscsi): n=2 median 3.00 s" in summary
+    """The table has a row for each scenario and topology of this session, and none for an earlier one."""
+    history = f"--fenceline-history={tmp_path}/history.sqlite"
+    progress, _, summary = session(tmp_path, AWAY, options=(*workers, history, "-q", "--repeat=2")).output.partition(
+        "failover times"
+    )
+    assert "3 scenarios passed" in summary
+    assert re.search(r"PASS +3.00 s .* Away.*web-iscsi, longest of 2 runs", summary)
+    assert re.search(r"PASS +4.00 s .* Away.*web-iscsi-3, longest of 2 runs", summary)
+    lines = [line for line in progress.splitlines() if line.strip("= ") and not re.search(r"bringing up|%]", line)]
+    assert len(lines) == 6 and all(re.search(r"PASS \w+ .*was down for [34].00 s", line) for line in lines), progress
+    assert "PASS Once (web-iscsi): web was down for 3.00 s ± 0.10 s, budget 30 s\n" in progress
+    summary = session(tmp_path, AWAY, options=(history, "-k", "Once")).output.partition("failover times")[2]
+    assert "1 scenario passed" in summary and " 0 %" in summary and "Away" not in summary
 
 
 def test_two_features_may_have_a_scenario_of_the_same_name(tmp_path):
     summary = session(tmp_path, AWAY, AWAY, options=("-k", "Once")).output.partition("failover times")[2]
-    assert "Once" not in summary
+    assert "2 scenarios passed" in summary
+
+
+def test_the_summary_counts_what_its_table_lacks(run):
+    summary = run.output.partition("short test summary")[2].partition("failover times")[2]
+    assert "and so from this table: 1." in summary and "Failures that this table does not show: 5." in summary
+
+
+@pytest.mark.parametrize("options", [(), ("-q", "-n", "1")], ids=["normal", "quiet worker"])
+def test_a_failure_is_explained_once_and_a_caveat_is_never_left_out(tmp_path, monkeypatch, options):
+    monkeypatch.setenv("CI", "true")  # pytest then does not shorten its list of failures
+    conftest = CONFTEST.replace('"as the tag says"', '"as the tag says", caveat="only just"')
+    output = session(
+        tmp_path, SCENARIOS, options=(*options, "-k", "test_fails or test_passes"), conftest=conftest
+    ).output
+    assert output.count("the tag says") == 1, output
+    assert re.search(r"PASS.*only just", output) and "1 of 2 scenarios did not pass" in output
 
 
 def test_the_picture_is_saved_beside_the_page(tmp_path):

@@ -66,7 +66,7 @@ class GuestLogs:
         try:
             self._collect(folder)
         except OSError as error:
-            self._cluster.progress(f"{folder}: the guests' logs are incomplete: {error.strerror}")
+            self._cluster.progress.notice(f"{folder}: the guests' logs are incomplete: {error.strerror}")
 
     def _collect(self, folder: Path) -> None:
         cluster = self._cluster

@@ -12,9 +12,13 @@ LineWriter = Callable[[str], None]
 
 
 class Progress:
-    """Prints lines prefixed with the seconds since its creation. ``write_line`` defaults to stderr."""
+    """Prints lines prefixed with the seconds since its creation. ``write_line`` defaults to stderr.
 
-    def __init__(self, write_line: LineWriter | None = None) -> None:
+    If it ``is_quiet``, it prints only notices.
+    """
+
+    def __init__(self, write_line: LineWriter | None = None, is_quiet: bool = False) -> None:
+        self.is_quiet = is_quiet
         self._start_s = HOST_CLOCK.now()
         self._write_line = write_line or (lambda line: print(line, file=sys.stderr, flush=True))
 
@@ -23,6 +27,11 @@ class Progress:
         self._write_line = lambda line: None
 
     def __call__(self, text: str) -> None:
+        if not self.is_quiet:
+            self.notice(text)
+
+    def notice(self, text: str) -> None:
+        """Print a result, a warning, or the progress of work that takes minutes."""
         self._write_line(f"[{HOST_CLOCK.now() - self._start_s:6.1f} s] {text}")
 
     @contextmanager

@@ -27,7 +27,7 @@ def keep_until_down(context: ScenarioContext) -> None:
     name_lock = NameLock(name)
     try:
         _KeptCluster(spec, name_lock, context).serve(
-            lambda: context.progress(
+            lambda: context.pool.progress.notice(
                 f"the cluster keeps running as {name}, with its faults. In another terminal:\n"
                 f"    fenceline status {name}\n"
                 f"    fenceline ssh --cluster {name} {cluster.topology.cluster_nodes[0]}\n"

@@ -219,6 +219,12 @@ class Judgement:
         return "; ".join(result.caveat for result in self.results if result.caveat)
 
     @property
+    def is_qualified(self) -> bool:
+        """Whether the ``reason`` of a pass says more than that all applicable invariants hold."""
+        is_partial = any(result.is_expected_violation or result.is_unobservable for result in self.results)
+        return bool(is_partial or self.caveat or self.exemptions)
+
+    @property
     def reason(self) -> str:
         """The check result that decided the verdict. For a pass: its caveats and expected violations."""
         if deciding := self.deciding_result:

@@ -136,10 +136,10 @@ class ProvisionedCluster(Cluster):
         self.guests = Guests(topology, self.options.debs, self.progress)
         for image in self.guests.all_images():
             self._undo.enter_context(using_image(image))
-        self.guests.check(topology, resolve_driver_name(self.options.driver, self.options.uri, self.progress))
+        self.guests.check(topology, resolve_driver_name(self.options.driver, self.options.uri, self.progress.notice))
         if VIRSH in topology.fencing.devices and not needs_network(self.options.driver, self.options.uri):
             raise HostError("fencing with virsh does not work in virtual time: try another --driver")
-        ensure_driver_kernel(self.options.driver, self.options.uri, self.progress)
+        ensure_driver_kernel(self.options.driver, self.options.uri, self.progress.notice)
         # The driver boots with the kernel of one of Fenceline's own images. Prefer that of a cluster node.
         images = [self.guests.images[node] for node in topology.cluster_nodes or topology.nodes]
         image = next(

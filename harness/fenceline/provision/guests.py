@@ -49,11 +49,11 @@ class Guests:
         overrides, groups = Guest(debs=debs), topology.package_groups
         guests = {node: overrides.merged_over(topology.guest_of(node)) for node in topology.nodes}
         #: The current image of each node.
-        self.images = {node: ensure(progress, guest, groups) for node, guest in guests.items()}
+        self.images = {node: ensure(progress.notice, guest, groups) for node, guest in guests.items()}
         self._initial = dict(self.images)
         # build these now: a cluster in the middle of an upgrade cannot wait for an image build
         self._upgrades = {
-            node: ensure(progress, overrides.merged_over(topology.upgraded_guest_of(node)), groups)
+            node: ensure(progress.notice, overrides.merged_over(topology.upgraded_guest_of(node)), groups)
             for node in (topology.nodes if topology.upgrade else ())
         }
         self._deb_packages = sorted(

@@ -167,7 +167,7 @@ class ScenarioContext:
         if self._cluster is not None:  # after the log is closed, so that a cluster that hangs cannot lengthen it
             self._cluster.guest_logs.dump_configuration(self.run.folder, "after")
         if self.run.bursts:
-            self.progress(
+            self.pool.progress.notice(
                 f"a guest computed for so long that host time was added to its virtual time ({self.run.bursts} times), "
                 "so this run may not be reproducible from its seed"
             )
@@ -176,7 +176,7 @@ class ScenarioContext:
     def _interrupted(self, error: KeyboardInterrupt) -> None:
         """End the run at once, without a verdict. Collecting the logs of a large cluster would take a minute."""
         self.run.abandon(error)
-        self.progress(f"interrupted and not judged; the partial log is in {self.run.folder}")
+        self.pool.progress.notice(f"interrupted and not judged; the partial log is in {self.run.folder}")
         self._cluster = None
         self.pool.close()
 

@@ -7,7 +7,7 @@ from __future__ import annotations
 
 import sys
 import traceback
-from collections.abc import Callable, Iterable
+from collections.abc import Callable
 from pathlib import Path
 from typing import TYPE_CHECKING, cast
 
@@ -17,7 +17,7 @@ from fenceline.core.build import build_facts
 from fenceline.core.errors import FencelineError, RunStopped
 from fenceline.core.terminal import printable, printable_stream
 from fenceline.model.verdict import Judgement, Verdict, time_scale_text
-from fenceline.report.stats import Duration, distribution, run_failover_time
+from fenceline.report.stats import Duration, run_failover_time
 from fenceline.scenario.names import example_row
 from fenceline.scenario.options import option
 
@@ -53,6 +53,11 @@ class TerminalWriter:
             sys.stderr.flush()
 
 
+def is_quiet(config: pytest.Config) -> bool:
+    """Return whether each scenario gets only one line: with ``-q``, unless ``-s`` asks for all output."""
+    return config.get_verbosity() < 0 and config.getoption("capture") != "no"
+
+
 def escape_terminal_output(config: pytest.Config) -> None:
     """Make pytest escape control characters in all that it prints from now on. On a terminal, colours stay."""
     if config.pluginmanager.has_plugin("terminalreporter"):
@@ -80,9 +85,10 @@ def report_result(item: pytest.Function, context: ScenarioContext, judgement: Ju
     from fenceline.report.run_record import load_run_record
     from fenceline.report.tables import closing_text, downtime_text, exemptions_text, unwrapped
 
-    folder = context.run.folder
+    folder, progress = context.run.folder, context.pool.progress
     details = () if failed else (downtime_text(judgement), exemptions_text(judgement), closing_text(judgement))
-    lines = [unwrapped(f"verdict {judgement.verdict}: {judgement.reason}"), *details, f"run folder: {folder}"]
+    reason = "" if failed else f": {judgement.reason}"  # pytest's report of the failure has it
+    lines = [unwrapped(f"verdict {judgement.verdict}{reason}"), *details, f"run folder: {folder}"]
     text = "\n".join(filter(None, lines))
     if judgement.verdict is Verdict.PASS:
         item.add_report_section("call", "fenceline", text)
@@ -90,7 +96,9 @@ def report_result(item: pytest.Function, context: ScenarioContext, judgement: Ju
     if failed and context.has_cluster:
         context.cluster.guest_logs.collect(folder / "logs")
     for line in text.splitlines():
-        context.progress(line)
+        progress(line)
+    if progress.is_quiet:
+        progress.notice(unwrapped(_result_line(item, context, judgement, failed)))
     try:
         run = load_run_record(folder, judgement)
         if judgement.verdict is not Verdict.PASS:
@@ -98,8 +106,23 @@ def report_result(item: pytest.Function, context: ScenarioContext, judgement: Ju
         write_run_files(run)
     except Exception as error:  # a rendering error must not cost the verdict
         reraise_interrupt(error)
-        context.progress(f"no report.html in the run folder: {error!r}")
+        progress.notice(f"no report.html in the run folder: {error!r}")
     attach_run(folder, judgement, item.stash.get(FAILURE_TEXT, ""))
+
+
+def _result_line(item: pytest.Item, context: ScenarioContext, judgement: Judgement, failed: bool) -> str:
+    """Return the verdict and the title. A pass also gets its downtime, its budget, and all that qualifies it."""
+    from fenceline.judge.timeline.resources import serves_clients
+    from fenceline.report.tables import data_loss_texts, headline, worst_failover
+
+    if failed:
+        return f"{'ERROR' if judgement.verdict is Verdict.PASS else judgement.verdict} {_title(item, context)}"
+    services = context.run.topology.services if context.run.topology else {}
+    downtime = headline(judgement, any(map(serves_clients, services.values())))
+    if (worst := worst_failover(judgement)) and worst.service in services:
+        downtime += f", budget {services[worst.service].failover_budget:g} s"
+    parts = [downtime, *data_loss_texts(judgement), *([judgement.reason] if judgement.is_qualified else [])]
+    return f"{judgement.verdict} {_title(item, context)}: {'; '.join(parts)}"
 
 
 def show_failure_text(item: pytest.Item, report: pytest.TestReport, error: BaseException) -> None:
@@ -119,22 +142,6 @@ def show_failure_text(item: pytest.Item, report: pytest.TestReport, error: BaseE
         report.sections.append(("fenceline", text))
 
 
-def failover_times(reports: Iterable[pytest.TestReport], seed: int) -> list[str]:
-    """Return one line with the distribution of failover times for each scenario that ran more than once.
-
-    Each Examples row and topology counts separately. ``seed`` seeds the confidence intervals.
-    """
-    samples: dict[tuple[str, str], list[Duration]] = {}
-    for report in reports:
-        for scenario, time in reported_failover_times(report):
-            samples.setdefault(scenario, []).append(time)
-    return [
-        f"{title}: {distribution(times, seed=seed)}"
-        for (_, title), times in samples.items()
-        if len(times) > 1 and any(time.seconds for time in times)
-    ]
-
-
 def reported_failover_times(report: pytest.TestReport) -> list[tuple[tuple[str, str], Duration]]:
     """Return ((test id, title), failover time) for each run in ``report`` that measured one."""
     values = [cast(tuple, value) for name, value in report.user_properties if name == FAILOVER_PROPERTY]
@@ -142,12 +149,12 @@ def reported_failover_times(report: pytest.TestReport) -> list[tuple[tuple[str, 
 
 
 def _record_measurements(item: pytest.Function, context: ScenarioContext, judgement: Judgement) -> None:
-    """Record the run in the history, and its longest failover for the terminal summary."""
+    """Record the run in the history, and its longest failover for the percentile gates."""
     from fenceline.report.tables import failover_durations
 
     if time := run_failover_time(failover_durations(judgement), judgement.verdict is Verdict.PASS):
         item.user_properties.append((FAILOVER_PROPERTY, (item.nodeid.partition("[")[0], _title(item, context), *time)))
-    record_in_history(item.config, context.run.folder, context.progress)
+    record_in_history(item.config, context.run.folder, context.pool.progress.notice)
 
 
 def history_file(config: pytest.Config, runs: Path) -> Path:

@@ -3,8 +3,9 @@
 from __future__ import annotations
 
 import textwrap
+from dataclasses import replace
 
-from fenceline.model.verdict import Verdict
+from fenceline.model.verdict import Judgement, Verdict
 from fenceline.report.explanation.account import Account, explain
 from fenceline.report.explanation.commands import next_commands
 from fenceline.report.explanation.links import VIOLATION
@@ -16,11 +17,12 @@ _MAX_LOG_LINE_LENGTH = 200
 
 def failure_text(run: RunRecord) -> str:
     """Return the verdict, why it came about, the checks that did not pass, the downtime, and what to run next."""
-    judgement = run.judgement
+    judgement, account = run.judgement, explain(run)
+    opening = "\n".join(map(unwrapped, opening_of(run, account)))
     parts = [
-        unwrapped(f"{judgement.verdict}: {lead_text(judgement)}"),
-        account_text(run, explain(run)) if judgement.verdict is Verdict.FAIL else "",
-        results_table_text(judgement),
+        f"{judgement.verdict}: {opening}",
+        account_text(run, account) if judgement.verdict is Verdict.FAIL else "",
+        results_table_text(_without_repetitions(judgement, opening)),
         "\n".join(filter(None, (downtime_text(judgement), exemptions_text(judgement)))),
         "\n".join(unwrapped(f"{purpose}: {command}") for purpose, command in next_commands(run).items()),
     ]
@@ -33,16 +35,24 @@ def opening_of(run: RunRecord, account: Account) -> tuple[str, ...]:
     return account.opening if is_decided and account.opening else (lead_text(run.judgement, run.history.has("reply")),)
 
 
+def _without_repetitions(judgement: Judgement, opening: str) -> Judgement:
+    """Return ``judgement`` without the messages that ``opening`` quotes. A step may quote an invariant's as well."""
+    messages = [result.reason for result in judgement.results if not result.found_nothing]
+    messages += [problem.message for result in judgement.results for problem in result.problems]
+    quoted = [message for message in messages if message and unwrapped(message).lower() in opening.lower()]
+    results = judgement.results
+    for message in quoted:
+        results = tuple(replace(result, reason=result.reason.replace(message, "(see above)")) for result in results)
+    return replace(judgement, results=results)
+
+
 def account_text(run: RunRecord, account: Account) -> str:
-    """Format ``account``: one row for each link, with its log line below it."""
+    """Format the events of ``account``, each with its log line below it. The table of checks has the violations."""
     lines = []
-    for link in account.links:
+    for link in (link for link in account.links if link.stage != VIOLATION):
         head = f"{run.seconds(link.t_ns):9.2f} s  {link.stage:<10} "
         indent = " " * len(head)
-        max_lines = 2 if link.stage == VIOLATION else None  # the table of checks has the whole reason
-        lines += textwrap.wrap(
-            unwrapped(link.text), TEXT_WIDTH, initial_indent=head, subsequent_indent=indent, max_lines=max_lines
-        )
+        lines += textwrap.wrap(unwrapped(link.text), TEXT_WIDTH, initial_indent=head, subsequent_indent=indent)
         if link.log_line:
             lines.append(f"{indent}| {textwrap.shorten(unwrapped(link.log_line), _MAX_LOG_LINE_LENGTH)}")
-    return "\n".join([*lines, *(f"  {unwrapped(remark)}" for remark in account.opening)])
+    return "\n".join(lines)
