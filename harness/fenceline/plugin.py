@@ -223,6 +223,7 @@ def pytest_collect_file(file_path: Path, parent: pytest.Collector) -> FeatureFil
     return feature
 
 
+@pytest.hookimpl(trylast=True)  # the repetition's number must follow the Examples values in the test id
 def pytest_generate_tests(metafunc: pytest.Metafunc) -> None:
     """Repeat each scenario as often as ``--fenceline-repeat N``, or else its tag ``@repeat(N)``, says.
 

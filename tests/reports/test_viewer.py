@@ -17,6 +17,7 @@ from fenceline.report.explanation.account import Account
 from fenceline.report.run_page import write_run_page
 from fenceline.report.viewer.holders import holders_of
 from fenceline.report.viewer.trace import TRACE_FILE
+from fenceline.report.viewer.tracks import tracks_of
 from tests.corpus import runs
 from tests.judge import logs
 from tests.judge.logs import A, B
@@ -199,6 +200,12 @@ def test_a_second_holder_is_a_conflict(tmp_path):
     holders = holders_of(saved(tmp_path, double_mount()), "web")["mount /srv/www"]
     assert [(held.nodes, held.is_conflict) for held in holders] == [((A,), False), ((A, B), True)]
     assert holders[1].start_ns == logs.ns(12.1)
+
+
+def test_a_service_that_did_not_return_has_a_lower_bound(tmp_path):
+    run = saved(tmp_path, logs.Log().baseline().ready(1).good(1, 5, A).bad(5, 19).end(20))
+    ((bar,),) = next(track.rows for track in tracks_of(run) if track.name == "downtime")
+    assert bar.label.startswith("≥ 1") and bar.short.startswith("≥ 1")
 
 
 def test_the_harm_is_stated_once_above_the_log(page):

@@ -22,7 +22,7 @@ from fenceline.report.explanation.terminal import opening_of
 from fenceline.report.merged_log import LogLine, merged_log
 from fenceline.report.pages import render, template_file
 from fenceline.report.run_record import RunRecord, load_run_record
-from fenceline.report.tables import closing_text, data_loss_texts, headline, violations
+from fenceline.report.tables import closing_text, data_loss_texts, violations
 from fenceline.report.timeline import timeline_svg, write_timeline
 from fenceline.report.viewer.trace import TRACE_FILE, trace_of
 from fenceline.report.viewer.tracks import Track, legend_of, proofs_of, step_bars, tracks_of
@@ -74,13 +74,12 @@ def write_run_files(run: RunRecord) -> Path:
 
 
 def _summary(run: RunRecord) -> list[str]:
-    """Return the figures and the caveats that the opening sentences leave out."""
+    """Return the figures and the caveats that the opening sentences leave out. The downtime has a lane."""
     judgement = run.judgement
-    has_passed = judgement.verdict is Verdict.PASS
-    opens_with_downtime = has_passed and not violations(judgement)
+    opens_with_caveat = judgement.verdict is Verdict.PASS and judgement.caveat and not violations(judgement)
+    reason = judgement.reason.removeprefix(f"{judgement.caveat}; ") if opens_with_caveat else judgement.reason
     parts = [
-        judgement.reason if has_passed else judgement.caveat,
-        "" if opens_with_downtime else headline(judgement, run.history.has("reply")),
+        reason if judgement.verdict is Verdict.PASS else judgement.caveat,
         *data_loss_texts(judgement),
         *closing_text(judgement).splitlines(),
     ]

@@ -15,6 +15,7 @@ from fenceline.report.drawing import lanes, palette
 from fenceline.report.explanation.links import has_succeeded, timed_decisions
 from fenceline.report.merged_log import filled
 from fenceline.report.run_record import RunRecord
+from fenceline.report.stats import Duration
 from fenceline.report.tables import detail_text, outage_text, violation_text, violations
 from fenceline.report.viewer.holders import Holders, holders_of
 
@@ -167,6 +168,7 @@ def _service_lanes(run: RunRecord) -> Iterator[tuple[str, str, Iterable[Bar]]]:
         for kind, name in (("reply", "client requests"), ("append", "client writes")):
             own = [event for event in requests if event.kind == kind and event.data.get("service") == service]
             yield service, name, _request_bars(run, own, is_balanced)
+        yield service, "downtime", _downtime_bars(run, service)
         yield service, "outage phases", _phase_bars(run, service)
         lost = lanes.lost_writes(run.history, run.judgement, service)
         label = f"{len(lost)} acknowledged writes were lost"
@@ -183,12 +185,19 @@ def _holder_bar(held: Holders, colours: Colours) -> Bar:
     return Bar(held.start_ns, held.end_ns, label, colours, f"held by {label}", count, legend)
 
 
+def _downtime_bars(run: RunRecord, service: str) -> Iterator[Bar]:
+    for incident in (incident for incident in run.judgement.incidents if incident.service == service):
+        span, is_over = run.history.span_of(incident), incident.end_ns is not None
+        short = f"{Duration(incident.seconds, is_over).text()} s"
+        label = f"{short} ± {incident.plus_minus:.2f} s" if is_over else f"{short}, did not come back"
+        label += f", budget {run.history.topology.services[service].failover_budget:g} s"
+        yield Bar(span.start_ns, span.end_ns, label, _BAD, outage_text(incident), short)
+
+
 def _phase_bars(run: RunRecord, service: str) -> Iterator[Bar]:
     for incident in (incident for incident in run.judgement.incidents if incident.service == service):
         text = "; ".join(filter(None, (outage_text(incident), detail_text(incident))))
         for outage in incident.outages:
-            if not outage.phases:
-                yield Bar(outage.start_ns, run.history.span_of(outage).end_ns, "down", _BAD, text)
             for index, (phase, start_ns, end_ns) in enumerate(lanes.phase_times(outage)):
                 label = f"{phase.name} {phase.seconds:.2f} s"
                 if end_ns > start_ns:
