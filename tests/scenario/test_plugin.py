@@ -476,9 +476,8 @@ AWAY = """
 def test_the_summary_keeps_the_rows_of_an_outline_apart(tmp_path, workers):
     """The table has a row for each scenario and topology of this session, and none for an earlier one."""
     history = f"--fenceline-history={tmp_path}/history.sqlite"
-    progress, _, summary = session(tmp_path, AWAY, options=(*workers, history, "-q", "--repeat=2")).output.partition(
-        "failover times"
-    )
+    output = session(tmp_path, AWAY, options=(*workers, history, "-q", "--disable-warnings", "--repeat=2")).output
+    progress, _, summary = output.partition("failover times")
     assert "3 scenarios passed" in summary
     assert re.search(r"PASS +3.00 s .* Away.*web-iscsi, longest of 2 runs", summary)
     assert re.search(r"PASS +4.00 s .* Away.*web-iscsi-3, longest of 2 runs", summary)
