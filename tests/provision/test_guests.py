@@ -81,3 +81,11 @@ def test_a_custom_disk_image_is_checked_against_the_driver_that_auto_selects(tmp
     monkeypatch.setattr("fenceline.machines.libvirt.kvm.kvm_usable", lambda image: (False, ""))
     with pytest.raises(ClusterError, match="only with --driver=libvirt"):
         ProvisionedCluster(web, EventLog(), tmp_path).up()
+
+
+def test_an_image_build_shows_its_progress_in_a_quiet_session(tmp_path):
+    lines = []
+    progress = Progress(lines.append, is_quiet=True)
+    progress("a step")
+    Guests(load_topology("web-iscsi"), (), progress, lambda report, *_: report("building") or fake_image(tmp_path))
+    assert lines and all(line.endswith("building") for line in lines)
