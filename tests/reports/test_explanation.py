@@ -124,6 +124,11 @@ def test_only_a_scenario_gets_a_pytest_command(tmp_path, origin):
     assert list(next_commands(saved(tmp_path, double_mount(), origin=origin))) == ["logs", "open"]
 
 
+def test_the_first_repetition_can_be_rerun(tmp_path):
+    run = saved(tmp_path, double_mount(), origin="a.feature::test_x[1]", repeated=True)
+    assert next_commands(run)["rerun"].endswith("--fenceline-repeat=2")
+
+
 def test_a_guest_cannot_move_the_cursor(tmp_path):
     log = decide(double_mount(), 11, "fencing.withheld", target=A, why="\x1b[2J{0.__class__}")
     assert "\x1b" not in failure_text(saved(tmp_path, log))

@@ -113,12 +113,13 @@ class GateChecker:
         result = yield
         for (test, gate), times in sorted(self._times.items()):
             verdict, text = gate.check(times, self._unmeasured[test, gate])
-            self._lines.append(f"{test}: {text}")
+            if verdict is Verdict.PASS:  # pytest reports the others as failures
+                self._lines.append(f"{test}: {text}")
             _report(session.config, f"{test} p{gate.percent} at most {gate.limit_s:g} s", verdict, text)
         return result
 
     def pytest_terminal_summary(self, terminalreporter: pytest.TerminalReporter) -> None:
-        """Print the result of each gate."""
+        """Print the result of each gate that was met."""
         if self._lines:
             terminalreporter.section("percentile gates")
             terminalreporter.write_line("\n".join(self._lines))

@@ -23,7 +23,8 @@ def pytest_options(facts: dict[str, Any]) -> list[str]:
     ]
     # A repeated test has the repetition's number at the end of its id: test_x[2] or test_x[web-2].
     if re.search(rf"[\[-]{repetition}\]$", facts.get("origin", "")):
-        options.append(f"--fenceline-repeat={repetition}")
+        count = max(repetition, 2) if facts.get("repeated") else repetition  # a single run's id has no number
+        options.append(f"--fenceline-repeat={count}")
     if "time_scale" in facts:
         options.append(f"--fenceline-time-scale={facts['time_scale']:g}")
     if "point_ns" in facts:  # the moment that this run chose for a step "at every moment between ..."
