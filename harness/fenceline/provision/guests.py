@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable, Collection, Iterator, Sequence
 
 from fenceline.core.errors import ClusterError
-from fenceline.core.progress import Progress
+from fenceline.core.progress import LineWriter, Progress
 from fenceline.daemons.tables import has_database
 from fenceline.machines.image.guest_image import GuestImage, ensure_image
 from fenceline.machines.image.rootfs import deb_files
@@ -44,7 +44,7 @@ class Guests:
         topology: Topology,
         debs: tuple[str, ...],
         progress: Progress,
-        ensure: Callable[[Progress, Guest, Collection[str] | None], GuestImage] = ensure_image,
+        ensure: Callable[[LineWriter, Guest, Collection[str] | None], GuestImage] = ensure_image,
     ) -> None:
         overrides, groups = Guest(debs=debs), topology.package_groups
         guests = {node: overrides.merged_over(topology.guest_of(node)) for node in topology.nodes}

@@ -161,6 +161,7 @@ def _service_lanes(run: RunRecord) -> Iterator[tuple[str, str, Iterable[Bar]]]:
     requests = [event for event in run.history.events if event.kind in ("reply", "append")]
     holders = {service: holders_of(run, service) for service in _services_worst_first(run)}
     periods = (held for by_lane in holders.values() for lane in by_lane.values() for held in lane)
+    colours: dict[tuple[str, ...], Colours]
     colours = dict(zip(dict.fromkeys(held.nodes for held in periods if len(held.nodes) == 1), cycle(_HOLDERS)))
     for service, by_lane in holders.items():
         settings = run.history.topology.services[service]
