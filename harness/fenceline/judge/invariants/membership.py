@@ -29,7 +29,7 @@ from fenceline.judge.timeline.intervals import Edge, IntervalSet, Span, to_ns
 from fenceline.judge.timeline.membership import Loss, member_losses
 from fenceline.model.impact import Impact
 from fenceline.model.survivability import connected_partitions
-from fenceline.model.verdict import CheckResult, ExemptionUse, Verdict
+from fenceline.model.verdict import CheckResult, ExemptionUse, Harm, Verdict
 
 #: The number of rounds (token loss plus consensus) that one cause may trigger: the others see a node leave, that node
 #: sees itself alone, they merge, and one of these rounds fails and is repeated.
@@ -40,6 +40,7 @@ _MIN_BURST_LENGTH = 3
 
 @invariant(
     "membership settles",
+    harm=Harm.NO_RECOVERY,
     order=200,
     step_text="the membership settled",
     needs=("quorum",),

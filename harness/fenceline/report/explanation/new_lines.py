@@ -16,7 +16,7 @@ from fenceline.report.run_record import RunRecord
 #: Words that give a reason. Most are from strerror(3).
 _REASON = re.compile(
     r"no such|not found|does ?n.t exist|is missing|denied|not permitted|no space|in use|read-only|out of memory"
-    r"|too many|invalid|unknown (?:dire|opti|vari|para|file|keyw)|unrecogni[sz]ed|syntax|pars(?:e|ing) |mismatch"
+    r"|too many|invalid|unknown (?:dire|opti|vari|para|file|keyw)|unrecogni[sz]ed|syntax|pars(?:e|ing) |\bmismatch"
     r"|expired|corrupt|wrong|\bbad |is busy|not executable|authenticat|(?-i:[a-z]Error\b)|couldn't find|cannot assign"
     r"|already been removed|insufficient",
     re.IGNORECASE,
@@ -65,6 +65,6 @@ class NewLines:
         if self._format.routine and re.search(self._format.routine, f"{line.source}: {text}"):
             return 0
         is_from, is_about = (any(term.lower() in part.lower() for term in terms) for part in (line.source, text))
-        complains = line.data["level"] == "error" or bool(_COMPLAINT.search(text))
+        complains = line.data["level"] == "error" or bool(_COMPLAINT.search(text.replace("error output", "")))
         alarm = 4 * bool(_REASON.search(text)) + 2 * complains + ((is_from or is_about) and bool(_WAIT.search(text)))
         return alarm and alarm + 2 * is_from + is_about

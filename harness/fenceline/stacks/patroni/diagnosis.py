@@ -23,7 +23,7 @@ _REFUSALS = (
         "Patroni promoted no replica, because of their lag",
         ("maximum_lag_on_failover",),
     ),
-    ("not allowed to promote", "Patroni was not allowed to promote a replica", ("nofailover",)),
+    ("not allowed to promote", "Patroni was not allowed to promote a replica", (".*nofailover",)),
     ("[Ww]atchdog.*(?:not usable|not be activated)", "no replica had a usable watchdog", ("mode", "device")),
     ("My timeline .* is behind", "Patroni promoted no replica, because of their timeline", ("check_timeline",)),
     ("pre_promote script .* exited with [^0]", "the pre_promote script cancelled the promotion", ("pre_promote",)),
@@ -35,7 +35,8 @@ class PatroniDiagnosis(Diagnosis):
     """See ``Diagnosis``."""
 
     def _settings(self, *keys: str, node: str | None = None) -> str:
-        return self.failure.settings.quote(_SOURCES, *keys, node=node)
+        # The section "bootstrap" has only the first values of the dynamic configuration.
+        return self.failure.settings.quote(_SOURCES, *keys, node=node, section="^(?!bootstrap)")
 
     def waits(self) -> Iterator[Wait]:
         failure, owner = self.failure, self.failure.old_owner

@@ -9,6 +9,7 @@ from fenceline.judge.timeline.intervals import Span
 from fenceline.model.event import Event
 from fenceline.report.explanation.diagnosis import Cause, Diagnosis, Wait
 from fenceline.report.explanation.failure import cited
+from fenceline.report.merged_log import filled
 
 
 class DrbdDiagnosis(Diagnosis):
@@ -61,6 +62,13 @@ class DrbdDiagnosis(Diagnosis):
             secret = "DRBD's `shared-secret` on both nodes" if "Authentication" in line.data["line"] else ""
             settings = secret or failure.settings.difference("/drbd", "protocol", r"after-sb-\w+")
             yield Cause(f"DRBD refused its peer{cited(line)}", settings)
+        for event in self._events("drbd.helper") if failure.logged("placed constraint") else ():
+            if event.data.get("helper") == "after-resync-target" and event.data.get("status"):
+                text = filled(
+                    "DRBD's fencing constraint stayed, because the handler that removes it returned {status} on {node}",
+                    event,
+                )
+                yield Cause(text, self._settings("after-resync-target"))
         for event in self._events("drbd.disk")[-1:]:
             if str(event.data.get("replication")).startswith("Sync"):
                 yield Cause("DRBD was still resynchronizing", self._settings("resync-rate", "c-max-rate"))

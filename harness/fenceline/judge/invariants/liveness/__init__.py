@@ -14,11 +14,12 @@ from fenceline.judge.exemptions.downtime import budget_s, counted_downtime
 from fenceline.judge.exemptions.scenario import split_expected
 from fenceline.judge.invariants.liveness.unexplained import judge_each_node, judge_unexplained_outages
 from fenceline.judge.registry import invariant
-from fenceline.judge.timeline.events import View
+from fenceline.judge.timeline.events import ConsideredFenced, View
 from fenceline.judge.timeline.fencings import fencing_outcome
 from fenceline.judge.timeline.history import History
 from fenceline.judge.timeline.incidents import incidents, incidents_of
 from fenceline.judge.timeline.intervals import Span
+from fenceline.judge.timeline.node_states import OFF
 from fenceline.judge.timeline.outages import ownership_outages, service_outages
 from fenceline.judge.timeline.requests import availability_requests
 from fenceline.judge.timeline.resources import ownership_keys, serves_clients
@@ -124,6 +125,9 @@ def _obstacle(history: History, incident: Incident, counted: list[Span]) -> tupl
         return "+no-quorum", "; no running member had quorum, which the active faults do not explain"
     is_fenced, refused = fencing_outcome(history, node, span)
     was_lost = any(view.quorate and node not in view.members for view in views)
+    # SBD's poison pill has no effect to observe on a node that is off.
+    claims = (claim for claim in history.of(ConsideredFenced, during=span) if claim.target == node)
+    is_fenced = is_fenced or any(history.power_at(node, claim.t_ns) == OFF for claim in claims)
     if was_lost and not is_fenced:
         return "+not-fenced", f"; its owner {node} was lost and never fenced{refused}"
     return "", ""

@@ -76,7 +76,13 @@ class Fencings:
             return Cause(f"{text}, which it delayed by {delay} s on purpose", self._delays(cib, target))
         if fault := self._device_fault(target):
             return Cause(f"{text} after {fault}", self._device_settings(cib, target, "timeout="))
-        return Cause(text, listed(self._sbd_waits(cib), self._device_settings(cib, target, "delay|wait")))
+        return Cause(
+            text,
+            listed(
+                self._sbd_waits(cib),
+                self._device_settings(cib, target, "delay|wait" if delays else "^(?!pcmk_).*(?:delay|wait)"),
+            ),
+        )
 
     def _delays(self, cib: Cib, *targets: str) -> str:
         """Return a phrase with the settings that delay the fencing of ``targets``, or ""."""
