@@ -10,8 +10,7 @@ from typing import Any
 
 from fenceline.core.errors import FencelineError
 from fenceline.core.paths import create_file
-from fenceline.model.node_logs import LIVE, SETTINGS_FILE
-from fenceline.observe.node_logs import CLUSTER_FOLDER
+from fenceline.model.node_logs import CLUSTER_FOLDER, LIVE, SETTINGS_FILE
 
 _DUMP_TIMEOUT_S, _MAX_DUMP_ATTEMPTS = 3, 3
 #: Prints the lines of the configuration files, without comments. An explanation quotes them, because a scenario or a

@@ -19,6 +19,8 @@ from fenceline.model.run_folder import MAX_EVENT_LOG_BYTES, run_file
 
 #: The file to which lines are written during a run, and the file that replaces it at the end.
 OPEN_FILE, FILE = "logs.jsonl", "logs.jsonl.gz"
+#: The subfolder of a run folder for the cluster's own files, such as the CIB and the scheduler's inputs.
+CLUSTER_FOLDER = "cluster"
 #: The file in logs/NODE with the lines of that node's configuration, each as "PATH:TEXT".
 SETTINGS_FILE = "settings.txt"
 #: The PATH of a setting that the running software reported.

@@ -16,11 +16,9 @@ from fenceline.core.clock import SECOND
 from fenceline.core.paths import create_file, replace_file
 from fenceline.model.event import DECISION_SOURCE, Event
 from fenceline.model.log_format import KERNEL_LOG, LogFormat
-from fenceline.model.node_logs import FILE, OPEN_FILE
+from fenceline.model.node_logs import CLUSTER_FOLDER, FILE, OPEN_FILE
 from fenceline.observe.log import EventLog
 
-#: The subfolder of a run folder for the cluster's own files, such as the CIB and the scheduler's inputs.
-CLUSTER_FOLDER = "cluster"
 _MAX_FILES_BYTES = 64 * 2**20
 _MAX_LINE_LENGTH = 1000
 _DAY_S = 86_400

@@ -37,7 +37,7 @@ class Wait:
 
 def listed(*phrases: object) -> str:
     """Join those ``phrases`` that are neither empty nor None, for ``Cause.settings``."""
-    return " and ".join(dict.fromkeys(str(phrase) for phrase in phrases if phrase))
+    return ", and ".join(dict.fromkeys(str(phrase) for phrase in phrases if phrase))
 
 
 class Diagnosis:

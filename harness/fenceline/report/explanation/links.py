@@ -217,7 +217,7 @@ def _fencings(run: RunRecord, span: Span, decisions: list[Event], events: list[E
             yield _logged(event, ACTION, weight, text + (", but {target} was not powered off" if stayed_on else ""))
     losses = [link for link in _membership(run, span, decisions) if link.weight is Weight.ESSENTIAL]
     can_fence = not run.history.topology.stack.runs_everywhere
-    if can_fence and losses and not (attempts or fenced):
+    if can_fence and losses and run.decisions and not (attempts or fenced):
         decided_ns = [event.t_ns for event in decisions if event.kind == "fencing.decided"][:1]
         yield _no_fencing(run, max([*decided_ns, *(loss.t_ns for loss in losses)]))
 

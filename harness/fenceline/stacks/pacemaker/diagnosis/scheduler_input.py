@@ -9,8 +9,8 @@ from collections import Counter
 from collections.abc import Iterator
 from xml.etree import ElementTree as ET
 
+from fenceline.model.node_logs import CLUSTER_FOLDER
 from fenceline.model.run_folder import read_run_file
-from fenceline.observe.node_logs import CLUSTER_FOLDER
 from fenceline.report.explanation.failure import shortened
 from fenceline.report.run_record import RunRecord
 
