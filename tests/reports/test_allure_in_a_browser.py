@@ -82,11 +82,16 @@ def check_allure_3(page, report: Path) -> None:
 
 
 def test_our_report_and_its_history_tab(page, results):
-    check_allure_3(page, results.parent / "allure.html")
+    # A busy browser may pause between Allure's program and its data. This script makes it do so.
+    program, data = (results.parent / "allure.html").read_text().split("<script async>")
+    pause = """<script>document.write('<script src="pause.js"></' + 'script>')</script>"""  # cannot be preloaded
+    (results.parent / "paused.html").write_text(f"{program}{pause}<script async>{data}")
+    page.route("**/pause.js", lambda route: (page.wait_for_timeout(1500), route.abort()))
+    check_allure_3(page, results.parent / "paused.html")
     link = page.locator('a[href="history.html"]').bounding_box()
     assert link["y"] + link["height"] <= page.locator("#app").bounding_box()["y"]
     page.get_by_text(REGRESSED.title).click()
-    page.get_by_text("History", exact=True).click()
+    page.get_by_text("History").first.click()
     earlier = page.get_by_test_id("test-result-history-item").last.inner_text()
     assert duration(downtime_s(REGRESSED, REGRESSION_NIGHT - 1)) in earlier
 

@@ -31,6 +31,9 @@ _TREND_LINK = (
     'font: bold 13px/28px sans-serif; text-align: center">Open the trend of failover times</a>'
     "<style>#app, #app > * {{ height: calc(100vh - 28px) !important; min-height: 0 !important }}</style>"
 )
+#: Allure's program comes before its data in the page, and waits for the data only if this variable exists. Without it,
+#: the page stays empty whenever the browser pauses between the two.
+_AWAIT_DATA = "<script>window.allureReportData = {}</script>"
 RESULTS = "allure-results"  # the conventional name of pytest's --alluredir
 
 
@@ -91,7 +94,7 @@ def allure_html(results: Path, target: Path, trend: Path | None = None) -> Path:
         page = Path(scratch) / "report" / "index.html"
         if not page.is_file():
             raise NoAllure(f"no Allure report: allure {VERSION} reported success, but wrote no index.html")
-        text = _ANALYTICS.sub("", page.read_text())
+        text = _ANALYTICS.sub("", page.read_text()).replace("</head>", f"{_AWAIT_DATA}</head>", 1)
         if trend is not None:
             link = _TREND_LINK.format(quote(os.path.relpath(trend, target.parent)))
             text = re.sub("<body[^>]*>", lambda body: body[0] + link, text, count=1)
