@@ -175,7 +175,7 @@ def _merged(runs: list[Result], row: Row | None) -> Result:
 def _as_step(run: Result, downtime: Duration | None) -> Result:
     parameters = (item for item in run.get("parameters", ()) if item["name"] in (REPETITION, POINT, "seed"))
     title = ", ".join(f"{item['name']} {item['value']}" for item in parameters)
-    kept = {key: run[key] for key in ("status", "statusDetails", "steps", "attachments") if key in run}
+    kept: Result = {key: run[key] for key in ("status", "statusDetails", "steps", "attachments") if key in run}
     return {"name": f"{title}: {downtime_text(downtime)}", **kept, **timing(run["start"], downtime)}
 
 
