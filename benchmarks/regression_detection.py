@@ -35,7 +35,7 @@ def noises() -> Iterator[tuple[str, Noise]]:
         seconds = [sample[0] for sample in samples]
         spread = f"{len(seconds)} runs, {fmean(seconds):.2f} s ± {100 * stdev(seconds) / fmean(seconds):.1f} %"
         yield f"{name}: {spread}", lambda rng, count, samples=samples: rng.choices(samples, k=count)
-    for percent in (3, 5, 10, 20):
+    for percent in (5, 10):
         yield (
             f"Synthetic: normal, ± {percent} %",
             lambda rng, count, percent=percent: [(rng.gauss(10, percent / 10), 0.02) for _ in range(count)],
@@ -89,7 +89,7 @@ def record(folder: Path) -> None:
 
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("--trials", type=int, default=300)
+    parser.add_argument("--trials", type=int, default=100)
     parser.add_argument("--seed", type=int, default=1)
     parser.add_argument("--record", type=Path, metavar="RUNS")
     args = parser.parse_args()
@@ -99,7 +99,7 @@ def main() -> None:
     print("| Noise | Runs a night | Found, with a recorded change | Found, without | False flags | Months with one |")
     print("|---|---|---|---|---|---|")
     for name, noise in noises():
-        for repeats in (1, 5):
+        for repeats in (1, 5) if name.startswith("Synthetic") else (1, 5, 20):
             cells = (f"{100 * share:.1f} %" for share in rates(noise, repeats, args.trials, args.seed))
             print(f"| {name if repeats == 1 else ''} | {repeats} | {' | '.join(cells)} |", flush=True)
 

@@ -73,6 +73,12 @@ def test_one_earlier_build_is_enough_with_repeats():
     assert row.title == "Power-off (web, longest of 5 runs)" and row.cells["Downtime"] == "19.60 s"
 
 
+def test_repeats_in_one_quiet_first_night_prove_nothing():
+    levels = (9.0, 10.4, 9.9, 10.8)
+    runs = [figures(night, level + repeat / 100) for night, level in enumerate(levels) for repeat in range(5)]
+    assert not overview(runs).regressions
+
+
 def test_a_regression_names_its_phase_and_a_change_from_a_build_that_measured_nothing():
     runs = nightly([*USUAL, None, 19.4], [6])
     assert str(overview(runs).rows[0].regression) == (

@@ -32,7 +32,8 @@ CONFIRMING_BUILDS = 3
 _RECOVERED_BUILDS = 5
 #: The most builds on either side of a test.
 _WINDOW = 20
-#: The runs of one build share their host's load. From this many earlier builds on, a build counts as one sample.
+#: The runs of one build share their host's load, so a build counts as one sample. Each run counts only for a recorded
+#: change that follows fewer builds than this.
 _ENOUGH_BUILDS = 4
 #: An earlier build that took this many times as long as the slow ones is an outlier, whose variance would hide them.
 _OUTLIER_FACTOR = 1.5
@@ -149,7 +150,7 @@ def _p_slower(before: list[_Sample], after: list[_Sample]) -> float:
     usual = [sample for sample in before if sample.mean_s <= limit_s]
 
     def values(samples: list[_Sample]) -> list[float]:
-        if len(usual) >= _ENOUGH_BUILDS:
+        if len(usual) >= _ENOUGH_BUILDS or not after[0].changes:
             return [sample.mean_s for sample in samples]
         return [run.downtime_s for run in _runs(samples)]
 

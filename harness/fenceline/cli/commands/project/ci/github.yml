@@ -95,6 +95,7 @@ jobs:
         if: always()
         run: fenceline trend --markdown >> "$GITHUB_STEP_SUMMARY"
       - name: Fail if a failover became slower
+        if: env.NIGHTLY == 'true'  # a single run is too noisy
         run: fenceline trend --fail-on-regression
       - name: Write the Allure report and the trend of failover times
         if: always()

@@ -53,11 +53,10 @@ features:
     - if: $CI_PIPELINE_SOURCE != "schedule"
   script:
     - pytest --fenceline-driver=uml --junitxml=junit.xml --alluredir=allure-results
-    - &fail-if-slower |
+    - &accept-regressions |
       if [ "$ACCEPT_REGRESSIONS" = true ]; then
         fenceline trend --accept
       fi
-      fenceline trend --fail-on-regression
 
 # Create a nightly schedule under Build > Pipeline schedules > New schedule. "New pipeline" runs all jobs now.
 nightly:
@@ -67,7 +66,8 @@ nightly:
     - if: $CI_PIPELINE_SOURCE == "web"
   script:
     - pytest --fenceline-driver=uml --fenceline-repeat=5 --fenceline-seed="$CI_PIPELINE_IID" --junitxml=junit.xml --alluredir=allure-results
-    - *fail-if-slower
+    - *accept-regressions
+    - fenceline trend --fail-on-regression
 
 chaos:
   extends: .fenceline
