@@ -89,3 +89,10 @@ def test_an_image_build_shows_its_progress_in_a_quiet_session(tmp_path):
     progress("a step")
     Guests(load_topology("web-iscsi"), (), progress, lambda report, *_: report("building") or fake_image(tmp_path))
     assert lines and all(line.endswith("building") for line in lines)
+
+
+def test_the_versions_include_the_packages_that_a_topology_adds(tmp_path):
+    image = fake_image(tmp_path)
+    image.packages.write_text("patroni=3\nhaproxy=2\nless=1\n")
+    guests = Guests(load_topology("pgsql-patroni"), (), Progress(lambda line: None), lambda *_: image)
+    assert guests.versions("uml").keys() & {"patroni", "haproxy", "less"} == {"patroni", "haproxy"}

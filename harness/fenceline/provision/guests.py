@@ -27,6 +27,12 @@ FAILOVER_PACKAGES = (
     "nfs-kernel-server",
     "nginx-light",
     "mariadb-server",
+    "galera-4",
+    "haproxy",
+    "sbd",
+    "corosync-qdevice",
+    "booth",
+    "dlm-controld",
 )
 
 
@@ -56,8 +62,9 @@ class Guests:
             node: ensure(progress.notice, overrides.merged_over(topology.upgraded_guest_of(node)), groups)
             for node in (topology.nodes if topology.upgrade else ())
         }
-        self._deb_packages = sorted(
+        self._added_packages = sorted(
             {path.name.partition("_")[0] for guest in guests.values() for path in deb_files(guest)}
+            | {package.partition("=")[0] for guest in guests.values() for package in guest.packages}
         )
 
     def check(self, topology: Topology, driver: str) -> None:
@@ -99,7 +106,7 @@ class Guests:
 
     def versions(self, driver: str) -> dict[str, str]:
         """Return the versions that machines of ``driver`` run: image, kernel, and the packages that affect failover."""
-        wanted = tuple(dict.fromkeys((*FAILOVER_PACKAGES, *self._deb_packages)))
+        wanted = tuple(dict.fromkeys((*FAILOVER_PACKAGES, *self._added_packages)))
         return merge_versions([versions_in(image, driver, wanted) for image in dict.fromkeys(self.images.values())])
 
 
