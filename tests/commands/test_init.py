@@ -284,6 +284,7 @@ def test_jenkins(new_project):
     text = (new_project("--ci", "jenkins") / "Jenkinsfile").read_text()
     assert text.count("{") == text.count("}") and text.count("(") == text.count(")")
     assert set(host_packages()) <= set(text.split("install -y")[1].split("'")[0].split())
+    assert "}" not in text.partition("chaos nightly")[0].rpartition("catchError {")[2], "a finding skips --accept"
     # Jenkins keeps the workspace between builds.
     assert text.index("rm -rf junit.xml allure-results reports/runs") < text.index("bin/pytest")
     assert text.index('cp -r "$HISTORY/."') < text.index("bin/pytest") < text.index("cp reports/history.sqlite")
