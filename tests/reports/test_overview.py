@@ -1,6 +1,7 @@
 """Tests of the history's table, its builds and its regressions."""
 
 import json
+import os
 import shutil
 from dataclasses import replace
 
@@ -9,8 +10,10 @@ import pytest
 from benchmarks import regression_detection
 from fenceline.cli import main
 from fenceline.core.build import begin_session, build_facts
+from fenceline.core.lock import mark_in_use
 from fenceline.report import history
 from fenceline.report.changes import flat_settings, topology_changes
+from fenceline.report.compare import compare
 from fenceline.report.history import Figures, IncidentFigures, RunKind, Series
 from fenceline.report.history_page import history_page
 from fenceline.report.overview import overview
@@ -56,6 +59,7 @@ def nightly(values, updates=(), **more):
         pytest.param([*USUAL, 19.4, 90], [6], 6, id="slower still"),
         pytest.param([*USUAL, 90, *USUAL, 19.4], [12], 12, id="earlier outlier"),
         pytest.param([*[19.4] * 9, *USUAL, 19.4], [10, 15], 15, id="improvement undone"),
+        pytest.param([19.4] * 9 + USUAL + [19.4] * 3, [], 15, id="unrecorded improvement undone"),
         pytest.param(USUAL * 4 + [19.4] * 20 + USUAL + [19.4] * 3, [21, 41, 46], 46, id="again"),
         pytest.param([4, 8, 4, 4, 8, 4, 8, 4, 8, 8, 8], [9], None, id="bimodal"),
         pytest.param([0, 0, 0, 2], [4], 4, id="from zero"),
@@ -134,6 +138,7 @@ def test_a_scenario_that_stopped_running_is_named_and_fails_no_build():
     table = overview([*nightly([*USUAL, 19.4], [6]), figures(7, 3, series=replace(SERIES, scenario="Other"))])
     assert "1 more did not run" in table.sentence and "last ran" in table.rows[1].title
     assert table.rows[1].regression and not table.regressions
+    assert "of which 1 had not passed or had become slower" in table.sentence
 
 
 def test_chosen_runs_are_compared_with_those_before_them():
@@ -193,6 +198,66 @@ def test_the_command_fails_until_the_regressions_are_accepted(tmp_path, capsys, 
     with history.opened(tmp_path / history.NAME) as db:
         db.execute("UPDATE settings SET settings = '[]'")
     assert main(command) == 2 and "not a usable history" in capsys.readouterr().err
+
+
+def edit(path, **values):
+    path.write_text(json.dumps(json.loads(path.read_text()) | values))
+
+
+@pytest.mark.parametrize(("is_over", "text"), [(True, "is 103 % (31.00 s of 30 s)"), (False, "did not return")])
+def test_a_regression_does_not_hide_a_service_that_is_worse_off(is_over, text):
+    runs = nightly([31] * 4, [4], settings={"services.mail.failover_budget": "10s"})
+    web = IncidentFigures("web", Duration(31, is_over), 0.02, ())
+    mails = (web._replace(service="mail", time=Duration(seconds)) for seconds in (1, 1, 1, 2))
+    table = overview([replace(run, incidents=(mail, web)) for run, mail in zip(runs, mails, strict=True)])
+    assert text in table.sentence and "service mail, web was down" in table.regressions[0].title
+
+
+def test_the_phase_is_named_if_only_some_runs_became_slower():
+    runs = [figures(night, seconds) for night in range(9) for seconds in (10, 10, 10 if night < 6 else 40)]
+    assert overview(runs).rows[0].regression.phase == ("fence", 9, 18)
+
+
+@pytest.mark.parametrize(
+    ("files", "builds", "places"),
+    [("ab", "11", ["a, web", "b, web"]), ("aba", "123", ["a, web", "b, web"]), ("aabb", "1234", ["web"])],
+    ids=["same build", "in turns", "moved"],
+)
+def test_namesakes_are_separate_but_a_moved_scenario_is_not(tmp_path, files, builds, places):
+    for number, (file, build) in enumerate(zip(files, builds, strict=True), 1):
+        edit(make_run(tmp_path / "new", number, origin=f"{file}::test") / "run.json", build=build)
+    runs = history.load(tmp_path / "new")
+    assert [row.where for row in overview(runs).rows] == places
+    assert len(compare(make_runs(tmp_path / "old", [4], origin="a::test"), runs)) == 1
+
+
+def test_a_killed_run_is_broken_but_a_running_one_is_not(tmp_path):
+    make_run(tmp_path, 1)
+    folder = make_run(tmp_path, 2, origin="x.feature::test")
+    (folder / "verdict.json").unlink()
+    fd = mark_in_use(folder)
+    assert [run.verdict for run in history.load(tmp_path)] == ["PASS"]
+    os.close(fd)
+    assert overview(history.load(tmp_path)).sentence == "1 of 1 scenario did not pass."
+
+
+@pytest.mark.parametrize(
+    ("verdict", "faults", "owner", "counts"),
+    [("BROKEN", [], None, False), ("BROKEN", ["x"], None, True), ("BROKEN", [], "a", True), ("FAIL", [], None, True)],
+)
+def test_a_cluster_that_never_came_up_has_no_failover_time(tmp_path, verdict, faults, owner, counts):
+    path = make_run(tmp_path, 1, 130, verdict, end_ns=None) / "verdict.json"
+    edit(path, incidents=[json.loads(path.read_text())["incidents"][0] | {"faults": faults, "owner_before": owner}])
+    assert bool(history.load(tmp_path)[0].failover) is counts
+
+
+def test_a_repeated_ci_job_shows_its_own_build(tmp_path, monkeypatch, capsys):
+    for number, (build, verdict) in enumerate([("7", "PASS"), ("8", "PASS"), ("7", "FAIL")], 1):
+        edit(make_run(tmp_path / "runs", number, verdict=verdict) / "run.json", build=build)
+    monkeypatch.setenv("GITHUB_RUN_ID", "7")
+    monkeypatch.setenv("GITHUB_RUN_NUMBER", "7")
+    main(["trend", "--runs-dir", str(tmp_path / "runs")])
+    assert "did not pass" in capsys.readouterr().out
 
 
 def test_the_t_test_gives_the_value_for_students_sleep_data():

@@ -216,3 +216,7 @@ def test_reads_writes_and_degraded_periods_are_detail_of_the_one_figure():
         assert "db was down for 19.00 s" in text and "reads 0.00 s, writes 19.00 s" in text
         assert "90 % of the requests failed for 10.00 s" in text
     assert downtime_text(judgement).endswith("db: data loss 3 writes in 0.50 s")
+
+
+def test_a_run_whose_service_is_down_has_not_settled():
+    assert not closing_text(Judgement(Verdict.FAIL, (), (Incident("web", 0, None, 2.0, 0.1),), {"settled_s": 0.0}))

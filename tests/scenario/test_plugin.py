@@ -488,10 +488,19 @@ def test_the_summary_keeps_the_rows_of_an_outline_apart(tmp_path, workers):
     assert "1 scenario passed" in summary and " 0 %" in summary and "Away" not in summary
 
 
-@pytest.mark.xfail(strict=True, raises=AssertionError, reason="the history knows a scenario only by its title")
 def test_two_features_may_have_a_scenario_of_the_same_name(tmp_path):
     summary = session(tmp_path, AWAY, AWAY, options=("-k", "Once")).output.partition("failover times")[2]
     assert "2 scenarios passed" in summary
+
+
+@pytest.mark.xfail(strict=True, raises=AssertionError, reason="pytest.skip() in a step is judged as a harness error")
+def test_the_table_agrees_with_pytest_about_a_step_that_skips(tmp_path):
+    conftest = CONFTEST + '@when("it skips")\ndef skips(): pytest.skip("not here")\n'
+    feature = (
+        'Feature: F\n Scenario: S\n  Given the topology "web-iscsi" is up and "web" is answering\n  When it skips\n'
+    )
+    result = session(tmp_path, feature, conftest=conftest)
+    assert (result.code == 0) == ("did not pass" not in result.output), result.output
 
 
 def test_the_summary_counts_what_its_table_lacks(run):

@@ -27,3 +27,16 @@ def mark_in_use(folder: Path) -> int:
     with contextlib.suppress(OSError):  # on a file system without locks, nothing expires
         fcntl.flock(fd, fcntl.LOCK_SH | fcntl.LOCK_NB)
     return fd
+
+
+def is_in_use(folder: Path) -> bool:
+    """Return whether a process has called ``mark_in_use`` for ``folder``, and still holds the lock.
+
+    Raises:
+        OSError: If the folder cannot be opened, or its file system has no locks.
+    """
+    fd = os.open(folder, os.O_RDONLY | os.O_DIRECTORY)
+    try:
+        return not try_lock(fd)
+    finally:
+        os.close(fd)

@@ -22,6 +22,7 @@ from allure_commons.types import LabelType
 from allure_commons.utils import md5
 
 from fenceline.core.paths import replace_file
+from fenceline.model.verdict import Verdict
 from fenceline.report.allure_metadata import SLOWER_TAG, write_downtimes
 from fenceline.report.history import Figures
 from fenceline.report.overview import Row, overview, seconds_text
@@ -141,7 +142,7 @@ def _row_of(runs: list[Result], rows: Sequence[Row]) -> Row | None:
     """Return the row of ``runs``. It is None if a run that passed is not recorded, as that may be the longest."""
     folders = set(map(str, run_folders(runs)))
     own = [row for row in rows if any(run.folder in folders for run in row.latest.runs)]
-    recorded = {run.folder for row in own for run in row.latest.runs}
+    recorded = {run.folder for row in own for run in row.latest.runs if run.verdict != Verdict.BROKEN}
     passed = (run for run in runs if run.get("status") == Status.PASSED)
     if not all(recorded & set(map(str, run_folders([run]))) for run in passed):
         return None

@@ -71,6 +71,13 @@ def builds_of(runs: Sequence[Figures]) -> dict[str, Build]:
     return builds
 
 
+def up_to_build(runs: Sequence[Figures], build: str) -> list[Figures]:
+    """Return the runs of the build with the id ``build`` and of earlier ones, or none if that build has no run."""
+    builds = builds_of(runs)
+    last = next((builds[run.folder] for run in runs if run.build == build), None)
+    return [run for run in runs if last and builds[run.folder] <= last]
+
+
 def _is_pause(earlier: str, later: str) -> bool:
     try:
         return (datetime.fromisoformat(later) - datetime.fromisoformat(earlier)).total_seconds() >= _PAUSE_S

@@ -21,7 +21,7 @@ from dataclasses import dataclass, replace
 from statistics import median
 
 from fenceline.report.changes import software_changes
-from fenceline.report.history import Figures, Series, by_series, failover_times
+from fenceline.report.history import Figures, Series, by_series, failover_times, separate_namesakes
 from fenceline.report.stats import (
     Distribution,
     cliffs_delta,
@@ -94,6 +94,9 @@ def compare(
         effect: The smallest Cliff's delta that counts as a change.
         any_host: Whether to compare runs from different hosts.
     """
+    before = list(before)
+    both = separate_namesakes([*before, *after])  # one set may have only one of two namesakes
+    before, after = both[: len(before)], both[len(before) :]
     old, new = _runs_with_newest_software(before, any_host), _runs_with_newest_software(after, any_host)
     comparisons = []
     for series in old:
@@ -165,10 +168,10 @@ def _compare_scenario(
         outcome = "faster"
     else:
         return replace(comparison, p_slower=p_slower, outcome="same")
-    return replace(comparison, p_slower=p_slower, outcome=outcome, phases=changed_phases(old_runs, new_runs, error_s))
+    return replace(comparison, p_slower=p_slower, outcome=outcome, phases=_changed_phases(old_runs, new_runs, error_s))
 
 
-def changed_phases(
+def _changed_phases(
     old_runs: list[Figures], new_runs: list[Figures], error_s: float
 ) -> tuple[tuple[str, float, float], ...]:
     """Return the phases whose median changed by more than ``error_s``. A missing phase counts as zero seconds."""

@@ -13,7 +13,7 @@ import os
 import re
 import sqlite3
 from collections import defaultdict
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from contextlib import closing, contextmanager, suppress
 from dataclasses import dataclass, field, replace
 from enum import StrEnum
@@ -24,6 +24,7 @@ from typing import Any, NamedTuple
 import yaml
 
 from fenceline.core.aliases import TOPOLOGY_KEYS, with_former_keys
+from fenceline.core.lock import is_in_use
 from fenceline.core.paths import database_file
 from fenceline.model.documents import parse_json, parse_yaml
 from fenceline.model.run_folder import (
@@ -67,6 +68,7 @@ class Series:
     """A group of comparable runs. ``software`` is a short name for the kernel and package versions in the guests.
 
     With ``has_old_definition``, the figures are from before downtime included writes and degraded periods.
+    ``feature`` is the scenario's file, but only if another file has the same title: see ``separate_namesakes``.
     """
 
     topology: str
@@ -75,6 +77,12 @@ class Series:
     host: str = ""
     software: str = ""
     has_old_definition: bool = False
+    feature: str = ""
+
+    @property
+    def test(self) -> tuple[str, str, str]:
+        """What was run, wherever and with whichever software."""
+        return self.feature, self.scenario, self.topology
 
     @property
     def is_virtual(self) -> bool:
@@ -98,8 +106,9 @@ class Series:
 
     @property
     def where(self) -> str:
-        """The topology, the driver and the host, as text."""
-        where = ", ".join(filter(None, (self.topology, "virtual time" if self.is_virtual else self.driver, self.host)))
+        """The feature, the topology, the driver and the host, as text."""
+        driver = "virtual time" if self.is_virtual else self.driver
+        where = ", ".join(filter(None, (self.feature, self.topology, driver, self.host)))
         return where + (", old definition of downtime" if self.has_old_definition else "")
 
     def __str__(self) -> str:
@@ -132,7 +141,8 @@ class Figures:
     is the run's start time, and ``versions`` maps packages to versions. ``budget`` is the failover budget of that
     incident's service, in seconds, if it was recorded. ``incidents`` are sorted shortest first.
     ``build`` and ``build_number`` are from ``build_facts``, and ``settings`` from ``flat_settings``; older histories
-    lack them. ``is_accepted`` marks the first run of a regression that the user has accepted.
+    lack them. ``is_accepted`` marks the first run of a regression that the user has accepted. ``feature`` is the
+    file of the scenario, if it has one.
     """
 
     series: Series
@@ -153,6 +163,7 @@ class Figures:
     kind: RunKind = RunKind.SCENARIO
     settings: Mapping[str, str] = field(default_factory=dict)
     is_accepted: bool = False
+    feature: str = ""
 
     def of_service(self, service: str) -> Figures:
         """Return the figures of ``service`` alone."""
@@ -249,6 +260,7 @@ def record_run(db: sqlite3.Connection, folder: Path | str, build: Mapping[str, s
     """Add the run in ``folder``, replacing any record of it or of a copy. Return whether it was new.
 
     ``build`` overrides the ``build_facts`` of the run, which another host may have run for this build.
+    A scenario that was interrupted or killed is BROKEN. Without it, the rest of its build would look like a success.
 
     Raises:
         NoRunFolder: If the folder is not a finished run.
@@ -257,7 +269,10 @@ def record_run(db: sqlite3.Connection, folder: Path | str, build: Mapping[str, s
     try:
         info = read_run_facts(folder)
         info.update(build or {})
-        verdict = _checked_verdict(folder, info.get("verdict_sha256"))
+        if _was_abandoned(folder, info):
+            verdict = _broken("the run was interrupted or killed before it was judged")
+        else:
+            verdict = _checked_verdict(folder, info.get("verdict_sha256"))
         topology = read_run_file(folder, "topology.yaml")
         name, has_old_definition = original_name(folder), "incidents" not in verdict
         incidents = [
@@ -268,7 +283,7 @@ def record_run(db: sqlite3.Connection, folder: Path | str, build: Mapping[str, s
                 json.dumps([_timing(phase, "name") for phase in incident["phases"]], ensure_ascii=False),
             )
             for number, incident in enumerate(verdict["outages" if has_old_definition else "incidents"])
-            if not incident.get("healing")  # an incident during the final healing of the faults is not a failover
+            if _is_failover(incident, verdict["verdict"])
         ]
         timings = (incident[1:4] for incident in incidents)
         service, downtime_s, plus_minus = max(timings, key=lambda timing: timing[1], default=("", 0.0, 0.0))
@@ -314,6 +329,28 @@ def record_run(db: sqlite3.Connection, folder: Path | str, build: Mapping[str, s
     return not replaced
 
 
+def _feature_of(origin: str) -> str:
+    """Return the file in pytest's node id ``origin``, or "" for a run that a command started."""
+    return origin.partition("::")[0] if "::" in origin else ""
+
+
+def _was_abandoned(folder: Path, info: Mapping[str, Any]) -> bool:
+    """Only pytest's runs count: a campaign cancels episodes when its time is up, and ``up`` need not judge."""
+    if not _feature_of(info["origin"]) or "verdict_sha256" in info:  # an incomplete copy must not replace a record
+        return False
+    return not is_in_use(folder) and not (folder / "verdict.json").exists()
+
+
+def _broken(reason: str) -> dict[str, Any]:
+    return {"verdict": Verdict.BROKEN, "reason": reason, "incidents": [], "figures": {"seconds": 0}}
+
+
+def _is_failover(incident: dict[str, Any], verdict: str) -> bool:
+    """The final healing of the faults is no failover, and neither is the wait for a cluster that never came up."""
+    never_ran = incident.get("faults") == [] and incident.get("owner_before") is None and incident["end_ns"] is None
+    return not incident.get("healing") and not (never_ran and verdict == Verdict.BROKEN)
+
+
 def _checked_verdict(folder: Path, saved_hash: str | None) -> Any:
     """Return the content of a run's verdict.json. A run that was altered is BROKEN, and has no incidents."""
     content = read_run_file(folder, "verdict.json")
@@ -323,8 +360,7 @@ def _checked_verdict(folder: Path, saved_hash: str | None) -> Any:
         if saved_hash not in (None, hashlib.sha256(content).hexdigest()):  # older runs have none
             raise AlteredRunError(f"{folder / 'verdict.json'} was changed, and does not match its hash in run.json")
     except AlteredRunError as error:
-        figures = dict.fromkeys(verdict["figures"], 0)
-        return {"verdict": Verdict.BROKEN, "reason": error.reason, "incidents": [], "figures": figures}
+        return _broken(error.reason)
     return verdict
 
 
@@ -359,13 +395,13 @@ def record_new_runs(db: sqlite3.Connection, base: Path | str) -> int:
     """Add every finished run in ``base`` that is not recorded yet, and return how many were added."""
     known = {row[0] for row in db.execute("SELECT folder FROM run")}
     count = 0
-    for verdict in sorted(Path(base).glob("*/verdict.json")):
-        if str(verdict.parent.resolve()) in known:
+    for facts in sorted(Path(base).glob("*/run.json")):
+        if str(facts.parent.resolve()) in known:
             continue
         try:
-            count += record_run(db, verdict.parent)
+            count += record_run(db, facts.parent)
         except NoRunFolder:
-            continue  # still being written, or its harness died, so it has no figures
+            continue  # still being written, or damaged
     return count
 
 
@@ -386,7 +422,7 @@ def runs(db: sqlite3.Connection) -> list[Figures]:
         sqlite3.Error: If the history is damaged.
     """
     try:
-        return _runs(db)
+        return separate_namesakes(_runs(db))
     except (ValueError, TypeError, AttributeError) as error:
         raise sqlite3.DataError(f"a run's record is damaged: {error}") from error
 
@@ -442,7 +478,32 @@ def _figures(
         kind=RunKind.CHAOS if row["scenario"].startswith("chaos:") else kind,  # older histories have only this mark
         settings=settings,
         is_accepted=row["accepted"] is not None,
+        feature=_feature_of(row["origin"]),
     )
+
+
+def separate_namesakes(all_runs: Sequence[Figures]) -> list[Figures]:
+    """Return ``all_runs``, which are sorted oldest first, with a series for each file that shares a scenario's title.
+
+    Two files share a title if they ran it in the same build or in turns. Otherwise the scenario has moved to another
+    file, and keeps its baseline.
+    """
+    seen: dict[tuple[str, str], set[str]] = defaultdict(set)
+    last: dict[tuple[str, str], Figures] = {}
+    shared = set()
+    for run in filter(lambda run: run.feature, all_runs):
+        key = run.series.scenario, run.series.topology
+        previous, last[key] = last.get(key, run), run
+        is_same_build = bool(run.build) and run.build == previous.build
+        if run.feature != previous.feature and (is_same_build or run.feature in seen[key]):
+            shared.add(key)
+        seen[key].add(run.feature)
+    return [
+        replace(run, series=replace(run.series, feature=run.feature))
+        if (run.series.scenario, run.series.topology) in shared
+        else run
+        for run in all_runs
+    ]
 
 
 def _with_examples_row(scenario: str, origin: str, topology: str) -> str:

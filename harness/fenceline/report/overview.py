@@ -28,10 +28,11 @@ class Row:
     """One scenario on one topology, driver and host.
 
     Attributes:
-        where: The topology, with the driver and host if another row differs only in those.
+        where: The topology, with the feature, driver and host if another row differs only in those.
         service: If several services had incidents, the one that is worst off. All figures are that service's.
         points: The recent builds in which the scenario ran, oldest first.
         is_current: Whether it ran in the latest build.
+        closer_to_budget: If ``service`` is shown for its regression, the row of a service that used more of its budget.
     """
 
     series: Series
@@ -40,6 +41,7 @@ class Row:
     points: tuple[Point, ...]
     regression: Regression | None
     is_current: bool = True
+    closer_to_budget: Row | None = None
 
     @property
     def latest(self) -> Point:
@@ -94,12 +96,13 @@ class Row:
     @property
     def context(self) -> str:
         """The words that follow the scenario's title, such as "web-iscsi, longest of 5 runs"."""
-        count = len(self.latest.runs)
+        count, other = len(self.latest.runs), self.closer_to_budget
         parts = (
             self.where,
             self.service and f"service {self.service}",
             "seeded defect" if self.kind is RunKind.SEEDED_DEFECT else "",
             f"longest of {count} runs" if count > 1 else "",
+            f"{other.service} was down {other.cells['Downtime']} of {other.cells['Budget']}" if other else "",
             "" if self.is_current else f"last ran {self.latest.build.begun[:10]}",
         )
         return ", ".join(filter(None, parts))
@@ -152,7 +155,7 @@ class Overview:
     @property
     def sentence(self) -> str:
         """The state of the latest build."""
-        current = [row for row in self.rows if row.is_current]
+        current = [row.closer_to_budget or row for row in self.rows if row.is_current]
         if not current:
             return "No runs yet."
         failed = sum(row.verdict is not Verdict.PASS for row in current)
@@ -162,6 +165,9 @@ class Overview:
             parts[0] += f", {'and' if failed else 'but'} {len(self.regressions)} became slower"
         if missing := len(self.rows) - len(current):
             parts.append(f"{missing} more did not run in the latest build")
+            outdated = (row for row in self.rows if not row.is_current)
+            if bad := sum(row.verdict is not Verdict.PASS or row.regression is not None for row in outdated):
+                parts[-1] += f", of which {bad} had not passed or had become slower"
         if down := sum(not row.downtime.is_over for row in current if row.downtime):
             parts.append(f"in {down} the service did not return")
         elif measured := [row for row in current if row.share and row.kind is RunKind.SCENARIO]:
@@ -219,13 +225,12 @@ def overview(runs: Sequence[Figures], only: Iterable[Path | str] | None = None) 
     latest = max(
         (builds[run.folder] for run in runs if run.build_number or run.kind is not RunKind.CHAOS), default=Build("", "")
     )
-    namesakes = Counter((series.scenario, series.topology) for series in grouped)
+    namesakes = Counter(series.test for series in grouped)
     rows = []
     for series, own in grouped.items():
-        is_plain = namesakes[series.scenario, series.topology] == 1 and not (
-            series.has_old_definition or series.is_scaled
-        )
-        row = _row(series, series.topology if is_plain else series.where, own, builds)
+        is_plain = namesakes[series.test] == 1 and not (series.has_old_definition or series.is_scaled)
+        where = ", ".join(filter(None, (series.feature, series.topology))) if is_plain else series.where
+        row = _row(series, where, own, builds)
         rows.append(replace(row, is_current=only is not None or row.latest.build >= latest))
     return Overview(tuple(sorted(sorted(rows, key=lambda row: row.title), key=_severity, reverse=True)))
 
@@ -237,12 +242,10 @@ def seconds_text(time: Duration | None) -> str:
 
 def _by_scenario(runs: Sequence[Figures]) -> dict[Series, list[Figures]]:
     """Group ``runs`` across software versions. A run that ended before it chose a driver joins its scenario's last."""
-    last = {(run.series.scenario, run.series.topology): run.series for run in runs if run.series.has_driver}
+    last = {run.series.test: run.series for run in runs if run.series.has_driver}
     grouped: dict[Series, list[Figures]] = {}
     for run in runs:
-        series = (
-            run.series if run.series.has_driver else last.get((run.series.scenario, run.series.topology), run.series)
-        )
+        series = run.series if run.series.has_driver else last.get(run.series.test, run.series)
         grouped.setdefault(series.without_software, []).append(run)
     return grouped
 
@@ -261,7 +264,8 @@ def _row(series: Series, where: str, runs: list[Figures], builds: dict[str, Buil
         points = points_of(own, builds)
         regression = find_regression(points) if runs[-1].kind is RunKind.SCENARIO else None
         rows.append(Row(series, where, service, points[-RECENT_BUILDS:], regression))
-    return max(rows, key=_severity)
+    shown, closest = max(rows, key=_severity), max(rows, key=_budget_use)
+    return replace(shown, closer_to_budget=closest) if _budget_use(closest) > _budget_use(shown) else shown
 
 
 def _budget_use(row: Row) -> tuple[bool, float, float]:

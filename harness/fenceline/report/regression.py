@@ -18,7 +18,6 @@ from typing import NamedTuple
 from fenceline.model.verdict import Verdict
 from fenceline.report.builds import Build, Point
 from fenceline.report.changes import Change, changes_text
-from fenceline.report.compare import changed_phases
 from fenceline.report.history import Figures
 from fenceline.report.stats import Duration, t_test
 
@@ -93,7 +92,9 @@ def find_regression(points: Sequence[Point]) -> Regression | None:
         return None
     _, start, before = min(steps, key=lambda step: step[0])
     first, recent = samples[start], samples[start:][-CONFIRMING_BUILDS:]
-    phases = [phase for phase in changed_phases(_runs(before), _runs(recent), 0.0) if phase[2] > phase[1]]
+    names = dict.fromkeys(name for run in _runs(recent) for name, _ in run.phases)
+    levels = ((name, _phase_level_s(before, name), _phase_level_s(recent, name)) for name in names)
+    phases = [phase for phase in levels if phase[2] > phase[1]]
     return Regression(
         since=first.build,
         first_run=first.runs[0].folder,
@@ -128,13 +129,17 @@ def _counts(run: Figures, usual_s: float) -> bool:
 
 
 def _baselines(earlier: list[_Sample]) -> Iterator[list[_Sample]]:
-    """Yield the ``earlier`` builds, and those since their last change, which may have made the failover faster."""
+    """Yield the ``earlier`` builds, and those since the failover may have become faster: by a change, or visibly."""
     finished = [sample for sample in earlier if all(run.failover and run.failover.is_over for run in sample.runs)]
     if finished:
         yield finished
     last_change = max((index for index, sample in enumerate(finished) if sample.changes), default=0)
     if last_change and len(finished) - last_change >= CONFIRMING_BUILDS:
         yield finished[last_change:]
+    means_s = [sample.mean_s for sample in finished]
+    for drop in range(CONFIRMING_BUILDS, len(finished) - _RECOVERED_BUILDS + 1):
+        if min(means_s[:drop]) > (1 + MIN_RISE) * max(means_s[drop:]):
+            yield finished[drop:]
 
 
 def _p_slower(before: list[_Sample], after: list[_Sample]) -> float:
@@ -174,6 +179,11 @@ def _alpha(first: _Sample) -> float:
 
 def _level_s(samples: Sequence[_Sample]) -> float:
     return median(sample.mean_s for sample in samples)
+
+
+def _phase_level_s(samples: Sequence[_Sample], name: str) -> float:
+    """The same statistic as ``_level_s``. The median of the runs would miss a rise in a minority of them."""
+    return median(fmean(dict(run.phases).get(name, 0.0) for run in sample.runs) for sample in samples)
 
 
 def _runs(samples: Sequence[_Sample]) -> list[Figures]:

@@ -179,7 +179,8 @@ def closing_text(judgement: Judgement) -> str:
     """
     figures = judgement.figures
     lines = [_redundancy_text(figures.get("redundancy"))]
-    if figures.get("settled_s") is not None:
+    is_down = any(incident.end_ns is None for incident in judgement.failovers)  # "settled" would read as "recovered"
+    if figures.get("settled_s") is not None and not is_down:
         recovered_s = figures.get("whole_again_s")
         lines.append(
             f"settled within {figures['settled_s']:.1f} s after the last step"

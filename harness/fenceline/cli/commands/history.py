@@ -18,6 +18,8 @@ from fenceline.core.paths import confined, write_output
 if TYPE_CHECKING:
     import sqlite3
 
+    from fenceline.report.overview import Overview
+
 
 class NoHistoryError(FencelineError):
     """There are no usable runs to report or compare."""
@@ -74,22 +76,29 @@ def report(args: argparse.Namespace) -> int:
 def trend(args: argparse.Namespace) -> int:
     """Print the overview of the history. Return 1 for a regression if that was asked for."""
     from fenceline.report import history
-    from fenceline.report.overview import overview
 
     with _updated_history(args) as db:
-        runs, build = history.runs(db), build_facts()
-        # Otherwise a job whose tests never started would show the previous build's results as its summary.
-        if build["build_number"] and not any(run.build == build["build"] for run in runs):
-            raise NoHistoryError(f"build {build['build_number']} has no finished runs: see the output of pytest")
-        table = overview(runs)
+        table = _current_overview(db)
         # One regression may hide a second one of the same scenario.
         while args.accept and (flagged := [(row, row.regression) for row in table.rows if row.regression]):
             for row, regression in flagged:
                 history.accept(db, regression.first_run)
                 log_progress(f"accepted: {row.title}: {regression}")
-            table = overview(history.runs(db))
+            table = _current_overview(db)
     print(table.markdown() if args.markdown else table.text())
     return int(args.fail_on_regression and bool(table.regressions))
+
+
+def _current_overview(db: sqlite3.Connection) -> Overview:
+    """A CI job must show its own results, also if its tests never started or it repeats an older build."""
+    from fenceline.report import history
+    from fenceline.report.builds import up_to_build
+    from fenceline.report.overview import overview
+
+    runs, build = history.runs(db), build_facts()
+    if build["build_number"] and not (runs := up_to_build(runs, build["build"])):
+        raise NoHistoryError(f"build {build['build_number']} has no finished runs: see the output of pytest")
+    return overview(runs)
 
 
 def compare(args: argparse.Namespace) -> int:
