@@ -99,7 +99,7 @@ def main() -> None:
     print("| Noise | Runs a night | Found, with a recorded change | Found, without | False flags | Months with one |")
     print("|---|---|---|---|---|---|")
     for name, noise in noises():
-        for repeats in (1, 5) if name.startswith("Synthetic") else (1, 5, 20):
+        for repeats in (1, 12) if name.startswith("Synthetic") else (1, 5, 12):
             cells = (f"{100 * share:.1f} %" for share in rates(noise, repeats, args.trials, args.seed))
             print(f"| {name if repeats == 1 else ''} | {repeats} | {' | '.join(cells)} |", flush=True)
 

@@ -62,6 +62,7 @@ def nightly(values, updates=(), **more):
         pytest.param([19.4] * 9 + USUAL + [19.4] * 3, [], 15, id="unrecorded improvement undone"),
         pytest.param(USUAL * 4 + [19.4] * 20 + USUAL + [19.4] * 3, [21, 41, 46], 46, id="again"),
         pytest.param([4, 8, 4, 4, 8, 4, 8, 4, 8, 8, 8], [9], None, id="bimodal"),
+        pytest.param([4, 8, 8, 4, 8, 4, 4, 4, 8], [6, 9], None, id="fast by chance after a change"),
         pytest.param([0, 0, 0, 2], [4], 4, id="from zero"),
         pytest.param([0] * 9, [4], None, id="always zero"),
     ],
@@ -69,6 +70,17 @@ def nightly(values, updates=(), **more):
 def test_the_first_slow_build(values, updates, since):
     (row,) = overview(nightly(values, updates)).rows
     assert (row.regression and int(row.regression.since.number)) == since
+
+
+@pytest.mark.parametrize(("repeats", "is_flagged"), [(1, False), (12, True)])
+@pytest.mark.parametrize(("values", "error_s"), [([10] * 6 + [12] * 3, 3), ([9.5, 10.5] * 3 + [12] * 3, 0.02)])
+def test_repeats_reveal_a_step_within_the_error_bound_or_the_noise(values, error_s, repeats, is_flagged):
+    runs = [
+        replace(run, folder=f"{run.folder}-{index}")
+        for run in nightly(values, plus_minus=error_s)
+        for index in range(repeats)
+    ]
+    assert bool(overview(runs).regressions) == is_flagged
 
 
 def test_one_earlier_build_is_enough_with_repeats():

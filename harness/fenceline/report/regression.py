@@ -21,10 +21,12 @@ from fenceline.report.changes import Change, changes_text
 from fenceline.report.history import Figures
 from fenceline.report.stats import Duration, t_test
 
-#: A rise must exceed this share of the earlier downtime, these seconds, and the error bound.
+#: A rise must exceed this share of the earlier downtime, these seconds, and the error of a build's mean.
 MIN_RISE, MIN_RISE_S = 0.1, 0.05
 #: The significance levels for a build with and without a recorded change. There are many more of the latter.
-ALPHA_AFTER_CHANGE, ALPHA = 0.003, 0.0003
+ALPHA_AFTER_CHANGE, ALPHA = 0.003, 0.0006
+#: Without a recorded change, a build with fewer runs gets a proportionally stricter level.
+_ENOUGH_RUNS = 12
 #: A rise without a recorded change may be a busy host or a rare slow path, until it has lasted this many builds.
 CONFIRMING_BUILDS = 3
 #: After this many fast builds in a row, another rise is another regression.
@@ -134,9 +136,12 @@ def _baselines(earlier: list[_Sample]) -> Iterator[list[_Sample]]:
     if finished:
         yield finished
     last_change = max((index for index, sample in enumerate(finished) if sample.changes), default=0)
-    if last_change and len(finished) - last_change >= CONFIRMING_BUILDS:
-        yield finished[last_change:]
     means_s = [sample.mean_s for sample in finished]
+    old_s, new_s = means_s[:last_change], means_s[last_change:]
+    # Without a clear drop, a few builds that were fast by chance would make the usual ones look slow.
+    is_faster = old_s and len(new_s) >= CONFIRMING_BUILDS and fmean(new_s) < fmean(old_s)
+    if is_faster and t_test(new_s, old_s) < ALPHA_AFTER_CHANGE:
+        yield finished[last_change:]
     for drop in range(CONFIRMING_BUILDS, len(finished) - _RECOVERED_BUILDS + 1):
         if min(means_s[:drop]) > (1 + MIN_RISE) * max(means_s[drop:]):
             yield finished[drop:]
@@ -147,7 +152,8 @@ def _p_slower(before: list[_Sample], after: list[_Sample]) -> float:
     if not after[0].changes and len(after) < CONFIRMING_BUILDS:
         return 1.0
     before_s = _level_s(before)
-    rise_s = max(MIN_RISE * before_s, MIN_RISE_S, median(run.plus_minus for run in _runs(before)))
+    error_s = median(run.plus_minus / len(sample.runs) ** 0.5 for sample in before for run in sample.runs)
+    rise_s = max(MIN_RISE * before_s, MIN_RISE_S, error_s)
     is_slow = min(_level_s(after[-CONFIRMING_BUILDS:]), _level_s(after[-_WINDOW:])) > before_s + rise_s
     if not is_slow or not _stays_above(after, before_s + rise_s / 2):  # half, so that noise does not end the flag
         return 1.0
@@ -174,7 +180,8 @@ def _stays_above(samples: list[_Sample], limit_s: float) -> bool:
 
 
 def _alpha(first: _Sample) -> float:
-    return ALPHA_AFTER_CHANGE if first.changes else ALPHA
+    """Timers make single downtimes cluster, which misleads the t-test. A mean of more runs is closer to normal."""
+    return ALPHA_AFTER_CHANGE if first.changes else ALPHA * min(len(first.runs) / _ENOUGH_RUNS, 1)
 
 
 def _level_s(samples: Sequence[_Sample]) -> float:
