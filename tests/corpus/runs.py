@@ -29,8 +29,8 @@ def archives() -> dict[str, Path]:
     }
 
 
-def pack(run_folder: Path, group: str) -> Path:
-    """Add the run in ``run_folder`` to the folder ``group`` of the corpus, and return its archive."""
+def portable_files(run_folder: Path) -> dict[str, str]:
+    """Return the text of each file that the judge reads, without anything about this host."""
     check_hashes(run_folder)
     files = {
         name: (run_folder / name).read_text().replace(str(Path.cwd()), ".").replace(str(run_folder.parent), "runs")
@@ -38,7 +38,13 @@ def pack(run_folder: Path, group: str) -> Path:
     }
     facts = {key: value for key, value in json.loads(files["run.json"]).items() if key in _FACTS}
     facts["sha256"] = {name: hashlib.sha256(files[name].encode()).hexdigest() for name in run_hashes(run_folder)}
-    files["run.json"] = json.dumps(facts)
+    return files | {"run.json": json.dumps(facts)}
+
+
+def pack(run_folder: Path, group: str) -> Path:
+    """Add the run in ``run_folder`` to the folder ``group`` of the corpus, and return its archive."""
+    files = portable_files(run_folder)
+    facts = json.loads(files["run.json"])
     title = f"seed {facts['seed']}" if group == "chaos" else facts["scenario"]
     stem = re.sub(r"[^a-z0-9]+", "-", f"{facts['topology']} {title}".lower())[:90].strip("-")
     path = RUNS / group / f"{stem}-{timing_hash(files['events.jsonl'])[:6]}.json.xz"

@@ -25,7 +25,10 @@ def opening(failure: Failure) -> tuple[str, ...]:
     run = failure.run
     harm = lead_text(run.judgement, run.history.has("reply")).rstrip(".") + "."
     is_violated = bool(violations(run.judgement))
-    cause = first(_causes(failure)) if failure.service else None
+    try:
+        cause = first(_causes(failure)) if failure.service else None
+    except (ValueError, TypeError, LookupError, OverflowError) as error:  # the guests' logs may hold anything
+        return harm, f"The search for the cause failed: {error!r}."
     if cause is None:
         return (harm, f"{_NOT_SHOWN}{_longest_phase(failure)}.") if is_violated else (harm,)
     settings = [f"Look at {cause.settings}."] if cause.settings and is_violated else []
