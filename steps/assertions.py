@@ -392,7 +392,10 @@ def rejoins(context: ScenarioContext, node: str, seconds: str) -> None:
 
     def is_back() -> bool:
         quorum = cluster.agents.quorum_of(name)
-        return cluster.is_running(name) and (quorum is None or quorum["quorate"]) and name in cluster.state().online()
+        if not cluster.is_running(name) or (quorum is not None and not quorum["quorate"]):
+            return False
+        # Pacemaker lists a node as online and pending while only its Corosync runs.
+        return any(member.name == name and member.online and not member.pending for member in cluster.state().members)
 
     context.since_fault.expect_condition(is_back, float(seconds), f"{name} online again")
 

@@ -102,7 +102,8 @@ class Failure:
         if self.incident is None or not self.incident.outages:
             return times.seconds
         parts = self.incident.outages
-        return sum((times & [self.history.span_of(part)]).seconds * part.failed_share for part in parts)
+        shares = ((times & [self.history.span_of(part)]).seconds * part.failed_share for part in parts)
+        return sum(min(share_s, part.seconds) for share_s, part in zip(shares, parts, strict=True))
 
     @cached_property
     def old_owner(self) -> str | None:
@@ -182,6 +183,8 @@ def failure_of(run: RunRecord) -> Failure | None:
     if harm is Harm.DOWNTIME and (incident := _incident_of(run, result, problem)):
         healing_ns = first_ns(event for event in history.events_of("healing") if event.t_ns > incident.start_ns)
         return Failure(run, harm, problem, min(history.span_of(incident).end_ns, healing_ns), incident)
+    if harm is Harm.NO_FENCING and result.check in INVARIANTS:  # dated by the loss of the node
+        return Failure(run, harm, problem, max(at_ns, min(first_ns(history.events_of("healing")), history.end_ns)))
     # A lost write is dated by its acknowledgement, but was lost at some time before the client read it back.
     is_safety = result.check in INVARIANTS and INVARIANTS[result.check].safety
     evidence = (entry for entry in result.evidence if entry["source"] == "client" or not is_safety)

@@ -46,7 +46,7 @@ class NodeSettings:
         section = ""
         for line in content.splitlines():
             path, _, raw = line.partition(":")
-            text = " ".join(raw.split()).rstrip(";")[:_MAX_LINE_LENGTH]
+            text = " ".join(raw.split()).rstrip(";{ ")[:_MAX_LINE_LENGTH]
             section = section if raw[:1].isspace() else text
             self._settings.append(Setting(node, path, section, text.replace('"', "") if path == LIVE else text))
 

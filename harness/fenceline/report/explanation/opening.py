@@ -15,8 +15,10 @@ from fenceline.report.explanation.failure import Failure
 from fenceline.report.explanation.observed_causes import ObservedCauses
 from fenceline.report.tables import lead_text, violations
 
-#: A wait explains an outage if it took at least this share of it.
-_MIN_SHARE = 0.25
+#: The least shares of an outage for a wait that is named, and for all ordinary waits that are named.
+_MIN_SHARE, _MIN_EXPLAINED = 0.25, 0.4
+#: A shorter obstacle is just a state that the cluster passes through.
+_MIN_OBSTACLE_S = 0.5
 _NOT_SHOWN = "The run does not show the cause"
 
 
@@ -32,7 +34,8 @@ def opening(failure: Failure) -> tuple[str, ...]:
     if cause is None:
         return (harm, f"{_NOT_SHOWN}{_longest_phase(failure)}.") if is_violated else (harm,)
     settings = [f"Look at {cause.settings}."] if cause.settings and is_violated else []
-    return harm, f"{'Cause' if is_violated else 'Longest wait'}: {cause.text}.", *settings
+    label = ("Cause" if failure.harm else "Possible cause") if is_violated else "Longest wait"
+    return harm, f"{label}: {cause.text}.", *settings
 
 
 def _causes(failure: Failure) -> Iterator[Cause]:
@@ -62,6 +65,9 @@ def _causes(failure: Failure) -> Iterator[Cause]:
             yield from chain.from_iterable(diagnosis.why_not_recovered() for diagnosis in diagnoses)
         case Harm.UNANNOUNCED:
             yield from _unannounced(failure, stack)
+        case None if failure.problem.kind == "failed":
+            # A user's step may check anything, such as data that no client of Fenceline wrote.
+            yield from chain.from_iterable(diagnosis.why_data_lost() for diagnosis in storage)
 
 
 def _has_stayed(failure: Failure) -> bool:
@@ -90,12 +96,23 @@ def _longest_wait(failure: Failure, diagnoses: list[Diagnosis]) -> Iterator[Caus
         unexplained -= share
         seconds[wait.cause] += failure.down_s(share)
         obstacles |= {wait.cause} if wait.is_obstacle else set()
+    if _returned_with_its_node(failure):
+        yield from sorted(
+            (cause for cause in seconds if cause in obstacles and seconds[cause] > _MIN_OBSTACLE_S),
+            key=lambda cause: -seconds[cause],
+        )
     large = [cause for cause in seconds if seconds[cause] > max(_MIN_SHARE * total_s, failure.down_s(unexplained))]
     large = sorted(large, key=lambda cause: -seconds[cause] * (2 if cause in obstacles else 1))[:2]
     named = [cause for cause in large if 2 * seconds[cause] > seconds[large[0]]]
-    if named:
+    if sum(seconds[cause] for cause in named) > _MIN_EXPLAINED * total_s or obstacles.intersection(named):
         text = "; and ".join(f"for {seconds[cause]:.1f} s, {cause.text}" for cause in named)
         yield Cause(text, listed(*(cause.settings for cause in named)))
+
+
+def _returned_with_its_node(failure: Failure) -> bool:
+    """Return whether no other node took over, so that the outage lasted until the owner had booted again."""
+    owner = failure.old_owner
+    return bool(owner and failure.owner_at(failure.end_ns) == owner and failure.history.boots(owner, failure.outage))
 
 
 def _unannounced(failure: Failure, stack: Diagnosis) -> Iterator[Cause]:

@@ -51,7 +51,7 @@ class HeartbeatDiagnosis(Diagnosis):
         failure = self.failure
         begins, ends = failure.decisions("operation.begin"), failure.decisions("operation.end")
         for begin in begins:
-            later = [event for event in (*begins, *ends) if event.node == begin.node and event.t_ns > begin.t_ns]
+            later = [event for event in (*ends, *begins) if event.node == begin.node and event.t_ns > begin.t_ns]
             done = failure.logged("acquisition completed|takeover complete|relinquished|release completed", begin.node)
             end = min([*later, *(line for line in done if line.t_ns > begin.t_ns)], key=lambda e: e.t_ns, default=None)
             span, name = (
@@ -61,7 +61,11 @@ class HeartbeatDiagnosis(Diagnosis):
             script = str(begin.data.get("resource")).partition(" ")[0]
             said = failure.complaint(span.widened(SECOND, SECOND // 10), begin.node, [script])
             if end in ends and end and not has_succeeded(end):
-                yield Wait(Span(begin.t_ns), Cause(f"{name} failed{said}"), is_obstacle=True)
+                yield Wait(
+                    Span(begin.t_ns),
+                    Cause(f"{name} failed{said}", f"that resource in haresources on {begin.node}"),
+                    is_obstacle=True,
+                )
             elif span.seconds >= SLOW_S:
                 yield Wait(span, Cause(f"Heartbeat waited for {name}{said}"))
         for line in failure.logged("Cannot locate resource script|Giving up resources due to"):

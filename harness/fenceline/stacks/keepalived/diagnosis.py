@@ -24,7 +24,7 @@ class KeepalivedDiagnosis(Diagnosis):
         return self.failure.settings.quote(_CONF, *keys, node=node, section="^vrrp_instance")
 
     def _script(self, name: object, *keys: str, node: str | None = None) -> str:
-        lines = self.failure.settings.quote(_CONF, *keys, node=node, section=f"^vrrp_script {re.escape(str(name))} ")
+        lines = self.failure.settings.quote(_CONF, *keys, node=node, section=f"^vrrp_script {re.escape(str(name))}$")
         return lines and f"the vrrp_script {name}: {lines}"
 
     def _entered(self, state: str, span: Span) -> list[Event]:

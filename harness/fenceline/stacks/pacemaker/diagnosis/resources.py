@@ -135,7 +135,12 @@ class ServiceResources:
             is_behind = event.t_ns <= t_ns and event.data.get("on") == node and event.data.get("resource") in resources
             if is_behind and event.t_ns >= self._failure.outage.start_ns and event.data.get("action") != "monitor":
                 cause = self.failed_operation(span, event)
-                is_past = all(record.span.end_ns < self._failure.end_ns for record in self._failure.faults)
+                # If a fault that has ended made the operation fail, only the fail count keeps the service down.
+                is_past = any(
+                    event.t_ns in record.span and record.span.end_ns < self._failure.end_ns
+                    for record in self._failure.faults
+                    if record.impact.stopped or node in record.begin.targets
+                )
                 yield Cause(cause.text, listed(cause.settings, is_past and reason and reason.settings))
             elif is_behind and not reason:
                 yield self.failed_operation(span, event)
