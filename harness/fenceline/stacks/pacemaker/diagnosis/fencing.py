@@ -61,7 +61,7 @@ class Fencings:
             return Cause(f"{text}, because its fence device was disabled", roles[0][1])
         if error := first(failure.logged(_AGENT_ERROR, span=span)):
             settings = self._device_settings(cib, target, f"{_ADDRESS}|timeout=")
-            return Cause(text + cited(error), settings and f"the credentials and {settings}")
+            return Cause(text + cited(error), settings and f"the network path to the device, its credentials, and {settings}")
         if timeout := first(failure.logged(r"(?i)(?:fenc|targeting).*(?:timed out|timer expired)", span=span)):
             limits = quoted(cib.properties, "^stonith-timeout="), self._device_settings(cib, target, "timeout=")
             return Cause(text + cited(timeout), listed(*limits, self._slow(target, span).settings))
