@@ -29,12 +29,19 @@ _WAIT = re.compile(r"\bwait|sleep|grace|loading|warming|replay|recovery|retry|de
 _OWN_SOURCES = re.compile(r"sshd|fenceline|runuser|su$")
 
 
+def sounds_like_error(text: str) -> bool:
+    """Return whether ``text`` has a word such as "failed" or "cannot"."""
+    return bool(_COMPLAINT.search(text.replace("error output", "")))
+
+
 class NewLines:
     """The lines of ``run`` whose pattern did not occur before ``healthy_until_ns``."""
 
     def __init__(self, run: RunRecord, healthy_until_ns: int) -> None:
         self._nodes = re.compile("|".join(map(re.escape, run.history.topology.nodes)))
         known = {self._pattern(line) for line in run.lines if line.t_ns < healthy_until_ns}
+        # A cluster that never was healthy has no such lines, and every kernel complains while it boots.
+        known = known or {self._pattern(line) for line in run.lines if line.source == "kernel"}
         decisions = {str(event.data.get("line")) for event in run.decisions}
         self._format = run.history.topology.stack.log_format
         self._lines = [
@@ -65,6 +72,6 @@ class NewLines:
         if self._format.routine and re.search(self._format.routine, f"{line.source}: {text}"):
             return 0
         is_from, is_about = (any(term.lower() in part.lower() for term in terms) for part in (line.source, text))
-        complains = line.data["level"] == "error" or bool(_COMPLAINT.search(text.replace("error output", "")))
+        complains = line.data["level"] == "error" or sounds_like_error(text)
         alarm = 4 * bool(_REASON.search(text)) + 2 * complains + ((is_from or is_about) and bool(_WAIT.search(text)))
         return alarm and alarm + 2 * is_from + is_about

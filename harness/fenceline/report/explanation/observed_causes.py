@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Iterator
 
 from fenceline.judge.timeline.history import first, times_of
@@ -54,10 +55,13 @@ class ObservedCauses(Diagnosis):
             yield unflushed(stop.node, str(setting))
 
     def why_not_recovered(self) -> Iterator[Cause]:
+        failure, units = self.failure, self.topology.stack.units(self.topology)
         if (absent := self.absent_node()) is None:
+            for line in failure.logged(rf"^Failed to start (?:{'|'.join(map(re.escape, units))})\b")[-1:]:
+                said = failure.complaint(Span(failure.span.start_ns, line.t_ns), line.node, units)
+                yield Cause(f"the cluster software failed to start on {line.node}{said}")
             return
-        (node, since), failure = absent, self.failure
-        units = self.topology.stack.units(self.topology)
+        node, since = absent
         if self.history.power_at(node, since.end_ns) == OFF:
             yield Cause(f"{node} was still off")
         elif said := failure.complaint(since, node, units):

@@ -8,6 +8,7 @@ from collections.abc import Iterator
 from fenceline.core.clock import SECOND
 from fenceline.judge.timeline.history import first, first_ns, times_of
 from fenceline.judge.timeline.intervals import Span
+from fenceline.judge.timeline.node_states import ON
 from fenceline.judge.timeline.resources import vip_key
 from fenceline.model.event import Event
 from fenceline.report.explanation.diagnosis import Cause, Diagnosis, Wait, listed
@@ -63,8 +64,10 @@ class KeepalivedDiagnosis(Diagnosis):
 
     def _dead_real_server(self, since: Span) -> Iterator[Wait]:
         failure = self.failure
+        if all(self.history.power_at(node, since.scaled(0.5).end_ns) != ON for node in self._real_servers):
+            yield Wait(since, Cause("no real server was running"), is_obstacle=True)
         removed_ns = first_ns(failure.logged("Removing service| is DOWN", failure.old_owner, since))
-        checks = failure.settings.quote(_CONF, "delay_loop", "retry", "delay_before_retry", r"\w+_(?:CHECK|GET)")
+        checks = failure.settings.quote(_CONF, "delay_loop", "retry", "delay_before_retry", "TCP_CHECK")
         fault = failure.fault_name(failure.fault_before(since.start_ns))
         text = f"the health check had not removed the real server after {fault}, so it still got requests"
         yield Wait(Span(since.start_ns, removed_ns), Cause(text, checks or failure.settings.quote("haproxy", "server")))
@@ -78,11 +81,13 @@ class KeepalivedDiagnosis(Diagnosis):
         causes = []
         for node in backups:
             last = first(reversed(failure.logged(r"Entering \w+ STATE|^Stopped|^Starting Keepalived", node, until)))
+            check = last and first(reversed(self._failed_scripts(node, Span(last.t_ns - SECOND, until.end_ns))))
+            script = self._script(check.data.get("check"), "script", node=node) if check else ""
             if last and "FAULT" in last.data["line"]:
-                check = first(reversed(self._failed_scripts(node, Span(last.t_ns - SECOND, until.end_ns))))
                 why = failure.logged("VRRP_Script|down|track", node, Span(last.t_ns - SECOND, last.t_ns))[-1:]
-                script = self._script(check.data.get("check"), "script", node=node) if check else ""
                 causes.append(Cause(f"the backup {node} was in the FAULT state{cited(first(why))}", script))
+            elif last and check and last.data["line"].startswith("Starting"):
+                causes.append(Cause(filled("the check {check} had failed on {node} from the start", check), script))
             elif last and "Entering" not in last.data["line"]:
                 said = failure.complaint(failure.span, node, ["keepalived"])
                 causes.append(Cause(f"VRRP was not running on the backup {node}{said or cited(last)}"))

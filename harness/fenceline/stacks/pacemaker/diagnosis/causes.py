@@ -81,10 +81,11 @@ class PacemakerDiagnosis(Diagnosis):
             keys += ["quorum_votes: [^1]", "algorithm", "tie_breaker", "host", r"exec_\w+"]
             said = cited(first(failure.logged("Waiting for all cluster members", nodes[0], span.widened(SECOND))))
             settings = failure.settings.quote("corosync.conf", *(["wait_for_all"] if said else keys), node=nodes[0])
-            if self.topology.device_votes:
-                said = said or ", and no vote from the quorum device" + failure.complaint(
-                    failure.span, nodes[0], ["qd"]
-                )
+            if self.topology.device_votes and not said:
+                said = ", and no vote from the quorum device" + failure.complaint(failure.span, nodes[0], ["qd"])
+                if failure.logged("Connect timeout|Can't connect to qnetd", nodes[0]):
+                    host = failure.settings.quote("corosync.conf", "host", node=nodes[0])
+                    settings = listed(f"qnetd, the network path to it from {nodes[0]}", host)
             elif len(self.topology.cluster_nodes) == 2 and failure.settings.get("corosync.conf", "provider"):
                 settings = settings or "`two_node`, which corosync.conf does not set"
             yield Wait(span, Cause(f"{' and '.join(nodes)} had no quorum{said}", settings), is_obstacle=True)
@@ -240,6 +241,9 @@ class PacemakerDiagnosis(Diagnosis):
             text = f"{line.node} rejoined before its fencing was confirmed, then learned of it and stopped Pacemaker"
             delay = failure.settings.quote("sbd", "SBD_DELAY_START") if self.topology.fencing.sbd else ""
             yield Cause(text, delay or f"the time that the fence device takes, and how soon {line.node} boots")
+        for line in failure.logged("Found fencing message"):
+            mode = failure.settings.quote("sbd", "SBD_STARTMODE", node=line.node)
+            yield Cause(f"SBD refused to start on {line.node} after its fencing{cited(line)}", mode)
         if absent := self.absent_node():
             node, since = absent
             if self.history.power_at(node, since.end_ns) == OFF and fencing_events(self.history, node, since):

@@ -8,7 +8,7 @@ from itertools import pairwise
 from fenceline.core.clock import SECOND
 from fenceline.judge.timeline.fencings import fencing_events
 from fenceline.judge.timeline.history import first, first_ns
-from fenceline.judge.timeline.intervals import Span
+from fenceline.judge.timeline.intervals import FOREVER, Span
 from fenceline.judge.timeline.node_states import OFF
 from fenceline.model.event import Event
 from fenceline.report.explanation.diagnosis import Cause, Wait, listed
@@ -42,10 +42,15 @@ class Fencings:
             end_ns = min([first_ns(filter(has_succeeded, ends)), *(ns for ns in stops_ns if ns > request.t_ns)])
             span, until_ns[request.node, target] = Span(request.t_ns, end_ns), end_ns
             failed = first(end for end in ends if end.t_ns < end_ns and not has_succeeded(end))
-            if failed or failure.logged(_AGENT_ERROR, span=span):
+            # Without a device, the fencer waits for one until the request times out.
+            lacks_device = end_ns == FOREVER and self._lacks_device(self._inputs.at(request.t_ns), target)
+            if failed or lacks_device or failure.logged(_AGENT_ERROR, span=span):
                 yield Wait(span, self._failed(target, span, failed), is_obstacle=True)
             else:
                 yield Wait(span, self._slow(target, span))
+
+    def _lacks_device(self, cib: Cib, target: str) -> bool:
+        return cib.is_known and not cib.devices_for(target) and not self._sbd_waits(cib)
 
     def _failed(self, target: str, span: Span, end: Event | None) -> Cause:
         failure, cib = self._failure, self._inputs.at(span.start_ns)
@@ -53,7 +58,7 @@ class Fencings:
         if fault := self._device_fault(target):
             bmc = "`bmc_supply: node`" if failure.history.topology.fencing.bmc_supply == "node" else ""
             return Cause(f"{text} after {fault}", listed(bmc, self._device_settings(cib, target, "timeout=")))
-        if cib.is_known and not devices:
+        if self._lacks_device(cib, target):
             lists = (quoted(cib.parameters(name), "^pcmk_host_(?:list|map)=", name) for name in cib.with_agent("^ston"))
             return Cause(f"{text}, because no fence device has it as a target", listed(*lists))
         roles = [cib.meta(device, "target-role") for device in devices]
@@ -61,7 +66,9 @@ class Fencings:
             return Cause(f"{text}, because its fence device was disabled", roles[0][1])
         if error := first(failure.logged(_AGENT_ERROR, span=span)):
             settings = self._device_settings(cib, target, f"{_ADDRESS}|timeout=")
-            return Cause(text + cited(error), settings and f"the network path to the device, its credentials, and {settings}")
+            return Cause(
+                text + cited(error), settings and f"the network path to the device, its credentials, and {settings}"
+            )
         if timeout := first(failure.logged(r"(?i)(?:fenc|targeting).*(?:timed out|timer expired)", span=span)):
             limits = quoted(cib.properties, "^stonith-timeout="), self._device_settings(cib, target, "timeout=")
             return Cause(text + cited(timeout), listed(*limits, self._slow(target, span).settings))

@@ -15,6 +15,7 @@ from fenceline.model.event import Event
 from fenceline.report.explanation.diagnosis import Cause, Wait, listed
 from fenceline.report.explanation.failure import Failure
 from fenceline.report.explanation.links import SLOW_S, has_succeeded, timed_decisions
+from fenceline.report.explanation.new_lines import sounds_like_error
 from fenceline.report.merged_log import filled
 from fenceline.stacks.pacemaker.diagnosis.placement import Placement
 from fenceline.stacks.pacemaker.diagnosis.scheduler_input import SchedulerInputs, quoted
@@ -96,7 +97,10 @@ class ServiceResources:
         if result.lower().startswith("timed out"):
             timeout = self._cib.operation_text(resource, action, "timeout")
             durations = "" if action == "monitor" else self._durations(event)
-            return Cause(f"{text}{result.partition(' (')[0].lower()}{said}", listed(durations, timeout))
+            # More time does not help a start that has reported an error.
+            is_stuck = action == "start" and sounds_like_error(said.replace(resource, ""))
+            settings = "" if is_stuck else listed(durations, timeout)
+            return Cause(f"{text}{result.partition(' (')[0].lower()}{said}", settings)
         parameters = self._cib.parameters(resource)
         named = {name: value for name, value in parameters.items() if len(value) > 3 and value in result + said}
         settings = self._durations(event) if action == "stop" else ""
