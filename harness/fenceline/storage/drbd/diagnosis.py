@@ -25,16 +25,13 @@ class DrbdDiagnosis(Diagnosis):
 
     def waits(self) -> Iterator[Wait]:
         failure, outage = self.failure, self.failure.outage
-        disconnections = [event for event in self._events("drbd.connection") if event.t_ns > outage.start_ns]
+        given_up_ns = first_ns(event for event in self._events("drbd.connection") if event.t_ns > outage.start_ns)
+        blocked = Span(outage.start_ns, min(given_up_ns, outage.end_ns))
         is_cut = any(record.impact.slower_for or record.impact.io_timeout_s for record in failure.faults)
-        if is_cut and len(self.running_nodes(min(first_ns(disconnections), outage.end_ns))) > 1:
-            cause = Cause(
-                "DRBD blocked writes until it gave up its peer", self._settings("timeout", "ping-int", "ko-count")
-            )
-            if not failure.decisions("member.lost") and not failure.decisions(
-                "operation.end", Span(outage.start_ns, first_ns(disconnections)) & outage
-            ):
-                yield Wait(Span(0, first_ns(disconnections)), cause)
+        has_reacted = failure.decisions("member.lost") or failure.decisions("operation.end", blocked)
+        if is_cut and not has_reacted and len(self.running_nodes(blocked.end_ns)) > 1:
+            settings = self._settings("timeout", "ping-int", "ko-count")
+            yield Wait(blocked, Cause("DRBD blocked writes until it gave up its peer", settings))
         for line in failure.logged("fence-peer helper broken"):
             settings = self._settings("fencing", "fence-peer")
             yield Wait(Span(line.t_ns), Cause(f"DRBD's fence-peer handler failed{cited(line)}", settings), True)

@@ -1,0 +1,57 @@
+# The runs in causes/. The cause and settings of each opening have all of `names`, and no sentence has any of `omits`.
+drbd-constraint:
+  names: ["constraint stayed", "crm-unfence-peer.sh"]
+lossy-bmc:
+  names: ["rejoined before its fencing was confirmed"]
+nfs-lease:
+  names: ["wait_for_leasetime_on_stop=true", "timeout=40s"]
+hung-application:
+  names: ["sends no request", "systemd:orders"]
+long-token:
+  names: ["for 32.6 s", "token 15000"]
+  omits: ["fencing"]
+stale-replica:
+  names: ["stale replica on bravo", "fencing dont-care"]
+patroni-lag:
+  names: ["maximum_lag_on_failover: 1024"]
+leftover-ban:
+  names: ["cli-ban-ledger-on-node2"]
+long-deadtime:
+  names: ["deadtime 18"]
+long-msgwait:
+  names: ["msgwait"]
+  omits: ["nobody fenced", "never fenced"]
+wrong-host-list:
+  names: ["pcmk_host_list=rs-01.example.com"]
+  omits: ["stickiness"]
+small-weight:
+  names: ["weight -5"]
+sbd-start-mode:
+  names: ["SBD_STARTMODE=clean"]
+renamed-slaveof:
+  names: ["rename-command SLAVEOF"]
+masked-unit:
+  names: ["nfs-mountd.service is masked"]
+  omits: ["timeout="]
+readable-authkeys:
+  names: ["Bad permissions on keyfile"]
+local-commit:
+  names: ["synchronous_commit: local"]
+router-id-mismatch:
+  names: ["virtual_router_id 15"]
+blocked-qnetd:
+  names: ["network path to it from rs-02"]
+  omits: ["algorithm"]
+drbd-protocol:
+  names: ["`protocol B` on node2"]
+small-capacity:
+  names: ["memory=1638"]
+fence-on-failure:
+  names: ["on-fail=fence"]
+many-retries:
+  names: ["retry 9"]
+empty-master:
+  names: ["appendonly no"]
+queued-start:
+  names: ["cmdb-checkin"]
+  xfail: "the opening does not name the unit for which a start job waited"
