@@ -55,3 +55,7 @@ empty-master:
 queued-start:
   names: ["cmdb-checkin"]
   xfail: "the opening does not name the unit for which a start job waited"
+missing-unfence-handler:
+  names: ["returned 127 on elm", "crm-unfence-peer.sh"]
+wrong-unicast-peer:
+  names: ["10.33.3.21"]

@@ -150,8 +150,8 @@ class KeepalivedDiagnosis(Diagnosis):
             peers = failure.settings.all(_CONF, r"[\d.]+$", section="^vrrp_instance")
             sources = {entry.value for entry in failure.settings.all(_CONF, "unicast_src_ip")}
             if stray := first(peer for peer in peers if sources and peer.text not in sources):
-                text += f", because {stray.node} sends its advertisements to an address that is no director's"
-                yield Cause(text, f"the unicast_peer {stray} on {stray.node}")
+                deaf = f"the directors did not hear each other, because the peer of {stray.node} is no director"
+                yield Cause(deaf, f"the unicast_peer {stray} on {stray.node}")
             is_brief = record and record.begin.targets and record.span.end_ns <= span.end_ns + 5 * SECOND
             settings = self._instance("advert_int") if is_brief else f"the path of VRRP packets to {node}"
             yield Cause(f"{text}, while the old master kept the address{cited(rejected)}", "" if rejected else settings)

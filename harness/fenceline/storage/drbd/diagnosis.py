@@ -35,6 +35,17 @@ class DrbdDiagnosis(Diagnosis):
         for line in failure.logged("fence-peer helper broken"):
             settings = self._settings("fencing", "fence-peer")
             yield Wait(Span(line.t_ns), Cause(f"DRBD's fence-peer handler failed{cited(line)}", settings), True)
+        yield from self._stale_constraints()
+
+    def _stale_constraints(self) -> Iterator[Wait]:
+        """Yield the time after a failed attempt to lift the ban of a replica, if it was never promoted afterwards."""
+        text = "DRBD's fencing constraint stayed, because the handler that removes it returned {status} on {node}"
+        promotions = [event for event in self._events("drbd.role") if event.data.get("role") == "Primary"]
+        for event in self._events("drbd.helper") if self.failure.logged("placed constraint") else ():
+            is_promoted = any(later.node == event.node and later.t_ns > event.t_ns for later in promotions)
+            if event.data.get("helper") == "after-resync-target" and event.data.get("status") and not is_promoted:
+                cause = Cause(filled(text, event), self._settings("after-resync-target"))
+                yield Wait(Span(event.t_ns), cause, is_obstacle=True)
 
     def why_data_lost(self) -> Iterator[Cause]:
         for promotion in (event for event in self._events("drbd.role") if event.data.get("role") == "Primary"):
@@ -59,13 +70,7 @@ class DrbdDiagnosis(Diagnosis):
             secret = "DRBD's `shared-secret` on both nodes" if "Authentication" in line.data["line"] else ""
             settings = secret or failure.settings.difference("/drbd", "protocol", r"after-sb-\w+")
             yield Cause(f"DRBD refused its peer{cited(line)}", settings)
-        for event in self._events("drbd.helper") if failure.logged("placed constraint") else ():
-            if event.data.get("helper") == "after-resync-target" and event.data.get("status"):
-                text = filled(
-                    "DRBD's fencing constraint stayed, because the handler that removes it returned {status} on {node}",
-                    event,
-                )
-                yield Cause(text, self._settings("after-resync-target"))
+        yield from (wait.cause for wait in self._stale_constraints())
         for event in self._events("drbd.disk")[-1:]:
             if str(event.data.get("replication")).startswith("Sync"):
                 yield Cause("DRBD was still resynchronizing", self._settings("resync-rate", "c-max-rate"))
