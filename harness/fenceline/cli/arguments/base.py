@@ -80,7 +80,7 @@ class GroupedHelp(argparse.RawDescriptionHelpFormatter):
         "test an existing configuration": "lint import adopt accept",
         "test a running cluster": "attach abort",
         "examine one run": "open logs judge export replay",
-        "compare runs": "report compare matrix",
+        "compare runs": "report trend compare matrix",
         "search for failures": "chaos sweep certificates scheduler worker",
         "experiment with a cluster": "up status fault ssh console step note down",
         "use other tools on a cluster": "exec cp ssh-config inventory",
