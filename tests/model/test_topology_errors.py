@@ -55,6 +55,15 @@ def test_all_errors_come_at_once_with_their_lines(tmp_path):
 
 
 @pytest.mark.parametrize(
+    ("command", "hint"),
+    [("iptables -F", "[iptables -F]"), ("echo a,b", "['echo a,b']"), ("sync; " * 20, '["..."]'), ("a\nb", '["..."]')],
+)
+def test_a_command_in_place_of_a_list_stays_one_item(command, hint):
+    with pytest.raises(TopologyError, match=re.escape(f"must be a list; write `rc_local: {hint}`")):
+        load_with_overrides("web-iscsi", (), {"nodes": {"rs-01": {"rc_local": command}}}, "the test")
+
+
+@pytest.mark.parametrize(
     ("old", "new"),
     [
         ("kind: vip", "kind: banana"),

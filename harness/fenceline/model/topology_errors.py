@@ -55,6 +55,8 @@ _SYNONYMS = {
 _MAIN_FIELDS: dict[str | int, str] = {"stack": "kind", "quorum": "policy", "fencing": "method"}
 #: Other fields depend on the keys with these names, so an error in one of them would cause false errors elsewhere.
 _STRUCTURAL_KEYS = frozenset({"role", "name", "networks", "kind", "method", "levels", "filesystem", "policy", "config"})
+#: Lists of shell commands, in which spaces and commas do not separate items.
+_COMMAND_LISTS = frozenset({"rc_local", "run", "setup"})
 _MAX_ROUNDS, _MAX_ERRORS_PER_ROUND = 10, 200
 
 
@@ -159,7 +161,9 @@ def _problem(draft: dict[str, Any], item: Mapping[str, Any]) -> Problem:
         case {"type": "literal_error", "ctx": {"expected": expected}}:
             return _unknown_value(keys, given, expected)
         case {"type": "tuple_type" | "list_type"} if isinstance(given, str | int) and keys:
-            return _corrected(keys, "must be a list", keys[-1], re.split(r"[,\s]+", str(given).strip()))
+            text = str(given).strip()
+            items = [text] if keys[-1] in _COMMAND_LISTS else re.split(r"[,\s]+", text)
+            return _corrected(keys, "must be a list", keys[-1], items)
         case {"type": "dict_type", "loc": ("nodes",)} if isinstance(given, list) and all(map(_is_text, given)):
             return _corrected(keys, "must be a mapping", "nodes", {name: {} for name in given})
         case {"type": "model_type", "loc": ("nodes", _)} if given is None:
@@ -210,7 +214,8 @@ def _meant(given: object, choices: Sequence[str]) -> str | None:
 
 def _corrected(keys: Keys, message: str, key: str | int, value: Any) -> Problem:
     text = yaml.safe_dump([value], default_flow_style=True, sort_keys=False, width=10_000).strip()[1:-1]
-    shown = text if len(text) <= 60 else "..."
+    outline = '["..."]' if isinstance(value, list) and all(map(_is_text, value)) else "..."
+    shown = text if len(text) <= 60 and "\n" not in text else outline
     return Problem(keys, f"{message}; write `{shown if isinstance(key, int) else f'{key}: {shown}'}`", (key, value))
 
 
