@@ -96,6 +96,11 @@ def test_a_cluster_without_a_dc(problems):
     } <= set(problems("no-dc"))
 
 
+def test_a_pending_node_is_not_reported_as_standby(problems):
+    assert state("no-dc").members[0].standby, "crm_mon sets both flags"
+    assert [problem for problem in problems("no-dc") if problem.startswith("rs-01")] == ["rs-01 is pending"]
+
+
 def test_a_partition_without_quorum(problems):
     assert not state("no-quorum").quorate and state("no-quorum").coordinator == "rs-01"
     assert "the partition of the DC has no quorum" in problems("no-quorum")

@@ -24,6 +24,14 @@ class FailedAction(str):
         return problem
 
 
+def idle_states(member: Mapping[str, Any]) -> list[str]:
+    """Return the states that are known to keep ``member`` from its work.
+
+    Pacemaker sets the standby flag of a pending node by itself, so that flag is left out until the node has joined.
+    """
+    return [state for state in _IDLE_STATES if member[state] and not (state == "standby" and member["pending"])]
+
+
 def status_problems(topology: Topology, status: Mapping[str, Any]) -> list[str]:
     """Return the problems in ``status``, the data of a ``state`` event. The list is empty if the cluster is healthy."""
     return [message for _, message in classified_problems(topology, status)]
@@ -43,8 +51,8 @@ def classified_problems(topology: Topology, status: Mapping[str, Any]) -> list[t
     problems += [
         (f"node-{state}", f"{member['name']} is {state}")
         for member in members
-        for state in _IDLE_STATES
-        if member[state] and not (member["name"] in kept_down and state in ("standby", "maintenance"))
+        for state in idle_states(member)
+        if not (member["name"] in kept_down and state in ("standby", "maintenance"))
     ]
     problems += [
         ("resource-down", f"{resource['name']} is {resource['role']}{' (failed)' if resource['failed'] else ''}")

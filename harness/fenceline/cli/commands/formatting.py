@@ -7,6 +7,7 @@ from collections.abc import Iterable, Sequence
 from dataclasses import asdict, is_dataclass
 from typing import Any
 
+from fenceline.model.cluster_status import idle_states
 from fenceline.model.verdict import time_scale_text
 
 
@@ -93,7 +94,7 @@ def _membership(node: dict[str, Any]) -> str:
     if node["online"] is None:
         return "unknown"
     flags = ["online" if node["online"] else "OFFLINE"]
-    flags += [flag for flag in ("standby", "pending", "unclean", "maintenance") if node[flag]]
+    flags += idle_states(node)
     return ", ".join(flags + (["DC"] if node["coordinator"] else []))
 
 

@@ -83,7 +83,7 @@ class AttachedPacemaker(PacemakerStack):
         return [
             f"{each.name} is not managed" for each in state.resources if not (each.managed or each.name in kept_stopped)
         ] + [
-            f"{member.name} is in standby or maintenance"
+            f"{member.name} is {'pending' if member.pending else 'in standby or maintenance'}"
             for member in state.members
             if member.standby or member.maintenance
         ]
