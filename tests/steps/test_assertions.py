@@ -9,6 +9,7 @@ from fenceline.machines.protocol import Power
 from fenceline.model.load import load_topology, load_with_overrides
 from fenceline.model.verdict import Verdict
 from fenceline.scenario.timed_assertions import DeadlineMissed
+from fenceline.stacks.state import MemberState
 from fenceline.steps import assertions, directors
 from tests.fakes import make_cluster, make_context
 from tests.steps.colours import SOON, A, B, fault_was, green, keep, red
@@ -313,6 +314,15 @@ def test_rejoins(context):
     red(assertions.rejoins, context, A, SOON, match="rs-01 online again")
     cluster.stack.broken = ClusterError("no member reports the cluster's state")
     red(assertions.rejoins, context, A, SOON, match="rs-01 online again")
+
+
+def test_a_pending_member_has_not_rejoined(context):
+    changes, peer = context.cluster.stack.changes, MemberState("rs-02", online=True)
+    changes["members"] = (MemberState("rs-01", online=True, pending=True), peer)
+    red(assertions.rejoins, context, A, SOON, match="rs-01 online again")
+    changes["members"] = (MemberState("rs-01", online=True), peer)
+    fault_was(context, 0)
+    green(assertions.rejoins, context, A, SOON)
 
 
 def test_has_recovered(context):
