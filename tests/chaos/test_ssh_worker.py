@@ -57,7 +57,7 @@ def uri(tmp_path):
 def test_scenarios_run_remotely_and_are_reported_locally(tmp_path, uri):
     done = session(tmp_path, PASSING_SCRIPT, FAILS, options=("--fenceline-libvirt-uri", uri(), "--fenceline-seed=7"))
     assert done.code == 1 and "1 failed, 1 passed, 1 skipped" in done.output, done.output
-    assert "single mount: as the tag says" in done.output
+    assert "as the tag says (invariant: single mount)" in done.output
     assert "node7: " in done.output, "the remote progress must be shown"
     assert len(list((tmp_path / "runs").glob("*/verdict.json"))) == 2
     assert "-p 222 root@node7 " in (tmp_path / "asked").read_text()

@@ -83,6 +83,8 @@ def run_night(project: Path, number: int, cache: Path) -> Path:
 @pytest.mark.skipif(shutil.which("npm") is None, reason="no npm: apt-get install nodejs npm")
 @pytest.mark.timeout(1800)
 def test_the_third_night_knows_the_first_two(project, tmp_path):
+    # Fewer repetitions save time. test_init.py checks the generated number.
+    (project / WORKFLOW).write_text(re.sub(r"(?<=--fenceline-repeat=)\d+", "5", (project / WORKFLOW).read_text()))
     for number in (1, 2, 3):
         night = run_night(project, number, tmp_path / "cache")
     series = history.by_series(history.load(night / "reports/history.sqlite"))

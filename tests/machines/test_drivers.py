@@ -83,13 +83,15 @@ import sys
 from pathlib import Path
 from fenceline.machines.libvirt import kvm
 kvm.kvm_usable = lambda image: (True, "")
+from fenceline.core.progress import Progress
 from fenceline.model.load import load_topology
 from fenceline.observe.log import EventLog
 from fenceline.provision.cluster import ClusterOptions, ProvisionedCluster
-def progress(line):
+def write_line(line):
     print(line)
     if " machines on " in line:
         sys.exit()
+progress = Progress(write_line)
 ProvisionedCluster(load_topology("web-ipv6"), EventLog(), Path("consoles"), ClusterOptions(sys.argv[1]), progress).up()
 """
 
