@@ -395,7 +395,7 @@ def rejoins(context: ScenarioContext, node: str, seconds: str) -> None:
         if not cluster.is_running(name) or (quorum is not None and not quorum["quorate"]):
             return False
         # Pacemaker lists a node as online and pending while only its Corosync runs.
-        return any(member.name == name and member.online for member in cluster.state().members)
+        return any(member.name == name and member.online and not member.pending for member in cluster.state().members)
 
     context.since_fault.expect_condition(is_back, float(seconds), f"{name} online again")
 
