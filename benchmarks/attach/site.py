@@ -86,7 +86,7 @@ class Site:
         steps = 'Given the topology "{topology}" is up and "{service}" is answering\n' + textwrap.dedent(steps).strip()
         steps = steps.format(topology=written.topology, service=next(iter(written.services)))
         (self.project / _FEATURE).write_text(f"Feature: Live\n  Scenario: {title}\n{textwrap.indent(steps, '    ')}\n")
-        return self.on_controller(sys.executable, "-m", "pytest", _FEATURE, "--driver=attach", "--live", "-q")
+        return self.on_controller(sys.executable, "-m", "pytest", _FEATURE, "--driver=attach", "--live", "--yes", "-q")
 
 
 @contextlib.contextmanager

@@ -30,6 +30,7 @@ _OPTIONS: dict[str, dict[str, Any]] = {
         "action": "store_true",
         "help": f"experimental; with the driver {ATTACH}: really inject the faults, instead of printing them",
     },
+    "yes": {"action": "store_true", "help": "with --live: do not ask before the first fault"},
     "exclude": {
         "action": "append",
         "default": [],

@@ -114,6 +114,7 @@ def add_accept(commands: Commands) -> None:
     accept.add_argument(
         "--dry-run", action="store_true", help="with --live: only check the cluster, and print what would be done"
     )
+    accept.add_argument("--yes", action="store_true", help="with --live: do not ask before the first fault")
     accept.add_argument(
         "--include-failed", action="store_true", help="with --live: also run the scenarios that failed in rehearsal"
     )

@@ -100,6 +100,7 @@ def accept(args: argparse.Namespace) -> int:
         folder = Path(args.runs)
     elif args.live:
         options += [f"--fenceline-abort-probe={args.abort_probe}"] if args.abort_probe else []
+        options += ["--fenceline-yes"] if args.yes else []
         folder = run_live(project, options, args.include_failed)
     else:
         folder = _rehearse(project, args, options)
@@ -118,8 +119,8 @@ def _check_live_options(args: argparse.Namespace) -> None:
         raise FencelineError(f"use --live instead of --driver={DRIVER}")
     if args.live and (args.driver or args.jobs):
         raise FencelineError("--driver and --jobs are for the virtual copy, and cannot be combined with --live")
-    if not args.live and (args.dry_run or args.include_failed or args.abort_probe):
-        raise FencelineError("--dry-run, --include-failed and --abort-probe need --live")
+    if not args.live and (args.dry_run or args.yes or args.include_failed or args.abort_probe):
+        raise FencelineError("--dry-run, --yes, --include-failed and --abort-probe need --live")
 
 
 def _rehearse(project: Path, args: argparse.Namespace, selection: list[str]) -> Path:
