@@ -1,7 +1,6 @@
 Feature: Unsafe NFS exports
   NFS configuration mistakes that show at the storage or in the acknowledged records. A client resends its current page
-  with every record, so only records on earlier pages can be lost; the scenarios therefore write many records. A client
-  also trusts its cache, so the loss shows only after a new mount.
+  with every record, so only records on earlier pages can be lost; the scenarios therefore write many records.
 
   @known_bad @storage
   Scenario: Heartbeat cut without fencing lets two nodes write to one export
@@ -69,8 +68,8 @@ Feature: Unsafe NFS exports
     When 500 records have been acknowledged by "nfs" within 90 seconds
     And the power of the active node is cut
     Then "nfs" relocates to the standby within 45 seconds
-    When the client is reset
-    Then "nfs" answers within 60 seconds
+    # The client keeps its mount, and has the lost records in its page cache.
+    And 10 more records are acknowledged by "nfs" within 60 seconds
     And acknowledged records of "nfs" are lost
 
   # A client reclaims its locks only from a server with the same scope. The default scope is the host name.

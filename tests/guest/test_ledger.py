@@ -45,6 +45,21 @@ def test_responses(tmp_path):
     assert handle_request(ledger, b"GET", b"/ledger", b"")[1].split() == [b"7", socket.gethostname().encode(), b"1"]
 
 
+@pytest.mark.parametrize("sync", [True, False])
+def test_synced_records_are_read_from_the_storage_and_not_from_the_page_cache(tmp_path, monkeypatch, sync):
+    """Regression: durability passed although an async NFS export had lost records."""
+    path = tmp_path / "ledger.txt"
+    ledger = Ledger(str(path), sync)
+    ledger.append(7)
+
+    def reveal_loss(fd, *advice):
+        assert advice == (0, 0, os.POSIX_FADV_DONTNEED)
+        path.write_bytes(b"")
+
+    monkeypatch.setattr(os, "posix_fadvise", reveal_loss)
+    assert (ledger.read() == b"") is sync
+
+
 def test_a_failed_write_is_not_acknowledged(tmp_path):
     ledger = Ledger(str(tmp_path / "ledger.txt"), True)
     ledger._fd = -1

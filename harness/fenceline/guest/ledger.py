@@ -81,8 +81,11 @@ class Ledger:
             os.unlink(name)
 
     def read(self):
-        """Return the whole file."""
+        """Return the whole file, as the storage has it."""
         with self._lock, open(self.path, "rb") as file:
+            # The page cache still has records that an NFS server or a disk acknowledged and then lost.
+            if self._sync:  # otherwise this would write the records that are meant to stay unwritten
+                os.posix_fadvise(file.fileno(), 0, 0, os.POSIX_FADV_DONTNEED)
             return file.read()
 
 
