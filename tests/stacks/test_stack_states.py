@@ -1,11 +1,14 @@
 """Parsing the status of Heartbeat members and keepalived directors, and combining it into a cluster state."""
 
+from types import SimpleNamespace
+
 import pytest
 
 from fenceline.core.errors import ClusterError
 from fenceline.model.load import load_topology
 from fenceline.stacks.heartbeat import status as heartbeat
 from fenceline.stacks.keepalived import status as keepalived
+from fenceline.stacks.keepalived.stack import KeepalivedStack
 
 HEARTBEAT = load_topology("web-nfs-heartbeat")
 LVS = load_topology("lvs-keepalived")
@@ -179,6 +182,18 @@ def test_two_masters_mean_no_owner():
 def test_real_server_missing_from_a_pool_is_a_failure():
     state = lvs_state(lb1=MASTER, lb2=BACKUP.replace("  -> C0A8463E:0050      Route   1      0          37\n", ""))
     assert state.failures == ("lb2 does not have www2 in the pool of web",)
+
+
+def test_new_directors_are_not_ready_before_their_first_health_check():
+    """Regression: keepalived does not retry its first check, so the loss of a real server was measured too short."""
+    ages = {"lb1": SimpleNamespace(out="   2\n"), "lb2": SimpleNamespace(out="   1\n")}
+    sessions = {node: SimpleNamespace(run=lambda command, within, age=age: age) for node, age in ages.items()}
+    stack = KeepalivedStack(LVS, sessions, lambda node: True)
+    assert stack.redundancy_problems() == ["lb2 has not run for one interval of its health checks (1 s)"]
+    ages["lb2"].out = "   2\n"
+    assert stack.redundancy_problems() == []
+    ages["lb2"].out = "   0\n"  # a restart does not delay the recovery
+    assert stack.redundancy_problems() == []
 
 
 def test_stopped_and_faulty_directors_are_reported():

@@ -13,6 +13,7 @@ from fenceline.stacks.keepalived import config, status
 from fenceline.stacks.state import ClusterState
 
 _PROXY_FILE = "/etc/haproxy/fenceline-{service}.cfg"
+_AGE_COMMAND = "ps -o etimes= -p $(pgrep -ox keepalived)"  # prints whole seconds
 
 
 def _proxy_command(service: str) -> str:
@@ -34,6 +35,7 @@ class KeepalivedStack(SessionStack):
     ) -> None:
         super().__init__(topology, sessions, is_reachable)
         self._moved: dict[str, str] = {}  # {service: the target of its last move}
+        self._is_warmed_up = False
 
     def seed_member(self, node: str, seed: SeedDisk) -> None:
         """Add to ``seed`` what makes ``node`` a director that starts keepalived and its proxies at every boot."""
@@ -90,6 +92,27 @@ class KeepalivedStack(SessionStack):
 
     def _status(self, node: str, within: float = 10.0) -> status.DirectorStatus:
         return status.parse(node, self._sessions[node].run(status.COMMAND, within=within).out)
+
+    def redundancy_problems(self) -> list[str]:
+        """Return the directors of a new cluster that may not have checked every real server yet.
+
+        keepalived runs the first check at a random time within ``delay_loop``, and does not retry it. A real server
+        that fails before then is removed too quickly. A later recovery does not wait for this: the director works.
+
+        Raises:
+            FencelineError: If a director does not answer.
+        """
+        services = self.topology.services.values()
+        intervals_s = [service.virtual_server.interval for service in services if service.virtual_server]
+        if self._is_warmed_up or not intervals_s:
+            return []
+        problems = []
+        for node in self.topology.cluster_nodes:
+            age_s = self._sessions[node].run(_AGE_COMMAND, within=10).out.strip()
+            if not age_s.isdecimal() or float(age_s) <= max(intervals_s):
+                problems.append(f"{node} has not run for one interval of its health checks ({max(intervals_s):g} s)")
+        self._is_warmed_up = not problems
+        return problems
 
     def failover_obstacles(self, state: ClusterState) -> dict[str, str]:
         """Return the services whose proxy listens on no backup director. ``state`` shows directors in FAULT."""
