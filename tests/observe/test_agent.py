@@ -77,6 +77,16 @@ def test_listening():
     assert agent.parse_listening(listener(81), {80}) == (set(), False)
 
 
+@pytest.mark.xfail(strict=True, raises=AssertionError, reason="any listener on a service's port counts as an instance")
+def test_a_listener_on_loopback_can_be_told_from_the_service():
+    """An unrelated program on 127.0.0.1:80 of the standby is reported as "nginx ran on two nodes".
+
+    Ignoring loopback is no fix: it would hide a second instance of a database that only listens there.
+    """
+    on_loopback = listener(80)[:24] + socket.inet_aton("127.0.0.1") + listener(80)[28:]
+    assert agent.parse_listening(on_loopback, {80}) != agent.parse_listening(listener(80), {80})
+
+
 def test_malformed_listening_sockets():
     with pytest.raises(ValueError):
         agent.parse_listening(listener(80)[:40], {80})
