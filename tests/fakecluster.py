@@ -19,6 +19,7 @@ from fenceline.core.errors import ClusterError, FaultError, MachineError
 from fenceline.faults import FaultControl
 from fenceline.faults.base import fault
 from fenceline.faults.parameters import Node, Seconds
+from fenceline.faults.provisioned import PROVISIONED
 from fenceline.lab import supervisor
 from fenceline.machines.protocol import Power
 from fenceline.model.impact import Impact
@@ -92,6 +93,7 @@ class FakeCluster:
             begin=lambda kind, **undo: 1, done=lambda entry: None, path=Path("/nonexistent/journal")
         )
         self.machines = {node: SimpleNamespace(power=lambda: Power.ON) for node in topology.nodes}
+        self.backend = PROVISIONED
         self.faults = FaultControl(self)
         self.client = SimpleNamespace(services=tuple(self.topology.services))
         members = list(topology.cluster_nodes)

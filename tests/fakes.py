@@ -20,6 +20,7 @@ from fenceline.core.errors import ClusterError, FencelineError, MachineError
 from fenceline.core.progress import Progress
 from fenceline.core.wait import POLL_INTERVAL_S, poll_until
 from fenceline.faults import FaultControl
+from fenceline.faults.provisioned import PROVISIONED
 from fenceline.fencing.bmc import BmcMode
 from fenceline.guest.ssh import Result
 from fenceline.journal.journal import Journal
@@ -367,6 +368,7 @@ class FakeCluster:
         self.answering: dict[str, bool] = dict.fromkeys(topology.services, True)
         self.boot_deadline = topology.boot_deadline
         self.journal = Journal(consoles.parent / f"{secrets.token_hex(4)}.jsonl")
+        self.backend = PROVISIONED
         self.faults = FaultControl(self)
         # One image for each kind of guest. Their files are never read.
         self.guests = Guests(

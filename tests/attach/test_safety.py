@@ -17,10 +17,10 @@ from fenceline.attach import programs
 from fenceline.attach.agent import agent_archive
 from fenceline.attach.audit import AuditLog
 from fenceline.attach.cleanup import NodeJournal, live_journals, undo_actions
-from fenceline.attach.faults import LIVE_FAULTS, live_refusal, to_live
 from fenceline.attach.faults.network import rules_for
 from fenceline.attach.firewall import FIREWALLS, Iptables, Nftables, Rule
 from fenceline.attach.live_topology import live_topology
+from fenceline.attach.offered_faults import LIVE_FAULTS, live_refusal
 from fenceline.attach.power import PowerSwitch
 from fenceline.attach.programs import relay
 from fenceline.attach.settings import FILE, AttachError, PowerAgent, load_settings
@@ -29,7 +29,6 @@ from fenceline.cli import main
 from fenceline.core.errors import MachineError
 from fenceline.core.progress import Progress
 from fenceline.faults import FAULTS, make_fault
-from fenceline.faults.parameters import types_of
 from fenceline.journal.journal import Journal
 from fenceline.machines.reaper import reap
 from fenceline.model.load import TopologyError, load_topology, load_with_overrides
@@ -85,16 +84,15 @@ def test_destructive_faults_are_not_offered(name):
     assert name in FAULTS and "not offered" in live_refusal(SimpleNamespace(name=name), None)
 
 
-@pytest.mark.parametrize("name", LIVE_FAULTS)
-def test_a_live_fault_has_the_parameters_of_the_registered_one(name):
-    assert types_of(LIVE_FAULTS[name]) == types_of(FAULTS[name]) and LIVE_FAULTS[name].procedure
+def test_the_offered_faults_are_registered():
+    assert set(LIVE_FAULTS) <= set(FAULTS)
 
 
 def test_power_is_cut_only_if_something_can_restore_it():
     def refusal(switch, *nodes):
         machines = dict.fromkeys(MEMBERS, SimpleNamespace(switch=switch))
         cluster = SimpleNamespace(nodes=machines, is_running=lambda node: True)
-        return to_live(make_fault("power-off-several", nodes=",".join(nodes))).refusal(cluster)
+        return live_refusal(make_fault("power-off-several", nodes=",".join(nodes)), cluster)
 
     assert "no fence agent is known" in refusal(None, "rs-01")
     assert refusal(SimpleNamespace(runs_on_controller=False), "rs-01") is None

@@ -8,6 +8,7 @@ import pytest
 
 from fenceline.core.clock import HOST_CLOCK
 from fenceline.faults.network import partition, traffic
+from fenceline.faults.provisioned import PROVISIONED
 from fenceline.machines.protocol import Power
 from fenceline.model.load import load_topology
 from fenceline.observe.log import EventLog
@@ -72,6 +73,7 @@ def _net(tmp_path_factory):
 
         cluster = SimpleNamespace(
             topology=topology,
+            backend=PROVISIONED,
             fabric=fabric,
             log=PacedLog(),
             clock=HOST_CLOCK,

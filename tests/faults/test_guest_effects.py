@@ -13,6 +13,7 @@ from fenceline.faults import make_fault
 from fenceline.faults.background import worker_of
 from fenceline.faults.machine import clock
 from fenceline.faults.machine.clock import _SET_TICK_SCRIPT
+from fenceline.faults.provisioned import PROVISIONED
 from fenceline.guest.ssh import Result
 from fenceline.machines.protocol import Power
 from fenceline.model.load import load_topology, parse_topology
@@ -68,6 +69,7 @@ def cluster(monkeypatch):
     for node in topology.nodes:  # the agent ticks continuously
         log.record("guest", node, "tick", {}, t_ns=2**62)
     return SimpleNamespace(
+        backend=PROVISIONED,
         topology=topology,
         log=log,
         clock=log.clock,

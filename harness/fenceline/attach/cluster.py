@@ -11,9 +11,12 @@ from typing import Any, cast
 from fenceline.attach import DRIVER
 from fenceline.attach.agent import agent_config
 from fenceline.attach.audit import AuditLog
+from fenceline.attach.backend.loads import NodeLoads
+from fenceline.attach.backend.power import NodePowerObserver
+from fenceline.attach.backend.undo import AgentUndo
 from fenceline.attach.cleanup import NodeJournal, abort_marker
-from fenceline.attach.faults import LiveFaultControl
 from fenceline.attach.machine import AttachedMachine
+from fenceline.attach.offered_faults import LiveFaultControl
 from fenceline.attach.power import PowerSwitch
 from fenceline.attach.probes import ControllerNetwork, LiveClient, RemoteClient
 from fenceline.attach.relay import RelaySession
@@ -28,6 +31,7 @@ from fenceline.core.progress import Progress
 from fenceline.core.terminal import one_line
 from fenceline.core.wait import poll_until
 from fenceline.faults.background import stop_workers
+from fenceline.faults.cluster_handle import Backend
 from fenceline.journal.journal import open_journal
 from fenceline.model.topology import Topology
 from fenceline.observe.append_client import AppendClient
@@ -83,6 +87,11 @@ class AttachedCluster(Cluster):
         )
         self.attached_stack: AttachedStack = topology.stack.attach(topology, self._sessions, self._is_reachable, site)
         self.stack = cast(Any, self.attached_stack)
+        self.backend = Backend(
+            NodePowerObserver(self.nodes),
+            AgentUndo(self.nodes, self.attached_stack),
+            NodeLoads(self.nodes),
+        )
         self.append_client = AppendClient(self.fabric, topology, log, self._loop)  # no service takes writes
         self.routed_client = LiveClient(topology, settings.model_copy(update={"services": {}}), log, self._loop)
         self.client = LiveClient(topology, settings, log, self._loop)

@@ -23,6 +23,7 @@ from fenceline.core.interrupts import uninterrupted
 from fenceline.core.progress import Progress
 from fenceline.core.wait import POLL_INTERVAL_S, poll_until
 from fenceline.faults.base import FaultControl
+from fenceline.faults.cluster_handle import Backend
 from fenceline.fencing.bmc import BmcRack
 from fenceline.fencing.pdu import PduRack
 from fenceline.guest.ssh import Session
@@ -47,6 +48,7 @@ class Cluster(ABC):
 
     # A subclass sets these in ``up`` at the latest.
     faults: FaultControl
+    backend: Backend
     journal: Journal
     stack: Stack
     agents: Agents

@@ -20,7 +20,7 @@ from fenceline.faults.step_text import StepText
 from fenceline.model.event import is_event
 
 if TYPE_CHECKING:
-    from fenceline.faults.cluster_handle import ClusterHandle
+    from fenceline.faults.cluster_handle import ClusterHandle, Effect
     from fenceline.model.impact import Impact
     from fenceline.model.topology import Topology
 
@@ -55,6 +55,7 @@ class Fault(Protocol):
         heal_timeout_s(cluster): Seconds that healing may take, if that can be longer than a boot.
         heal_untracked(cluster, **parameters): Called when a heal step finds no matching active fault. It undoes the
             same effect from another cause, such as fencing, and returns whether it could.
+        undo_scripts, change: How an attached node undoes it by itself (``fenceline.faults.cluster_handle``).
         affected_part: The part of its targets that it affects, if not the whole machine: "fencing device".
         samples: Example parameters for the impact reference (``fenceline.faults.samples``).
         chaos_samples: The samples that chaos campaigns use; the default is ``samples``. Set it to () for a fault
@@ -103,6 +104,26 @@ class OnCluster:
     @property
     def targets(self) -> tuple[str, ...]:
         return ()
+
+
+class HasEffect:
+    """Mixin for faults that consist of one effect of the back end."""
+
+    def effect(self, cluster: ClusterHandle) -> Effect:
+        """Return the effect, from ``cluster.backend``."""
+        raise NotImplementedError
+
+    def inject(self, cluster: ClusterHandle) -> None:
+        self.effect(cluster).inject(cluster)
+
+    def confirm(self, cluster: ClusterHandle, since_ns: int) -> dict[str, Any]:
+        return self.effect(cluster).confirm(cluster, since_ns)
+
+    def heal(self, cluster: ClusterHandle) -> None:
+        self.effect(cluster).heal(cluster)
+
+    def confirm_healed(self, cluster: ClusterHandle) -> dict[str, Any]:
+        return self.effect(cluster).confirm_healed(cluster)
 
 
 def duration_of(fault: Fault) -> float | None:
@@ -281,6 +302,7 @@ class FaultControl:
         active = ActiveFault(fault_id, fault, entry, begin_event.t_ns)
         self.active.append(active)
         try:
+            self._cluster.backend.undo.hold(self._cluster, fault)
             fault.inject(self._cluster)
             log.record("fault", None, "fault.injected", {"id": fault_id})
             active.evidence = fault.confirm(self._cluster, begin_event.t_ns)

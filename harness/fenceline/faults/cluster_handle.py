@@ -6,7 +6,8 @@ These protocols keep both independent of the code that builds the cluster.
 from __future__ import annotations
 
 from collections.abc import Callable, Mapping, Sequence
-from typing import TYPE_CHECKING, Any, Protocol
+from dataclasses import dataclass
+from typing import TYPE_CHECKING, Any, Protocol, runtime_checkable
 
 if TYPE_CHECKING:
     from fenceline.core.clock import Clock
@@ -17,6 +18,7 @@ if TYPE_CHECKING:
     from fenceline.machines.protocol import Machine
     from fenceline.model.topology import Topology
     from fenceline.observe.log import EventLog
+    from fenceline.stacks.attached import AttachedStack, Change
     from fenceline.stacks.state import ClusterState
 
 
@@ -51,12 +53,82 @@ class Services(Protocol):
     def is_answering(self, service: str) -> bool: ...
 
 
+class Effect(Protocol):
+    """Rules, a queue or a load. Creating one changes nothing. ``fenceline.faults.base.Fault`` explains the methods."""
+
+    def inject(self, cluster: ClusterHandle) -> None: ...
+    def confirm(self, cluster: ClusterHandle, since_ns: int) -> dict[str, Any]: ...
+    def heal(self, cluster: ClusterHandle) -> None: ...
+    def confirm_healed(self, cluster: ClusterHandle) -> dict[str, Any]: ...
+
+
+class Loads(Protocol):
+    """Programs that use up a resource of ``node``, and end by themselves after ``seconds``."""
+
+    def cpu(self, node: str, seconds: float) -> Effect: ...
+    def memory(self, node: str, seconds: float, percent: float) -> Effect: ...
+    def disk(self, node: str, seconds: float, workers: int) -> Effect: ...
+
+
+class PowerObserver(Protocol):
+    """Observes shutdowns and pauses. The power itself is switched through ``ClusterHandle.machine``."""
+
+    def expect_shutdown(self, node: str) -> None:
+        """Note that ``node`` is about to switch itself off."""
+
+    def confirm_paused(self, cluster: ClusterHandle, node: str, since_ns: int, brief_s: float = 0.0) -> dict[str, Any]:
+        """Return evidence of a pause, or raise ``FaultError``. ``brief_s`` is its length, if it may be over already."""
+
+
+@runtime_checkable
+class HasUndoScripts(Protocol):
+    """A fault that leaves something on the nodes, apart from an ``Effect``."""
+
+    def undo_scripts(self, cluster: ClusterHandle, stack: AttachedStack) -> dict[str, str]:
+        """Return {node: an idempotent shell script that ends the fault without the controller}."""
+
+
+@runtime_checkable
+class ChangesConfiguration(Protocol):
+    """A fault that changes the cluster's configuration."""
+
+    def change(self) -> tuple[Change, str]:
+        """Return what it changes, and of which service or node."""
+
+
+class Undo(Protocol):
+    """Leaves the cluster as it was found, even if the controller is lost (the dead man's switch)."""
+
+    def hold(self, cluster: ClusterHandle, fault: object) -> None:
+        """Prepare the nodes to undo ``fault``, which is about to be injected."""
+
+    def restore(self, cluster: ClusterHandle, fault: ChangesConfiguration, opposite: Callable[[], None]) -> None:
+        """Undo the change of ``fault``. The ``opposite`` command does that in a configuration of our own."""
+
+    def recheck(self, cluster: ClusterHandle, fault: HasUndoScripts, node: str, service: str) -> None:
+        """Keep ``service`` from staying down, if that matters, because no monitor on ``node`` noticed ``fault``."""
+
+
+@dataclass(frozen=True)
+class Backend:
+    """The means by which faults act, where a provisioned and an attached cluster need different ones.
+
+    ``fenceline.faults.provisioned`` and ``fenceline.attach.backend`` implement them, as Jepsen's ``Net`` has several
+    implementations. Nodes and networks have their names in the topology, times are in seconds, and shares in percent.
+    """
+
+    power: PowerObserver
+    undo: Undo
+    loads: Loads
+
+
 class ClusterHandle(Protocol):
     """The cluster as a fault sees it. Implemented and documented in ``fenceline.cluster.cluster``."""
 
     topology: Topology
     log: EventLog
     journal: Journal
+    backend: Backend
     fabric: Networks
     bmc_password: str
     #: The operations differ by stack; see ``fenceline.stacks.capabilities``.

@@ -14,6 +14,7 @@ from fenceline.faults.base import Fault, OnNode, is_event, wait_for_event
 from fenceline.faults.claims import Claim, guest_claim, power_claim
 from fenceline.faults.step_text import StepText
 from fenceline.machines.protocol import Power
+from fenceline.stacks.attached import AttachedStack
 
 if TYPE_CHECKING:
     from fenceline.faults.cluster_handle import ClusterHandle
@@ -134,6 +135,16 @@ def prepare_for_heal(cluster: ClusterHandle, node: str, extra_s: float = 0.0) ->
     return power is Power.ON
 
 
+def with_cleanup(stack: AttachedStack, script: str) -> str:
+    """Return ``script``, followed by a cleanup of the failed actions that its fault may have caused."""
+    return f"(\n{script}\n); status=$?\ntimeout 8 {stack.cleanup_script()}\nexit $status"
+
+
+def recheck_script(stack: AttachedStack, service: str, node: str) -> str:
+    """Return the undo script of a fault that the cluster should repair, but that no monitor may have noticed."""
+    return f"timeout 8 {stack.refresh_script(service, node)}; true"
+
+
 @dataclass(frozen=True)
 class GuestFault(OnNode):
     """Base class of faults that a command injects inside ``node``, and that a reboot undoes.
@@ -153,6 +164,10 @@ class GuestFault(OnNode):
     def _undo_command(self, cluster: ClusterHandle) -> str:
         """Return an idempotent shell command that undoes the fault."""
         raise NotImplementedError
+
+    def undo_scripts(self, cluster: ClusterHandle, stack: AttachedStack) -> dict[str, str]:
+        """See ``fenceline.faults.cluster_handle.HasUndoScripts``."""
+        return {self.node: with_cleanup(stack, self._undo_command(cluster))}
 
     def heal(self, cluster: ClusterHandle) -> None:
         if prepare_for_heal(cluster, self.node):

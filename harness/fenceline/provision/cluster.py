@@ -18,6 +18,7 @@ from fenceline.core.disk_space import is_caused_by_full_disk
 from fenceline.core.errors import ClusterError, FencelineError, HostError, MachineError
 from fenceline.core.progress import Progress
 from fenceline.faults.base import FaultControl
+from fenceline.faults.provisioned import PROVISIONED
 from fenceline.fencing.bmc import BmcRack
 from fenceline.fencing.pdu import PduRack
 from fenceline.fencing.progress import is_being_fenced
@@ -98,6 +99,7 @@ class ProvisionedCluster(Cluster):
         self._snapshot, self._saved = snapshot, snapshot.read_state() if snapshot else None
         self._secrets = Secrets(self._saved.secret if self._saved else log.clock.random_bytes(32, "secrets"))
         self.bmc_password = self._secrets.bmc_password
+        self.backend = PROVISIONED
         self.faults = FaultControl(self, self._prepare_for_change)
 
     # -- building ------------------------------------------------------------------------------------------

@@ -6,7 +6,7 @@ import sys
 
 from pydantic import BaseModel
 
-from fenceline.attach.faults import LIVE_FAULTS
+from fenceline.attach.offered_faults import LIVE_FAULTS
 from fenceline.attach.settings import AttachedNode, AttachedService, AttachSettings, Host, Interface, PowerAgent
 from fenceline.faults import FAULTS
 
@@ -58,7 +58,7 @@ def page() -> str:
             _INTRODUCTION,
             *(_section(title, model) for title, model in _SECTIONS.items()),
             _FAULTS_INTRODUCTION,
-            *(f"| `{name}` | {fault.procedure} |" for name, fault in sorted(LIVE_FAULTS.items())),
+            *(f"| `{name}` | {procedure} |" for name, procedure in sorted(LIVE_FAULTS.items())),
             "\nThe other faults are not offered. They destroy data or configuration, act on something other than a "
             f"member, or have no live variant with a dead man's switch yet: {others}.\n",
         ]

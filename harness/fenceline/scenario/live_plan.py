@@ -9,8 +9,7 @@ from pathlib import Path
 from typing import Any
 
 from fenceline.attach.cluster import AttachedCluster
-from fenceline.attach.faults import LIVE_FAULTS, live_refusal, to_live
-from fenceline.attach.faults.machine import LeavesOff, stranding_reason
+from fenceline.attach.offered_faults import LIVE_FAULTS, describe, leaves_off, live_refusal, stranding_reason
 from fenceline.core.errors import FencelineError
 from fenceline.core.paths import replace_file
 from fenceline.scenario.feature_checks import step_definitions
@@ -56,14 +55,14 @@ def plan_scenario(steps: Sequence[Any], cluster: AttachedCluster) -> LivePlan:
             faults = planned_faults(definition, context, text)
         except FencelineError as error:
             return LivePlan(refusal=error.message)
-        stopped |= {node for fault in faults if isinstance(to_live(fault), LeavesOff) for node in fault.targets}
+        stopped |= {node for fault in faults if leaves_off(fault) for node in fault.targets}
         reasons = (live_refusal(fault, cluster) for fault in faults)
         if refusal := next(filter(None, reasons), None) or _step_refusal(definition, text, cluster):
             return LivePlan(refusal=refusal)
         if all(cluster.nodes[node].switch for node in stopped) and (refusal := stranding_reason(cluster, stopped)):
             return LivePlan(refusal=refusal)
-        procedures = [to_live(fault).describe(cluster) for fault in faults] or [
-            f"the members that the step names: {LIVE_FAULTS[name].procedure}" for name in injected_faults(definition)
+        procedures = [describe(fault, cluster) for fault in faults] or [
+            f"the members that the step names: {LIVE_FAULTS[name]}" for name in injected_faults(definition)
         ]
         plan.lines += [f"  -> {procedure}" for procedure in procedures]
     return plan

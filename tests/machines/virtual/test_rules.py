@@ -10,6 +10,7 @@ import pytest
 from fenceline.core.errors import FaultError, HostError
 from fenceline.faults import make_fault
 from fenceline.faults.network.vip import FOREIGN_MAC
+from fenceline.faults.provisioned import PROVISIONED
 from fenceline.machines.network.measurement import Watch
 from fenceline.machines.network.packets import Drop, Packets, Shaping
 from fenceline.machines.network.sockets import ArpFrames
@@ -52,7 +53,12 @@ def cards(fabric):
 @pytest.fixture
 def cluster(fabric, clock):
     return SimpleNamespace(
-        fabric=fabric, topology=fabric.topology, clock=clock, log=EventLog(clock=clock), faults=Faults()
+        backend=PROVISIONED,
+        fabric=fabric,
+        topology=fabric.topology,
+        clock=clock,
+        log=EventLog(clock=clock),
+        faults=Faults(),
     )
 
 

@@ -53,35 +53,18 @@ class LiveFault:
         """Return what would be done to which machine."""
         return f"{', '.join(cast(Any, self).targets) or 'the cluster'}: {self.procedure}"
 
-    def undo_scripts(self, cluster: LiveCluster) -> dict[str, str]:
+    def undo_scripts(self, cluster: Any, stack: Any) -> dict[str, str]:
+        return {}
+
+    def held_scripts(self, cluster: LiveCluster) -> dict[str, str]:
         """Return {node: an idempotent shell script that ends the fault without the controller}."""
         return {}
 
     def inject(self, cluster: Any) -> None:
-        for node, script in self.undo_scripts(cluster).items():
+        for node, script in self.held_scripts(cluster).items():
             cluster.nodes[node].agent.hold(self.key, script, self.survives_reboot)
         self.apply(cluster)
 
     def apply(self, cluster: LiveCluster) -> None:
         """Cause the fault. By default, that is done as on a virtual cluster."""
         cast(Any, super()).inject(cluster)
-
-
-class MayGoUnnoticed(LiveFault):
-    """A fault that the cluster should repair. If no monitor has noticed it, healing triggers a probe."""
-
-    node: str
-    service: str
-
-    def undo_scripts(self, cluster: LiveCluster) -> dict[str, str]:
-        return {self.node: f"timeout 8 {cluster.attached_stack.refresh_script(self.service, self.node)}; true"}
-
-    def heal(self, cluster: Any) -> None:
-        cast(Any, super()).heal(cluster)
-        if cluster.is_running(self.node) and not cluster.services.is_answering(self.service):
-            cluster.nodes[self.node].agent.undo(self.key)
-
-
-def with_cleanup(cluster: LiveCluster, script: str) -> str:
-    """Return ``script``, followed by a cleanup of the failed actions that its fault may have caused."""
-    return f"(\n{script}\n); status=$?\ntimeout 8 {cluster.attached_stack.cleanup_script()}\nexit $status"

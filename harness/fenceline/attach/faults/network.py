@@ -8,13 +8,13 @@ from collections.abc import Collection, Iterator
 from dataclasses import replace
 from typing import Any, Literal, cast
 
-from fenceline.attach.faults.base import LiveCluster, LiveFault, MayGoUnnoticed, live
+from fenceline.attach.faults.base import LiveCluster, LiveFault, live
 from fenceline.attach.firewall import Rule
 from fenceline.attach.settings import FILE, AttachSettings
 from fenceline.core.errors import FaultError, FencelineError, MachineError
 from fenceline.faults.background import start_worker, stop_worker
 from fenceline.faults.claims import Claim, guest_claim
-from fenceline.faults.network import cables, firewall, flap, netem, partition, traffic, vip
+from fenceline.faults.network import cables, firewall, flap, netem, partition, traffic
 from fenceline.faults.network.sampling_error import min_sample_size
 from fenceline.faults.node import is_up_after_boot, lost_power_since, prepare_for_heal
 from fenceline.faults.storage import drbd
@@ -367,17 +367,6 @@ class DrbdLinkCut(_Drops, drbd.DrbdLinkCut):
         return sum(cluster.nodes[node].dropped_packets(self.key) for node in filter(cluster.is_running, cluster.nodes))
 
 
-@live
-class VipRemoved(MayGoUnnoticed, vip.VipRemoved):
-    procedure = "remove the VIP with ip addr"
-
-    def apply(self, cluster: LiveCluster) -> None:
-        address = cluster.topology.services[self.service].required_vip.address
-        command = f'set -- $(ip -o addr show to {address}); [ $# -gt 3 ] && ip addr del "$4" dev "$2"'
-        if not cluster.session(self.node).run(command, check=False).ok:
-            raise FaultError(f"{self.node} does not have {address}")
-
-
 class _Netem(LiveFault):
     """netem on the packets that the node sends. It affects the whole interface."""
 
@@ -400,7 +389,7 @@ class _Netem(LiveFault):
             return f"the network {self.network} has no interface of its own on {self.node}, apart from SSH"
         return None
 
-    def undo_scripts(self, cluster: LiveCluster) -> dict[str, str]:
+    def held_scripts(self, cluster: LiveCluster) -> dict[str, str]:
         device = self._device(cluster)
         return {self.node: f"! tc qdisc show dev {device} root | grep -q ' fe:' || tc qdisc del dev {device} root"}
 

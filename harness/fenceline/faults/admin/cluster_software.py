@@ -19,6 +19,7 @@ from fenceline.faults.parameters import Choice, Count, Nodes, Seconds, Text
 from fenceline.faults.step_text import StepText, all_members, single_node
 from fenceline.model import common_impacts
 from fenceline.model.impact import Impact
+from fenceline.stacks.attached import AttachedStack
 from fenceline.stacks.capabilities import components
 
 if TYPE_CHECKING:
@@ -57,6 +58,9 @@ class _SoftwareFault:
 
     def heal(self, cluster: ClusterHandle) -> None:
         start_software(cluster, self.targets)
+
+    def undo_scripts(self, cluster: ClusterHandle, stack: AttachedStack) -> dict[str, str]:
+        return dict.fromkeys(self.targets or cluster.topology.cluster_nodes, stack.start_script() or "")
 
     def confirm_healed(self, cluster: ClusterHandle) -> dict[str, Any]:
         return {"joined_after_s": wait_joined(cluster, self.targets)}
@@ -295,6 +299,11 @@ class ComponentStop(OnNode, _SoftwareFault):
                     within=20,
                 )
             start_software(cluster, self.targets)
+
+    def undo_scripts(self, cluster: ClusterHandle, stack: AttachedStack) -> dict[str, str]:
+        unit = f"{self.component}.service"
+        unmask = f"systemctl unmask --runtime --quiet {unit}; systemctl reset-failed {unit}"
+        return {self.node: f"{unmask}; {stack.start_script()}"}
 
     def impact(self, topology: Topology) -> Impact:
         # After a clean stop of Pacemaker the node still votes but runs nothing, and the others regard it as safely down

@@ -8,6 +8,7 @@ from __future__ import annotations
 import shlex
 from collections.abc import Mapping
 from dataclasses import dataclass
+from functools import partial
 from typing import TYPE_CHECKING, Annotated, Any, ClassVar
 
 from fenceline.core.errors import CommandIgnored, FaultError
@@ -17,6 +18,7 @@ from fenceline.faults.parameters import SERVICE, NameList, Node, Service, Text
 from fenceline.faults.step_text import StepContext, StepText
 from fenceline.model import common_impacts
 from fenceline.model.impact import Impact
+from fenceline.stacks.attached import Change
 from fenceline.stacks.base import MaintainsNodes, require_ability
 
 if TYPE_CHECKING:
@@ -99,8 +101,11 @@ class Move:
         )
         return {"constraint": f"{self.service} on {self.node}"}
 
+    def change(self) -> tuple[Change, str]:
+        return "constraints", self.service
+
     def heal(self, cluster: ClusterHandle) -> None:
-        cluster.stack.clear_moves(self.service)
+        cluster.backend.undo.restore(cluster, self, lambda: cluster.stack.clear_moves(self.service))
 
     def confirm_healed(self, cluster: ClusterHandle) -> dict[str, Any]:
         if cluster.stack.has_moves(self.service):
@@ -217,8 +222,11 @@ class Standby(OnNode):
     def confirm(self, cluster: ClusterHandle, since_ns: int) -> dict[str, Any]:
         return self._wait_for_standby(cluster, True)
 
+    def change(self) -> tuple[Change, str]:
+        return "standby", self.node
+
     def heal(self, cluster: ClusterHandle) -> None:
-        cluster.stack.standby(self.node, on=False)
+        cluster.backend.undo.restore(cluster, self, lambda: cluster.stack.standby(self.node, on=False))
 
     def confirm_healed(self, cluster: ClusterHandle) -> dict[str, Any]:
         return self._wait_for_standby(cluster, False)
@@ -285,6 +293,12 @@ class Maintenance(_ClusterProperty):
     property_name: ClassVar[str] = "maintenance-mode"
     value: ClassVar[str] = "true"
 
+    def change(self) -> tuple[Change, str]:
+        return "maintenance-mode", ""
+
+    def heal(self, cluster: ClusterHandle) -> None:
+        cluster.backend.undo.restore(cluster, self, partial(super().heal, cluster))
+
 
 def _services_on_node(context: StepContext, arguments: Mapping[str, Any]) -> tuple[str, ...]:
     """Return the services that the cluster currently reports on the step's ``node``."""
@@ -323,9 +337,12 @@ class NodeMaintenance(OnNode):
     def confirm(self, cluster: ClusterHandle, since_ns: int) -> dict[str, Any]:
         return self._wait_for_maintenance(cluster, True)
 
+    def change(self) -> tuple[Change, str]:
+        return "maintenance", self.node
+
     def heal(self, cluster: ClusterHandle) -> None:
         if isinstance(cluster.stack, MaintainsNodes):
-            cluster.stack.node_maintenance(self.node, on=False)
+            cluster.backend.undo.restore(cluster, self, partial(cluster.stack.node_maintenance, self.node, on=False))
 
     def confirm_healed(self, cluster: ClusterHandle) -> dict[str, Any]:
         return self._wait_for_maintenance(cluster, False)

@@ -18,6 +18,7 @@ from fenceline.guest.ping import parse_ping, ping_command
 from fenceline.machines.network.packets import Drop, Packets
 from fenceline.model.addressing import CLIENT_NAME, ping_address
 from fenceline.model.impact import Impact
+from fenceline.stacks.attached import AttachedStack
 
 if TYPE_CHECKING:
     from fenceline.faults.cluster_handle import ClusterHandle
@@ -168,6 +169,9 @@ class ExpectedVotes(OnCluster):
 
     def heal(self, cluster: ClusterHandle) -> None:
         self._set_votes(cluster, self._configured_votes(cluster))
+
+    def undo_scripts(self, cluster: ClusterHandle, stack: AttachedStack) -> dict[str, str]:
+        return dict.fromkeys(_running_members(cluster), f"corosync-quorumtool -e {self._configured_votes(cluster)}")
 
     def confirm_healed(self, cluster: ClusterHandle) -> dict[str, Any]:
         configured = self._configured_votes(cluster)

@@ -11,6 +11,7 @@ from fenceline.faults.claims import Claim
 from fenceline.faults.parameters import Service
 from fenceline.faults.step_text import StepText
 from fenceline.model.impact import Impact
+from fenceline.stacks.attached import Change
 from fenceline.stacks.base import require_ability
 
 if TYPE_CHECKING:
@@ -55,8 +56,11 @@ class ServiceStopped(OnCluster):
 
         return {"runs_on": "no node" if wait_for_reaction(cluster, is_stopped, _STOP_TIMEOUT_S) else "a node"}
 
+    def change(self) -> tuple[Change, str]:
+        return "target-role", self.service
+
     def heal(self, cluster: ClusterHandle) -> None:
-        cluster.stack.switch_service(self.service, on=True)
+        cluster.backend.undo.restore(cluster, self, lambda: cluster.stack.switch_service(self.service, on=True))
 
     def confirm_healed(self, cluster: ClusterHandle) -> dict[str, Any]:
         if cluster.stack.is_switched_off(self.service):

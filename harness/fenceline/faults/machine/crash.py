@@ -109,9 +109,7 @@ class Hang(MachineFault):
         cluster.machine(self.node).pause(self._watchdog_timeout_s(cluster))
 
     def confirm(self, cluster: ClusterHandle, since_ns: int) -> dict[str, Any]:
-        wait_for_event(cluster, is_event("power.paused", self.node), 5, f"{self.node} to be paused", since_ns)
-        confirm_silent(cluster, self.node, 0.6)
-        return {"agent": "silent for 0.6 s"}
+        return cluster.backend.power.confirm_paused(cluster, self.node, since_ns)
 
     def heal(self, cluster: ClusterHandle) -> None:
         machine = cluster.machine(self.node)

@@ -8,8 +8,8 @@ from dataclasses import dataclass
 from typing import TYPE_CHECKING, Annotated, Any, ClassVar
 
 from fenceline.core.errors import FaultError, FencelineError
-from fenceline.faults.base import TimeLimited, fault
-from fenceline.faults.claims import Claim
+from fenceline.faults.base import HasEffect, OnNode, TimeLimited, fault
+from fenceline.faults.claims import Claim, guest_claim
 from fenceline.faults.node import GuestFault, is_up_after_boot, prepare_for_heal, switch_on, wait_for_tick
 from fenceline.faults.parameters import Choice, Count, Percent, Seconds
 from fenceline.faults.step_text import StepText
@@ -18,7 +18,7 @@ from fenceline.model.impact import Impact
 from fenceline.storage.local_disks import local_disks
 
 if TYPE_CHECKING:
-    from fenceline.faults.cluster_handle import ClusterHandle
+    from fenceline.faults.cluster_handle import ClusterHandle, Effect
     from fenceline.model.topology import Topology
 
 #: This module's section of the fault reference: title, how the faults are injected, how they are healed.
@@ -28,46 +28,19 @@ _DURATION, _DURATION_HELP = Seconds(1, 600), "duration of the fault"
 _FILLER_FILE = ".fenceline-full"
 _LOG_DIRECTORY = "/var/log"
 _SPARE_MEMORY_PERCENT = 50.0  # memory that a machine can spare while it runs a service and the cluster software
-_SECTOR_BYTES = 512
-_MIN_LOAD_BYTES_PER_S = 2**20  # a lower write rate does not count as an I/O load
 
 
 @dataclass(frozen=True)
-class _StressLoad(GuestFault):
-    """Base class of faults that run stress-ng in its own process group. The group id is kept in a file in /run."""
+class Load(TimeLimited, HasEffect, OnNode):
+    """Base class of faults that run a load. A node has only one at a time."""
 
-    claimed_resource: ClassVar[str] = "the load"
-
-    @property
-    def _pid_file(self) -> str:
-        return f"/run/fenceline-{self.name}.pid"
-
-    def _start(self, cluster: ClusterHandle, arguments: str) -> None:
-        """Start stress-ng with ``arguments``. The command fails if this fault's load is already running."""
-        self._run(
-            cluster,
-            f"[ ! -e {self._pid_file} ] || exit 3; "
-            f"setsid sh -c 'echo $$ > {self._pid_file}; exec stress-ng --quiet {arguments}' "
-            "</dev/null >/dev/null 2>&1 &",
-        )
-
-    def _undo_command(self, cluster: ClusterHandle) -> str:
-        return (
-            f"[ -e {self._pid_file} ] || exit 0; g=$(cat {self._pid_file}); kill -KILL -- -$g 2>/dev/null; "
-            f"for i in 1 2 3 4 5 6 7 8 9; do pgrep -g $g >/dev/null || break; sleep 0.2; done; "
-            f"rm -f {self._pid_file}"
-        )
-
-    def _confirm_undone(self, cluster: ClusterHandle) -> dict[str, Any]:
-        count = cluster.session(self.node).run(["pgrep", "-c", "stress-ng"], within=20, check=False).out.strip()
-        if count != "0":
-            raise FaultError(f"{count} processes of stress-ng are left on {self.node}")
-        return {"stress-ng": "gone"}
+    def claims(self, topology: Topology) -> frozenset[Claim]:
+        return frozenset({guest_claim("the load", self.node)})
 
 
 @fault
 @dataclass(frozen=True)
-class MemoryPressure(TimeLimited, _StressLoad):
+class MemoryPressure(Load):
     """Allocates ``percent`` of the memory of ``node`` and keeps touching it for ``seconds``. A high value triggers the
     OOM killer.
     """
@@ -84,53 +57,13 @@ class MemoryPressure(TimeLimited, _StressLoad):
         # Above this limit, the load and the machine's own processes no longer fit into memory together.
         return common_impacts.may_be_fenced(topology, self.node) if self.percent > _SPARE_MEMORY_PERCENT else Impact()
 
-    def inject(self, cluster: ClusterHandle) -> None:
-        total_kib = int(
-            self._run(
-                cluster,
-                "awk '$1 == \"oom_kill\" {print $2}' /proc/vmstat > /run/fenceline-oom; "
-                "sed -n 's/^MemTotal: *\\([0-9]*\\) kB/\\1/p' /proc/meminfo",
-            )
-        )
-        # Write to the pages immediately. Under UML, each zero page that is only read is a separate mapping on the host,
-        # which kills the process beyond 65530 mappings (vm.max_map_count).
-        self._start(
-            cluster,
-            f"--vm 1 --vm-keep --vm-populate --vm-bytes {total_kib * self.percent / 100:.0f}k "
-            f"--timeout {self.seconds:.0f}s",
-        )
-
-    def confirm(self, cluster: ClusterHandle, since_ns: int) -> dict[str, Any]:
-        evidence: dict[str, int] = {}
-
-        def is_taken() -> bool:
-            # Print the total memory, the OOM kills since the injection, and the resident memory of each process.
-            output = self._run(
-                cluster,
-                "sed -n 's/^MemTotal: *\\([0-9]*\\) kB/\\1/p' /proc/meminfo; "
-                "awk -v o=$(cat /run/fenceline-oom) '$1 == \"oom_kill\" {print $2 - o}' /proc/vmstat; "
-                # A process may have exited since pgrep listed it.
-                "for p in $(pgrep stress-ng); do cat /proc/$p/status 2>/dev/null; done "
-                "| awk '/^Rss(Anon|Shmem):/ {print $2}'",
-            )
-            total_kib, oom_kills, *resident_kib = (int(number) for number in output.split())
-            evidence.update(total_kib=total_kib, taken_kib=sum(resident_kib), oom_kills=oom_kills)
-            # An OOM kill also confirms the fault: more memory was requested than exists.
-            return oom_kills > 0 or sum(resident_kib) >= 0.9 * total_kib * self.percent / 100
-
-        try:
-            cluster.poll(is_taken, min(20.0, self.seconds), "memory to be taken", FaultError)
-        except FencelineError as error:
-            raise FaultError(
-                f"not confirmed: {self.percent:g} % of the memory of {self.node} is not taken: {evidence}; "
-                f"{error.message}"
-            ) from error
-        return evidence
+    def effect(self, cluster: ClusterHandle) -> Effect:
+        return cluster.backend.loads.memory(self.node, self.seconds, self.percent)
 
 
 @fault
 @dataclass(frozen=True)
-class IoLoad(TimeLimited, _StressLoad):
+class IoLoad(Load):
     """Runs ``workers`` processes that continuously write to and flush the root disk of ``node``, for ``seconds``."""
 
     workers: Annotated[int, Count(1, 32, "processes")] = 2
@@ -141,24 +74,8 @@ class IoLoad(TimeLimited, _StressLoad):
     def impact(self, topology: Topology) -> Impact:
         return common_impacts.may_be_fenced(topology, self.node)
 
-    def inject(self, cluster: ClusterHandle) -> None:
-        self._start(
-            cluster,
-            f"--hdd {self.workers} --hdd-bytes 64m --hdd-opts fsync --temp-path /var/tmp --timeout {self.seconds:.0f}s",
-        )
-
-    def confirm(self, cluster: ClusterHandle, since_ns: int) -> dict[str, Any]:
-        # Read the sectors written to the root disk (field 10 of /proc/diskstats) twice, 1 s apart.
-        output = self._run(
-            cluster,
-            'r=\'$2 ~ /^[0-9]+$/ && ($3 == "ubda" || $3 == "vda") {print $10}\'; '
-            'awk "$r" /proc/diskstats; sleep 1; awk "$r" /proc/diskstats',
-        )
-        before, after = (int(number) for number in output.split())
-        written_bytes = (after - before) * _SECTOR_BYTES
-        if written_bytes < _MIN_LOAD_BYTES_PER_S:
-            raise FaultError(f"not confirmed: {self.node} wrote {written_bytes} bytes in 1 s only")
-        return {"written_bytes_s": written_bytes}
+    def effect(self, cluster: ClusterHandle) -> Effect:
+        return cluster.backend.loads.disk(self.node, self.seconds, self.workers)
 
 
 @fault
@@ -335,7 +252,9 @@ class FileExhaustion(GuestFault):
         return {"open": "too many open files in system"}
 
     def _undo_command(self, cluster: ClusterHandle) -> str:
-        return "[ ! -e /run/fenceline-files ] || cat /run/fenceline-files > /proc/sys/fs/file-max"
+        restore = "[ ! -e /run/fenceline-files ] || cat /run/fenceline-files > /proc/sys/fs/file-max"
+        # A real node's limit may change before the next run.
+        return f"{restore} && rm -f /run/fenceline-files" if cluster.topology.attached else restore
 
     def _confirm_undone(self, cluster: ClusterHandle) -> dict[str, Any]:
         result = cluster.session(self.node).run(self._PROBE, within=20, check=False)

@@ -192,6 +192,7 @@ class Shutdown(PowerOff):
     def inject(self, cluster: ClusterHandle) -> None:
         session = cluster.session(self.node)
         session.wait(cluster.boot_deadline)  # it may be booting after a fencing
+        cluster.backend.power.expect_shutdown(self.node)
         with contextlib.suppress(MachineError):  # the node may close the connection before it answers
             session.run("systemctl poweroff --no-block", within=20, check=False)
 

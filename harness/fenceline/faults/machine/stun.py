@@ -6,11 +6,11 @@ import contextlib
 from dataclasses import dataclass, replace
 from typing import TYPE_CHECKING, Annotated, Any, ClassVar
 
-from fenceline.core.errors import FaultError, MachineError
+from fenceline.core.errors import MachineError
 from fenceline.faults.background import start_worker, stop_worker
-from fenceline.faults.base import TimeLimited, fault, is_event, wait_for_event
+from fenceline.faults.base import TimeLimited, fault
 from fenceline.faults.claims import Claim, power_claim
-from fenceline.faults.node import MachineFault, confirm_silent, switch_on
+from fenceline.faults.node import MachineFault, switch_on
 from fenceline.faults.parameters import Seconds
 from fenceline.faults.step_text import StepText
 from fenceline.machines.protocol import Power
@@ -30,8 +30,6 @@ FAMILY = (
 
 _POLL_INTERVAL_S = 0.01
 _LONG_PAUSE_S = 1.5  # a shorter pause can only be confirmed afterwards, by the gap between the agent's ticks
-_TICK_INTERVAL_S = 0.25  # Fenceline's agent in each guest sends a tick, a sign of life, at this interval
-_TICK_LATENCY_S = 1.0  # time that a tick may take from the guest to the event log
 
 
 @dataclass(frozen=True)
@@ -48,39 +46,6 @@ class _Pause(MachineFault):
         if machine.power() is Power.PAUSED:
             with contextlib.suppress(MachineError):  # the node has just been fenced
                 machine.resume()
-
-    def _longest_gap_s(self, cluster: ClusterHandle, since_ns: int) -> float:
-        """Return the longest gap, in seconds, between the node's tick and pause events since ``since_ns``."""
-        times_ns = [
-            event.t_ns
-            for event in cluster.log.events()
-            if event.kind in ("tick", "power.paused") and event.node == self.node and event.t_ns >= since_ns
-        ]
-        return max(((after - before) / 1e9 for before, after in zip(times_ns, times_ns[1:], strict=False)), default=0.0)
-
-    def _confirm_past_pause(self, cluster: ClusterHandle, since_ns: int) -> dict[str, Any]:
-        """Wait until the guest resumes, and return evidence that it did not run for ``seconds``.
-
-        Raises:
-            FaultError: If its agent ticked during that time.
-        """
-        wait_for_event(
-            cluster, is_event("power.resumed", self.node), self.seconds + 5, f"{self.node} to resume", since_ns
-        )
-        min_gap_s = self.seconds - _TICK_INTERVAL_S / 2
-        with contextlib.suppress(FaultError):
-            cluster.poll(
-                lambda: self._longest_gap_s(cluster, since_ns) >= min_gap_s,
-                _TICK_LATENCY_S,
-                "the gap in its ticks",
-                FaultError,
-            )
-        gap = self._longest_gap_s(cluster, since_ns)
-        if gap < min_gap_s:
-            raise FaultError(
-                f"not confirmed: {self.node}'s agent was silent for {gap:.2f} s at most, not for {self.seconds:g} s"
-            )
-        return {"agent": f"silent for {gap:.2f} s"}
 
     def heal(self, cluster: ClusterHandle) -> None:
         try:
@@ -117,11 +82,8 @@ class Stun(TimeLimited, _Pause):
         start_worker(cluster, self, resume_when_due, _POLL_INTERVAL_S)
 
     def confirm(self, cluster: ClusterHandle, since_ns: int) -> dict[str, Any]:
-        wait_for_event(cluster, is_event("power.paused", self.node), 5, f"{self.node} to be paused", since_ns)
-        if self.seconds < _LONG_PAUSE_S:
-            return self._confirm_past_pause(cluster, since_ns)
-        confirm_silent(cluster, self.node, 0.6)
-        return {"agent": "silent for 0.6 s"}
+        brief_s = self.seconds if self.seconds < _LONG_PAUSE_S else 0.0
+        return cluster.backend.power.confirm_paused(cluster, self.node, since_ns, brief_s)
 
 
 @fault
@@ -165,5 +127,4 @@ class RepeatedStun(_Pause):
         start_worker(cluster, self, toggle_when_due, _POLL_INTERVAL_S)
 
     def confirm(self, cluster: ClusterHandle, since_ns: int) -> dict[str, Any]:
-        wait_for_event(cluster, is_event("power.paused", self.node), 5, f"{self.node} to be paused", since_ns)
-        return self._confirm_past_pause(cluster, since_ns)
+        return cluster.backend.power.confirm_paused(cluster, self.node, since_ns, self.seconds)

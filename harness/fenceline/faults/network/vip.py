@@ -15,6 +15,7 @@ from fenceline.faults.background import start_worker, stop_worker, worker_of
 from fenceline.faults.base import OnCluster, OnNode, fault, wait_for_event
 from fenceline.faults.claims import Claim, OneShot
 from fenceline.faults.network.bridge_rule import BridgeRule
+from fenceline.faults.node import recheck_script
 from fenceline.faults.parameters import Service
 from fenceline.faults.step_text import StepText, serving_node
 from fenceline.machines.network.measurement import Watch
@@ -23,6 +24,7 @@ from fenceline.model.addressing import device, vip_with_prefix
 from fenceline.model.common_impacts import services_slowed
 from fenceline.model.event import is_event
 from fenceline.model.impact import Impact
+from fenceline.stacks.attached import AttachedStack
 
 if TYPE_CHECKING:
     from fenceline.faults.cluster_handle import ClusterHandle
@@ -161,10 +163,15 @@ class VipRemoved(OneShot, OnNode):
 
     def inject(self, cluster: ClusterHandle) -> None:
         topology = cluster.topology
-        vip = vip_with_prefix(topology, topology.services[self.service].required_vip.address)
-        interface = device(topology, self.node, topology.networks_with("service")[0])
-        if not cluster.session(self.node).run(["ip", "addr", "del", vip, "dev", interface], within=20, check=False).ok:
-            raise FaultError(f"{self.node} does not have {vip}")
+        vip = topology.services[self.service].required_vip.address
+        command: str | list[str] = f'set -- $(ip -o addr show to {vip}); [ $# -gt 3 ] && ip addr del "$4" dev "$2"'
+        if not topology.attached:  # we chose the prefix and the interface
+            interface = device(topology, self.node, topology.networks_with("service")[0])
+            command = ["ip", "addr", "del", vip_with_prefix(topology, vip), "dev", interface]
+        if not cluster.session(self.node).run(command, within=20, check=False).ok:
+            raise FaultError(
+                f"{self.node} does not have {vip if topology.attached else vip_with_prefix(topology, vip)}"
+            )
 
     def confirm(self, cluster: ClusterHandle, since_ns: int) -> dict[str, Any]:
         vip = str(cluster.topology.services[self.service].required_vip.address)
@@ -172,7 +179,11 @@ class VipRemoved(OneShot, OnNode):
         return {"after_s": round(wait_for_event(cluster, is_removal, 5, f"{self.node} to lose {vip}", since_ns), 3)}
 
     def heal(self, cluster: ClusterHandle) -> None:
-        """Do nothing: the cluster must restore the address."""
+        """Leave it to the cluster to restore the address."""
+        cluster.backend.undo.recheck(cluster, self, self.node, self.service)
+
+    def undo_scripts(self, cluster: ClusterHandle, stack: AttachedStack) -> dict[str, str]:
+        return {self.node: recheck_script(stack, self.service, self.node)}
 
     def confirm_healed(self, cluster: ClusterHandle) -> dict[str, Any]:
         return {"healed_by": "nothing: left to the cluster"}

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import contextlib
+import shlex
 from dataclasses import dataclass
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, ClassVar
@@ -10,12 +11,20 @@ from typing import TYPE_CHECKING, Any, ClassVar
 from fenceline.core.errors import FaultError, MachineError
 from fenceline.faults.base import OnNode, fault, wait_for_reaction
 from fenceline.faults.claims import Claim, guest_claim
-from fenceline.faults.node import GuestFault, is_up_after_boot, lost_power_since, prepare_for_heal, wait_until_reachable
+from fenceline.faults.node import (
+    GuestFault,
+    is_up_after_boot,
+    lost_power_since,
+    prepare_for_heal,
+    wait_until_reachable,
+    with_cleanup,
+)
 from fenceline.faults.parameters import Daemon, Service
 from fenceline.faults.step_text import StepText, serving_node
 from fenceline.machines.protocol import Power
 from fenceline.model import common_impacts
 from fenceline.model.impact import Impact
+from fenceline.stacks.attached import AttachedStack
 
 if TYPE_CHECKING:
     from fenceline.faults.cluster_handle import ClusterHandle
@@ -178,6 +187,9 @@ class DaemonStop(_ProcessHang):
         command = f"for p in $(pgrep -x {process}); do sed 's/.*) \\(.\\).*/\\1/' /proc/$p/stat; done"
         return "".join(cluster.session(self.node).run(command, within=15, check=False).out.split())
 
+    def undo_scripts(self, cluster: ClusterHandle, stack: AttachedStack) -> dict[str, str]:
+        return {self.node: f"pkill -CONT -x {self._process_name(cluster)}; true"}
+
 
 @fault
 @dataclass(frozen=True)
@@ -240,6 +252,9 @@ class DaemonRespawnLoop(GuestFault):
             f"rm -f {self._pid_file}"
         )
 
+    def undo_scripts(self, cluster: ClusterHandle, stack: AttachedStack) -> dict[str, str]:
+        return {self.node: f"({self._undo_command(cluster)}); {stack.start_script(self.daemon)}"}
+
     def _confirm_undone(self, cluster: ClusterHandle) -> dict[str, Any]:
         process = daemon_process(cluster, self.daemon)
         ages: list[float] = []
@@ -287,3 +302,8 @@ class ServiceStop(_ProcessHang):
         with contextlib.suppress(FaultError):
             return signal_service(cluster, self.node, self.service)
         return ""
+
+    def undo_scripts(self, cluster: ClusterHandle, stack: AttachedStack) -> dict[str, str]:
+        daemon = service_daemon(cluster, self.service)
+        arguments = shlex.join([SERVICE_PROCESSES.read_text(), daemon.process_name, str(daemon.port)])
+        return {self.node: with_cleanup(stack, f'"$PYTHON" -S -c {arguments} SIGCONT; true')}

@@ -6,40 +6,35 @@ from dataclasses import dataclass
 from typing import TYPE_CHECKING, Annotated, Any, ClassVar
 
 from fenceline.core.errors import FaultError, FencelineError
-from fenceline.faults.base import OnNode, TimeLimited, fault, is_event, wait_for_event
-from fenceline.faults.claims import Claim, OneShot, guest_claim
+from fenceline.faults.base import OnNode, fault, is_event, wait_for_event
+from fenceline.faults.claims import OneShot
+from fenceline.faults.machine.exhaustion import Load
 from fenceline.faults.node import (
-    MachineFault,
-    confirm_silent,
     lost_power_since,
     prepare_for_heal,
-    wait_for_tick,
-    wait_until_booted,
+    recheck_script,
     wait_until_reachable,
 )
 from fenceline.faults.parameters import Choice, Daemon, Seconds, Service
 from fenceline.faults.process.hang import daemon_process, process_ages, service_daemon, signal_service
 from fenceline.faults.step_text import StepText, serving_node
-from fenceline.machines.protocol import Power
 from fenceline.model import common_impacts
 from fenceline.model.impact import Impact
+from fenceline.stacks.attached import AttachedStack
 
 if TYPE_CHECKING:
-    from fenceline.faults.cluster_handle import ClusterHandle
+    from fenceline.faults.cluster_handle import ClusterHandle, Effect
     from fenceline.model.topology import Topology
 
 #: This module's section of the fault reference: title, how the faults are injected, how they are healed.
 FAMILY = ("Process and CPU", "inside the guest", "the fault ends by itself, or the cluster repairs it")
 
-# Limits the CPU time of real-time tasks (95 % by default; -1 means no limit). Some kernels lack this file, or do not
-# allow writing to it.
-RT_LIMIT = "/proc/sys/kernel/sched_rt_runtime_us"
 _CHILD_EXIT_TIMEOUT_S = 3.0  # time that the children of a killed process may take to exit
 
 
 @fault
 @dataclass(frozen=True)
-class CpuOverload(TimeLimited, MachineFault):
+class CpuOverload(Load):
     """Runs a real-time load on ``node`` for ``seconds``. It starves all other processes, including the cluster's
     heartbeats.
 
@@ -55,36 +50,8 @@ class CpuOverload(TimeLimited, MachineFault):
     def impact(self, topology: Topology) -> Impact:
         return common_impacts.node_starved(topology, self.node)
 
-    def claims(self, topology: Topology) -> frozenset[Claim]:
-        return frozenset({guest_claim("the load", self.node)})
-
-    def inject(self, cluster: ClusterHandle) -> None:
-        # Delay the start briefly, so that this command can still return.
-        cluster.session(self.node).run(
-            f"[ ! -w {RT_LIMIT} ] || echo -1 > {RT_LIMIT}; "
-            f"(sleep 0.3; exec chrt -f 99 stress-ng --cpu $(nproc) --cpu-method loop --timeout {self.seconds:.0f}s "
-            "--quiet) </dev/null >/dev/null 2>&1 &",
-            within=10,
-        )
-
-    def confirm(self, cluster: ClusterHandle, since_ns: int) -> dict[str, Any]:
-        # Fenceline's agent in the guest sends regular "ticks", which stop when it gets no CPU time.
-        confirm_silent(cluster, self.node, 0.8)
-        if cluster.machine(self.node).power() is Power.PAUSED:
-            raise FaultError(f"not confirmed: {self.node} is paused, not overloaded")
-        return {"agent": "not scheduled for 0.8 s"}
-
-    def heal(self, cluster: ClusterHandle) -> None:
-        if cluster.machine(self.node).power() is Power.OFF:
-            cluster.power_on(self.node)
-        else:
-            wait_for_tick(cluster, self.node, self.seconds + cluster.boot_deadline)
-            wait_until_booted(cluster, self.node)
-            cluster.session(self.node).run(
-                # Restore the kernel's default: real-time tasks get 950 ms of every second.
-                f'[ "$(cat {RT_LIMIT} 2>/dev/null)" != -1 ] || echo 950000 > {RT_LIMIT}',
-                within=30,
-            )
+    def effect(self, cluster: ClusterHandle) -> Effect:
+        return cluster.backend.loads.cpu(self.node, self.seconds)
 
 
 @fault
@@ -167,6 +134,9 @@ class DaemonKill(OneShot, OnNode):
         if prepare_for_heal(cluster, self.node):
             cluster.stack.start_daemon(self.node, self.daemon)
 
+    def undo_scripts(self, cluster: ClusterHandle, stack: AttachedStack) -> dict[str, str]:
+        return {self.node: stack.start_script(self.daemon) or ""}
+
     def confirm_healed(self, cluster: ClusterHandle) -> dict[str, Any]:
         waited = wait_until_reachable(cluster, self.node)
         process = daemon_process(cluster, self.daemon)
@@ -220,6 +190,12 @@ class ServiceKill(OneShot, OnNode):
         """Restart the application if the stack only moves addresses. Other stacks restart it themselves."""
         if cluster.topology.stack.moves_addresses_only and prepare_for_heal(cluster, self.node):
             cluster.stack.start_daemon(self.node, service_daemon(cluster, self.service).name)
+        cluster.backend.undo.recheck(cluster, self, self.node, self.service)
+
+    def undo_scripts(self, cluster: ClusterHandle, stack: AttachedStack) -> dict[str, str]:
+        daemon = service_daemon(cluster, self.service).name
+        start = "true" if cluster.topology.stack.manages_resources else stack.start_script(daemon)
+        return {self.node: f"{start}; {recheck_script(stack, self.service, self.node)}"}
 
     def confirm_healed(self, cluster: ClusterHandle) -> dict[str, Any]:
         # "its start": ``heal`` started the application.

@@ -1,0 +1,1 @@
+"""The back end through which faults act on attached nodes. See ``fenceline.faults.cluster_handle``."""
