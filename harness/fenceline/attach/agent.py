@@ -35,6 +35,8 @@ _RELEASED_FILE = f"{LEASE_FILE}.returned"
 LEASE_S = 15
 #: The agent starts before the network and sshd do.
 _BOOT_GRACE_S = 180
+#: The cluster software is started when the boot has ended, or after this many seconds if some other unit hangs.
+_BOOT_END_TIMEOUT_S = 60
 _UNIT_FILE = f"/etc/systemd/system/{UNIT}"
 _RECORDER = Path(__file__).with_name("programs") / "recorder.py"
 _IS_LOCKED = 75  # EX_TEMPFAIL
@@ -48,6 +50,7 @@ touch {_RELEASED_FILE} 2>/dev/null
 undo() {{ for script in $(ls -t $1/undo 2>/dev/null); do timeout 20 bash $1/undo/$script && rm $1/undo/$script; done; }}
 undo {VOLATILE_FOLDER}
 rm -rf {VOLATILE_FOLDER}
+bash {FOLDER}/start
 for attempt in $(seq 60); do undo {FOLDER}; [ -n "$(ls {FOLDER}/undo)" ] || break; sleep 5; done
 [ -z "$(ls {FOLDER}/undo)" ] || {{ echo "cannot undo $(ls {FOLDER}/undo/*)" >&2; exit 0; }}
 systemctl disable --quiet --no-reload {UNIT}
@@ -72,6 +75,26 @@ Nice=-10
 OOMScoreAdjust=-1000
 [Install]
 WantedBy=multi-user.target {{units}}
+"""
+
+
+def stack_start_script(units: str, first_boot: str) -> str:
+    """Return a script that starts those of the systemd ``units`` that a boot after ``first_boot`` has left alone.
+
+    It prints their names. A unit that is enabled, has failed or was stopped is not started: that would hide a defect,
+    or undo somebody's work.
+    """
+    return f"""\
+[ "$(cat /proc/sys/kernel/random/boot_id)" != {shlex.quote(first_boot)} ] || exit 0
+while [[ $SECONDS -lt {_BOOT_END_TIMEOUT_S} && $(systemctl is-system-running) =~ initializing|starting ]]; do
+    sleep 1
+done
+missing=
+for unit in {units}; do
+    systemctl show -p UnitFileState -p InactiveExitTimestampMonotonic $unit | grep -qE '=(enabled|[1-9])' ||
+        missing="$missing $unit"
+done
+[ -z "$missing" ] || {{ systemctl --no-block start $missing && echo $missing; }}
 """
 
 
@@ -131,6 +154,7 @@ class NodeAgent:
         files = {
             f"{FOLDER}/owner": f"{self._identity} {getpass.getuser()}@{socket.gethostname()}, pid {os.getpid()}",
             f"{FOLDER}/remove": _REMOVE_SCRIPT,
+            f"{FOLDER}/start": stack_start_script(units, self._session.relay.boot),
             f"{FOLDER}/agent.json": json.dumps(config),
             _UNIT_FILE: _UNIT_TEXT.format(units=units, python=self._session.relay.python),
         }
@@ -146,6 +170,10 @@ class NodeAgent:
         if result.status == _IS_LOCKED:
             self.require_unlocked()
         result.checked(self._session.node)
+
+    def start_stack(self) -> bool:
+        """Start the cluster software if the node has booted without it, and return whether that was so."""
+        return bool(self._session.run(f"bash {FOLDER}/start", 2 * _BOOT_END_TIMEOUT_S).out.strip())
 
     def remove(self) -> None:
         """Undo all faults on the node and remove the agent, unless it belongs to another run."""

@@ -16,6 +16,7 @@ from fenceline.attach.backend.power import NodePowerObserver
 from fenceline.attach.backend.undo import AgentUndo
 from fenceline.attach.cleanup import NodeJournal, abort_marker
 from fenceline.attach.machine import AttachedMachine
+from fenceline.attach.manual_steps import Rejoiner, StackStarter
 from fenceline.attach.offered_faults import LiveFaultControl
 from fenceline.attach.power import PowerSwitch
 from fenceline.attach.probes import ControllerNetwork, LiveClient, RemoteClient
@@ -95,6 +96,7 @@ class AttachedCluster(Cluster):
         self.append_client = AppendClient(self.fabric, topology, log, self._loop)  # no service takes writes
         self.routed_client = LiveClient(topology, settings.model_copy(update={"services": {}}), log, self._loop)
         self.client = LiveClient(topology, settings, log, self._loop)
+        self._starter, self._rejoiner = StackStarter(self.nodes, log), Rejoiner(self.nodes, topology, settings, log)
         self._has_agents, self._next_report_s = False, 0.0
         log.wait_for_evidence = self._wait_for_evidence
         log.mask = audit.masked
@@ -141,12 +143,40 @@ class AttachedCluster(Cluster):
         return []
 
     def problems(self) -> list[str]:
-        """See ``Cluster.problems``. They are also shown as progress now and then, since a recovery may take minutes."""
-        problems, now_s = super().problems(), self.clock.now()
+        """See ``Cluster.problems``. The caller waits for a recovery, so this also does the manual steps that are due.
+
+        The problems are shown as progress now and then, since a recovery may take minutes.
+        """
+        self._starter.request(name for name in self.nodes if self.is_running(name))
+        problems, now_s = self._rejoin() or super().problems(), self.clock.now()
         if problems and now_s > self._next_report_s:
             self.progress(one_line(f"waiting: {'; '.join(problems)}"))
             self._next_report_s = now_s + _REPORT_INTERVAL_S
         return problems
+
+    def _rejoin(self) -> list[str]:
+        """Run a ``rejoin`` command if one is due, and return that as a problem."""
+        if not self._rejoiner.commands or self.faults.blocking_recovery:
+            return []
+        try:
+            if not (due := self._rejoiner.due(self.stack.state())):
+                return []
+            service, former, owner = due[0]
+            if self.attached_stack.is_idle() and due == self._rejoiner.due(self.stack.state()):
+                self.progress(f"{former}: running the rejoin command of {service}")
+                self._rejoiner.run(service, former, owner)
+                self.stack.cleanup()
+        except FencelineError as error:
+            return [error.message]
+        return [f"{former} has not rejoined {service} yet"]
+
+    def baseline(self) -> None:
+        """See ``Cluster.baseline``. This also records what is unusual about the healthy state."""
+        super().baseline()
+        if conditions := self.attached_stack.initial_conditions():
+            self.log.record("stack", None, "initial", {"conditions": conditions})
+        if self._rejoiner.commands:
+            self._rejoiner.due(self.stack.state())
 
     def _health_problems(self) -> list[str]:
         if not self._has_agents:
@@ -173,9 +203,13 @@ class AttachedCluster(Cluster):
         self._undo.callback(self.client.stop)
         for name, node in self.nodes.items():
             self._undo.callback(self._remove_agent, node, self._node_journal.note_agent(name))
-            node.agent.install(self.topology, agent_config(self.topology, name, list(self.settings.drbd.values())))
+            config = agent_config(self.topology, name, list(self.settings.drbd.values()))
+            config["membership"]["names"] = self.attached_stack.member_names_by_id()
+            node.agent.install(self.topology, config)
             node.watch.has_agent = True
         self._has_agents = True
+        self._starter.start()
+        self._undo.callback(self._starter.stop)
         self._undo.callback(stop_workers, self)  # or one might inject its fault again after the agent has undone it
 
     def _remove_agent(self, node: AttachedMachine, entry: int) -> None:
@@ -215,6 +249,7 @@ class AttachedCluster(Cluster):
         with contextlib.suppress(ClusterError):
             self.poll(lambda: not is_being_fenced(), self.topology.fencing.timeout, f"the fencing of {node} to finish")
         self.nodes[node].start()
+        self._starter.request([node])
 
     def _wait_for_evidence(self, until_ns: int) -> None:
         for node in self.nodes.values():

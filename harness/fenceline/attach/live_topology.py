@@ -47,6 +47,7 @@ def live_topology(copy: Topology, settings: AttachSettings) -> Topology:
         raw["services"][name] |= {"guarantees": None, "client": None}
         raw["services"][name]["group"] = _group(copy, raw["services"][name]["group"], name, service)
     if "cloned_ports" in raw["stack"]:
+        raw["stack"]["expected_down"] = []  # the attached stack counts the instances that are stopped at the start
         raw["stack"]["cloned_ports"] = [each.port for each in settings.services.values() if each.on_every_member]
     return parse_topology(raw, FILE)
 

@@ -85,6 +85,11 @@ class AttachedService(Strict):
     )
     agent: Word | None = Field(None, description="the application's resource agent, such as ocf:heartbeat:nginx")
     on_every_member: bool = Field(False, description="the port is open on the standby too")
+    rejoin: SingleLine | None = Field(
+        None,
+        description="a command that runs as root on a node that the service has left, and makes it a standby again; "
+        "$ACTIVE_NODE names the new owner",
+    )
     start: SingleLine | None = Field(None, description="keepalived: the command that starts the application again")
 
 

@@ -80,6 +80,10 @@ state              stack     ClusterState.as_dict(): a normalised snapshot
 state.unknown      stack     {asked_ns, nodes, unreachable, error}: nodes were reached, but none reported the state
 health             stack     {asked_ns, problems: [...]}: a health check that began at ``asked_ns``; also
                              {pinned: [service, ...]} if some could not fail over even at the start
+initial            stack     {conditions: [...]}: stopped resources, bans and the like, with which an attached cluster
+                             counts as healthy
+manual             scenario  {action: start | rejoin}: in an administrator's place, the harness started the node's
+                             cluster software, which is not enabled at boot, or ran the user's rejoin command there
 fault.begin        fault     {id, fault, targets: [node, ...], params, cost: its ``Impact``, what the cluster lacks
                              meanwhile}. For a fault that ends without healing: {lasts_s}; {once: true} if it ends with
                              its injection; {gone_with: [machine, ...]} if it ends when those have rebooted.

@@ -13,6 +13,7 @@ from pathlib import Path
 from typing import Any
 
 from fenceline.judge import judge, load_run
+from fenceline.judge.timeline.events import InitialState, ManualStep, typed
 from fenceline.model.load import TopologyError
 from fenceline.model.run_folder import AlteredRunError, read_run_facts, reporting_bad_events
 from fenceline.model.verdict import Verdict, time_scale_text
@@ -42,6 +43,8 @@ class Row:
         causes: The diagnostics on the configuration that explain a failure.
         expected: Whether the scenario expects an outage, as when no node has power.
         unobservable: (invariant, reason) for those that an attached cluster does not show.
+        manual_steps: What Fenceline did in an administrator's place.
+        initial_conditions: The stopped resources, bans and the like with which the cluster counted as healthy.
     """
 
     scenario: str
@@ -58,6 +61,8 @@ class Row:
     versions: dict[str, Any] = field(default_factory=dict)
     expected: bool = False
     unobservable: tuple[tuple[str, str], ...] = ()
+    manual_steps: tuple[ManualStep, ...] = ()
+    initial_conditions: tuple[str, ...] = ()
 
     @property
     def may_have_failed(self) -> bool:
@@ -84,6 +89,7 @@ class Row:
             + time_scale_text(self.time_scale)
             + ("" if self.is_over else ", not over")
             + (", as expected" if self.expected else "")
+            + (", with a manual step" if self.expected and self.manual_steps else "")
         )
 
 
@@ -113,6 +119,7 @@ def read_row(folder: Path, diagnostics: dict[str, list[dict[str, Any]]]) -> Row 
         events, topology = load_run(folder)
         with reporting_bad_events(folder):
             judgement = judge(events, topology)
+            notes = [typed(event) for event in events if event.kind in ("manual", "initial")]
             picture = "" if judgement.verdict is Verdict.PASS else timeline_svg(events, topology, judgement)
     except AlteredRunError as error:
         return Row(name, Verdict.BROKEN, error.reason, folder=str(folder))
@@ -138,6 +145,8 @@ def read_row(folder: Path, diagnostics: dict[str, list[dict[str, Any]]]) -> Row 
         versions=info.get("versions") or {},
         expected=any(event.kind == "expect" and "outage" in event.data for event in events),
         unobservable=tuple((result.check, result.reason) for result in judgement.results if result.is_unobservable),
+        manual_steps=tuple(note for note in notes if isinstance(note, ManualStep)),
+        initial_conditions=tuple(text for note in notes if isinstance(note, InitialState) for text in note.conditions),
     )
 
 
@@ -162,6 +171,7 @@ def summary(adoption: dict[str, Any], rows: Sequence[Row], planned: int, live: L
         _downtime_sentence(cluster, rows),
         _verdict_sentence(adoption, rows, planned),
         *_configuration_sentences(errors),
+        *_administration_sentences(rows),
         *(_live_sentences(rows, live) if live else _coverage_sentences(adoption)),
     ]
 
@@ -195,6 +205,20 @@ def _verdict_sentence(adoption: dict[str, Any], rows: Sequence[Row], planned: in
 
 def _configuration_sentences(errors: int) -> list[str]:
     return [f"Its configuration has {errors} error{'s' * (errors != 1)}."] if errors else []
+
+
+def _administration_sentences(rows: Sequence[Row]) -> list[str]:
+    steps = [step for row in rows for step in row.manual_steps]
+    lists = {
+        "Its state at the start was taken as healthy: {}.": {text for row in rows for text in row.initial_conditions},
+        "The cluster software is not enabled at boot on {}: Fenceline started it, as an administrator must.": {
+            step.node for step in steps if step.action == "start"
+        },
+        "Fenceline ran the rejoin command on {}, as an administrator must.": {
+            step.node for step in steps if step.action == "rejoin"
+        },
+    }
+    return [text.format(", ".join(sorted(items))) for text, items in lists.items() if items]
 
 
 def _live_sentences(rows: Sequence[Row], live: LiveRun) -> list[str]:

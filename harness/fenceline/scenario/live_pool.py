@@ -71,6 +71,8 @@ class LivePool(ClusterPool):
             with self.progress.step(f"{self._settings.cluster}: connecting, and checking health and fence devices"):
                 self._attached.connect()
                 self._attached.require_ready()
+            for condition in self._attached.attached_stack.initial_conditions():
+                self.progress(f"taken as healthy: {condition}")
         return self._attached
 
     def prepare(self) -> None:

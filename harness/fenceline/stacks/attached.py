@@ -44,6 +44,15 @@ class AttachedStack(Protocol):
             FencelineError: If no member answers.
         """
 
+    def initial_conditions(self) -> list[str]:
+        """Return a sentence for each stopped resource, ban or standby that ``read_configuration`` took as healthy."""
+
+    def member_names_by_id(self) -> dict[str, str]:
+        """Return {node id: the member's name in the configuration}. Empty if the stack has no such ids."""
+
+    def is_idle(self) -> bool:
+        """Return whether the stack has no pending action, after a short wait."""
+
     def power_devices(self, node: str) -> list[FenceDevice]:
         """Return the cluster's devices that together switch ``node`` off and on. Empty if there are none."""
 

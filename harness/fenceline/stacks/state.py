@@ -38,6 +38,16 @@ class ResourceState:
     managed: bool
     group: str | None = None
 
+    @property
+    def is_promoted(self) -> bool:
+        """Whether it has the promoted role, which is called Master before Pacemaker 2.1."""
+        return self.role in ("Promoted", "Master")
+
+    @property
+    def is_stopped(self) -> bool:
+        """Whether it is cleanly stopped."""
+        return self.role == "Stopped" and not (self.nodes or self.failed)
+
 
 @dataclass(frozen=True, slots=True)
 class ClusterState:

@@ -16,6 +16,7 @@ from fenceline.config.adopt.dispositions import Dispositions
 from fenceline.config.adopt.fencing import Fencing, uses_sbd
 from fenceline.config.adopt.network_layout import Layout
 from fenceline.config.adopt.project_paths import is_guest_path
+from fenceline.config.adopt.running_state import stopped_ids
 from fenceline.config.adopt.software import lvm, nfs
 from fenceline.config.adopt.software.recipe import Recipe, Site
 from fenceline.config.adopt.software.selection import assign_ports, real_software, runs_unchanged
@@ -46,6 +47,7 @@ from fenceline.config.source.placement import allowed_nodes, is_leftover, units_
 from fenceline.config.source.source_config import SourceConfig
 from fenceline.core.errors import FencelineError
 from fenceline.model.units import format_duration
+from fenceline.stacks.state import ClusterState
 
 NFS_CLIENT, _NFS_PORT = "nfs-client", 2049
 PING_AGENTS = ("ping", "pingd")
@@ -67,6 +69,7 @@ class CibTopology(CibConverter):
         forced_stubs: Ids of resources that get a stub even though their software could run.
         suspects: Ids of resources whose failure would go unhandled, according to lint. Their services are listed
             first, so that the generated scenarios test them.
+        state: That of the running cluster. Its bans and stopped clone instances are then expected.
 
     Attributes:
         raw: The topology, as YAML will have it.
@@ -86,10 +89,11 @@ class CibTopology(CibConverter):
         dispositions: Dispositions,
         forced_stubs: frozenset[str],
         suspects: frozenset[str] = frozenset(),
+        state: ClusterState | None = None,
     ) -> None:
         super().__init__(Draft(name, config.require_cib.source.name), config.require_cib)
         self.config, self.dispositions = config, dispositions
-        self._suspects = suspects
+        self._suspects, self._state = suspects, state
         #: The group entry of each stub that clients can probe, by resource id.
         self._probed_stubs: dict[str, dict[str, Any]] = {}
         self.stubs: dict[str, Stub] = {}
@@ -249,12 +253,17 @@ class CibTopology(CibConverter):
         placement = self.config.option("placement-strategy")
         if placement and placement.value != "default":
             stack["properties"] = {"placement-strategy": placement.value}
+        stopped = stopped_ids(self._state) if self._state else set()
         described = {
             "resource_ids": self.ids,
             "promoted_clones": self._promoted_clones,
             "avoids": self._avoids,
             "cloned_ports": sorted(self._cloned_ports),
-            "expected_down": [resource.id for resource in self.cib.primitives if not self.allowed_members(resource)],
+            "expected_down": [
+                resource.id
+                for resource in self.cib.primitives
+                if resource.id in stopped or not self.allowed_members(resource)
+            ],
         }
         return stack | {key: value for key, value in described.items() if value}
 
@@ -271,7 +280,7 @@ class CibTopology(CibConverter):
                 units.primitives[unit] = [resource.element for resource in resources]
         units.clones = units.primitives.keys() & cib.clones.keys()
         units.promotable = set(filter(cib.is_promotable, units.clones))
-        constraints = self.read_constraints(_intended_constraints(cib), units)
+        constraints = self.read_constraints(_intended_constraints(cib, self._state is not None), units)
         constraints.inherit_bans()
         for clone, followers in constraints.with_promoted.items():
             for unit, (node, score) in product(dict.fromkeys(followers), constraints.promotion_scores.get(clone, ())):
@@ -608,12 +617,12 @@ def _manual_registration(resource: Primitive) -> Diagnostic:
     )
 
 
-def _intended_constraints(cib: Cib) -> Element:
+def _intended_constraints(cib: Cib, keeps_moves: bool) -> Element:
     """Return a copy of the configuration with the constraints that define the expected placement.
 
     The topology must expect what the administrator meant, or a mistake would pass. So constraints that a move or a
     fence handler left behind are dropped, a colocation without a score is mandatory, and a colocation by node
-    attribute means the same node.
+    attribute means the same node. With ``keeps_moves``, the constraints of a move or a ban stay.
     """
     configuration = deep_copy(cib.root)
     expand_tags(configuration)
@@ -621,7 +630,9 @@ def _intended_constraints(cib: Cib) -> Element:
         block.children = [
             constraint
             for constraint in block.children
-            if constraint.tag != "rsc_location" or not is_leftover(constraint)
+            if constraint.tag != "rsc_location"
+            or not is_leftover(constraint)
+            or (keeps_moves and constraint.get("id").startswith("cli-"))
         ]
         for colocation in block.all("rsc_colocation"):
             colocation.attributes.setdefault("score", "INFINITY")

@@ -22,6 +22,7 @@ from fenceline.config.adopt.conversion import converted_topology
 from fenceline.config.adopt.corosync_writer import corosync_text
 from fenceline.config.adopt.dispositions import Dispositions
 from fenceline.config.adopt.project_paths import harmless_name, is_executed_on_host, is_guest_path
+from fenceline.config.adopt.running_state import STATE_RULES, as_running
 from fenceline.config.adopt.saved_state import without_saved_state
 from fenceline.config.adopt.volumes import file_commands
 from fenceline.config.convert.cluster_conf_cib import untranslated_attributes
@@ -56,6 +57,7 @@ from fenceline.core.project import CONFIG_FOLDER
 from fenceline.core.terminal import one_line
 from fenceline.judge.timeline.resources import serves_clients
 from fenceline.model.topology import Topology
+from fenceline.stacks.state import ClusterState
 
 #: The folders on a member in which an input file may be installed.
 _ALLOWED_FOLDERS = ("/etc/", "/usr/local/", "/usr/lib/ocf/", "/opt/", "/srv/", "/var/lib/")
@@ -88,6 +90,7 @@ def make_project(
     explicit_budget: str | None = None,
     forced_stubs: frozenset[str] = frozenset(),
     tools: Tools | None = None,
+    state: ClusterState | None = None,
 ) -> Project:
     """Build the project for the cluster in ``files``. Only the copies in ``config/`` contain the files' secrets.
 
@@ -97,6 +100,7 @@ def make_project(
         explicit_budget: A failover budget such as "45s". The default is calculated from the configuration.
         forced_stubs: Ids of resources that get a stub (a dummy agent) even though their software could run.
         tools: If given, they read crm text and pcs commands, and validate the generated files.
+        state: That of the running Pacemaker cluster. Its stopped resources and its bans then count as intended.
 
     Raises:
         FencelineError: If the files cannot be parsed, are incomplete, or describe a cluster that cannot run. The
@@ -111,6 +115,7 @@ def make_project(
                 explicit_budget,
                 forced_stubs,
                 tools,
+                state,
             )
     except FencelineError as error:
         raise FencelineError("\n  ".join((error.message, *unread_messages(sources))), error.detail) from error
@@ -126,6 +131,7 @@ def _adopt(
     explicit_budget: str | None,
     forced_stubs: frozenset[str],
     tools: Tools | None,
+    state: ClusterState | None,
 ) -> Project:
     """Do the same as ``make_project`` for ``files`` without secrets, but leave out their copies in ``config/``."""
     try:
@@ -135,8 +141,13 @@ def _adopt(
     config.has_explicit_budget = explicit_budget is not None
     # The rules judge the real cluster, whose applications may be slower than those of the test cluster.
     diagnostics = run_rules(config, failover_budget(config, explicit_budget).total)
+    if state is not None:
+        diagnostics = [
+            replace(each, severity="warning") if STATE_RULES.issuperset(each.rule_ids) and not each.is_note else each
+            for each in diagnostics
+        ]
     try:
-        return _build_project(config, name, explicit_budget, diagnostics, forced_stubs, tools)
+        return _build_project(config, name, explicit_budget, diagnostics, forced_stubs, tools, state)
     except FencelineError as error:
         raise _with_diagnostics(error, diagnostics) from error
 
@@ -162,6 +173,7 @@ def _build_project(
     diagnostics: list[Diagnostic],
     forced_stubs: frozenset[str],
     tools: Tools | None,
+    state: ClusterState | None,
 ) -> Project:
     dispositions = Dispositions()
     for file_name, reason in config.skipped_files:
@@ -182,7 +194,9 @@ def _build_project(
         )
         project.real_addresses = {str(vip): str(real) for vip, real in draft.vips.items()}
     else:
-        raw, project = _adopt_cib(runnable, topology_name, explicit_budget, dispositions, forced_stubs, diagnostics)
+        raw, project = _adopt_cib(
+            runnable, topology_name, explicit_budget, dispositions, forced_stubs, diagnostics, state
+        )
         project.config = config
     project.diagnostics = [replace(entry, message=one_line(entry.message)) for entry in project.diagnostics]
     _add_service_files(runnable, dispositions, project.files)
@@ -341,6 +355,7 @@ def _adopt_cib(
     dispositions: Dispositions,
     forced_stubs: frozenset[str],
     diagnostics: list[Diagnostic],
+    state: ClusterState | None,
 ) -> tuple[dict[str, Any], Project]:
     """Return the topology as a dict, and the project with the files in ``adopted/``."""
     cib = config.require_cib
@@ -351,9 +366,9 @@ def _adopt_cib(
         raise FencelineError(
             f"--stub {', '.join(sorted(forced_stubs - known))}: no such resource; there are {', '.join(sorted(known))}"
         )
-    config = without_saved_state(config, dispositions)
+    config = without_saved_state(as_running(config, state, dispositions) if state else config, dispositions)
     suspects = _suspect_resources(config, diagnostics)
-    cib_topology = CibTopology(config, name, explicit_budget, dispositions, forced_stubs, suspects)
+    cib_topology = CibTopology(config, name, explicit_budget, dispositions, forced_stubs, suspects, state)
     topology = validate_topology(cib_topology.raw, cib.source.name)
     writer = CibWriter(cib_topology, dispositions)
     generated = {"adopted/cib.xml": (writer.text, 0o600)}
@@ -399,7 +414,7 @@ def _adopt_cib(
             dispositions.record(file.name, "ignored", "the application runs with a generated configuration")
     stubs = [
         f"{resource.id} ({resource.type})"
-        for resource in cib.resources
+        for resource in config.require_cib.resources
         if resource.id in cib_topology.stubs and cib_topology.stubs[resource.id].port
     ]
     diagnostics = [*diagnostics, *cib_topology.limitations]

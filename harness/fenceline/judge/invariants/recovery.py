@@ -7,9 +7,19 @@ from __future__ import annotations
 
 from fenceline.judge.check_results import Tally
 from fenceline.judge.registry import invariant
-from fenceline.judge.timeline.events import FaultBegin, FinalWait, HealthCheck, PowerOff, Status
+from fenceline.judge.timeline.events import (
+    Expectation,
+    FaultBegin,
+    FinalWait,
+    HealthCheck,
+    InitialState,
+    ManualStep,
+    PowerOff,
+    Status,
+)
 from fenceline.judge.timeline.fault_records import fault_records
 from fenceline.judge.timeline.history import History, first, first_ns
+from fenceline.judge.timeline.incidents import all_incidents
 from fenceline.judge.timeline.intervals import Span
 from fenceline.judge.timeline.scsi_reservations import locked_out_nodes
 from fenceline.model.cluster_status import classified_problems
@@ -28,7 +38,8 @@ from fenceline.model.verdict import CheckResult, Harm, Verdict
         "resource is stopped or unmanaged, maintenance mode is on, an action has failed, a fencing is pending, "
         "a service could no longer fail over, "
         "replicas differ, or the configuration differs between nodes. The result is UNKNOWN if a fault could not be "
-        "healed, a member was still locked out of its disks, or the stack could not say whether services can fail over."
+        "healed, an outage lasted until Fenceline did an administrator's work, "
+        "a member was still locked out of its disks, or the stack could not say whether services can fail over."
     ),
 )
 def cluster_recovers(history: History) -> CheckResult:
@@ -59,15 +70,28 @@ def cluster_recovers(history: History) -> CheckResult:
             check,
             kind=_kind_of_failure(history, Span(healing.t_ns, check.t_ns)),
         )
+    _judge_manual_steps(history, tally, healing.t_ns)
     repairs = (
         (check.switched_on, "{} was left off and switched on by hand"),
         (check.rebooted, "{} had lost its disks and was rebooted by hand"),
         (check.cleaned, "failures were cleaned up: {}"),
     )
     notes = [text.format(", ".join(names)) for names, text in repairs if names]
+    notes += dict.fromkeys(step.description for step in history.of(ManualStep))
+    notes += [f"as at the start, {', '.join(state.conditions)}" for state in history.of(InitialState)]
     if pinned := sorted({service for health in history.of(HealthCheck) for service in health.pinned}):
         notes.append(f"even at the start, the stack did not show that {', '.join(pinned)} could fail over")
     return tally.result("; ".join([f"the cluster recovered {took}", *notes]))
+
+
+def _judge_manual_steps(history: History, tally: Tally, healing_ns: int) -> None:
+    """Keep an outage that a manual step may have ended from passing: an administrator would have come later."""
+    expected = {expectation.outage for expectation in history.of(Expectation)}
+    for step in history.of(ManualStep, during=Span(end_ns=healing_ns)):
+        for outage in (outage for incident in all_incidents(history) for outage in incident.outages):
+            if outage.service not in expected and step.t_ns in history.span_of(outage):
+                reason = f"{outage.service} was still down when {step.description}: it may not return by itself"
+                tally.add(Verdict.UNKNOWN, step.t_ns, reason, step)
 
 
 def _kind_of_failure(history: History, waited: Span) -> str:

@@ -488,6 +488,27 @@ class FinalWait(Event):
     cleanup_end_ns: int = 0
 
 
+@event_type("manual")
+class ManualStep(NodeEvent):
+    """The harness did an administrator's work: the ``action`` is "start" (the cluster software) or "rejoin"."""
+
+    action: str
+
+    @property
+    def description(self) -> str:
+        """What was done, for a report."""
+        if self.action == "start":
+            return f"Fenceline started the cluster software of {self.node}, which is not enabled at boot"
+        return f"Fenceline ran the rejoin command on {self.node}"
+
+
+@event_type("initial")
+class InitialState(Event):
+    """An attached cluster counts as healthy with these ``conditions``, which it had before the run."""
+
+    conditions: tuple[str, ...] = ()
+
+
 @event_type("chaos")
 class EpisodeBegin(Event):
     """A chaos episode with this many ``actions`` begins."""

@@ -12,6 +12,7 @@ from fenceline.judge.timeline.events import (
     FaultStage,
     FinalWait,
     HealthCheck,
+    ManualStep,
     NodeEvent,
     Paused,
     PowerOff,
@@ -39,12 +40,13 @@ def redundancy(history: History) -> dict[str, Any] | None:
         ``lost_s`` and ``restored_s`` in seconds from the start of the log, ``seconds`` with its error bound
         ``plus_minus``, which includes the time in which nobody checked, and ``after_heal_s``, the part after the last
         healing. If no check followed the last loss, ``restored_s`` is None and ``seconds`` is a lower bound.
+        The same holds after a manual step, since nobody knows when an administrator would have done it.
     """
     losses = _losses(history) if history.is_ready else []
     if not losses:
         return None
     longest_seen = max(losses, key=lambda loss: loss.seen.seconds)
-    is_restored = losses[-1].restored_ns is not None
+    is_restored = losses[-1].restored_ns is not None and not history.of(ManualStep)
     loss = max(losses, key=lambda loss: loss.possible.seconds) if is_restored else longest_seen
     span = loss.possible if is_restored else loss.seen
     healings = history.of(FaultStage, during=span, kind="fault.healed")

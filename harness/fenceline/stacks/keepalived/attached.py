@@ -82,6 +82,15 @@ class AttachedKeepalived(SessionStack):
     def read_configuration(self) -> list[str]:
         return []
 
+    def initial_conditions(self) -> list[str]:
+        return []
+
+    def member_names_by_id(self) -> dict[str, str]:
+        return {}
+
+    def is_idle(self) -> bool:
+        return True
+
     def power_devices(self, node: str) -> list[FenceDevice]:
         return []
 

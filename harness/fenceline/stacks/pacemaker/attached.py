@@ -4,18 +4,23 @@ from __future__ import annotations
 
 import re
 import shlex
-from collections.abc import Callable, Mapping
+from collections import Counter
+from collections.abc import Callable, Iterator, Mapping
 from dataclasses import replace
 from xml.etree import ElementTree as ET
 
 from fenceline.core.errors import UnreadableOutput
+from fenceline.core.terminal import one_line
 from fenceline.guest.ssh import Session
 from fenceline.model import booleans
 from fenceline.model.topology import Topology
 from fenceline.stacks.attached import Change, FenceDevice, Site
+from fenceline.stacks.pacemaker import crm_mon
 from fenceline.stacks.pacemaker.stack import PacemakerStack, move_constraints
-from fenceline.stacks.state import ClusterState
+from fenceline.stacks.state import ClusterState, ResourceState
 
+#: Seconds for a running transition to end. Until then, a stopped resource may be about to start.
+_SETTLE_TIMEOUT_S = 30
 #: Fence agents that cannot switch a machine off and on.
 _NO_POWER_AGENT = re.compile(r"fence_(sbd|watchdog|kdump|scsi|mpath|heuristics_ping|dummy|manual|ack_manual|legacy)")
 #: Agents whose device belongs to one machine, whatever plug they are asked for.
@@ -31,6 +36,11 @@ class AttachedPacemaker(PacemakerStack):
         super().__init__(topology, sessions, "", is_reachable)
         self._site, self._names = site, site.member_names
         self._configuration = ET.Element("configuration")
+        # The state at the start: the stopped instances of each resource, the started resources, the members in standby.
+        self._stopped: Counter[str] = Counter()
+        self._started: set[str] = set()
+        self._standby: set[str] = set()
+        self._has_initial_state = False
 
     def _parse_state(self, node: str, output: str) -> ClusterState:
         state, machines = super()._parse_state(node, output), {real: name for name, real in self._names.items()}
@@ -41,13 +51,27 @@ class AttachedPacemaker(PacemakerStack):
         return replace(
             state,
             coordinator=state.coordinator and machine(state.coordinator),
-            members=tuple(replace(member, name=machine(member.name)) for member in state.members),
-            resources=tuple(replace(each, nodes=tuple(map(machine, each.nodes))) for each in state.resources),
+            members=tuple(
+                replace(each, name=machine(each.name), standby=each.standby and machine(each.name) not in self._standby)
+                for each in state.members
+            ),
+            resources=tuple(
+                replace(each, nodes=tuple(map(machine, each.nodes))) for each in self._expected_to_run(state)
+            ),
             failures=tuple(
                 re.sub(r"(?<= on )[^\s:]+", lambda on: machine(on[0]), text, count=1) for text in state.failures
             ),
             fencing=tuple(event | {"target": machine(event["target"])} for event in state.fencing),
         )
+
+    def _expected_to_run(self, state: ClusterState) -> Iterator[ResourceState]:
+        """Yield the resources, except as many stopped instances of each as there were at the start."""
+        allowed = self._stopped.copy()
+        for resource in state.resources:
+            if resource.is_stopped and allowed[resource.name]:
+                allowed[resource.name] -= 1
+            else:
+                yield resource
 
     def _cib(self) -> str:
         return ET.tostring(self._configuration, encoding="unicode")
@@ -76,17 +100,73 @@ class AttachedPacemaker(PacemakerStack):
         )
         if not is_enabled or not (has_device or has_watchdog):
             return ["it has no fencing, so a test could corrupt its data: configure a device and set stonith-enabled"]
+        return ([] if self._has_initial_state else self._accept_initial_state()) or self._state_problems()
+
+    def _accept_initial_state(self) -> list[str]:
+        """Take the stopped resources and the members in standby as healthy, or return why that is impossible."""
+        outputs = (session.run(crm_mon.VERSION_COMMAND).out for session in self._sessions.values())
+        self._version = min(map(crm_mon.parse_version, outputs), default=self._version)
+        state = self.state()
+        if any(each.is_stopped for each in state.resources):
+            if not self._wait_until_idle(_SETTLE_TIMEOUT_S):
+                return ["Pacemaker has pending actions: wait until `crm_resource --wait` returns"]
+            state = self.state()
+        if state.failures:
+            return [f"it has failed actions ({state.failures[0]}): fix them, and run `crm_resource --cleanup`"]
+        devices = [each for each in state.resources if each.agent.startswith("stonith:")]
+        if devices and all(each.is_stopped for each in devices):
+            return ["all its fence devices are stopped, so a test could corrupt its data: enable them"]
+        for name, service in self.topology.services.items():
+            resources = state.resources_of(name)
+            if service.vips and resources and all(each.is_stopped for each in resources):
+                return [f"the service {name} is stopped: start it, or run `fenceline attach` again to test without it"]
+        self._started = {each.name for each in state.resources if each.nodes}
+        self._stopped = Counter(each.name for each in state.resources if each.is_stopped)
+        eligible = {node for service in self.topology.services for node in self.topology.preferred_nodes(service)}
+        self._standby = {  # only a permanent attribute survives a reboot
+            node
+            for node in self._names.keys() - eligible
+            if booleans.PACEMAKER.is_true(self._value(f"nodes/node[@uname='{self._names[node]}']", "standby") or "")
+        }
+        self._has_initial_state = True
+        return []
+
+    def _state_problems(self) -> list[str]:
         state = self.state()
         if state.maintenance:
             return ["it is in maintenance mode"]
-        kept_stopped = self.topology.stack.kept_stopped
-        return [
-            f"{each.name} is not managed" for each in state.resources if not (each.managed or each.name in kept_stopped)
-        ] + [
-            f"{member.name} is {'pending' if member.pending else 'in standby or maintenance'}"
+        return [f"{each.name} is not managed" for each in state.resources if not each.managed] + [
+            f"{member.name} is pending"
+            if member.pending
+            else f"{member.name} is in standby or maintenance: end that (or attach again to test with a standby)"
             for member in state.members
             if member.standby or member.maintenance
         ]
+
+    def initial_conditions(self) -> list[str]:
+        constraints = self._configuration.iterfind("constraints/rsc_location")
+        tested = set(map(self._id, self.topology.services))
+        bundles = (bundle.get("id") for bundle in self._configuration.iterfind("resources/bundle"))
+        conditions = [
+            *(
+                f"{name} has a stopped instance" if name in self._started else f"{name} is stopped"
+                for name in self._stopped
+            ),
+            *(f"{node} is in standby" for node in sorted(self._standby)),
+            *(
+                f"the constraint {each.get('id')} is set"
+                for each in constraints
+                if each.get("id", "").startswith("cli-")
+            ),
+            *(f"the bundle {name} must recover, but no client probes it" for name in bundles if name not in tested),
+        ]
+        return list(map(one_line, conditions))
+
+    def member_names_by_id(self) -> dict[str, str]:
+        return {node.get("id", ""): node.get("uname", "") for node in self._configuration.iterfind("nodes/node")}
+
+    def is_idle(self) -> bool:
+        return self._wait_until_idle(2)
 
     def _value(self, path: str, name: str) -> str | None:
         pair = self._configuration.find(f"{path}/*/nvpair[@name='{name}']")

@@ -33,9 +33,10 @@ class CorosyncWatch(threading.Thread):
         None, ctypes.c_uint64, ctypes.c_uint32, ctypes.c_uint64, ctypes.c_uint32, ctypes.POINTER(ctypes.c_uint32)
     )
 
-    def __init__(self, report, conf="/etc/corosync/corosync.conf"):
+    def __init__(self, report, conf="/etc/corosync/corosync.conf", names=None):
         super().__init__(daemon=True)
         self._report, self._conf = report, conf
+        self._names = names or {}
 
     def run(self):
         pause = 0.1
@@ -71,6 +72,8 @@ class CorosyncWatch(threading.Thread):
                 names = parse_members(file.read())
         except OSError:
             names = {}
+        # A node list need not have names. Pacemaker then uses the host names, which only its CIB has.
+        names.update((int(number), name) for number, name in self._names.items() if number.isdecimal())
         self._report(
             {
                 "quorate": bool(quorate),
@@ -83,4 +86,4 @@ class CorosyncWatch(threading.Thread):
 
 def watch(config, report):
     """Return the watch thread, which calls ``report(state, problem)``."""
-    return CorosyncWatch(report)
+    return CorosyncWatch(report, names=config.get("names"))

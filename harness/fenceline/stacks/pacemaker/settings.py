@@ -115,10 +115,11 @@ class PacemakerSettings(StackModel):
     )
     stop_log: ClassVar[tuple[str, str]] = (PACEMAKER_LOG, r"executing - rsc:(?P<resource>\S+) action:stop ")
     #: The messages that the controller logs (log_executor_event in daemons/controld/controld_execd.c, and
-    #: handle_fence_notification in controld_fencing.c).
+    #: handle_fence_notification in controld_fencing.c). Before 2.0.4, a result reads "7 (not running)".
     failure_log: ClassVar[tuple[str, str]] = (
         PACEMAKER_LOG,
-        r"Result of monitor operation for (?P<resource>\S+) on \S+: (?:not running|error|Timed Out)",
+        r"Result of monitor operation for (?P<resource>\S+) on \S+: "
+        r"(?:\d+ \()?(?:not running|(?:unknown )?error|Timed Out)",
     )
     fenced_log: ClassVar[tuple[str, str]] = (PACEMAKER_LOG, r"Peer (?P<target>\S+) was terminated \(")
     #: The default of dc-deadtime.

@@ -73,6 +73,7 @@ class PacemakerStack(SessionStack):
         # The last simulation's input and result. A cluster that does not recover is polled for minutes.
         self._simulated: tuple[str, dict[str, str]] | None = None
         self._obstacles: dict[str, str] = {}
+        self._version = crm_mon.CURRENT
 
     def seed_member(self, node: str, seed: SeedDisk) -> None:
         """Add to ``seed`` what makes ``node`` a cluster member that starts the stack at every boot."""
@@ -166,7 +167,7 @@ class PacemakerStack(SessionStack):
             if not self._is_reachable(name):
                 continue
             try:
-                state = self._parse_state(name, self._run_with_timeout(name, crm_mon.COMMAND, within))
+                state = self._parse_state(name, self._run_with_timeout(name, crm_mon.command(self._version), within))
             except FencelineError as error:
                 failed[name] = error
                 continue
@@ -255,7 +256,7 @@ class PacemakerStack(SessionStack):
         ]
 
     def _owners_without(self, lost: str, member: str) -> dict[str, str]:
-        command = simulation.command(self._member_name(lost), lost in self.topology.nodes_with("remote"))
+        command = simulation.command(self._member_name(lost), lost in self.topology.nodes_with("remote"), self._version)
         state = self._parse_state(member, self._run_with_timeout(member, command, 120.0))
         return simulation.owners(state, self.topology.services)
 
@@ -344,7 +345,8 @@ class PacemakerStack(SessionStack):
         return settings_of(self.topology).promoted_clones.get(service) or self._id(service)
 
     def _move_options(self, service: str) -> list[str]:
-        role = ["--promoted"] if service in settings_of(self.topology).promoted_clones else []
+        option = "--promoted" if self._version >= (2, 1) else "--master"
+        role = [option] if service in settings_of(self.topology).promoted_clones else []
         return ["--resource", self._moved_id(service), *role]
 
     def standby(self, node: str, on: bool) -> None:
