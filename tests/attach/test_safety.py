@@ -16,8 +16,8 @@ import yaml
 from fenceline.attach import programs
 from fenceline.attach.agent import agent_archive
 from fenceline.attach.audit import AuditLog
+from fenceline.attach.backend.packet_filter import rules_for
 from fenceline.attach.cleanup import NodeJournal, live_journals, undo_actions
-from fenceline.attach.faults.network import rules_for
 from fenceline.attach.firewall import FIREWALLS, Iptables, Nftables, Rule
 from fenceline.attach.live_topology import live_topology
 from fenceline.attach.offered_faults import LIVE_FAULTS, live_refusal

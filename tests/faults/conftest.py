@@ -7,8 +7,8 @@ from types import SimpleNamespace
 import pytest
 
 from fenceline.core.clock import HOST_CLOCK
-from fenceline.faults.network import partition, traffic
-from fenceline.faults.provisioned import PROVISIONED
+from fenceline.faults.network import traffic
+from fenceline.faults.provisioned import PROVISIONED, links, packets
 from fenceline.machines.protocol import Power
 from fenceline.model.load import load_topology
 from fenceline.observe.log import EventLog
@@ -26,10 +26,10 @@ class _Faults:
 
 #: Shorter measurement windows, in seconds. Guests that send 200 frames a second need no more.
 SHORT_WINDOWS = (
-    (partition, "_COUNT_WINDOW_S", 0.15),
-    (partition, "_GENERATED_TRAFFIC_WINDOW_S", 0.3),
+    (links, "_COUNT_WINDOW_S", 0.15),
+    (links, "_GENERATED_TRAFFIC_WINDOW_S", 0.3),
     (traffic, "_MAX_FLOOD_S", 0.3),
-    (traffic, "_ARP_TIMEOUT_S", 0.2),
+    (packets, "_ARP_TIMEOUT_S", 0.2),
 )
 
 

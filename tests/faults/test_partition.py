@@ -221,7 +221,7 @@ def test_rate_limit_is_measured(net):
 def test_one_kind_is_dropped_and_no_other(net):
     fault = make_fault("packet-kind-drop", network="heartbeat-a", kind="arp")
     with pytest.raises(FaultError, match="still answers ARP"):
-        fault._generate_arp_traffic(net.cluster)
+        fault.effect(net.cluster)._generate_arp_traffic(net.cluster)
     fault.inject(net.cluster)
     try:
         assert fault.confirm(net.cluster, 0)["percent"] == 100

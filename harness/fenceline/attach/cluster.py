@@ -12,7 +12,9 @@ from fenceline.attach import DRIVER
 from fenceline.attach.agent import agent_config
 from fenceline.attach.audit import AuditLog
 from fenceline.attach.backend.loads import NodeLoads
+from fenceline.attach.backend.packet_filter import NodeFilter
 from fenceline.attach.backend.power import NodePowerObserver
+from fenceline.attach.backend.shaper import NodeShaper
 from fenceline.attach.backend.undo import AgentUndo
 from fenceline.attach.cleanup import NodeJournal, abort_marker
 from fenceline.attach.machine import AttachedMachine
@@ -92,6 +94,8 @@ class AttachedCluster(Cluster):
             NodePowerObserver(self.nodes),
             AgentUndo(self.nodes, self.attached_stack),
             NodeLoads(self.nodes),
+            NodeFilter(self.nodes, settings, topology),
+            NodeShaper(self.nodes, settings),
         )
         self.append_client = AppendClient(self.fabric, topology, log, self._loop)  # no service takes writes
         self.routed_client = LiveClient(topology, settings.model_copy(update={"services": {}}), log, self._loop)

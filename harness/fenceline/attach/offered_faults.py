@@ -6,15 +6,18 @@ import itertools
 from typing import Protocol
 
 from fenceline.attach.backend.effect import NodeEffect
-from fenceline.attach.faults import to_live
+from fenceline.attach.backend.packet_filter import NodeRules
+from fenceline.attach.backend.shaper import NodeShaper
 from fenceline.attach.machine import AttachedMachine
 from fenceline.attach.settings import FILE, AttachSettings
 from fenceline.attach.stop import StopSwitch
-from fenceline.core.errors import RunStopped
+from fenceline.core.errors import FaultError, RunStopped
 from fenceline.faults.base import ActiveFault, Fault, FaultControl, HasEffect
 from fenceline.faults.cluster_handle import ChangesConfiguration, ClusterHandle
 from fenceline.faults.machine.crash import PowerOff
 from fenceline.faults.machine.restart import PowerOffSeveral, Reset
+from fenceline.faults.network.cables import CutOneByOne
+from fenceline.faults.network.traffic import NodeTraffic
 from fenceline.faults.process.hang import DaemonRespawnLoop, DaemonStop, ServiceStop, service_daemon
 from fenceline.faults.process.kill import DaemonKill, ServiceKill
 from fenceline.stacks.attached import AttachedStack, RestoresConfiguration
@@ -116,8 +119,6 @@ def _start_refusal(daemon: str, cluster: LiveCluster) -> str | None:
 
 
 def _refusal(fault: Fault, cluster: LiveCluster) -> str | None:
-    if to_live(fault) is not fault:
-        return to_live(fault).refusal(cluster)
     if leaves_off(fault):
         return _power_refusal(fault, cluster)
     if isinstance(fault, ChangesConfiguration) and not isinstance(cluster.stack, RestoresConfiguration):
@@ -129,7 +130,11 @@ def _refusal(fault: Fault, cluster: LiveCluster) -> str | None:
     if isinstance(fault, ServiceKill) and not cluster.topology.stack.manages_resources:
         return _start_refusal(service_daemon(cluster, fault.service).name, cluster)
     if isinstance(fault, HasEffect) and isinstance(effect := fault.effect(cluster), NodeEffect):
-        return effect.refusal(cluster.topology)
+        return effect.refusal()
+    if isinstance(fault, CutOneByOne):
+        return next(filter(None, (_refusal(cut, cluster) for cut in fault.cuts())), None)
+    if isinstance(fault, NodeTraffic):
+        return NodeShaper(cluster.nodes, cluster.settings).refusal(cluster, fault.node, fault.network)
     return None
 
 
@@ -139,14 +144,17 @@ def live_refusal(fault: Fault, cluster: LiveCluster) -> str | None:
         return f"the fault {fault.name} is not offered on an attached cluster"
     if others := [node for node in fault.targets if node not in cluster.nodes]:
         return f"{others[0]} is not a member, and faults are injected only into members"
-    reason = _refusal(fault, cluster)
+    try:
+        reason = _refusal(fault, cluster)
+    except FaultError as error:
+        reason = error.message
     return reason and f"{fault.name}: {reason}"
 
 
 def describe(fault: Fault, cluster: LiveCluster) -> str:
     """Return what ``fault``, which ``live_refusal`` allows, would do to which machine."""
-    if to_live(fault) is not fault:
-        return to_live(fault).describe(cluster)
+    if isinstance(fault, HasEffect) and isinstance(effect := fault.effect(cluster), NodeRules):
+        return effect.describe(cluster.settings.firewall)
     text = f"{', '.join(fault.targets) or 'the cluster'}: {LIVE_FAULTS[fault.name]}"
     if leaves_off(fault):
         switches = dict.fromkeys(str(cluster.nodes[node].switch) for node in fault.targets)
@@ -169,7 +177,7 @@ class LiveFaultControl(FaultControl):
         switch.interrupt()
         if switch.reason:
             raise RunStopped(switch.reason)
-        return super().inject(to_live(fault), generated)
+        return super().inject(fault, generated)
 
     def refusal_reason(self, fault: Fault) -> str | None:
         return live_refusal(fault, self._cluster) or super().refusal_reason(fault)

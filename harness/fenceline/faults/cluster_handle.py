@@ -5,15 +5,16 @@ These protocols keep both independent of the code that builds the cluster.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Collection, Mapping, Sequence
 from dataclasses import dataclass
-from typing import TYPE_CHECKING, Any, Protocol, runtime_checkable
+from typing import TYPE_CHECKING, Any, Literal, Protocol, runtime_checkable
 
 if TYPE_CHECKING:
     from fenceline.core.clock import Clock
     from fenceline.faults.claims import Claim
     from fenceline.guest.ssh import Session
     from fenceline.journal.journal import Journal
+    from fenceline.machines.network.packets import Packets, Shaping
     from fenceline.machines.network.protocols import Networks
     from fenceline.machines.protocol import Machine
     from fenceline.model.topology import Topology
@@ -54,12 +55,66 @@ class Services(Protocol):
 
 
 class Effect(Protocol):
-    """Rules, a queue or a load. Creating one changes nothing. ``fenceline.faults.base.Fault`` explains the methods."""
+    """Packet filter rules or a load. Creating one changes nothing. ``Fault`` explains the methods."""
 
     def inject(self, cluster: ClusterHandle) -> None: ...
     def confirm(self, cluster: ClusterHandle, since_ns: int) -> dict[str, Any]: ...
     def heal(self, cluster: ClusterHandle) -> None: ...
     def confirm_healed(self, cluster: ClusterHandle) -> dict[str, Any]: ...
+
+
+class Cables(Effect, Protocol):
+    """Cut cables, which can also flap."""
+
+    def switch(self, cluster: ClusterHandle, is_down: bool) -> None:
+        """Begin one phase of the flapping, whatever the state of the node."""
+
+    def confirm_flapping(self, cluster: ClusterHandle, since_ns: int, down: float, up: float) -> dict[str, Any]:
+        """Like ``confirm``, for phases of ``down`` and ``up`` seconds."""
+
+
+class PacketFilter(Protocol):
+    """Rules that drop packets. ``table`` identifies them, so that an equal effect can heal them."""
+
+    def cables(self, table: str, node: str, networks: Sequence[str], stays_cut: Callable[[str], bool]) -> Cables:
+        """Drop everything to and from ``node``. ``stays_cut(network)`` says whether another fault holds that cable."""
+
+    def links(self, table: str, networks: Sequence[str], links: Collection[tuple[str, str]]) -> Effect:
+        """Drop everything on ``links``, which are (sender, receiver)."""
+
+    def lossy_link(
+        self, table: str, networks: Sequence[str], links: Collection[tuple[str, str]], percent: float
+    ) -> Effect:
+        """Drop a random share on the only link in ``links``."""
+
+    def packets(self, table: str, network: str, packets: Packets, percent: float) -> Effect:
+        """Drop a random share of all packets, or of one protocol."""
+
+    def large_packets(self, table: str, network: str, size: int) -> Effect:
+        """Drop the IP packets of more than ``size`` bytes."""
+
+    def replication(self, table: str, resource: str) -> Effect:
+        """Drop the packets of the DRBD ``resource``."""
+
+    def firewall(
+        self, node: str, table: str, networks: Sequence[str], peers: Sequence[str], is_inbound: bool, rejects: bool
+    ) -> Effect:
+        """Block IP packets in the firewall of ``node``. The peer "*" stands for all, including clients."""
+
+    def port(self, node: str, table: str, service: str, rejects: bool) -> Effect:
+        """Block the port of ``service`` in the firewall of ``node``."""
+
+
+class TrafficShaper(Protocol):
+    """netem for the traffic of ``node`` in ``network``. The methods raise ``FencelineError`` if they fail."""
+
+    def add(self, cluster: ClusterHandle, node: str, network: str, shaping: Shaping) -> None: ...
+    def remove(self, cluster: ClusterHandle, node: str, network: str) -> None: ...
+    def device(self, cluster: ClusterHandle, node: str, network: str) -> str:
+        """Return the name of the node's interface."""
+
+    def location(self, cluster: ClusterHandle, node: str, network: str) -> Literal["host", "switch"] | None:
+        """Return what shapes the packets that the node receives. None if at most the node shapes what it sends."""
 
 
 class Loads(Protocol):
@@ -120,6 +175,8 @@ class Backend:
     power: PowerObserver
     undo: Undo
     loads: Loads
+    packet_filter: PacketFilter
+    shaper: TrafficShaper
 
 
 class ClusterHandle(Protocol):

@@ -4,8 +4,6 @@ from __future__ import annotations
 
 import zlib
 
-from fenceline.model.topology import Topology
-
 
 def key_of(subject: object) -> str:
     """Return the name of the scripts and rules of ``subject``. With a suffix, it fits into iptables' 28 characters."""
@@ -15,6 +13,6 @@ def key_of(subject: object) -> str:
 class NodeEffect:
     """An ``Effect`` that hands the agents its undo scripts before it changes anything."""
 
-    def refusal(self, topology: Topology) -> str | None:
+    def refusal(self) -> str | None:
         """Return why it is impossible or unsafe in this cluster, or None."""
         return None

@@ -14,7 +14,6 @@ from fenceline.core.errors import FaultError
 from fenceline.faults.cluster_handle import ClusterHandle, Effect
 from fenceline.faults.node import prepare_for_heal, wait_until_reachable
 from fenceline.faults.provisioned.loads import RT_LIMIT
-from fenceline.model.topology import Topology
 
 #: An overload starves the agent too. It must end well within the lease.
 _MAX_OVERLOAD_S = LEASE_S / 2
@@ -54,7 +53,7 @@ class _Load(NodeEffect):
 
 
 class _Cpu(_Load):
-    def refusal(self, topology: Topology) -> str | None:
+    def refusal(self) -> str | None:
         return f"it may last {_MAX_OVERLOAD_S:g} s at most" if self.seconds > _MAX_OVERLOAD_S else None
 
     def _undo_script(self) -> str:

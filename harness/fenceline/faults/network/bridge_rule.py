@@ -6,10 +6,12 @@ Removing the table heals such a fault.
 from __future__ import annotations
 
 import zlib
+from collections.abc import Collection
 from dataclasses import asdict
 from typing import TYPE_CHECKING, Any
 
-from fenceline.faults.claims import Claim
+from fenceline.faults.base import HasEffect
+from fenceline.faults.claims import Claim, guest_claim
 
 if TYPE_CHECKING:
     from fenceline.faults.cluster_handle import ClusterHandle
@@ -43,3 +45,20 @@ class BridgeRule:
 
     def _has_rules(self, cluster: ClusterHandle) -> bool:
         return cluster.fabric.has_rules(self._table)
+
+
+class DropsPackets(HasEffect):
+    """Mixin for faults whose effect is the rules ``_table`` in the back end's packet filter."""
+
+    @property
+    def _table(self) -> str:
+        return table_of(self, "drop")
+
+    def _holders(self, topology: Topology) -> Collection[str]:
+        """Return the nodes that have the rules in an attached cluster. The fault ends when all have rebooted."""
+        return topology.cluster_nodes
+
+    def claims(self, topology: Topology) -> frozenset[Claim]:
+        if topology.attached:
+            return frozenset(guest_claim(f"the rules {self._table}", node) for node in self._holders(topology))
+        return frozenset({Claim(f"the rules {self._table}")})

@@ -2,36 +2,29 @@
 
 from __future__ import annotations
 
+from collections.abc import Sequence
 from dataclasses import dataclass
-from typing import TYPE_CHECKING, Annotated, Any, ClassVar, cast
+from typing import TYPE_CHECKING, Annotated, ClassVar
 
-from fenceline.core.errors import FaultError
-from fenceline.faults.base import fault
+from fenceline.faults.base import OnNode, fault
 from fenceline.faults.claims import Claim, guest_claim
-from fenceline.faults.network.bridge_rule import table_of
-from fenceline.faults.node import GuestFault
+from fenceline.faults.network.bridge_rule import DropsPackets, table_of
 from fenceline.faults.parameters import Choice, Networks, Nodes, Service
 from fenceline.faults.step_text import StepText
-from fenceline.guest.ping import parse_ping, ping_command
-from fenceline.machines.network.packets import parse_nft_counters
 from fenceline.model import common_impacts
-from fenceline.model.addressing import address, device
 from fenceline.model.impact import Impact
 
 if TYPE_CHECKING:
-    from fenceline.faults.cluster_handle import ClusterHandle
+    from fenceline.faults.cluster_handle import ClusterHandle, Effect
     from fenceline.model.topology import Topology
 
 #: This module's section of the fault reference: title, how the faults are injected, how they are healed.
 FAMILY = ("Network, firewalls", "inside the guest, with nftables", "the rules are deleted; a reboot does the same")
 
-_HOOKS = {"in": "input", "out": "output"}
-_CONNECT_TIMEOUT_S = 2.0  # timeout of the connection attempt to the blocked port
-
 
 @dataclass(frozen=True)
-class _FirewallFault(GuestFault):
-    """Base class of faults that add an nftables table in the guest. Each rule counts the packets that it blocks."""
+class _FirewallFault(DropsPackets, OnNode):
+    """Base class of faults that add rules to the node's own firewall."""
 
     # Debian's User-Mode Linux kernel can only filter bridges. With this requirement, a scenario that needs such a fault
     # is refused before it starts.
@@ -46,36 +39,14 @@ class _FirewallFault(GuestFault):
 
     def incompatibility(self, topology: Topology) -> str | None:
         ipv6 = [name for name in getattr(self, "networks", topology.networks) if topology.networks[name].subnet6]
-        return f"its rules are for IPv4, and the network {ipv6[0]!r} has IPv6" if ipv6 else None
+        return (
+            f"its rules are for IPv4, and the network {ipv6[0]!r} has IPv6" if ipv6 and not topology.attached else None
+        )
 
-    def _add_rules(self, cluster: ClusterHandle, hook: str, rules: dict[str, str], verdict: str) -> None:
-        """Add the table. ``rules`` maps counter names to matches, and ``verdict`` is "drop" or "reject"."""
-        lines = [
-            f"table ip {self._table} {{",
-            *(f"counter {name} {{ }}" for name in rules),
-            f"chain {hook} {{",
-            f"type filter hook {hook} priority -10;",
-            # Keep SSH open, because healing needs it.
-            "tcp dport 22 accept",
-            "tcp sport 22 accept",
-            *(f"{match} counter name {name} {verdict}" for name, match in rules.items()),
-            "}",
-            "}",
-            "",
-        ]
-        cluster.session(self.node).run(["nft", "-f", "-"], within=20, text="\n".join(lines))
 
-    def _blocked_counts(self, cluster: ClusterHandle) -> dict[str, int]:
-        """Return the number of packets that each rule has blocked."""
-        return parse_nft_counters(self._run(cluster, f"nft -j list counters table ip {self._table}"))
-
-    def _undo_command(self, cluster: ClusterHandle) -> str:
-        return f"! nft list table ip {self._table} >/dev/null 2>&1 || nft delete table ip {self._table}"
-
-    def _confirm_undone(self, cluster: ClusterHandle) -> dict[str, Any]:
-        if self._table in self._run(cluster, "nft list tables ip").split():
-            raise FaultError(f"the rules in the firewall of {self.node} are still there")
-        return {"rules": "gone"}
+def peers_in(topology: Topology, network: str, node: str, peers: Sequence[str]) -> list[str]:
+    """Return the ``peers`` of ``node`` that are connected to ``network``. "*" stands for all."""
+    return [other for other in topology.nodes_in(network) if other != node and ("*" in peers or other in peers)]
 
 
 @fault
@@ -109,62 +80,23 @@ class Firewall(_FirewallFault):
     )
     heal_steps: ClassVar[tuple[StepText, ...]] = (StepText("the firewall of <node> is open again"),)
 
-    def _peers_in(self, topology: Topology, network: str) -> list[str]:
-        return [
-            node
-            for node in topology.nodes_in(network)
-            if node != self.node and ("*" in self.peers or node in self.peers)
-        ]
-
     def impact(self, topology: Topology) -> Impact:
         connected = topology.networks_of(self.node) if self.node in topology.nodes else ()
         networks = [network for network in self.networks if network in connected]
         links = frozenset(
             (network, other, self.node) if self.way == "in" else (network, self.node, other)
             for network in networks
-            for other in self._peers_in(topology, network)
+            for other in peers_in(topology, network, self.node, self.peers)
         )
         impact = common_impacts.links_lost(topology, links)
         if "*" in self.peers and networks:
             return impact | common_impacts.external_access_lost(topology, self.node, networks)
         return impact
 
-    def inject(self, cluster: ClusterHandle) -> None:
-        topology, rules = cluster.topology, {}
-        for number, network in enumerate(self.networks):
-            others = self._peers_in(topology, network)
-            if not others:
-                raise FaultError(f"none of {', '.join(self.peers)} shares {network} with {self.node}")
-            interface_key, address_key = ("iifname", "saddr") if self.way == "in" else ("oifname", "daddr")
-            match = f'{interface_key} "{device(topology, self.node, network)}"'
-            if "*" not in self.peers:
-                addresses = ", ".join(str(address(topology, other, network)) for other in others)
-                match += f" ip {address_key} {{ {addresses} }}"
-            rules[f"shut{number}"] = match
-        self._add_rules(cluster, _HOOKS[self.way], rules, self.answer)
-
-    def confirm(self, cluster: ClusterHandle, since_ns: int) -> dict[str, Any]:
-        for network in self.networks:
-            peer = next(
-                (other for other in self._peers_in(cluster.topology, network) if cluster.is_running(other)), None
-            )
-            if peer is None:
-                raise FaultError(f"not confirmed: no peer is running on {network} for {self.node} to ping")
-            command = ping_command(str(address(cluster.topology, peer, network)), 3, 0.2)
-            try:
-                replies = parse_ping(cluster.session(self.node).run(command, within=30, check=False).out).received
-            except ValueError as error:
-                raise FaultError(f"not confirmed: {error}") from error
-            if replies:
-                raise FaultError(f"not confirmed: {peer} still answers {self.node} on {network}")
-        # A ping can fail for other reasons, so check the counters too.
-        blocked = self._blocked_counts(cluster)
-        if len(blocked) < len(self.networks) or not all(blocked.values()):
-            raise FaultError(
-                f"not confirmed: the firewall of {self.node} has blocked no packets on at least one of "
-                f"{', '.join(self.networks)}"
-            )
-        return {"kept_out": sum(blocked.values()), "pings": "no answer"}
+    def effect(self, cluster: ClusterHandle) -> Effect:
+        return cluster.backend.packet_filter.firewall(
+            self.node, self._table, self.networks, self.peers, self.way == "in", self.answer == "reject"
+        )
 
 
 @fault
@@ -191,31 +123,5 @@ class PortBlocked(_FirewallFault):
     def impact(self, topology: Topology) -> Impact:
         return Impact(ineligible_for=frozenset({(self.service, self.node)}))
 
-    def _port(self, cluster: ClusterHandle) -> int:
-        return cast(int, cluster.topology.services[self.service].port)
-
-    def inject(self, cluster: ClusterHandle) -> None:
-        match = f'iifname != "lo" meta l4proto {{ tcp, udp }} th dport {self._port(cluster)}'
-        self._add_rules(cluster, "input", {"shut": match}, self.answer)
-
-    def confirm(self, cluster: ClusterHandle, since_ns: int) -> dict[str, Any]:
-        topology = cluster.topology
-        network = topology.networks_with("service")[0]
-        source = next(
-            (
-                node
-                for node in topology.nodes
-                if node != self.node and network in topology.networks_of(node) and cluster.is_running(node)
-            ),
-            None,
-        )
-        # make a connection attempt, because clients connect only to the node that runs the service
-        if source is not None:
-            destination = f"/dev/tcp/{address(topology, self.node, network)}/{self._port(cluster)}"
-            cluster.session(source).run(
-                ["timeout", f"{_CONNECT_TIMEOUT_S:g}", "bash", "-c", f": <{destination}"], within=20, check=False
-            )
-        blocked = sum(self._blocked_counts(cluster).values())
-        if not blocked:
-            raise FaultError(f"not confirmed: no packet was sent to the port of {self.service} on {self.node}")
-        return {"kept_out": blocked}
+    def effect(self, cluster: ClusterHandle) -> Effect:
+        return cluster.backend.packet_filter.port(self.node, self._table, self.service, self.answer == "reject")

@@ -2,13 +2,11 @@
 
 from __future__ import annotations
 
-import itertools
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Annotated, Any, ClassVar
 
-from fenceline.core.errors import FaultError, Timeout
 from fenceline.faults.background import start_worker, stop_worker
-from fenceline.faults.base import fault, is_event
+from fenceline.faults.base import fault
 from fenceline.faults.claims import Claim, cable_claim
 from fenceline.faults.network.cables import NetworkCut
 from fenceline.faults.parameters import Seconds
@@ -24,10 +22,6 @@ FAMILY = (
     "from outside, with rules on the switch ports",
     "the flapping stops and the cables are plugged in",
 )
-
-_SWITCH_MARGIN_S = 30.0  # time that a busy host may need to switch a cable
-_ARP_TIMEOUT_S = 0.05
-_LINK_WATCH_S = 1.0  # Linux may take this long to use a link that has come up (net/core/link_watch.c)
 
 
 class Phases:
@@ -70,47 +64,22 @@ class LinkFlap(NetworkCut):
     heal_steps: ClassVar[tuple[StepText, ...]] = (StepText("the <networks> of <node> stops flapping"),)
 
     def claims(self, topology: Topology) -> frozenset[Claim]:
+        if topology.attached:
+            return super().claims(topology)
         return frozenset(cable_claim(self.node, network, shared=False) for network in self.networks)
 
     def inject(self, cluster: ClusterHandle) -> None:
-        links = [cluster.machine(self.node).link(network) for network in self.checked_networks(cluster)]
-        phases = Phases(self.down, self.up)
+        self.checked_networks(cluster)
+        cables, phases = self.effect(cluster), Phases(self.down, self.up)
 
         def switch_links() -> float:
-            is_down = phases.next()
-            for link in links:
-                link.down() if is_down else link.up()
+            cables.switch(cluster, phases.next())
             return phases.remaining_s(cluster.clock.now())
 
         start_worker(cluster, self, switch_links, 0.0)
 
     def confirm(self, cluster: ClusterHandle, since_ns: int) -> dict[str, Any]:
-        two_cycles_s = 2 * (self.down + self.up) + 2
-        timeout_s = two_cycles_s + _SWITCH_MARGIN_S
-        network = self.networks[0]
-        # Three events span one complete down phase and one complete up phase.
-        times_ns: list[int] = []
-        for kind in ("link.down", "link.up", "link.down"):
-            after = times_ns[-1] + 1 if times_ns else since_ns
-            try:
-                event, _ = cluster.log.wait_for(
-                    is_event(kind, self.node, network=network), timeout_s, f"a {kind} of {self.node}", after
-                )
-            except Timeout as error:
-                raise FaultError(f"not confirmed: {error.message}") from error
-            times_ns.append(event.t_ns)
-        down_s, up_s = ((after - before) / 1e9 for before, after in itertools.pairwise(times_ns))
-        # Confirm it from the other end of the cable: ARP must go unanswered, and then be answered again.
-        attempts = max(4, round(two_cycles_s / _ARP_TIMEOUT_S))
-        was_silent = any(not cluster.fabric.answers_arp(self.node, network, _ARP_TIMEOUT_S) for _ in range(attempts))
-        must_answer = self.up >= _LINK_WATCH_S
-        answers = cluster.fabric.answers_arp(self.node, network, timeout_s if must_answer else two_cycles_s)
-        if not was_silent or (must_answer and not answers):
-            raise FaultError(
-                f"not confirmed: {self.node} {'never answers' if was_silent else 'always answers'} ARP on {network}"
-            )
-        arp = "comes and goes" if answers else "no answer"
-        return {"arp": arp, "down_s": round(down_s, 3), "up_s": round(up_s, 3)}
+        return self.effect(cluster).confirm_flapping(cluster, since_ns, self.down, self.up)
 
     def heal(self, cluster: ClusterHandle) -> None:
         try:

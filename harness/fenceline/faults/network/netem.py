@@ -11,7 +11,7 @@ import math
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Annotated, Any, ClassVar
 
-from fenceline.core.errors import FaultError, HostError
+from fenceline.core.errors import FaultError
 from fenceline.faults.base import fault
 from fenceline.faults.network.sampling_error import SIGMAS, min_sample_size, tolerance_percent
 from fenceline.faults.network.traffic import NodeTraffic
@@ -21,7 +21,7 @@ from fenceline.faults.step_text import StepText
 from fenceline.guest.ping import Ping, parse_ping, ping_command
 from fenceline.machines.network.packets import Shaping
 from fenceline.model import packet_impacts
-from fenceline.model.addressing import address, device
+from fenceline.model.addressing import address
 from fenceline.model.impact import Impact
 
 if TYPE_CHECKING:
@@ -45,7 +45,6 @@ class _Netem(NodeTraffic):
     """Base class of faults that put netem on a node's interface or on its switch port."""
 
     needs: ClassVar[tuple[str, ...]] = ("program tc", "netem")
-    _discipline: ClassVar[str] = "netem"
 
     def _shaping(self) -> Shaping:
         """Return the netem settings."""
@@ -62,21 +61,7 @@ class _Netem(NodeTraffic):
 
     def inject(self, cluster: ClusterHandle) -> None:
         self._check_connected(cluster)
-        try:
-            cluster.fabric.shape(self.node, self.network, self._shaping())
-            return
-        except HostError as error:
-            if "unknown" not in error.message.lower():  # without netem, tc says "Specified qdisc kind is unknown"
-                raise
-        if cluster.topology.networks[self.network].role == "management":
-            raise FaultError(
-                f"this host has no netem, and netem inside {self.node} would block the command that heals it: "
-                f"{self.network} is the management network"
-            )
-        interface = device(cluster.topology, self.node, self.network)
-        cluster.session(self.node).run(
-            f"modprobe sch_netem && tc qdisc add dev {interface} root {' '.join(self._shaping().tc)}", within=20
-        )
+        cluster.backend.shaper.add(cluster, self.node, self.network, self._shaping())
 
     def _peer(self, cluster: ClusterHandle) -> str:
         topology = cluster.topology
@@ -86,9 +71,10 @@ class _Netem(NodeTraffic):
         raise FaultError(f"not confirmed: no other machine is running on {self.network} to ping")
 
     def confirm(self, cluster: ClusterHandle, since_ns: int) -> dict[str, Any]:
-        source, destination, is_on_switch = self.node, self._peer(cluster), self._is_shaped(cluster)
+        source, destination = self.node, self._peer(cluster)
+        location = cluster.backend.shaper.location(cluster, self.node, self.network)
         # Ping towards the node: its kernel drops a corrupted request, whereas ping accepts a corrupted reply.
-        if is_on_switch:
+        if location:
             source, destination = destination, source
         count, interval_s = self._ping_settings
         command = ping_command(str(address(cluster.topology, destination, self.network)), count, interval_s)
@@ -100,31 +86,21 @@ class _Netem(NodeTraffic):
         evidence = self._evidence_in(ping)
         if evidence is None:
             raise FaultError(f"not confirmed: {source} pinged {destination}: {ping}")
-        location = "host" if cluster.fabric.is_on_host else "switch"
         return {
             **evidence,
             "pings": ping.sent,
-            "netem": f"of the {location}, on what the node receives"
-            if is_on_switch
-            else "of the guest, on what it sends",
+            "netem": f"of the {location}, on what the node receives" if location else "of the guest, on what it sends",
         }
 
     def heal(self, cluster: ClusterHandle) -> None:
-        cluster.fabric.unshape(self.node, self.network, self._discipline)
-        # A machine that is off, hung or rebooted loses its netem settings anyway.
-        if is_up_after_boot(cluster, self.node):
-            interface = device(cluster.topology, self.node, self.network)
-            cluster.session(self.node).run(
-                f"tc qdisc show dev {interface} root | grep -qw netem || exit 0; tc qdisc del dev {interface} root",
-                within=20,
-            )
+        cluster.backend.shaper.remove(cluster, self.node, self.network)
 
     def confirm_healed(self, cluster: ClusterHandle) -> dict[str, Any]:
-        if self._is_shaped(cluster):
+        if cluster.backend.shaper.location(cluster, self.node, self.network):
             raise FaultError(f"netem is still on the port of {self.node} in {self.network}")
         if not is_up_after_boot(cluster, self.node):
             return {"netem": "gone with the machine"}
-        interface = device(cluster.topology, self.node, self.network)
+        interface = cluster.backend.shaper.device(cluster, self.node, self.network)
         if "netem" in cluster.session(self.node).run(["tc", "qdisc", "show", "dev", interface], within=20).out:
             raise FaultError(f"netem is still on {interface} of {self.node}")
         return {"netem": "gone"}

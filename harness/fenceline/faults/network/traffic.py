@@ -8,22 +8,20 @@ from __future__ import annotations
 from dataclasses import dataclass, replace
 from typing import TYPE_CHECKING, Annotated, Any, ClassVar
 
-from fenceline.core.errors import FaultError, FencelineError
+from fenceline.core.errors import FaultError
 from fenceline.faults.base import OnCluster, OnNode, fault
 from fenceline.faults.claims import Claim
-from fenceline.faults.network.bridge_rule import BridgeRule
-from fenceline.faults.network.cables import PacketDrop, running_in
+from fenceline.faults.network.bridge_rule import DropsPackets
+from fenceline.faults.network.cables import PacketDrop
 from fenceline.faults.parameters import Choice, Count, Network, Number, Percent
 from fenceline.faults.step_text import StepText
-from fenceline.guest.ping import parse_ping, ping_command
-from fenceline.machines.network.packets import Drop, Packets, Shaping
+from fenceline.machines.network.packets import Packets, Shaping
 from fenceline.model import common_impacts, packet_impacts
-from fenceline.model.addressing import address
 from fenceline.model.impact import Impact
 from fenceline.stacks.capabilities import missing_capabilities_reason
 
 if TYPE_CHECKING:
-    from fenceline.faults.cluster_handle import ClusterHandle
+    from fenceline.faults.cluster_handle import ClusterHandle, Effect
     from fenceline.model.topology import Topology
 
 #: This module's section of the fault reference: title, how the faults are injected, how they are healed.
@@ -33,7 +31,6 @@ FAMILY = ("Network, packets", "from outside, in the network", "the queueing disc
 #: flood must be short because it blocks heartbeats: a full second caused a token timeout.
 _FLOOD_BYTES, _MIN_FLOOD_S, _MAX_FLOOD_S = 40_000, 0.25, 1.0
 _FLOOD_ATTEMPTS = 3  # a busy host may fail to send fast enough
-_ARP_TIMEOUT_S = 0.5
 
 
 @dataclass(frozen=True)
@@ -41,11 +38,12 @@ class NodeTraffic(OnNode):
     """Base class of faults that add a queueing discipline for the interface of ``node`` in ``network``."""
 
     network: Annotated[Network, "a network of the node"]
-    _discipline: ClassVar[str]
 
     def claims(self, topology: Topology) -> frozenset[Claim]:
         # An interface and its switch port can each have only one root discipline.
-        return frozenset({Claim(f"the queue of {self.node} in {self.network}")})
+        return frozenset(
+            {Claim(f"the queue of {self.node} in {self.network}", self.node if topology.attached else None)}
+        )
 
     def _check_connected(self, cluster: ClusterHandle) -> None:
         connected = cluster.topology.networks_of(self.node) if self.node in cluster.topology.nodes else ()
@@ -53,10 +51,6 @@ class NodeTraffic(OnNode):
             raise FaultError(
                 f"{self.node} is not connected to {self.network!r}; its networks are {', '.join(connected)}"
             )
-
-    def _is_shaped(self, cluster: ClusterHandle) -> bool:
-        """Return whether the discipline is on the switch port."""
-        return cluster.fabric.is_shaped(self.node, self.network, self._discipline)
 
 
 @fault
@@ -68,7 +62,6 @@ class RateLimit(NodeTraffic):
 
     kbit: Annotated[float, Number(10, 20000, "kbit/s", above=True)] = 1000.0
     name: ClassVar[str] = "rate-limit"
-    _discipline: ClassVar[str] = "tbf"
     samples: ClassVar[tuple[str, ...]] = (
         "node={active} network={heartbeat-net} kbit=1000",
         "node={active} network={heartbeat-net} kbit=50",
@@ -117,7 +110,7 @@ class RateLimit(NodeTraffic):
         return sent, passed
 
     def heal(self, cluster: ClusterHandle) -> None:
-        cluster.fabric.unshape(self.node, self.network, self._discipline)
+        cluster.fabric.unshape(self.node, self.network, "tbf")
 
     def confirm_healed(self, cluster: ClusterHandle) -> dict[str, Any]:
         sent, passed = self._flood(cluster)
@@ -187,34 +180,10 @@ class PacketKindDrop(PacketDrop):
             raise FaultError(reason)
         super().inject(cluster)
 
-    @property
-    def _min_packets(self) -> int:
-        # Senders soon give up if all their packets are dropped.
-        return 5 if self.percent == 100 else super()._min_packets
-
-    def _make_traffic(self, cluster: ClusterHandle) -> None:
-        """Do nothing, because pings match none of the protocols."""
-
-    def confirm(self, cluster: ClusterHandle, since_ns: int) -> dict[str, Any]:
-        if self.kind == "arp":
-            self._generate_arp_traffic(cluster)
-        return super().confirm(cluster, since_ns)
-
-    def _generate_arp_traffic(self, cluster: ClusterHandle) -> None:
-        # Nodes with a warm ARP cache rarely send ARP, so make them answer our requests.
-        for node in cluster.topology.nodes:
-            if self.network in cluster.topology.networks_of(node):
-                try:
-                    has_answered = cluster.fabric.answers_arp(node, self.network, _ARP_TIMEOUT_S)
-                except FencelineError as error:
-                    raise FaultError(f"not confirmed: {error.message}") from error
-                if has_answered and self.percent == 100:
-                    raise FaultError(f"not confirmed: {node} still answers ARP on {self.network}")
-
 
 @fault
 @dataclass(frozen=True)
-class PacketSizeDrop(BridgeRule, OnCluster):
+class PacketSizeDrop(DropsPackets, OnCluster):
     """Silently drops the packets larger than ``size`` bytes that machines send into ``network``, like a path MTU black
     hole.
     """
@@ -237,45 +206,8 @@ class PacketSizeDrop(BridgeRule, OnCluster):
     def _table(self) -> str:
         return f"fl_size_{self.network.replace('-', '_')}"
 
-    def inject(self, cluster: ClusterHandle) -> None:
-        if self.network not in cluster.topology.networks:
-            raise FaultError(f"no network {self.network!r}; there are {', '.join(cluster.topology.networks)}")
-        interfaces = [(node, self.network) for node in cluster.topology.nodes_in(self.network)]
-        cluster.fabric.drop_packets(self._table, [Drop(Packets(longer_than=self.size), interfaces)])
-
-    def _pings(self, cluster: ClusterHandle) -> tuple[str, int, int]:
-        """Send small and large pings. Return a description, and the number of replies to each size."""
-        running = running_in(cluster, self.network)
-        if len(running) < 2:
-            raise FaultError(f"not confirmed: no other machine is running on {self.network} to ping")
-        source, destination = running[:2]
-        replies = []
-        # The payloads are ping's default, and one that makes the packet 72 bytes too large (the ICMP and IP headers
-        # take 28 bytes). "-M do" forbids fragmentation.
-        for size in (56, self.size - 28 + 72):
-            command = [
-                *ping_command(str(address(cluster.topology, destination, self.network)), 5, 0.2),
-                "-M",
-                "do",
-                "-s",
-                str(size),
-            ]
-            try:
-                replies.append(parse_ping(cluster.session(source).run(command, within=30, check=False).out).received)
-            except ValueError as error:
-                raise FaultError(f"not confirmed: {error}") from error
-        return f"{source} pinged {destination}", replies[0], replies[1]
-
-    def confirm(self, cluster: ClusterHandle, since_ns: int) -> dict[str, Any]:
-        description, small, big = self._pings(cluster)
-        if not small or big:
-            raise FaultError(f"not confirmed: {description}: of 5 small packets {small} came back, of 5 big ones {big}")
-        return {"pings": description, "small": f"{small} of 5", "big": f"{big} of 5"}
-
-    def confirm_healed(self, cluster: ClusterHandle) -> dict[str, Any]:
-        if self._has_rules(cluster):
-            raise FaultError(f"the rule on {self.network} is still there")
-        return {"rule": "gone"}
+    def effect(self, cluster: ClusterHandle) -> Effect:
+        return cluster.backend.packet_filter.large_packets(self._table, self.network, self.size)
 
     def impact(self, topology: Topology) -> Impact:
         # Corosync cannot form a membership without large packets, and disks cannot be read or written. All other

@@ -13,11 +13,10 @@ from typing import TYPE_CHECKING, Any, ClassVar
 from fenceline.core.errors import CommandIgnored, FaultError, FencelineError
 from fenceline.faults.base import OnCluster, OnNode, fault, is_event, wait_for_event, wait_for_reaction
 from fenceline.faults.claims import Claim, OneShot, guest_claim
-from fenceline.faults.network.bridge_rule import BridgeRule
+from fenceline.faults.network.bridge_rule import DropsPackets
 from fenceline.faults.node import has_rebooted_during, is_up_after_boot, lost_power_since
 from fenceline.faults.parameters import DrbdResource
 from fenceline.faults.step_text import StepText
-from fenceline.machines.network.packets import Drop, Packets
 from fenceline.model import common_impacts
 from fenceline.model.event import Event
 from fenceline.model.impact import Impact
@@ -27,7 +26,7 @@ from fenceline.storage.drbd.kind import DrbdKind
 from fenceline.storage.drbd.model import Drbd
 
 if TYPE_CHECKING:
-    from fenceline.faults.cluster_handle import ClusterHandle
+    from fenceline.faults.cluster_handle import ClusterHandle, Effect
     from fenceline.model.topology import Topology
 
 #: This module's section of the fault reference: title, how the faults are injected, how they are healed.
@@ -107,7 +106,7 @@ def repair_split_brain(cluster: ClusterHandle, resource: str, victim: str) -> No
 
 @fault
 @dataclass(frozen=True)
-class DrbdLinkCut(BridgeRule, OnCluster):
+class DrbdLinkCut(DropsPackets, OnCluster):
     """Cuts the replication link of the DRBD ``resource``. Other traffic on that network passes."""
 
     resource: DrbdResource
@@ -124,15 +123,9 @@ class DrbdLinkCut(BridgeRule, OnCluster):
     def impact(self, topology: Topology) -> Impact:
         return DrbdKind().replication_lost(topology, self.resource)
 
-    def inject(self, cluster: ClusterHandle) -> None:
+    def effect(self, cluster: ClusterHandle) -> Effect:
         resource_settings(cluster, self.resource)  # raises for an unknown resource
-        topology, fabric = cluster.topology, cluster.fabric
-        network, port = drbd.network(topology, self.resource), drbd.port(topology, self.resource)
-        interfaces = [(node, network) for node in topology.cluster_nodes]
-        # Drop the packets both to and from the replication port.
-        fabric.drop_packets(
-            self._table, [Drop(Packets("tcp", ((port, port),), sender), interfaces) for sender in (False, True)]
-        )
+        return cluster.backend.packet_filter.replication(self._table, self.resource)
 
     def confirm(self, cluster: ClusterHandle, since_ns: int) -> dict[str, Any]:
         config = resource_settings(cluster, self.resource)
@@ -142,17 +135,12 @@ class DrbdLinkCut(BridgeRule, OnCluster):
             return {node: cluster.agents.drbd_of(node, self.resource).get("connection") for node in nodes}
 
         within = config.ping_int + config.timeout + _NOTICE_MARGIN_S
-        has_noticed = wait_for_reaction(cluster, lambda: "Connected" not in connections().values(), within)
-        if not has_noticed and not self._dropped_packets(cluster):
-            raise FaultError(f"not confirmed: no packet of {self.resource} was dropped in {within:g} s")
+        if not wait_for_reaction(cluster, lambda: "Connected" not in connections().values(), within):
+            super().confirm(cluster, since_ns)
         return {"connections": connections()}
 
-    def _dropped_packets(self, cluster: ClusterHandle) -> int:
-        return cluster.fabric.drop_counts(self._table)[1]
-
     def confirm_healed(self, cluster: ClusterHandle) -> dict[str, Any]:
-        if self._has_rules(cluster):
-            raise FaultError(f"the rule that cuts the link of {self.resource} is still there")
+        super().confirm_healed(cluster)
         config = resource_settings(cluster, self.resource)
 
         def connections() -> list[str | None]:

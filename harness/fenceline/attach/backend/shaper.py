@@ -1,0 +1,47 @@
+"""netem on the packets that a member sends. It affects the whole interface."""
+
+from __future__ import annotations
+
+import shlex
+from collections.abc import Mapping
+from dataclasses import dataclass
+
+from fenceline.attach.backend.effect import key_of
+from fenceline.attach.backend.packet_filter import dedicated_devices
+from fenceline.attach.machine import AttachedMachine
+from fenceline.attach.settings import AttachSettings
+from fenceline.faults.cluster_handle import ClusterHandle
+from fenceline.faults.node import prepare_for_heal
+from fenceline.machines.network.packets import Shaping
+
+
+@dataclass(frozen=True)
+class NodeShaper:
+    """Implements ``TrafficShaper``."""
+
+    nodes: Mapping[str, AttachedMachine]
+    settings: AttachSettings
+
+    def refusal(self, cluster: ClusterHandle, node: str, network: str) -> str | None:
+        """Return why other traffic would suffer too, or None."""
+        is_management = cluster.topology.networks[network].role == "management"
+        if is_management or not dedicated_devices(self.settings, node, [network]):
+            return f"the network {network} has no interface of its own on {node}, apart from SSH"
+        return None
+
+    def device(self, cluster: ClusterHandle, node: str, network: str) -> str:
+        return self.settings.nodes[node].networks[network].device
+
+    def location(self, cluster: ClusterHandle, node: str, network: str) -> None:
+        return None
+
+    def add(self, cluster: ClusterHandle, node: str, network: str, shaping: Shaping) -> None:
+        device = shlex.quote(self.device(cluster, node, network))
+        script = f"! tc qdisc show dev {device} root | grep -q ' fe:' || tc qdisc del dev {device} root"
+        self.nodes[node].agent.hold(key_of(("netem", network)), script)
+        # The handle marks it as ours. This fails if the administrator has set a queueing discipline.
+        cluster.session(node).run(f"tc qdisc add dev {device} root handle fe: {shlex.join(shaping.tc)}")
+
+    def remove(self, cluster: ClusterHandle, node: str, network: str) -> None:
+        if prepare_for_heal(cluster, node):
+            self.nodes[node].agent.undo(key_of(("netem", network)))
