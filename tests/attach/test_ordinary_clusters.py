@@ -241,7 +241,7 @@ def test_each_release_gets_the_options_that_it_has(version, options):
     promoted = WEB.model_copy(update={"stack": WEB.stack.model_copy(update={"promoted_clones": {"web": "db"}})})
     stack = Pacemaker(status(), version, promoted)
     stack.read_configuration()
-    stack.ban("web", A)
+    super(AttachedPacemaker, stack).ban("web", A)  # an attached cluster uses cibadmin instead
     assert {word for word in stack.words if re.match("--(as-|output|fence|master|promoted)", word)} == options
     assert ("--as-xml" in simulation.command(A, False, stack._version)[2]) is ("--as-xml" in options)
 

@@ -8,7 +8,7 @@ from collections.abc import Callable
 from dataclasses import asdict
 from pathlib import Path
 
-from fenceline.attach.agent import NodeAgent
+from fenceline.attach.agent import NodeAgent, UndoFailed
 from fenceline.attach.audit import AuditLog
 from fenceline.attach.power import PowerSwitch
 from fenceline.attach.relay import RelaySession
@@ -115,7 +115,9 @@ def _remove_agent(entry: Entry, progress: Progress) -> str:
     def has_removed() -> bool:
         try:
             session.connect()
-            NodeAgent(session, entry.undo["identity"]).remove()
+            NodeAgent(session, entry.undo["identity"]).remove(progress.notice)
+        except UndoFailed:
+            raise
         except FencelineError as error:
             if not errors:
                 progress(f"waiting up to {settings.boot_timeout:g} s for {node}, which may be booting: {error.message}")

@@ -9,7 +9,7 @@ from types import SimpleNamespace
 from typing import Any, cast
 
 from fenceline.attach import DRIVER
-from fenceline.attach.agent import agent_config
+from fenceline.attach.agent import CHECK_ADVICE, NodeResetting, UndoFailed, agent_config
 from fenceline.attach.audit import AuditLog
 from fenceline.attach.backend.loads import NodeLoads
 from fenceline.attach.backend.packet_filter import NodeFilter
@@ -25,6 +25,7 @@ from fenceline.attach.probes import ControllerNetwork, LiveClient, RemoteClient
 from fenceline.attach.relay import RelaySession
 from fenceline.attach.settings import AttachError, AttachSettings
 from fenceline.attach.stop import LiveLog
+from fenceline.attach.takeover import TakeoverGuard
 from fenceline.attach.watch import MAX_SILENCE_S
 from fenceline.cluster.agents import Agents
 from fenceline.cluster.cluster import Cluster
@@ -54,6 +55,7 @@ class AttachedCluster(Cluster):
 
     Attributes:
         nodes: The members. Unlike ``machines``, this has their full interface.
+        failed_undos: A message for each node on which ``down`` had to leave a fault.
     """
 
     def __init__(
@@ -77,6 +79,11 @@ class AttachedCluster(Cluster):
             )
             for name in topology.cluster_nodes
         }
+        self._guard = TakeoverGuard(self, self.nodes, self.stop_switch)
+        self.failed_undos: list[str] = []
+        for name, node in self.nodes.items():
+            node.agent.guard = partial(self._guard.require_no_takeover, name)
+            node.heartbeat_networks = topology.networks_with("heartbeat")
         self.machines = cast(Any, self.nodes)
         self._sessions = cast(Any, {name: node.session for name, node in self.nodes.items()})
         site = Site(
@@ -212,15 +219,39 @@ class AttachedCluster(Cluster):
             node.agent.install(self.topology, config)
             node.watch.has_agent = True
         self._has_agents = True
+        self._undo.callback(self._release_agents)
         self._starter.start()
         self._undo.callback(self._starter.stop)
         self._undo.callback(stop_workers, self)  # or one might inject its fault again after the agent has undone it
 
+    def _release_agents(self) -> None:
+        """End all leases before waiting for any agent, whose scripts may need the other members for quorum."""
+        for name, node in self.nodes.items():
+            node.watch.has_agent, node.watch.is_released = False, True
+            with contextlib.suppress(FencelineError):
+                node.agent.release(takeover := self._guard.assess(name))
+                if takeover == "yes":
+                    self._notify(f"the cluster has not fenced {name}, so Fenceline resets it: {CHECK_ADVICE}")
+        self._switch_nodes_on()
+
+    def _notify(self, message: str) -> None:
+        with contextlib.suppress(OSError):  # the terminal may be gone
+            self.progress.notice(message)
+
     def _remove_agent(self, node: AttachedMachine, entry: int) -> None:
-        node.watch.has_agent = False
+        node.watch.has_agent, node.watch.is_released = False, True
+        boot = node.session.relay.boot
         try:
-            node.agent.remove()
+            try:
+                node.agent.remove(self._notify)
+            except FencelineError as error:
+                if not isinstance(error, NodeResetting) and node.session.relay.boot == boot:
+                    raise
+                self.poll(lambda: node.session.relay.boot != boot, self.settings.boot_timeout, f"{node.name} to boot")
+                node.agent.remove(self._notify)
             self.journal.done(entry)
+        except UndoFailed as error:
+            self.failed_undos.append(error.message)
         except FencelineError as error:
             self.progress(f"{node.name} may still have Fenceline's agent ({error.message}): run `fenceline reap`")
 

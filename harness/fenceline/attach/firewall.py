@@ -56,7 +56,7 @@ class Nftables:
 
     def __init__(self, name: str) -> None:
         self._table = f"inet {name}"
-        self.remove_script = f"! nft list table {self._table} >/dev/null 2>&1 || nft delete table {self._table}"
+        self.remove_script = f"nft 'add table {self._table}; delete table {self._table}'"
         self.list_script = f"nft list table {self._table}"
 
     def add_script(self, rules: Sequence[Rule], ssh_port: int) -> str:
@@ -97,7 +97,7 @@ class Iptables:
             f"$tool -D {hook} -j {chain}; $tool -F {chain}; $tool -X {chain}" for hook, chain in self._chains.values()
         ]
         self.remove_script = self._for_both(f"{{ {'; '.join(removals)}; }} 2>/dev/null") + (
-            f"; ! iptables -w -S | grep -q {name}"
+            f'; rules=$(ip6tables -w -S 2>/dev/null; iptables -w -S) && ! echo "$rules" | grep -q {name}'
         )
         self.list_script = self._for_both(
             "; ".join(f"$tool -nvxL {chain} 2>/dev/null" for _, chain in self._chains.values()) + "; true"

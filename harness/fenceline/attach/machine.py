@@ -3,10 +3,11 @@
 from __future__ import annotations
 
 import contextlib
+import re
 import shlex
 from collections.abc import Collection, Sequence
 
-from fenceline.attach.agent import UNIT, VOLATILE_FOLDER, NodeAgent
+from fenceline.attach.agent import FROZEN_PIDS, UNIT, VOLATILE_FOLDER, NodeAgent
 from fenceline.attach.audit import AuditLog
 from fenceline.attach.cleanup import NodeJournal
 from fenceline.attach.firewall import FIREWALLS, Rule
@@ -23,7 +24,6 @@ from fenceline.machines.protocol import Power
 from fenceline.observe.guests import GuestObserver
 
 _PAUSE = "fenceline_pause"
-_FROZEN_PIDS = f"{VOLATILE_FOLDER}/frozen"
 #: Seconds for which a node may still answer after the command that stops it has succeeded.
 _STOP_TIMEOUT_S = 20.0
 #: Seconds for which a fence device's answer "off" is reused.
@@ -32,6 +32,19 @@ _STATUS_MAX_AGE_S = 3.0
 
 def _first_line(errors: str) -> str:
     return one_line(errors.strip().partition("\n")[0] or "no answer")
+
+
+def lower_devices(links: str, devices: Collection[str]) -> set[str]:
+    """Return the interfaces through which ``devices`` send, given the output of ``ip -o link``.
+
+    These are the parents of VLANs and the ports of bonds and bridges, at any depth.
+    """
+    edges = re.findall(r"^\d+: ([^\s@]+)@(\S+):", links, re.MULTILINE)
+    edges += [pair[::-1] for pair in re.findall(r"^\d+: ([^\s@:]+).*? master (\S+)", links, re.MULTILINE)]
+    lowers: set[str] = set()
+    while more := {lower for upper, lower in edges if upper in devices or upper in lowers} - lowers:
+        lowers |= more
+    return lowers
 
 
 class AttachedMachine:
@@ -43,6 +56,7 @@ class AttachedMachine:
         switch: Its fence devices, or None if it has none that Fenceline can use.
         is_paused: Whether its processes are stopped.
         cut_networks: {name of a rule set: the networks that it cuts}.
+        heartbeat_networks: The networks that carry nothing but the cluster's own messages.
     """
 
     def __init__(
@@ -77,6 +91,10 @@ class AttachedMachine:
         self.switch: PowerSwitch | None = None
         self.is_paused = False
         self.cut_networks: dict[str, Collection[str]] = {}
+        self.heartbeat_networks: Collection[str] = ()
+        self._member_addresses = {
+            str(each.address) for node in settings.nodes.values() for each in node.networks.values()
+        }
         self._is_booting = False
         self._seen_off_s = 0.0
 
@@ -105,6 +123,7 @@ class AttachedMachine:
             return
         if self.switch is not None:
             self._journal.note_off(self.name, self.switch)
+        self.agent.note_stopped()
         for name in list(self.cut_networks):
             self._record_links(name, is_up=True)
 
@@ -171,20 +190,22 @@ class AttachedMachine:
 
     def pause(self, watchdog: float = 0.0) -> None:
         """Stop its processes, and drop its traffic except SSH. The node's own watchdog needs no emulation."""
-        self.agent.hold(f"{_PAUSE}_thaw", f"kill -CONT $(cat {_FROZEN_PIDS}) 2>/dev/null; rm -f {_FROZEN_PIDS}")
-        script = self._prepare_rules(_PAUSE, [Rule("in"), Rule("out")], self._devices_without_ssh())
+        script = self._prepare_rules(_PAUSE, [Rule("in"), Rule("out")], self.independent_devices())
         start_ns = self._log.clock.now_ns()
-        self.session.call("freeze", _STOP_TIMEOUT_S, pid_file=_FROZEN_PIDS, unit=UNIT)
+        self.session.call("freeze", _STOP_TIMEOUT_S, pid_file=FROZEN_PIDS, unit=UNIT)
         self.is_paused = True
         self._log.record("machine", self.name, "power.paused", late_ns=self._log.clock.now_ns() - start_ns)
         self._change_firewall(script)
 
     def resume(self) -> None:
-        """End a pause."""
+        """End a pause. Raise the errors of ``NodeAgent.guard`` if the node must stay frozen."""
+        self.agent.require_safe_to_undo(_PAUSE)
+        if not self.is_paused:  # it was fenced meanwhile
+            return
         self._log.record("machine", self.name, "power.resumed")
+        self.agent.thaw(_PAUSE)
         self.is_paused = False
         self.agent.undo(_PAUSE)
-        self.agent.undo(f"{_PAUSE}_thaw")
 
     # -- firewall ------------------------------------------------------------------------------------------
 
@@ -202,8 +223,18 @@ class AttachedMachine:
         route = self.session.run(["ip", "route", "get", self.session.relay.client_address]).out.split()
         return route[route.index("dev") + 1] if "dev" in route[:-1] else ""
 
-    def _devices_without_ssh(self) -> list[str]:
-        return sorted({interface.device for interface in self.settings.networks.values()} - {self.ssh_device()})
+    def independent_devices(self) -> list[str]:
+        """Return the interfaces whose queue carries neither SSH nor the traffic of another network's interface."""
+        devices, ssh_device = {interface.device for interface in self.settings.networks.values()}, self.ssh_device()
+        links = self.session.run(["ip", "-o", "link"]).out
+        return sorted(devices - {ssh_device} - lower_devices(links, {ssh_device, *devices}))
+
+    def _may_block_disks(self, rule: Rule) -> bool:
+        """Return whether ``rule`` may drop the traffic to shared storage, which is not always a known network."""
+        if rule.local or rule.peer in self._member_addresses or rule.protocol not in ("", "tcp"):
+            return False
+        devices = {each.device for name, each in self.settings.networks.items() if name not in self.heartbeat_networks}
+        return rule.device in devices if rule.device else not rule.protocol
 
     def add_rules(
         self, name: str, rules: Sequence[Rule], networks: Collection[str] = (), whole_devices: Collection[str] = ()
@@ -216,7 +247,7 @@ class AttachedMachine:
             networks: The networks that this cuts, for the event log.
             whole_devices: The interfaces that must send nothing at all, not even ARP.
         """
-        muted = [device for device in self._devices_without_ssh() if device in whole_devices] if whole_devices else []
+        muted = [device for device in self.independent_devices() if device in whole_devices] if whole_devices else []
         script = self._prepare_rules(name, rules, muted)
         start_ns = self._log.clock.now_ns()
         self._change_firewall(script)
@@ -236,8 +267,10 @@ class AttachedMachine:
         for device in map(shlex.quote, muted_devices):
             marker = f"{VOLATILE_FOLDER}/{name}-{device}"
             add.append(f"touch {marker}; tc qdisc add dev {device} root blackhole || rm {marker}")
-            remove.insert(0, f"[ ! -e {marker} ] || {{ tc qdisc del dev {device} root; rm {marker}; }}")
-        self.agent.hold(name, "\n".join(remove))
+            is_muted = f"[ -e {marker} ] && tc qdisc show dev {device} root | grep -q blackhole"
+            remove.append(f"if {is_muted}; then tc qdisc del dev {device} root; fi && rm -f {marker}")
+        script = "\n".join(["status=0", *(f"{{ {line}; }} || status=1" for line in reversed(remove)), "exit $status"])
+        self.agent.hold(name, script, isolates=any(map(self._may_block_disks, rules)))
         return "\n".join(["set -e", *add])
 
     def dropped_packets(self, name: str = _PAUSE) -> int:
@@ -250,7 +283,8 @@ class AttachedMachine:
         return name in self.session.run(self._firewall(name).list_script, check=False).out
 
     def remove_rules(self, name: str) -> None:
-        """Remove the rule set ``name``, if it is there."""
+        """Remove the rule set ``name``, if it is there. Raise the errors of ``NodeAgent.guard`` if it must stay."""
+        self.agent.require_safe_to_undo(name)
         self._record_links(name, is_up=True)
         self.agent.undo(name)
 

@@ -5,13 +5,14 @@ from __future__ import annotations
 import itertools
 from typing import Protocol
 
-from fenceline.attach.backend.effect import NodeEffect
+from fenceline.attach.backend.effect import NodeEffect, key_of
 from fenceline.attach.backend.packet_filter import NodeRules
 from fenceline.attach.backend.shaper import NodeShaper
 from fenceline.attach.machine import AttachedMachine
 from fenceline.attach.settings import FILE, AttachSettings
 from fenceline.attach.stop import StopSwitch
 from fenceline.core.errors import FaultError, RunStopped
+from fenceline.faults.admin.commands import Move
 from fenceline.faults.base import ActiveFault, Fault, FaultControl, HasEffect
 from fenceline.faults.cluster_handle import ChangesConfiguration, ClusterHandle
 from fenceline.faults.machine.crash import PowerOff
@@ -28,8 +29,8 @@ _DROP = "drop packets with firewall rules, except SSH"
 _NETEM = "add the queueing discipline netem to its interface"
 #: {name of an offered fault: what is done to its targets}, for a dry run and the reference.
 LIVE_FAULTS = {
-    "move": "crm_resource --move",
-    "ban": "crm_resource --ban",
+    "move": "add a location constraint with the score INFINITY",
+    "ban": "add a location constraint with the score -INFINITY",
     "standby": "set the node attribute standby",
     "node-maintenance": "set the node attribute maintenance",
     "maintenance": "set the property maintenance-mode",
@@ -123,6 +124,8 @@ def _refusal(fault: Fault, cluster: LiveCluster) -> str | None:
         return _power_refusal(fault, cluster)
     if isinstance(fault, ChangesConfiguration) and not isinstance(cluster.stack, RestoresConfiguration):
         return f"{cluster.stack.name} has no command for it that leaves its configuration as it is"
+    if type(fault) is Move and isinstance(cluster.stack, RestoresConfiguration):
+        return cluster.stack.move_refusal(fault.service, fault.node)
     if isinstance(fault, DaemonKill | DaemonRespawnLoop):
         return _start_refusal(fault.daemon, cluster)
     if isinstance(fault, ServiceKill | ServiceStop) and not cluster.settings.services[fault.service].process:
@@ -177,7 +180,18 @@ class LiveFaultControl(FaultControl):
         switch.interrupt()
         if switch.reason:
             raise RunStopped(switch.reason)
-        return super().inject(fault, generated)
+        active = super().inject(fault, generated)
+        for node in self._cluster.nodes.values():
+            node.agent.note_injected(key_of(fault))
+        return active
+
+    def _heal_and_confirm(self, fault: Fault) -> dict[str, object]:
+        for node in self._cluster.nodes.values():
+            node.agent.require_safe_to_undo(key_of(fault))
+        evidence = super()._heal_and_confirm(fault)
+        for node in self._cluster.nodes.values():
+            node.agent.drop(key_of(fault))
+        return evidence
 
     def refusal_reason(self, fault: Fault) -> str | None:
         return live_refusal(fault, self._cluster) or super().refusal_reason(fault)

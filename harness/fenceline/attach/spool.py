@@ -73,6 +73,9 @@ class SpoolReader:
 
     def _read_line(self, boot: str, record: dict[str, Any], clock: ClockOffset) -> None:
         node_ns, kind = int(record["ns"]), str(record["kind"])
+        if kind == "agent.end":
+            self._on_contradiction("its agent has ended the faults, because it was stopped or its lease expired")
+            return
         t_ns, error_ns = clock.convert(node_ns)
         earliest_ns = t_ns - error_ns
         silence_ns, self._last_ns[boot] = node_ns - self._last_ns.get(boot, node_ns), node_ns

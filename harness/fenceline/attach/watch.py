@@ -47,6 +47,8 @@ class NodeWatch:
 
     Attributes:
         is_up: Whether the node has answered since it last stopped.
+        claimed_ns: When the cluster last reported that it had fenced the node.
+        is_released: Set this before ending the lease. The node's evidence no longer matters then.
         has_agent: Set this once the agent is installed. Its loss then ends the run.
         expected_reason: Set this before stopping the node. It becomes ``why`` in the next ``power.off`` event.
         is_cut: Set this when the command that stops the node has succeeded, which confirms a silence.
@@ -66,13 +68,13 @@ class NodeWatch:
         self._session, self._spool, self._log, self._clock = session, spool, log, log.clock
         self._identity, self._default_reason = identity, default_reason
         self._device_reports_off, self._on_power = device_reports_off, on_power
-        self.is_up, self.has_agent = True, False
+        self.is_up, self.has_agent, self.is_released = True, False, False
         self._overdue_poll: Request | None = None
         self.expected_reason: str | None = None
         self.is_cut, self.may_stall_until_s = False, 0.0
         self._round_trips_s = deque([0.0], maxlen=30)
         self._alive_ns = self._leased_ns = self._clock.now_ns()
-        self._claimed_ns = self._off_ns = 0
+        self.claimed_ns = self._off_ns = 0
         self._stopping = Flag(self._clock)
         self._task: Task | None = None
 
@@ -100,6 +102,8 @@ class NodeWatch:
 
     def give_up(self, reason: str) -> None:
         """Make the verdict BROKEN and stop the run, because the evidence about the node cannot be trusted."""
+        if self.is_released:
+            return
         message = f"{self._session.node}: {reason}"
         if self._log.stop_switch.reason != message:
             self._log.record("scenario", None, "broken", {"reason": message})
@@ -107,7 +111,7 @@ class NodeWatch:
 
     def _note_claim(self, event: Event) -> None:
         if event.kind == "fenced" and event.data["target"] == self._session.node:
-            self._claimed_ns = event.t_ns
+            self.claimed_ns = event.t_ns
 
     def _run(self) -> None:
         try:
@@ -149,7 +153,7 @@ class NodeWatch:
             silence_s = (self._clock.now_ns() - poll.sent_ns) / SECOND
             if silence_s < _MIN_SILENCE_S:
                 continue
-            is_confirmed = self.is_cut or self._claimed_ns > self._alive_ns
+            is_confirmed = self.is_cut or self.claimed_ns > self._alive_ns
             if not is_confirmed and silence_s > next_query_s:
                 is_confirmed, next_query_s = self._device_reports_off(), silence_s + _DEVICE_QUERY_S
             if is_confirmed and poll.reply is None:
@@ -176,7 +180,7 @@ class NodeWatch:
         may_have_stalled = self._alive_ns < self.may_stall_until_s * SECOND
         off_ns = confirmed_ns if overdue_ns is None or may_have_stalled else min(overdue_ns, confirmed_ns)
         self._off_ns = off_ns = max(off_ns, self._alive_ns + 1)
-        is_fenced = self._claimed_ns > self._alive_ns
+        is_fenced = self.claimed_ns > self._alive_ns
         why = self.expected_reason or ("poweroff" if overdue_ns is None and not is_fenced else self._default_reason)
         self._spool.end_boot(self._session.relay.boot, off_ns)
         self._session.close()

@@ -157,9 +157,6 @@ class Undo(Protocol):
     def hold(self, cluster: ClusterHandle, fault: object) -> None:
         """Prepare the nodes to undo ``fault``, which is about to be injected."""
 
-    def restore(self, cluster: ClusterHandle, fault: ChangesConfiguration, opposite: Callable[[], None]) -> None:
-        """Undo the change of ``fault``. The ``opposite`` command does that in a configuration of our own."""
-
     def recheck(self, cluster: ClusterHandle, fault: HasUndoScripts, node: str, service: str) -> None:
         """Keep ``service`` from staying down, if that matters, because no monitor on ``node`` noticed ``fault``."""
 

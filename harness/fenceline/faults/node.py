@@ -135,9 +135,9 @@ def prepare_for_heal(cluster: ClusterHandle, node: str, extra_s: float = 0.0) ->
     return power is Power.ON
 
 
-def with_cleanup(stack: AttachedStack, script: str) -> str:
+def with_cleanup(stack: AttachedStack, script: str, service: str, node: str) -> str:
     """Return ``script``, followed by a cleanup of the failed actions that its fault may have caused."""
-    return f"(\n{script}\n); status=$?\ntimeout 8 {stack.cleanup_script()}\nexit $status"
+    return f"(\n{script}\n); status=$?\ntimeout 8 {stack.cleanup_script(service, node)}\nexit $status"
 
 
 def recheck_script(stack: AttachedStack, service: str, node: str) -> str:
@@ -167,7 +167,8 @@ class GuestFault(OnNode):
 
     def undo_scripts(self, cluster: ClusterHandle, stack: AttachedStack) -> dict[str, str]:
         """See ``fenceline.faults.cluster_handle.HasUndoScripts``."""
-        return {self.node: with_cleanup(stack, self._undo_command(cluster))}
+        script, service = self._undo_command(cluster), getattr(self, "service", None)
+        return {self.node: with_cleanup(stack, script, service, self.node) if service else script}
 
     def heal(self, cluster: ClusterHandle) -> None:
         if prepare_for_heal(cluster, self.node):

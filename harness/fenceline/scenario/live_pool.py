@@ -8,6 +8,7 @@ from pathlib import Path
 from typing import Any
 
 from fenceline.attach import DRIVER, audit
+from fenceline.attach.agent import CHECK_ADVICE, UndoFailed
 from fenceline.attach.cluster import AttachedCluster
 from fenceline.attach.live_topology import live_topology
 from fenceline.attach.settings import AttachError, load_settings
@@ -110,10 +111,14 @@ class LivePool(ClusterPool):
         """Let the cluster recover. Stop the run if it does not, or if ``judgement`` shows a safety violation."""
         switch = self.log.stop_switch
         self.log.switch(None)
+        is_data_at_risk = False
         for result in judgement.results if judgement else ():
             is_safety = result.check in INVARIANTS and INVARIANTS[result.check].safety
             if result.verdict is Verdict.FAIL and (is_safety or result.check == "recovery"):
                 switch.stop(f'the invariant "{result.check}" was violated')
+                is_data_at_risk |= is_safety
+        if is_data_at_risk and any(service.filesystems for service in cluster.topology.services.values()):
+            self.progress.notice(f"a safety invariant was violated, so data may be damaged: {CHECK_ADVICE}")
         if not (switch.reason or self._is_healthy):
             switch.is_armed = True
             with contextlib.suppress(RunStopped), self.progress.step("healing all faults and waiting for recovery"):
@@ -129,7 +134,11 @@ class LivePool(ClusterPool):
         return []
 
     def close(self) -> None:
-        """Undo all faults, remove the agents, switch on the nodes that are off, and disconnect."""
+        """Undo all faults, remove the agents, switch on the nodes that are off, and disconnect.
+
+        Raises:
+            UndoFailed: If a fault remains on a node.
+        """
         self.log.stop_switch.is_armed = False
         if self._supervision is not None:
             self._supervision.close()
@@ -138,3 +147,5 @@ class LivePool(ClusterPool):
         cluster, self._attached, self._supervision = self._attached, None, None
         if cluster is not None:
             cluster.down()
+            if cluster.failed_undos:
+                raise UndoFailed("; ".join(cluster.failed_undos))

@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+import shlex
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from typing import Literal, Protocol, runtime_checkable
 
@@ -59,8 +60,8 @@ class AttachedStack(Protocol):
     def start_script(self, daemon: str = "") -> str | None:
         """Return a shell script that starts ``daemon``, or the cluster software, if it is down. None if unknown."""
 
-    def cleanup_script(self) -> str:
-        """Return a shell script that clears the recorded failures."""
+    def cleanup_script(self, service: str, node: str) -> str:
+        """Return a shell script that clears the recorded failures of ``service`` on ``node``."""
 
     def refresh_script(self, service: str, node: str) -> str:
         """Return a shell script that makes the stack check ``service`` on ``node`` now."""
@@ -73,5 +74,22 @@ class RestoresConfiguration(Protocol):
     def restore_script(self, change: Change, subject: str) -> str:
         """Return a shell script for any member that undoes a ``change`` of the service or node ``subject``.
 
-        It restores what ``read_configuration`` last read.
+        It restores what ``read_configuration`` last read, and only while the cluster shows that this stack made the
+        change since then.
         """
+
+    def move_refusal(self, service: str, node: str) -> str | None:
+        """Return why the administrator's constraints do not let ``service`` move to ``node``, or None."""
+
+
+def start_units_script(units: Sequence[str]) -> str:
+    """Return a shell script that starts the systemd ``units``, unless the administrator has stopped the last one.
+
+    That is a clean stop which began over 2 s after ``$injected_s``, the uptime that ``NodeAgent.note_injected`` sets.
+    """
+    show = f"systemctl show --value {shlex.quote(units[-1])} --property"
+    return (
+        f'{{ [ -n "$injected_s" ] && [ "$({show} Result)" = success ] && '
+        f'[ "$({show} ActiveExitTimestampMonotonic)" -gt $(((injected_s + 3) * 1000000)) ] || '
+        f"systemctl --no-block start {shlex.join(units)}; }}"
+    )

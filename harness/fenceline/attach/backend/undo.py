@@ -3,12 +3,13 @@
 from __future__ import annotations
 
 import shlex
-from collections.abc import Callable, Mapping
+from collections.abc import Mapping
 from dataclasses import dataclass
 
 from fenceline.attach.backend.effect import key_of
 from fenceline.attach.machine import AttachedMachine
 from fenceline.faults.cluster_handle import ChangesConfiguration, ClusterHandle, HasUndoScripts
+from fenceline.faults.process.hang import ServiceStop
 from fenceline.stacks.attached import AttachedStack, RestoresConfiguration
 
 
@@ -26,14 +27,13 @@ class AgentUndo:
         elif isinstance(fault, HasUndoScripts):
             for node, script in fault.undo_scripts(cluster, self.stack).items():
                 python = shlex.quote(self.nodes[node].session.relay.python)
-                self.nodes[node].agent.hold(key_of(fault), f"PYTHON={python}\n{script}")
+                self.nodes[node].agent.hold(
+                    key_of(fault), f"PYTHON={python}\n{script}", isolates=isinstance(fault, ServiceStop)
+                )
 
     def _restore_script(self, fault: ChangesConfiguration) -> str:
         assert isinstance(self.stack, RestoresConfiguration), "the fault would have been refused"
         return self.stack.restore_script(*fault.change())
-
-    def restore(self, cluster: ClusterHandle, fault: ChangesConfiguration, opposite: Callable[[], None]) -> None:
-        cluster.stack.command(["sh", "-c", self._restore_script(fault)])
 
     def recheck(self, cluster: ClusterHandle, fault: HasUndoScripts, node: str, service: str) -> None:
         if cluster.is_running(node) and not cluster.services.is_answering(service):

@@ -20,7 +20,10 @@ IDLE_TIMEOUT_S = 25
 MAX_READ_BYTES = 1 << 20
 PROBE_TIMEOUT_S = 1.0
 #: A frozen node still needs these processes to accept a login and to be thawed.
-NEVER_FROZEN = ("ssh", "sudo", "systemd", "(sd-pam)", "dbus", "sssd", "nscd", "nslcd", "winbind", "auditd", "agetty")
+NEVER_FROZEN = (
+    *("ssh", "sudo", "systemd", "(sd-pam)", "dbus", "agetty"),
+    *("sssd", "nscd", "nslcd", "winbind", "auditd", "fapolicyd"),
+)
 PF_KTHREAD = 0x200000  # linux/sched.h
 
 output_lock = threading.Lock()
@@ -75,6 +78,25 @@ def poll(folder, lease, owner, offsets):
     return reply
 
 
+def release(folder, path, owner, takeover):
+    """End the lease by writing ``takeover`` to ``path``, if ``owner`` has the lock."""
+    if read_text(folder + "/owner").split()[:1] == [owner]:
+        with open(path + ".new", "w") as file:
+            file.write(takeover)
+        os.rename(path + ".new", path)
+    return {}
+
+
+def thaw(pid_file):
+    """Continue the processes that ``freeze`` has stopped."""
+    for pid in read_text(pid_file).split():
+        with contextlib.suppress(ProcessLookupError):
+            os.kill(int(pid), signal.SIGCONT)
+    with contextlib.suppress(FileNotFoundError):
+        os.remove(pid_file)
+    return {}
+
+
 def freeze(pid_file, unit):
     """Stop all processes except those of ``unit`` and those that a login needs. Each is first added to ``pid_file``."""
     frozen = set()
@@ -96,7 +118,18 @@ def may_freeze(pid, unit):
         return False
     is_ours = int(fields[3]) == os.getsid(0) or int(pid) in (1, os.getpid(), os.getppid())
     is_needed = head.partition("(")[2].startswith(NEVER_FROZEN)
-    return not (is_ours or is_needed or unit in read_text("/proc/" + pid + "/cgroup"))
+    return not (is_ours or is_needed or unit in read_text("/proc/" + pid + "/cgroup") or uses_fanotify(pid))
+
+
+def uses_fanotify(pid):
+    """Return whether every open and exec may have to wait for this process, as for fapolicyd or a virus scanner."""
+    folder = "/proc/" + pid + "/fd/"
+    with contextlib.suppress(OSError):
+        for fd in os.listdir(folder):
+            with contextlib.suppress(OSError):
+                if os.readlink(folder + fd) == "anon_inode:[fanotify]":
+                    return True
+    return False
 
 
 def start_probes(targets):
@@ -127,7 +160,7 @@ def probe(number, target):
     probe_results.append(dict(result, ns=now_ns()))
 
 
-OPERATIONS = {function.__name__: function for function in (run, poll, freeze, start_probes)}
+OPERATIONS = {function.__name__: function for function in (run, poll, release, freeze, thaw, start_probes)}
 has_ended = threading.Event()
 
 

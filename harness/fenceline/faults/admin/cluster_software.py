@@ -302,7 +302,7 @@ class ComponentStop(OnNode, _SoftwareFault):
 
     def undo_scripts(self, cluster: ClusterHandle, stack: AttachedStack) -> dict[str, str]:
         unit = f"{self.component}.service"
-        unmask = f"systemctl unmask --runtime --quiet {unit}; systemctl reset-failed {unit}"
+        unmask = f"systemctl unmask --runtime --quiet {unit} || exit; systemctl reset-failed {unit}"
         return {self.node: f"{unmask}; {stack.start_script()}"}
 
     def impact(self, topology: Topology) -> Impact:

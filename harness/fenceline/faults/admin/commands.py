@@ -8,7 +8,6 @@ from __future__ import annotations
 import shlex
 from collections.abc import Mapping
 from dataclasses import dataclass
-from functools import partial
 from typing import TYPE_CHECKING, Annotated, Any, ClassVar
 
 from fenceline.core.errors import CommandIgnored, FaultError
@@ -105,7 +104,7 @@ class Move:
         return "constraints", self.service
 
     def heal(self, cluster: ClusterHandle) -> None:
-        cluster.backend.undo.restore(cluster, self, lambda: cluster.stack.clear_moves(self.service))
+        cluster.stack.clear_moves(self.service)
 
     def confirm_healed(self, cluster: ClusterHandle) -> dict[str, Any]:
         if cluster.stack.has_moves(self.service):
@@ -226,7 +225,7 @@ class Standby(OnNode):
         return "standby", self.node
 
     def heal(self, cluster: ClusterHandle) -> None:
-        cluster.backend.undo.restore(cluster, self, lambda: cluster.stack.standby(self.node, on=False))
+        cluster.stack.standby(self.node, on=False)
 
     def confirm_healed(self, cluster: ClusterHandle) -> dict[str, Any]:
         return self._wait_for_standby(cluster, False)
@@ -296,9 +295,6 @@ class Maintenance(_ClusterProperty):
     def change(self) -> tuple[Change, str]:
         return "maintenance-mode", ""
 
-    def heal(self, cluster: ClusterHandle) -> None:
-        cluster.backend.undo.restore(cluster, self, partial(super().heal, cluster))
-
 
 def _services_on_node(context: StepContext, arguments: Mapping[str, Any]) -> tuple[str, ...]:
     """Return the services that the cluster currently reports on the step's ``node``."""
@@ -342,7 +338,7 @@ class NodeMaintenance(OnNode):
 
     def heal(self, cluster: ClusterHandle) -> None:
         if isinstance(cluster.stack, MaintainsNodes):
-            cluster.backend.undo.restore(cluster, self, partial(cluster.stack.node_maintenance, self.node, on=False))
+            cluster.stack.node_maintenance(self.node, on=False)
 
     def confirm_healed(self, cluster: ClusterHandle) -> dict[str, Any]:
         return self._wait_for_maintenance(cluster, False)

@@ -171,7 +171,9 @@ class ExpectedVotes(OnCluster):
         self._set_votes(cluster, self._configured_votes(cluster))
 
     def undo_scripts(self, cluster: ClusterHandle, stack: AttachedStack) -> dict[str, str]:
-        return dict.fromkeys(_running_members(cluster), f"corosync-quorumtool -e {self._configured_votes(cluster)}")
+        is_ours = f"corosync-quorumtool -s | grep -qE '^Expected votes: +{self.votes} *$'"
+        script = f"! {is_ours} || corosync-quorumtool -e {self._configured_votes(cluster)}"
+        return dict.fromkeys(_running_members(cluster), script)
 
     def confirm_healed(self, cluster: ClusterHandle) -> dict[str, Any]:
         configured = self._configured_votes(cluster)

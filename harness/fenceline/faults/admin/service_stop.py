@@ -60,7 +60,7 @@ class ServiceStopped(OnCluster):
         return "target-role", self.service
 
     def heal(self, cluster: ClusterHandle) -> None:
-        cluster.backend.undo.restore(cluster, self, lambda: cluster.stack.switch_service(self.service, on=True))
+        cluster.stack.switch_service(self.service, on=True)
 
     def confirm_healed(self, cluster: ClusterHandle) -> dict[str, Any]:
         if cluster.stack.is_switched_off(self.service):

@@ -188,7 +188,7 @@ class DaemonStop(_ProcessHang):
         return "".join(cluster.session(self.node).run(command, within=15, check=False).out.split())
 
     def undo_scripts(self, cluster: ClusterHandle, stack: AttachedStack) -> dict[str, str]:
-        return {self.node: f"pkill -CONT -x {self._process_name(cluster)}; true"}
+        return {self.node: f"pkill -CONT -x {self._process_name(cluster)}; [ $? -le 1 ]"}
 
 
 @fault
@@ -253,7 +253,7 @@ class DaemonRespawnLoop(GuestFault):
         )
 
     def undo_scripts(self, cluster: ClusterHandle, stack: AttachedStack) -> dict[str, str]:
-        return {self.node: f"({self._undo_command(cluster)}); {stack.start_script(self.daemon)}"}
+        return {self.node: f"({self._undo_command(cluster)}) || exit; {stack.start_script(self.daemon)}"}
 
     def _confirm_undone(self, cluster: ClusterHandle) -> dict[str, Any]:
         process = daemon_process(cluster, self.daemon)
@@ -306,4 +306,8 @@ class ServiceStop(_ProcessHang):
     def undo_scripts(self, cluster: ClusterHandle, stack: AttachedStack) -> dict[str, str]:
         daemon = service_daemon(cluster, self.service)
         arguments = shlex.join([SERVICE_PROCESSES.read_text(), daemon.process_name, str(daemon.port)])
-        return {self.node: with_cleanup(stack, f'"$PYTHON" -S -c {arguments} SIGCONT; true')}
+        return {
+            self.node: with_cleanup(
+                stack, f'"$PYTHON" -S -c {arguments} SIGCONT; [ $? -le 1 ]', self.service, self.node
+            )
+        }

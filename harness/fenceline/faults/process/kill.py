@@ -195,7 +195,7 @@ class ServiceKill(OneShot, OnNode):
     def undo_scripts(self, cluster: ClusterHandle, stack: AttachedStack) -> dict[str, str]:
         daemon = service_daemon(cluster, self.service).name
         start = "true" if cluster.topology.stack.manages_resources else stack.start_script(daemon)
-        return {self.node: f"{start}; {recheck_script(stack, self.service, self.node)}"}
+        return {self.node: f"{start} || exit; {recheck_script(stack, self.service, self.node)}"}
 
     def confirm_healed(self, cluster: ClusterHandle) -> dict[str, Any]:
         # "its start": ``heal`` started the application.

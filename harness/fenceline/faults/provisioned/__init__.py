@@ -1,7 +1,5 @@
 """The back end for clusters that Fenceline built. See ``fenceline.faults.cluster_handle``."""
 
-from collections.abc import Callable
-
 from fenceline.faults.cluster_handle import Backend
 from fenceline.faults.provisioned.cables import FabricCables
 from fenceline.faults.provisioned.firewall import BlockedPeers, BlockedPort
@@ -17,9 +15,6 @@ class _Disposable:
 
     def hold(self, cluster: object, fault: object) -> None:
         pass
-
-    def restore(self, cluster: object, fault: object, opposite: Callable[[], None]) -> None:
-        opposite()
 
     def recheck(self, cluster: object, fault: object, node: str, service: str) -> None:
         pass

@@ -8,7 +8,7 @@ from collections.abc import Callable, Mapping
 from fenceline.core.errors import ClusterError, UnreadableOutput
 from fenceline.guest.ssh import Session
 from fenceline.model.topology import Topology
-from fenceline.stacks.attached import FenceDevice, Site
+from fenceline.stacks.attached import FenceDevice, Site, start_units_script
 from fenceline.stacks.base import SessionStack
 from fenceline.stacks.state import ClusterState, MemberState, ResourceState
 from fenceline.stacks.status_sections import (
@@ -96,7 +96,7 @@ class AttachedKeepalived(SessionStack):
 
     def start_script(self, daemon: str = "") -> str | None:
         if daemon in ("", "keepalived"):
-            return "systemctl --no-block start keepalived"
+            return start_units_script(["keepalived"])
         command = self._start_commands.get(daemon)
         process = next(
             (
@@ -108,7 +108,7 @@ class AttachedKeepalived(SessionStack):
         )
         return command and f"pgrep -x {shlex.quote(process)} >/dev/null || {command}"
 
-    def cleanup_script(self) -> str:
+    def cleanup_script(self, service: str, node: str) -> str:
         return "true"
 
     def refresh_script(self, service: str, node: str) -> str:

@@ -4,19 +4,23 @@ from __future__ import annotations
 
 import re
 import shlex
+import uuid
+import zlib
 from collections import Counter
 from collections.abc import Callable, Iterator, Mapping
 from dataclasses import replace
 from xml.etree import ElementTree as ET
 
-from fenceline.core.errors import UnreadableOutput
+from fenceline.core.errors import FaultError, UnreadableOutput
 from fenceline.core.terminal import one_line
 from fenceline.guest.ssh import Session
 from fenceline.model import booleans
 from fenceline.model.topology import Topology
-from fenceline.stacks.attached import Change, FenceDevice, Site
-from fenceline.stacks.pacemaker import crm_mon
-from fenceline.stacks.pacemaker.stack import PacemakerStack, move_constraints
+from fenceline.stacks.attached import Change, FenceDevice, Site, start_units_script
+from fenceline.stacks.pacemaker import crm_mon, marked_changes
+from fenceline.stacks.pacemaker.marked_changes import MarkedOption
+from fenceline.stacks.pacemaker.settings import settings_of
+from fenceline.stacks.pacemaker.stack import PacemakerStack
 from fenceline.stacks.state import ClusterState, ResourceState
 
 #: Seconds for a running transition to end. Until then, a stopped resource may be about to start.
@@ -41,6 +45,7 @@ class AttachedPacemaker(PacemakerStack):
         self._started: set[str] = set()
         self._standby: set[str] = set()
         self._has_initial_state = False
+        self._scenario_id = ""
 
     def _parse_state(self, node: str, output: str) -> ClusterState:
         state, machines = super()._parse_state(node, output), {real: name for name, real in self._names.items()}
@@ -83,11 +88,14 @@ class AttachedPacemaker(PacemakerStack):
         """Do nothing: a virtual copy's repairs, such as discarding a former primary's data, would harm real data."""
         return False
 
-    def read_configuration(self) -> list[str]:
+    def _query_configuration(self) -> ET.Element:
         try:
-            self._configuration = ET.fromstring(self.command(["cibadmin", "--query", "--scope", "configuration"]))
+            return ET.fromstring(self.command(["cibadmin", "--query", "--scope", "configuration"]))
         except ET.ParseError as error:
             raise UnreadableOutput(f"cibadmin gave no XML: {error}") from error
+
+    def read_configuration(self) -> list[str]:
+        self._configuration, self._scenario_id = self._query_configuration(), uuid.uuid4().hex[:8]
         members = sorted(node.get("uname", "") for node in self._configuration.iterfind("nodes/node"))
         name = self._value("crm_config", "cluster-name") or self._site.cluster_name
         if name != self._site.cluster_name or members != sorted(self._names.values()):
@@ -190,34 +198,106 @@ class AttachedPacemaker(PacemakerStack):
         return next(([devices[name] for name in names] for names in choices if devices.keys() >= set(names)), [])
 
     def start_script(self, daemon: str = "") -> str:
-        return shlex.join(["systemctl", "--no-block", "start", *self.topology.stack.units(self.topology)])
+        return start_units_script(self.topology.stack.units(self.topology))
 
-    def cleanup_script(self) -> str:
-        return "crm_resource --cleanup"
+    def cleanup_script(self, service: str, node: str) -> str:
+        return shlex.join(["crm_resource", "--cleanup", "--resource", self._id(service), "--node", self._names[node]])
 
     def refresh_script(self, service: str, node: str) -> str:
         return shlex.join(["crm_resource", "--refresh", "--resource", self._id(service), "--node", self._names[node]])
 
+    # -- changes of the configuration ------------------------------------------------------------------------
+
     def restore_script(self, change: Change, subject: str) -> str:
+        return marked_changes.once_joined(self._undo_script(change, subject), self._mark(change, subject))
+
+    def _mark(self, change: Change, subject: str) -> str:
+        return f"fenceline-{self._scenario_id}-{zlib.crc32(f'{change} {subject}'.encode()):08x}"
+
+    def _location_marks(self, service: str) -> dict[str | None, str]:
+        """Return the ids of the bans of ``service`` by node, and under None that of its move."""
+        mark = self._mark("constraints", service)
+        return {None: f"{mark}-move", **{node: f"{mark}-ban-{node}" for node in self._names}}
+
+    def _undo_script(self, change: Change, subject: str) -> str:
         if change == "constraints":
-            resource = self._moved_id(subject)
-            commands = [["crm_resource", "--clear", "--resource", resource]] + [
-                ["cibadmin", "--modify", "--allow-create", "--scope", "constraints", "--xml-text", constraint]
-                for constraint in sorted(move_constraints(self._cib(), resource))
-            ]
-            return " && ".join(map(shlex.join, commands))
-        if change == "target-role":
-            role = self._value(f"resources//*[@id='{self._id(subject)}']", change)
-            action = ["--set-parameter", change, "--parameter-value", role] if role else ["--delete-parameter", change]
-            return shlex.join(["crm_resource", "--resource", self._id(subject), "--meta", *action])
+            return "\n".join(map(marked_changes.remove_location_script, self._location_marks(subject).values()))
+        return "\n".join(option.undo_script() for option in self._options(self._configuration, change, subject))
+
+    def _options(self, configuration: ET.Element, change: Change, subject: str) -> list[MarkedOption]:
         if change == "maintenance-mode":
-            path, scope = "crm_config", ["--type", "crm_config"]
+            owners, set_tag, value = configuration.findall("crm_config"), "cluster_property_set", "true"
+        elif change == "target-role":
+            owners = [each for each in configuration.iterfind("resources//*") if each.get("id") == self._id(subject)]
+            # The role of a resource overrides that of its group or clone.
+            path = f"*//meta_attributes/nvpair[@name='{change}']/../.."
+            owners += [child for owner in owners for child in owner.iterfind(path)]
+            set_tag, value = "meta_attributes", "Stopped"
         else:
-            path, scope = f"nodes/node[@uname='{self._names[subject]}']", ["--node", self._names[subject]]
-        value = self._value(path, change)
-        return shlex.join(
-            ["crm_attribute", *scope, "--name", change, *(["--update", value] if value else ["--delete"])]
+            owners = [each for each in configuration.iterfind("nodes/*") if each.get("uname") == self._names[subject]]
+            set_tag, value = "instance_attributes", "on" if change == "standby" else "true"
+        mark = self._mark(change, subject)
+        return [MarkedOption(f"{mark}-{number}", owner, set_tag, change, value) for number, owner in enumerate(owners)]
+
+    def _switch(self, change: Change, subject: str, on: bool) -> None:
+        """Make or undo a marked change. Raise ``FaultError`` rather than overwrite one of the administrator."""
+        if not on:
+            self.command(["sh", "-c", self._undo_script(change, subject)])
+            return
+        options = self._options(self._query_configuration(), change, subject)
+        expected = self._options(self._configuration, change, subject)
+        if [option.previous for option in options] != [option.previous for option in expected]:
+            raise FaultError(f"somebody else has changed {change} since the scenario began")
+        self.command(["sh", "-c", " && ".join(option.apply_script() for option in options)])
+
+    def standby(self, node: str, on: bool) -> None:
+        self._switch("standby", node, on)
+
+    def node_maintenance(self, node: str, on: bool) -> None:
+        self._switch("maintenance", node, on)
+
+    def switch_service(self, service: str, on: bool) -> None:
+        self._switch("target-role", service, not on)
+
+    def set_property(self, name: str, value: str) -> None:
+        """Switch maintenance-mode. Raise ``FaultError`` for other properties, which nothing would restore."""
+        if name != "maintenance-mode":
+            raise FaultError(f"the property {name} is not changed on an attached cluster")
+        self._switch("maintenance-mode", "", booleans.PACEMAKER.is_true(value))
+
+    def move_refusal(self, service: str, node: str) -> str | None:
+        moved = (
+            each for each in self._configuration.iterfind("resources//*") if each.get("id") == self._moved_id(service)
         )
+        resources = {self._moved_id(service), *(child.get("id") for each in moved for child in each.iter())}
+        for location in self._configuration.iterfind("constraints/rsc_location[@rsc][@node]"):
+            is_here = location.get("node") == self._names[node]
+            obstacles = ("-INFINITY",) if is_here else ("INFINITY", "+INFINITY")
+            if location.get("rsc") in resources and location.get("score") in obstacles:
+                return f"the constraint {location.get('id')} keeps {service} away from {node}, and is not lifted"
+        return None
+
+    def move(self, service: str, target: str | None) -> None:
+        if target:
+            self._add_location(self._location_marks(service)[None], service, target, "INFINITY")
+        elif owner := self.state().owner(service):
+            self.ban(service, owner)
+
+    def ban(self, service: str, node: str) -> None:
+        self._add_location(self._location_marks(service)[node], service, node, "-INFINITY")
+
+    def _add_location(self, mark: str, service: str, node: str, score: str) -> None:
+        is_promoted = service in settings_of(self.topology).promoted_clones
+        script = marked_changes.add_location_script(
+            mark, self._moved_id(service), self._names[node], score, is_promoted
+        )
+        self.command(["sh", "-c", script])
+
+    def clear_moves(self, service: str) -> None:
+        self._switch("constraints", service, on=False)
+
+    def has_moves(self, service: str) -> bool:
+        return self._mark("constraints", service) in self.command(["cibadmin", "--query", "--scope", "constraints"])
 
 
 def _device_for(member: str, primitive: ET.Element, is_only_device: bool) -> FenceDevice | None:
