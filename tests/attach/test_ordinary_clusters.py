@@ -231,17 +231,18 @@ def test_a_bundle_with_one_container_is_a_service():
 @pytest.mark.parametrize(
     ("version", "options"),
     [
-        ("2.0.0", {"--as-xml", "--master"}),
-        ("2.0.2-3.el8", {"--as-xml", "--fence-history=2", "--master"}),
-        ("2.0.5+20201202", {"--output-as=xml", "--fence-history=2", "--master"}),
-        ("3.0.0", {"--output-as=xml", "--fence-history=2", "--promoted"}),
+        ("2.0.0", {"--as-xml"}),
+        ("2.0.2-3.el8", {"--as-xml", "--fence-history=2"}),
+        ("2.0.5+20201202", {"--output-as=xml", "--fence-history=2"}),
+        ("3.0.0", {"--output-as=xml", "--fence-history=2"}),
     ],
 )
 def test_each_release_gets_the_options_that_it_has(version, options):
     promoted = WEB.model_copy(update={"stack": WEB.stack.model_copy(update={"promoted_clones": {"web": "db"}})})
     stack = Pacemaker(status(), version, promoted)
     stack.read_configuration()
-    super(AttachedPacemaker, stack).ban("web", A)  # an attached cluster uses cibadmin instead
+    stack.ban("web", A)
+    assert re.search('role="Promoted".* [|][|] .*role="Master"', " ".join(stack.words))
     assert {word for word in stack.words if re.match("--(as-|output|fence|master|promoted)", word)} == options
     assert ("--as-xml" in simulation.command(A, False, stack._version)[2]) is ("--as-xml" in options)
 

@@ -16,6 +16,7 @@ import pytest
 
 from fenceline.attach import agent
 from fenceline.attach.audit import AuditLog
+from fenceline.attach.backend.shaper import NodeShaper
 from fenceline.attach.firewall import FIREWALLS, Rule
 from fenceline.attach.machine import AttachedMachine
 from fenceline.attach.programs import recorder, relay
@@ -328,6 +329,10 @@ def test_an_interface_below_that_of_ssh_keeps_its_queue(cluster):
     cluster.machine.pause()
     commands = str(cluster.machine.session.run.mock_calls)
     assert "add dev eth1 root" in commands and "dev eth0" not in commands
+    shaper = NodeShaper({"rs-01": cluster.machine}, settings())
+    assert shaper.refusal(cluster, "rs-01", "storage") is None
+    cluster.machine.session.run.return_value = Result("", 0, LINKS.replace("eth0", "eth1"), "", 0.0)
+    assert "eth1 of rs-01 also carries SSH" in shaper.refusal(cluster, "rs-01", "storage")
 
 
 def test_a_node_that_is_still_a_member_is_woken(cluster):

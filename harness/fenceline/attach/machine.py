@@ -267,8 +267,9 @@ class AttachedMachine:
         for device in map(shlex.quote, muted_devices):
             marker = f"{VOLATILE_FOLDER}/{name}-{device}"
             add.append(f"touch {marker}; tc qdisc add dev {device} root blackhole || rm {marker}")
-            is_muted = f"[ -e {marker} ] && tc qdisc show dev {device} root | grep -q blackhole"
-            remove.append(f"if {is_muted}; then tc qdisc del dev {device} root; fi && rm -f {marker}")
+            show, delete = (f"tc qdisc {action} dev {device} root" for action in ("show", "del"))
+            unmute = f'queue=$({show}) && case "$queue" in *blackhole*) {delete} ;; esac'
+            remove.append(f"[ ! -e {marker} ] || {{ {unmute} && rm {marker}; }}")
         script = "\n".join(["status=0", *(f"{{ {line}; }} || status=1" for line in reversed(remove)), "exit $status"])
         self.agent.hold(name, script, isolates=any(map(self._may_block_disks, rules)))
         return "\n".join(["set -e", *add])

@@ -34,7 +34,7 @@ class _Load(NodeEffect):
         return f"{VOLATILE_FOLDER}/{key_of(self)}.pid"
 
     def _undo_script(self) -> str:
-        return f"[ ! -s {self._pid_file} ] || pkill -KILL -s $(cat {self._pid_file}); true"
+        return f"[ ! -s {self._pid_file} ] || pkill -KILL -s $(cat {self._pid_file}); [ $? -le 1 ]"
 
     def inject(self, cluster: ClusterHandle) -> None:
         self.machine.agent.hold(key_of(self), self._undo_script())

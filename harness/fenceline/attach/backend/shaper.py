@@ -27,6 +27,9 @@ class NodeShaper:
         is_management = cluster.topology.networks[network].role == "management"
         if is_management or not dedicated_devices(self.settings, node, [network]):
             return f"the network {network} has no interface of its own on {node}, apart from SSH"
+        device = self.device(cluster, node, network)
+        if cluster.is_running(node) and device not in self.nodes[node].independent_devices():
+            return f"{device} of {node} also carries SSH or another network"
         return None
 
     def device(self, cluster: ClusterHandle, node: str, network: str) -> str:
@@ -37,8 +40,10 @@ class NodeShaper:
 
     def add(self, cluster: ClusterHandle, node: str, network: str, shaping: Shaping) -> None:
         device = shlex.quote(self.device(cluster, node, network))
-        script = f"! tc qdisc show dev {device} root | grep -q ' fe:' || tc qdisc del dev {device} root"
-        self.nodes[node].agent.hold(key_of(("netem", network)), script)
+        show, delete = (f"tc qdisc {action} dev {device} root" for action in ("show", "del"))
+        script = f"""queue=$({show}) && case "$queue" in *' fe:'*) {delete} ;; esac"""
+        is_storage = cluster.topology.networks[network].role == "storage"
+        self.nodes[node].agent.hold(key_of(("netem", network)), script, isolates=is_storage)
         # The handle marks it as ours. This fails if the administrator has set a queueing discipline.
         cluster.session(node).run(f"tc qdisc add dev {device} root handle fe: {shlex.join(shaping.tc)}")
 

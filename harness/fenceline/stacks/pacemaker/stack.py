@@ -345,8 +345,7 @@ class PacemakerStack(SessionStack):
         return settings_of(self.topology).promoted_clones.get(service) or self._id(service)
 
     def _move_options(self, service: str) -> list[str]:
-        option = "--promoted" if self._version >= (2, 1) else "--master"
-        role = [option] if service in settings_of(self.topology).promoted_clones else []
+        role = ["--promoted"] if service in settings_of(self.topology).promoted_clones else []
         return ["--resource", self._moved_id(service), *role]
 
     def standby(self, node: str, on: bool) -> None:
