@@ -623,6 +623,7 @@ def pytest_bdd_before_scenario(request: pytest.FixtureRequest, scenario: Scenari
 def _prepare_attached_cluster(request: pytest.FixtureRequest, scenario: Scenario) -> None:
     """Make the attached cluster ready for ``scenario``, or skip that. End the session if the cluster is not ready."""
     from fenceline.model.load import TopologyError
+    from fenceline.scenario.live_consent import require_consent
     from fenceline.scenario.live_plan import note_skipped
 
     config, write = request.config, TerminalWriter(request.config)
@@ -637,6 +638,7 @@ def _prepare_attached_cluster(request: pytest.FixtureRequest, scenario: Scenario
         if not option(config, "live"):
             write("\n    ".join((f"would run: {scenario.name}", *plan.lines)))
             pytest.skip("a dry run: add --live to inject the faults")
+        require_consent(request.session, pool)
         pool.prepare()
     except (FencelineError, TopologyError) as error:
         request.session.shouldfail = f"fenceline: {error}"

@@ -169,7 +169,7 @@ def test_a_cluster_that_is_not_ready_is_refused(web, arguments, problem):
 def test_a_device_is_used_only_if_it_certainly_switches_the_node(web, agent, values, parameters):
     stack = pacemaker(web, devices=[(agent, values)])
     stack.read_configuration()
-    assert [device.parameters for device in stack.power_devices("rs-01")] == ([parameters] if parameters else [])
+    assert [device.parameters for [device] in stack.power_levels("rs-01")] == ([parameters] if parameters else [])
 
 
 @pytest.fixture
@@ -199,9 +199,8 @@ def test_reap_switches_on_a_node_that_a_killed_run_left_off(power, tmp_path, mon
     raw, audit = raw_settings(), AuditLog(None)
     raw["nodes"]["rs-01"]["power"] = power
     journal = Journal(tmp_path / "state/journal/run.jsonl")
-    NodeJournal(journal, "0123abcd", settings(**raw), audit).note_off(
-        "rs-01", PowerSwitch.on_controller("rs-01", power, audit)
-    )
+    switch = PowerSwitch.on_controller("rs-01", power, audit)
+    NodeJournal(journal, "0123abcd", settings(**raw), audit).note_device("rs-01", switch, switch.devices[0])
     journal.close(remove=False)
     assert "right-secret" not in journal.path.read_text() and live_journals() == []
     [result] = reap(remote_actions=undo_actions(Progress(print)))

@@ -47,6 +47,8 @@ LEASE_S = 15
 _BOOT_GRACE_S = 180
 #: The cluster software is started when the boot has ended, or after this many seconds if some other unit hangs.
 _BOOT_END_TIMEOUT_S = 60
+#: While this file exists, for at most this time, a booting node starts neither the agent nor the cluster software.
+HELD_FILE, MAX_HOLD_S = f"{FOLDER}/held", 300
 _UNIT_FILE = f"/etc/systemd/system/{UNIT}"
 _RECORDER = Path(__file__).with_name("programs") / "recorder.py"
 _IS_LOCKED = 75  # EX_TEMPFAIL
@@ -96,11 +98,12 @@ _UNIT_TEXT = f"""\
 Description=Temporary agent of a Fenceline test
 DefaultDependencies=no
 RequiresMountsFor={FOLDER}
-Before={{units}}
+Before={{units}} sbd.service drbd.service
 [Service]
 Type=notify
+ExecStartPre=-/bin/sh -c 'timeout {MAX_HOLD_S} sh -c "while [ -e {HELD_FILE} ]; do sleep 0.2; done"; rm -f {HELD_FILE}'
 ExecStart={{python}} -S {FOLDER}/agent.pyz {FOLDER}/agent.json
-TimeoutStartSec=30
+TimeoutStartSec={MAX_HOLD_S + 30}
 Restart=on-failure
 RestartPreventExitStatus={_UNDO_FAILED}
 KillMode=process
@@ -261,6 +264,7 @@ class NodeAgent:
         node = self._session.node
         result = self._session.run(
             f'case "$(cat {FOLDER}/owner 2>/dev/null)" in "{self._identity} "* | "") ;; *) exit 0 ;; esac\n'
+            f"rm -f {HELD_FILE}\n"
             f"while systemctl is-active {UNIT} | grep -qE '^(de)?activ'; do\n"
             f"    ! grep -qsf /proc/sys/kernel/random/boot_id {_RESET_NOTE} || exit {_IS_RESETTING}\n"
             f"    touch {_RELEASED_FILE} 2>/dev/null; sleep 0.3\n"

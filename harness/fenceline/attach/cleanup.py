@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import contextlib
-import threading
 from collections.abc import Callable
 from dataclasses import asdict
 from pathlib import Path
@@ -12,10 +11,11 @@ from fenceline.attach.agent import NodeAgent, UndoFailed
 from fenceline.attach.audit import AuditLog
 from fenceline.attach.power import PowerSwitch
 from fenceline.attach.relay import RelaySession
-from fenceline.attach.settings import AttachError, AttachSettings
+from fenceline.attach.settings import AttachError, AttachSettings, WrongMachine
 from fenceline.core.clock import HOST_CLOCK
 from fenceline.core.errors import FencelineError
 from fenceline.core.progress import Progress
+from fenceline.core.terminal import one_line
 from fenceline.core.wait import poll_until
 from fenceline.journal.journal import ATTACHED_AGENT, ATTACHED_POWER, Entry, Journal, open_entries, state_dir
 from fenceline.stacks.attached import FenceDevice
@@ -24,35 +24,20 @@ _RETRY_INTERVAL_S = 1.0
 
 
 class NodeJournal:
-    """Records in ``journal`` which nodes have an agent of the run ``identity``, and which are off. Thread-safe."""
+    """Records in ``journal`` which nodes have an agent of the run ``identity``, and which fence devices were on."""
 
     def __init__(self, journal: Journal, identity: str, settings: AttachSettings, audit: AuditLog) -> None:
         self.identity, self._journal = identity, journal
         self._common = {"settings": settings.model_dump(mode="json"), "audit": audit.path and str(audit.path)}
-        self._off: dict[str, int] = {}
-        self._lock = threading.Lock()
-
-    @property
-    def nodes_left_off(self) -> list[str]:
-        """The nodes that stopped during this run, and have not answered since."""
-        return list(self._off)
 
     def note_agent(self, node: str) -> int:
         """Record that ``node`` is about to get an agent, and return the entry."""
         return self._journal.begin(ATTACHED_AGENT, node=node, identity=self.identity, **self._common)
 
-    def note_off(self, node: str, switch: PowerSwitch) -> None:
-        """Record that ``node`` is off, or is about to be, and that ``switch`` can switch it on."""
-        with self._lock:
-            if node not in self._off:
-                devices = None if switch.runs_on_controller else list(map(asdict, switch.devices))
-                self._off[node] = self._journal.begin(ATTACHED_POWER, node=node, devices=devices, **self._common)
-
-    def note_running(self, node: str) -> None:
-        """Record that ``node`` has booted."""
-        with self._lock:
-            if node in self._off:
-                self._journal.done(self._off.pop(node))
+    def note_device(self, node: str, switch: PowerSwitch, device: FenceDevice) -> int:
+        """Record that ``device`` is on and must end so, whichever machine it really switches. Return the entry."""
+        saved = None if switch.runs_on_controller else asdict(device)
+        return self._journal.begin(ATTACHED_POWER, node=node, device=saved, **self._common)
 
 
 def live_journals() -> list[Path]:
@@ -71,7 +56,10 @@ def abort_marker(journal: Path) -> Path:
 
 def undo_actions(progress: Progress) -> dict[str, Callable[[Entry], str]]:
     """Return the functions that undo each kind of entry, for ``fenceline.machines.reaper.reap``."""
-    return {ATTACHED_POWER: _switch_on, ATTACHED_AGENT: lambda entry: _remove_agent(entry, progress)}
+    return {
+        ATTACHED_POWER: lambda entry: _switch_on(entry, progress),
+        ATTACHED_AGENT: lambda entry: _remove_agent(entry, progress),
+    }
 
 
 def _read(entry: Entry) -> tuple[str, AttachSettings, AuditLog]:
@@ -80,31 +68,46 @@ def _read(entry: Entry) -> tuple[str, AttachSettings, AuditLog]:
 
 
 def _session(node: str, settings: AttachSettings, audit: AuditLog) -> RelaySession:
-    return RelaySession(node, settings.nodes[node].ssh, settings.nodes[node].host_key, audit)
+    member = settings.nodes[node]
+    return RelaySession(node, member.ssh, member.host_key, audit, identity=member.identity)
 
 
-def _switch_on(entry: Entry) -> str:
+def _switch_on(entry: Entry, progress: Progress) -> str:
     node, settings, audit = _read(entry)
     with contextlib.ExitStack() as sessions:
-
-        def connect_to_peers() -> list[RelaySession]:
-            peers = []
-            for peer in (_session(name, settings, audit) for name in settings.nodes if name != node):
-                with contextlib.suppress(FencelineError):
-                    peer.connect()
-                    sessions.callback(peer.close)
-                    peers.append(peer)
-            return peers
-
-        if power := settings.nodes[node].power:
+        if entry.undo["device"] is None and (power := settings.nodes[node].power):
             switch = PowerSwitch.on_controller(node, power, audit)
         else:
-            devices = [FenceDevice(**device) for device in entry.undo["devices"]]
-            switch = PowerSwitch(node, devices, connect_to_peers, audit)
-        if switch.is_on():
-            return ""
-        switch.switch(on=True)
-    return f"the power cut of {node} (it is switched on)"
+            members = _running_members(settings, audit, sessions, progress)
+            switch = PowerSwitch(node, [FenceDevice(**entry.undo["device"])], lambda: members, audit)
+        [device] = switch.devices
+        return one_line(f"the power cut by {device} (it is switched on)") if switch.restore(device) else ""
+
+
+def _running_members(
+    settings: AttachSettings, audit: AuditLog, sessions: contextlib.ExitStack, progress: Progress
+) -> list[RelaySession]:
+    """Return the members that answer and prove their identity. ``sessions`` closes them."""
+    candidates, members = [_session(name, settings, audit) for name in settings.nodes], []
+
+    def has_connected() -> bool:
+        for session in list(candidates):
+            try:
+                session.connect()
+            except WrongMachine as error:
+                progress(error.message)
+                candidates.remove(session)
+            except FencelineError:
+                continue
+            else:
+                members.append(sessions.enter_context(contextlib.closing(session)))
+        return bool(members) or not candidates
+
+    # The controller's own devices were restored first, so the members may be booting.
+    if not has_connected() and any(node.power for node in settings.nodes.values()):
+        progress(f"waiting up to {settings.boot_timeout:g} s for a member to boot")
+        poll_until(HOST_CLOCK, has_connected, settings.boot_timeout, "a member", interval_s=_RETRY_INTERVAL_S)
+    return members
 
 
 def _remove_agent(entry: Entry, progress: Progress) -> str:
@@ -116,7 +119,7 @@ def _remove_agent(entry: Entry, progress: Progress) -> str:
         try:
             session.connect()
             NodeAgent(session, entry.undo["identity"]).remove(progress.notice)
-        except UndoFailed:
+        except (UndoFailed, WrongMachine):
             raise
         except FencelineError as error:
             if not errors:

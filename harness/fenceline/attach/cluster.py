@@ -17,6 +17,8 @@ from fenceline.attach.backend.power import NodePowerObserver
 from fenceline.attach.backend.shaper import NodeShaper
 from fenceline.attach.backend.undo import AgentUndo
 from fenceline.attach.cleanup import NodeJournal, abort_marker
+from fenceline.attach.device_checks import shared_device_problems, wrong_bmc_problems
+from fenceline.attach.identity import require_one_cluster
 from fenceline.attach.machine import AttachedMachine
 from fenceline.attach.manual_steps import Rejoiner, StackStarter
 from fenceline.attach.offered_faults import LiveFaultControl
@@ -30,6 +32,7 @@ from fenceline.attach.watch import MAX_SILENCE_S
 from fenceline.cluster.agents import Agents
 from fenceline.cluster.cluster import Cluster
 from fenceline.cluster.health import health_problems, state_problems
+from fenceline.core.clock import HOST_CLOCK
 from fenceline.core.errors import ClusterError, FencelineError, Timeout
 from fenceline.core.progress import Progress
 from fenceline.core.terminal import one_line
@@ -40,7 +43,7 @@ from fenceline.journal.journal import open_journal
 from fenceline.model.topology import Topology
 from fenceline.observe.append_client import AppendClient
 from fenceline.observe.loop import ObserverLoop
-from fenceline.stacks.attached import AttachedStack, Site
+from fenceline.stacks.attached import AttachedStack, FenceDevice, Site
 
 #: Seconds that a cluster which is in order may take to show that: its agents start, and a transition may be running.
 _READY_TIMEOUT_S = 30.0
@@ -109,6 +112,8 @@ class AttachedCluster(Cluster):
         self.client = LiveClient(topology, settings, log, self._loop)
         self._starter, self._rejoiner = StackStarter(self.nodes, log), Rejoiner(self.nodes, topology, settings, log)
         self._has_agents, self._next_report_s = False, 0.0
+        self._power_levels: dict[str, list[list[FenceDevice]]] | None = None
+        self._device_entries: dict[int, tuple[PowerSwitch, FenceDevice]] = {}
         log.wait_for_evidence = self._wait_for_evidence
         log.mask = audit.masked
 
@@ -116,41 +121,57 @@ class AttachedCluster(Cluster):
         """Log in to every machine.
 
         Raises:
-            AttachError: If one is unreachable, has another host key, lacks sudo or a firewall, or is locked.
+            AttachError: If one is unreachable, is another machine or in another cluster, lacks sudo or a firewall, or
+                is locked.
         """
         for node in self.nodes.values():
             node.session.connect()
             self._undo.callback(node.session.close)
+        require_one_cluster([node.session for node in self.nodes.values()], self.topology.stack.on_corosync)
+        for node in self.nodes.values():
             node.watch.start()
             self._undo.callback(node.watch.stop)
             node.agent.require_unlocked()
             node.require_firewall()
 
-    def require_ready(self) -> None:
+    def require_ready(self, queries_devices: bool = True) -> None:
         """Check that faults may be injected now.
+
+        Only with ``queries_devices`` does this run fence agents, whose parameters can name any program.
 
         Raises:
             AttachError: If the cluster is another one, is unhealthy or in maintenance, or cannot fence.
         """
         try:
-            problems = self.attached_stack.read_configuration() or self._fencing_problems()
+            problems = self.attached_stack.read_configuration() or self._choose_switches()
+            problems = problems or (self._fencing_problems() if queries_devices else [])
             problems = problems or self._health_problems()
         except FencelineError as error:
             problems = [error.message]
         if problems:
             raise AttachError(one_line(f"{self.settings.cluster} is not ready for a test: {'; '.join(problems)}"))
 
-    def _fencing_problems(self) -> list[str]:
-        """Choose each node's power switch, and return a problem for the first fence device that does not answer."""
+    def _choose_switches(self) -> list[str]:
+        """Give each node its power switches, and return why they must not be used."""
+        levels = {name: self.attached_stack.power_levels(name) for name in self.nodes}
+        if self._power_levels is not None:  # the user has agreed to those, and the journal has them
+            return [] if levels == self._power_levels else ["its fence devices were changed during the run"]
         for name, node in self.nodes.items():
-            switches = []
-            if devices := self.attached_stack.power_devices(name):
-                switches.append(PowerSwitch(name, devices, partial(self._peers_of, name), self._audit))
-            if node.settings.power:
-                switches.append(PowerSwitch.on_controller(name, node.settings.power, self._audit))
-            if off := [switch for switch in switches if not switch.is_on()]:
+            power = node.settings.power
+            node.switches = [PowerSwitch.on_controller(name, power, self._audit)] if power else []
+            node.switches += [PowerSwitch(name, level, self._reachable_sessions, self._audit) for level in levels[name]]
+        problems = shared_device_problems({name: node.devices for name, node in self.nodes.items()})
+        problems += [text for node in self.nodes.values() for text in wrong_bmc_problems(node.session, node.devices)]
+        self._power_levels = None if problems else levels
+        return problems
+
+    def _fencing_problems(self) -> list[str]:
+        """Return a problem unless every fence device is on. Raise ``MachineError`` if one does not answer."""
+        for name, node in self.nodes.items():
+            if off := [device for switch in node.switches for device in switch.devices_off()]:
                 return [f"{name} is running, but {off[0]} reports it off: the device may switch another machine"]
-            node.switch = switches[-1] if switches else None
+            if self._has_agents:
+                node.guard_devices()
         return []
 
     def problems(self) -> list[str]:
@@ -204,7 +225,7 @@ class AttachedCluster(Cluster):
 
     def up(self) -> None:
         """Install the agents, and start the clients. Call ``connect`` and ``require_ready`` first."""
-        self._undo.callback(self._switch_nodes_on)
+        self._undo.callback(self._restore_devices, is_final=True)  # the cluster may fence until the faults are undone
         if host := self.settings.probe_host:
             session = RelaySession("probe host", host.ssh, host.host_key, self._audit, needs_root=False)
             session.connect()
@@ -219,7 +240,9 @@ class AttachedCluster(Cluster):
             node.agent.install(self.topology, config)
             node.watch.has_agent = True
         self._has_agents = True
+        self._journal_devices()
         self._undo.callback(self._release_agents)
+        self._undo.callback(self._release_held_nodes)
         self._starter.start()
         self._undo.callback(self._starter.stop)
         self._undo.callback(stop_workers, self)  # or one might inject its fault again after the agent has undone it
@@ -232,7 +255,7 @@ class AttachedCluster(Cluster):
                 node.agent.release(takeover := self._guard.assess(name))
                 if takeover == "yes":
                     self._notify(f"the cluster has not fenced {name}, so Fenceline resets it: {CHECK_ADVICE}")
-        self._switch_nodes_on()
+        self._restore_devices(is_final=False)
 
     def _notify(self, message: str) -> None:
         with contextlib.suppress(OSError):  # the terminal may be gone
@@ -255,18 +278,38 @@ class AttachedCluster(Cluster):
         except FencelineError as error:
             self.progress(f"{node.name} may still have Fenceline's agent ({error.message}): run `fenceline reap`")
 
-    def _switch_nodes_on(self) -> None:
-        for node in map(self.nodes.__getitem__, self._node_journal.nodes_left_off):
-            try:
-                if node.watch.is_answering():
-                    self._node_journal.note_running(node.name)
-                else:
-                    node.start()
-            except FencelineError as error:
-                self.progress(f"{node.name} may still be off ({error.message}): run `fenceline reap`")
+    def _journal_devices(self) -> None:
+        """Record that every fence device is on, because any fault may make the cluster use one.
 
-    def _peers_of(self, name: str) -> list[RelaySession]:
-        return [node.session for other, node in self.nodes.items() if other != name and self._is_reachable(other)]
+        They are restored in reverse order, so those that need no running member come last.
+        """
+        switches = [(name, switch) for name, node in self.nodes.items() for switch in node.switches]
+        for name, switch in sorted(switches, key=lambda pair: pair[1].runs_on_controller):
+            for device in switch.devices:
+                self._device_entries[self._node_journal.note_device(name, switch, device)] = switch, device
+
+    def _restore_devices(self, is_final: bool) -> None:
+        for entry, (switch, device) in reversed(self._device_entries.items()):
+            try:
+                if switch.restore(device):
+                    self._notify(one_line(f"{device} was off, and is switched on again"))
+                if is_final:
+                    self.journal.done(entry)
+            except FencelineError as error:
+                if is_final:
+                    self._notify(one_line(f"{device} may be off ({error.message}): run `fenceline reap`"))
+
+    def _release_held_nodes(self) -> None:
+        held = [node for node in self.nodes.values() if node.watch.is_held_off]
+        for node in held:
+            node.start()
+        with contextlib.suppress(Timeout):  # the removal of its agent reports a node that is still booting
+            poll_until(HOST_CLOCK, lambda: all(node.watch.is_up for node in held), _READY_TIMEOUT_S, "their boot")
+
+    def _reachable_sessions(self) -> list[RelaySession]:
+        """Return the sessions that can run a fence agent. A paused node can once its agent has thawed it."""
+        answering = [node for node in self.nodes.values() if node.watch.is_up and node.watch.is_answering()]
+        return [node.session for node in answering if self._is_down or not node.is_paused]
 
     def _is_reachable(self, node: str) -> bool:
         return self.is_running(node) and self.nodes[node].watch.is_answering()

@@ -11,6 +11,7 @@ from dataclasses import dataclass
 from functools import cached_property
 
 from fenceline.attach.audit import AuditLog
+from fenceline.attach.identity import require_one_cluster
 from fenceline.attach.relay import RelaySession
 from fenceline.attach.settings import HOST_NAME_PATTERN, AttachError, Interface
 from fenceline.core.progress import Progress
@@ -126,12 +127,13 @@ class Member:
 
 @contextlib.contextmanager
 def connected_members(destinations: Sequence[str], audit: AuditLog, progress: Progress) -> Iterator[list[Member]]:
-    """Yield all members of the cluster that the machines at ``destinations`` belong to.
+    """Yield the machines at ``destinations``, which have proved to be all members of one cluster.
 
-    Pacemaker's other members are reached under their own names, as the user of the first destination.
+    It logs in nowhere else: on the controller, a name from the cluster's configuration may lead to any machine.
 
     Raises:
-        AttachError: If a member cannot be reached, or the machines run neither Pacemaker nor keepalived.
+        AttachError: If one cannot be reached or belongs to another cluster, a member is missing, or the machines run
+            neither Pacemaker nor keepalived.
     """
     with contextlib.ExitStack() as sessions:
 
@@ -146,9 +148,6 @@ def connected_members(destinations: Sequence[str], audit: AuditLog, progress: Pr
         first = members[0]
         if first.pacemaker_name:
             names = re.findall(rf'uname="({HOST_NAME_PATTERN})"', first.output("cibadmin --query --scope nodes"))
-            user = "".join(destinations[0].rpartition("@")[:2])
-            given = [member.name for member in members]
-            members += [connect(user + name) for name in names if name not in given]
             if sorted(member.name for member in members) != sorted(names):
                 raise AttachError(
                     f"the cluster has the members {', '.join(names)}, but these machines are "
@@ -158,6 +157,7 @@ def connected_members(destinations: Sequence[str], audit: AuditLog, progress: Pr
             raise AttachError(f"neither Pacemaker nor keepalived runs on {destinations[0]}: start the cluster first")
         elif len(members) < 2:
             raise AttachError("keepalived has no list of its directors: name all of them, as USER@HOST")
+        require_one_cluster([member.session for member in members], on_corosync=bool(first.pacemaker_name))
         yield members
 
 

@@ -7,7 +7,7 @@ import re
 import shlex
 from collections.abc import Collection, Sequence
 
-from fenceline.attach.agent import FROZEN_PIDS, UNIT, VOLATILE_FOLDER, NodeAgent
+from fenceline.attach.agent import FOLDER, FROZEN_PIDS, HELD_FILE, MAX_HOLD_S, UNIT, VOLATILE_FOLDER, NodeAgent
 from fenceline.attach.audit import AuditLog
 from fenceline.attach.cleanup import NodeJournal
 from fenceline.attach.firewall import FIREWALLS, Rule
@@ -22,6 +22,7 @@ from fenceline.core.terminal import one_line
 from fenceline.core.wait import poll_until
 from fenceline.machines.protocol import Power
 from fenceline.observe.guests import GuestObserver
+from fenceline.stacks.attached import FenceDevice
 
 _PAUSE = "fenceline_pause"
 #: Seconds for which a node may still answer after the command that stops it has succeeded.
@@ -53,7 +54,7 @@ class AttachedMachine:
     ``has_fencing`` says whether the cluster fences, and so explains a stop that no fault caused.
 
     Attributes:
-        switch: Its fence devices, or None if it has none that Fenceline can use.
+        switches: All ways to switch it that Fenceline can use, the preferred one first.
         is_paused: Whether its processes are stopped.
         cut_networks: {name of a rule set: the networks that it cuts}.
         heartbeat_networks: The networks that carry nothing but the cluster's own messages.
@@ -70,8 +71,10 @@ class AttachedMachine:
         has_fencing: bool,
     ) -> None:
         self.name, self.settings = name, settings.nodes[name]
-        self._log, self._journal, self._firewall = log, journal, FIREWALLS[settings.firewall]
-        self.session = RelaySession(name, self.settings.ssh, self.settings.host_key, audit, log.clock)
+        self._log, self._firewall = log, FIREWALLS[settings.firewall]
+        self.session = RelaySession(
+            name, self.settings.ssh, self.settings.host_key, audit, log.clock, identity=self.settings.identity
+        )
         self.agent = NodeAgent(self.session, journal.identity)
         spool = SpoolReader(
             observer,
@@ -88,22 +91,42 @@ class AttachedMachine:
             self._device_reports_off,
             self._on_power,
         )
-        self.switch: PowerSwitch | None = None
+        self.switches: list[PowerSwitch] = []
         self.is_paused = False
         self.cut_networks: dict[str, Collection[str]] = {}
         self.heartbeat_networks: Collection[str] = ()
         self._member_addresses = {
             str(each.address) for node in settings.nodes.values() for each in node.networks.values()
         }
-        self._is_booting = False
+        self._is_booting = self._is_boot_held = False
         self._seen_off_s = 0.0
 
     # -- power ---------------------------------------------------------------------------------------------
+
+    @property
+    def switch(self) -> PowerSwitch | None:
+        """The switch that faults use, if it has any."""
+        return next(iter(self.switches), None)
+
+    @property
+    def devices(self) -> list[FenceDevice]:
+        """The devices of all its switches."""
+        return [device for switch in self.switches for device in switch.devices]
+
+    def guard_devices(self) -> None:
+        """Have the node switch its own fence devices on when its lease ends.
+
+        If a device is off while its node can run that script, it has switched off another machine.
+        """
+        if scripts := [each.restore_script(self.session) for each in self.switches if not each.runs_on_controller]:
+            self.agent.hold("fenceline_power", "".join(scripts) + "wait\n")
 
     def power(self) -> Power:
         """Return its state. A node that has stopped counts as on again once its fence device says so."""
         if self.watch.is_up:
             return Power.PAUSED if self.is_paused else Power.ON
+        if self.watch.is_held_off:
+            return Power.OFF
         if not self._is_booting and self._log.clock.now() > self._seen_off_s + _STATUS_MAX_AGE_S:
             with contextlib.suppress(FencelineError):
                 self._is_booting = self.switch is None or self.switch.is_on()
@@ -119,40 +142,79 @@ class AttachedMachine:
         self.is_paused = self._is_booting = False
         self._seen_off_s = self._log.clock.now()
         if is_on:
-            self._journal.note_running(self.name)
+            self._continue_boot()
             return
-        if self.switch is not None:
-            self._journal.note_off(self.name, self.switch)
         self.agent.note_stopped()
         for name in list(self.cut_networks):
             self._record_links(name, is_up=True)
 
     def expect_stop(self, why: str) -> None:
         """Call this before a command that stops the node. ``why`` is for the ``power.off`` event."""
-        if self.switch is not None:
-            self._journal.note_off(self.name, self.switch)
         self.watch.expected_reason = why if self.watch.is_up else None
 
     def start(self) -> None:
         """Switch it on, without waiting for the boot."""
         if self.switch is not None:
             self.switch.switch(on=True)
+        self.watch.release()
         self._is_booting = True
 
     def power_off(self, why: str = "power_off") -> None:
         """Switch it off with its fence device, and wait until it is silent.
 
+        Without a device, its kernel reboots at once, and the cluster software does not start until ``start``.
+
         Raises:
-            FencelineError: If the device fails, or the node keeps answering.
+            FencelineError: If the device fails, or the node keeps answering. The device is then switched on again, and
+                the run is stopped.
         """
         if self.switch is None:
-            raise MachineError(f"{self.name} has no fence device that Fenceline can use")
+            self._reboot_and_hold(why)
+            return
         self.expect_stop(why)
+        start_ns, reported_ns = self._log.clock.now_ns(), None
         try:
             self.switch.switch(on=False)
+            reported_ns = self._log.clock.now_ns()
             self._wait_until_stopped("its fence device reported it off; the device may switch another machine")
+        except FencelineError:
+            if self.watch.is_answering():
+                self._undo_missed_cut(self.switch, start_ns, reported_ns)
+            raise
         finally:
             self.watch.expected_reason, self.watch.is_cut, self._is_booting = None, False, False
+
+    def _undo_missed_cut(self, switch: PowerSwitch, start_ns: int, reported_ns: int | None) -> None:
+        """Handle a power cut that the node has survived. ``reported_ns`` is when the devices confirmed it, if so."""
+        were_off = []
+        for device in switch.devices:
+            with contextlib.suppress(FencelineError):  # the end of the run tries again, and reports a failure
+                were_off += [device] if switch.restore(device) else []
+        if reported_ns or len(were_off) == len(switch.devices):
+            self._log.record("bmc", self.name, "bmc.done", {"action": "off", "ok": True}, reported_ns or start_ns)
+        devices = one_line(" and ".join(map(str, switch.devices)))
+        outcome = (
+            "Another machine may have lost its power, and is switched on again" if were_off else "Check the device"
+        )
+        self._log.stop_switch.stop(f"{devices} did not switch {self.name} off. {outcome}")
+
+    def _reboot_and_hold(self, why: str) -> None:
+        # A node that came back by itself would restore quorum, and hide that the others cannot do without it.
+        if self.watch.is_held_off:
+            return
+        self.session.run(f"touch {HELD_FILE} && sync {HELD_FILE} {FOLDER}")
+        self._is_boot_held = self.watch.is_held_off = True
+        try:
+            self._trigger_sysrq("b", why)
+        except FencelineError:
+            self.watch.release()
+            self._continue_boot()
+            raise
+
+    def _continue_boot(self) -> None:
+        was_held, self._is_boot_held = self._is_boot_held, False
+        if was_held and not self.session.run(f"rm {HELD_FILE} && sync {FOLDER}", check=False).ok:
+            self.watch.give_up(f"it came back by itself, because SysRq keeps a node away for only {MAX_HOLD_S} s")
 
     def reset(self, why: str = "reset") -> None:
         """Cut the power and switch it on again. Without a fence device, the kernel reboots at once instead."""

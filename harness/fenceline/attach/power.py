@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import os
+import shlex
 import shutil
 import subprocess
 from collections.abc import Callable, Sequence
@@ -17,6 +18,8 @@ from fenceline.core.terminal import one_line
 from fenceline.stacks.attached import FenceDevice
 
 _TIMEOUT_S = 120.0
+#: A node gives each undo script 20 s.
+_SCRIPT_TIMEOUT_S = 12
 _STATUS_OFF = 2
 _FROM_ENVIRONMENT = "env:"
 
@@ -24,7 +27,7 @@ _FROM_ENVIRONMENT = "env:"
 class PowerSwitch:
     """The fence ``devices`` that together switch ``node``. All methods raise ``MachineError`` if a device fails.
 
-    ``peers`` returns the other members that can run the agents now. If it is None, they run on the controller. Only the
+    ``peers`` returns the members that can run the agents now. If it is None, they run on the controller. Only the
     user's own parameters may be used there: those of a cluster can name programs.
     """
 
@@ -50,20 +53,59 @@ class PowerSwitch:
 
     def is_on(self) -> bool:
         """Return whether any device supplies power."""
-        return any([self._run(device, "status") != _STATUS_OFF for device in self.devices])
+        return len(self.devices_off()) < len(self.devices)
+
+    def devices_off(self) -> list[FenceDevice]:
+        """Return the devices that supply no power."""
+        return [device for device in self.devices if self._run(device, "status") == _STATUS_OFF]
+
+    def restore(self, device: FenceDevice) -> bool:
+        """Switch one of the devices on, and return whether it was off.
+
+        The node itself may run the agent, since a wrong device may have switched off its only peer.
+        """
+        if was_off := self._run(device, "status", may_use_node=True) == _STATUS_OFF:
+            self._run(device, "on", may_use_node=True)
+        return was_off
+
+    def restore_script(self, session: RelaySession) -> str:
+        """Return shell commands that switch the devices on in the background, for the member of ``session``.
+
+        Failures are ignored, because many servers cannot reach their own BMC.
+        """
+        return "".join(
+            f"timeout {_SCRIPT_TIMEOUT_S} {shlex.quote(device.agent)} >/dev/null 2>&1 <<'END' &\n"
+            f"{self._input(device, 'on', session)}END\n"
+            for device in self.devices
+        )
 
     def switch(self, on: bool) -> None:
         """Switch all devices on or off, and wait until they report that state."""
         for device in self.devices:
             self._run(device, "on" if on else "off")
 
-    def _run(self, device: FenceDevice, action: str) -> int:
+    def _input(self, device: FenceDevice, action: str, peer: RelaySession | None) -> str:
         parameters = {name: self._value(name, value) for name, value in device.parameters.items()} | {"action": action}
-        text = "".join(f"{name}={one_line(value)}\n" for name, value in parameters.items())
+        for name, path in device.secret_files.items():
+            if peer is None or not (result := peer.run(["cat", path], check=False)).ok:
+                raise MachineError(f"{path} cannot be read: run `cibsecret sync`")
+            parameters[name] = result.out.partition("\n")[0].rstrip()
+            self._audit.add_secret(parameters[name])
+        return "".join(f"{name}={one_line(value)}\n" for name, value in parameters.items())
+
+    def _runners(self, may_use_node: bool) -> Sequence[RelaySession | None]:
+        if self._peers is None:
+            return [None]
+        peers = [peer for peer in self._peers() if may_use_node or peer.node != self._node]
+        return sorted(peers, key=lambda peer: peer.node == self._node)
+
+    def _run(self, device: FenceDevice, action: str, may_use_node: bool = False) -> int:
         problem = "no other member is running to try it"
-        for peer in [None] if self._peers is None else self._peers():
+        for peer in self._runners(may_use_node):
             try:
-                status, output = self._run_agent(peer, device.agent, text)
+                status, output = self._run_agent(peer, device.agent, self._input(device, action, peer))
+            except AttachError:
+                raise
             except FencelineError as error:
                 status, output = -1, error.message
             if status == 0 or (action, status) == ("status", _STATUS_OFF):

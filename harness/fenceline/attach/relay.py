@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import hashlib
 import itertools
 import json
 import math
@@ -14,7 +15,7 @@ from typing import Any
 import paramiko
 
 from fenceline.attach.audit import AuditLog
-from fenceline.attach.settings import AttachError
+from fenceline.attach.settings import FILE, AttachError, WrongMachine
 from fenceline.attach.ssh import Connection
 from fenceline.core.clock import HOST_CLOCK, Clock, Flag
 from fenceline.core.errors import MachineError, Timeout
@@ -33,6 +34,12 @@ _START_SCRIPT = (
     f'sudo=; [ -z "$1" ] || [ "$(id -u)" = 0 ] || sudo="sudo -n"; '
     f'$sudo "$python" -S -c "import json, sys; exec(json.loads(sys.stdin.readline()))" "$SSH_CONNECTION" '
     f"|| $sudo true || echo {_NO_SUDO} >&2"
+)
+#: Prints what tells a member from its clone, which may have the same host key. This works while the cluster is down.
+_IDENTITY_COMMAND = (
+    "cat /sys/class/dmi/id/product_uuid || echo {address}; sha256sum /etc/corosync/authkey; "
+    "grep -Eho '^[[:space:]]*(cluster_name|ring[0-9]_addr|virtual_router_id)[:[:space:]]+[^[:space:]]+' "
+    "/etc/corosync/corosync.conf /etc/keepalived/keepalived.conf | tr -d '[:blank:]' | sort"
 )
 
 
@@ -56,7 +63,7 @@ class Relay:
     Attributes:
         boot: The id of the node's current boot.
         python: The path of its Python interpreter.
-        client_address: The address from which this connection reaches the node, at its ``ssh_port``.
+        client_address: The address from which this connection reaches the node's ``server_address`` and ``ssh_port``.
 
     Raises:
         AttachError: If the node cannot be reached, has no Python, or ``needs_root`` and sudo does not work.
@@ -84,7 +91,7 @@ class Relay:
         try:
             assert hello.reply is not None
             self.boot, self.python = str(hello.reply["boot"]), str(hello.reply["python"])
-            self.client_address, _, _, port = hello.reply["ssh"].split()
+            self.client_address, _, self.server_address, port = hello.reply["ssh"].split()
             self.ssh_port = int(port)
         except (AssertionError, AttributeError, KeyError, ValueError):
             errors = self._channel.recv_stderr(4096) if self._channel.recv_stderr_ready() else b""
@@ -146,6 +153,9 @@ class RelaySession:
     """Runs commands on the machine ``node``, like ``fenceline.guest.ssh.Session``, and logs each in ``audit``.
 
     It does not connect by itself: call ``connect``. See ``Relay`` for the other arguments.
+
+    Attributes:
+        identity: See ``AttachedNode``. Every login must prove it. If it is None, the first login sets it.
     """
 
     def __init__(
@@ -156,8 +166,9 @@ class RelaySession:
         audit: AuditLog,
         clock: Clock = HOST_CLOCK,
         needs_root: bool = True,
+        identity: str | None = None,
     ) -> None:
-        self.node, self.destination = node, destination
+        self.node, self.destination, self.identity = node, destination, identity
         self._host_key, self._audit, self._clock, self._needs_root = host_key, audit, clock, needs_root
         self._relay: Relay | None = None
 
@@ -173,10 +184,30 @@ class RelaySession:
         return self._relay
 
     def open_relay(self, timeout_s: float = CONNECT_TIMEOUT_S) -> Relay:
-        """Return a new connection, without using it yet. Raise the errors of ``Relay``."""
+        """Return a new connection, without using it yet. Raise ``WrongMachine``, or the errors of ``Relay``."""
         relay = Relay(self.destination, self._host_key, timeout_s, self._needs_root)
         self._audit.record(self.node, f"(logged in as {self.destination}, and started the relay)")
+        try:
+            self._require_identity(relay)
+        except BaseException:
+            relay.close()
+            raise
         return relay
+
+    def _require_identity(self, relay: Relay) -> None:
+        command = _IDENTITY_COMMAND.format(address=shlex.quote(relay.server_address))
+        self._audit.record(self.node, command)
+        request = relay.send("run", command=command, text="", timeout_s=_START_TIMEOUT_S)
+        request.has_ended.wait(_START_TIMEOUT_S)
+        if request.reply is None or request.reply.get("status") != 0:
+            raise AttachError(f"{self.destination} runs no command: check that `ssh {self.destination}` works")
+        identity = f"sha256:{hashlib.sha256(json.dumps(request.reply.get('out')).encode()).hexdigest()}"
+        if self.identity not in (None, identity):
+            raise WrongMachine(
+                f"{self.destination} has another identity than {self.node} in {FILE}, so it may be a clone in another "
+                "cluster. If its hardware or its cluster's name, addresses or key changed, run `fenceline attach` again"
+            )
+        self.identity = identity
 
     def connect(self, relay: Relay | None = None) -> None:
         """Use ``relay`` from now on, or else a new connection. Raise the errors of ``Relay``."""

@@ -29,6 +29,10 @@ class AttachError(FencelineError):
     status = 2
 
 
+class WrongMachine(AttachError):
+    """A name leads to another machine than before. Trying again would only log in there again."""
+
+
 class Host(Strict):
     """A machine that is reached with SSH."""
 
@@ -58,6 +62,11 @@ class AttachedNode(Host):
     """A member of the cluster."""
 
     name: Word = Field(description="its name in the cluster's configuration")
+    identity: Annotated[str, Field(pattern=r"^sha256:[0-9a-f]{64}$")] | None = Field(
+        None,
+        description="a hash of its hardware UUID (or else its SSH address) and its cluster's name, addresses and key; "
+        "it tells a clone from the original, and is checked at every login",
+    )
     networks: dict[Name, Interface] = Field(description="its interface in each network of the topology")
     power: PowerAgent | None = Field(
         None, description="default: the cluster's own fence device for the node, run on another member"
@@ -122,7 +131,7 @@ def load_settings(project: Path) -> AttachSettings:
     path = project / FILE
     if not path.exists():
         raise AttachError(
-            f"there is no {FILE} in {project}: create a project with `fenceline attach USER@NODE --into DIR`, and run "
+            f"there is no {FILE} in {project}: create a project with `fenceline attach MEMBER... --into DIR`, and run "
             "this in its folder"
         )
     try:

@@ -7,12 +7,12 @@ the cluster's log. If the node's spool later shows that it ran on, the run is BR
 
 from __future__ import annotations
 
-import contextlib
 from collections import deque
 from collections.abc import Callable
 
 from fenceline.attach.agent import FOLDER, LEASE_FILE, LEASE_S
 from fenceline.attach.relay import Relay, RelaySession, Request
+from fenceline.attach.settings import WrongMachine
 from fenceline.attach.spool import SpoolReader
 from fenceline.attach.stop import LiveLog
 from fenceline.core.clock import SECOND, Flag, Task
@@ -52,6 +52,7 @@ class NodeWatch:
         has_agent: Set this once the agent is installed. Its loss then ends the run.
         expected_reason: Set this before stopping the node. It becomes ``why`` in the next ``power.off`` event.
         is_cut: Set this when the command that stops the node has succeeded, which confirms a silence.
+        is_held_off: While this is set, a node that has stopped counts as off, even if it boots. See ``release``.
         may_stall_until_s: Until this time, the node may fall silent long before it stops, as during a shutdown.
     """
 
@@ -74,7 +75,8 @@ class NodeWatch:
         self.is_cut, self.may_stall_until_s = False, 0.0
         self._round_trips_s = deque([0.0], maxlen=30)
         self._alive_ns = self._leased_ns = self._clock.now_ns()
-        self.claimed_ns = self._off_ns = 0
+        self.claimed_ns = self._off_ns = self._released_ns = 0
+        self.is_held_off = False
         self._stopping = Flag(self._clock)
         self._task: Task | None = None
 
@@ -88,6 +90,11 @@ class NodeWatch:
         self._stopping.set()
         if self._note_claim in self._log.listeners:
             self._log.listeners.remove(self._note_claim)
+
+    def release(self) -> None:
+        """Clear ``is_held_off``. The node's boot counts from now."""
+        if self.is_held_off:
+            self._released_ns, self.is_held_off = self._clock.now_ns(), False
 
     def is_answering(self, within_s: float = _MIN_SILENCE_S) -> bool:
         """Return whether the node would run a command now. An overdue answer may take ``within_s`` in all."""
@@ -171,8 +178,13 @@ class NodeWatch:
                 return
 
     def _reconnect(self) -> Relay | None:
-        with contextlib.suppress(FencelineError):
-            return self._session.open_relay(_RECONNECT_TIMEOUT_S)
+        try:
+            return None if self.is_held_off else self._session.open_relay(_RECONNECT_TIMEOUT_S)
+        except WrongMachine as error:
+            self.give_up(error.message)
+            self._stopping.set()
+        except FencelineError:
+            pass
         return None
 
     def _record_off(self, overdue_ns: int | None, confirmed_ns: int) -> None:
@@ -202,7 +214,9 @@ class NodeWatch:
             self._record_off(overdue_ns, boot_ns)
         if relay.boot == self._session.relay.boot:
             self.give_up("it was taken for off, but it kept running")
-        self._log.record("machine", self._session.node, "power.on", {}, max(boot_ns, self._off_ns + 1))
+        self._log.record(
+            "machine", self._session.node, "power.on", {}, max(boot_ns, self._off_ns + 1, self._released_ns)
+        )
         self._session.connect(relay)
         self._alive_ns = self._leased_ns = poll.sent_ns
         self._on_power(True)

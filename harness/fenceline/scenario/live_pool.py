@@ -19,6 +19,7 @@ from fenceline.core.errors import FencelineError, RunStopped
 from fenceline.core.paths import confined
 from fenceline.core.progress import Progress
 from fenceline.core.project import CONFIG_FOLDER, Project
+from fenceline.core.terminal import one_line
 from fenceline.judge.registry import INVARIANTS
 from fenceline.model.load import load_topology
 from fenceline.model.topology import Topology
@@ -33,7 +34,8 @@ from fenceline.scenario.step_requirements import topology_of
 class LivePool(ClusterPool):
     """Provides the cluster in the attach.yaml of ``project``. ``abort_probe`` is for ``Supervision``.
 
-    Call ``plan`` and then ``prepare`` before each scenario. Only the second changes anything on the nodes.
+    Call ``plan`` and then ``prepare`` before each scenario. Only the second changes anything on the nodes, or runs a
+    fence agent.
 
     Raises:
         AttachError, TopologyError: If the project's files are invalid.
@@ -54,6 +56,20 @@ class LivePool(ClusterPool):
     def stop_reason(self) -> str | None:
         return self.log.stop_switch.reason
 
+    @property
+    def cluster_name(self) -> str:
+        """The name in attach.yaml."""
+        return self._settings.cluster
+
+    def describe_targets(self) -> str:
+        """Return lines that name the machines, fence devices and applications that faults may hit."""
+        lines = []
+        for name, node in self._connected().nodes.items():
+            lines.append(f"{name}: {node.settings.ssh} at {node.session.relay.server_address}")
+            lines += [f"  fence device: {device}" for device in node.devices] or ["  power: SysRq b"]
+        lines += [f"{name}: process {each.process}" for name, each in self._settings.services.items() if each.process]
+        return "\n    ".join(map(one_line, (f"the targets in {self.cluster_name}:", *lines)))
+
     def plan(self, steps: Sequence[Any]) -> LivePlan:
         """Return the plan for a scenario's ``steps``. The first call connects to the cluster, and checks it.
 
@@ -69,9 +85,10 @@ class LivePool(ClusterPool):
             log = audit.AuditLog(confined(self._project.root, audit.FILE))
             log.add_secrets_in(self._project.root / CONFIG_FOLDER)
             self._attached = AttachedCluster(self._topology, self._settings, self.log, log, self.progress)
-            with self.progress.step(f"{self._settings.cluster}: connecting, and checking health and fence devices"):
+            with self.progress.step(f"{self._settings.cluster}: connecting, and checking identity and health"):
                 self._attached.connect()
-                self._attached.require_ready()
+                self._attached.require_ready(queries_devices=False)
+            self.progress.notice(self.describe_targets())
             for condition in self._attached.attached_stack.initial_conditions():
                 self.progress(f"taken as healthy: {condition}")
         return self._attached
@@ -86,6 +103,7 @@ class LivePool(ClusterPool):
         if reason := self.stop_reason or (self._abort_probe and abort_probe_problem(self._abort_probe)):
             raise AttachError(f"the run is stopped, because {reason}")
         if self._supervision is None:
+            cluster.require_ready()
             with self.progress.step(f"{self._settings.cluster}: starting the temporary agents"):
                 cluster.up()
             self._supervision = Supervision(cluster, self._abort_probe)

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import shlex
 from collections.abc import Mapping, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from typing import Literal, Protocol, runtime_checkable
 
 #: What a fault changes in the cluster's configuration: the constraints or the target role of a service, an attribute
@@ -28,11 +28,33 @@ class Site:
 
 @dataclass(frozen=True, slots=True)
 class FenceDevice:
-    """A fence ``agent``, such as fence_ipmilan, with the ``parameters`` that select one node."""
+    """A fence ``agent``, such as fence_ipmilan, with the ``parameters`` that select one node.
+
+    ``secret_files`` is {parameter: the file on each member that has its real value}.
+    """
 
     name: str
     agent: str
     parameters: Mapping[str, str]
+    secret_files: Mapping[str, str] = field(default_factory=dict)
+
+    @property
+    def address(self) -> str:
+        """The device's host name or address, or ""."""
+        return self.parameters.get("ip") or self.parameters.get("ipaddr", "")
+
+    @property
+    def selectors(self) -> dict[str, str]:
+        """The parameters that say which machine is switched."""
+        names = "ip", "ipaddr", "ipport", "target", "systems_uri", "systems-uri", "switch", "plug", "port"
+        return {name: self.parameters[name] for name in names if name in self.parameters}
+
+    def __str__(self) -> str:
+        """Name what it switches, and the programs that its agent would run. This has no passwords."""
+        programs = [name for name in self.parameters if name.endswith(("script", "path"))]
+        words = [self.agent, *(f"{name}={value}" for name, value in self.selectors.items())]
+        words += [f"{name}={self.parameters[name].partition(' ')[0]}" for name in programs]
+        return f"{self.name} ({' '.join(words)})"
 
 
 class AttachedStack(Protocol):
@@ -54,8 +76,8 @@ class AttachedStack(Protocol):
     def is_idle(self) -> bool:
         """Return whether the stack has no pending action, after a short wait."""
 
-    def power_devices(self, node: str) -> list[FenceDevice]:
-        """Return the cluster's devices that together switch ``node`` off and on. Empty if there are none."""
+    def power_levels(self, node: str) -> list[list[FenceDevice]]:
+        """Return each set of enabled devices with which the cluster switches ``node``, the preferred one first."""
 
     def start_script(self, daemon: str = "") -> str | None:
         """Return a shell script that starts ``daemon``, or the cluster software, if it is down. None if unknown."""

@@ -129,9 +129,8 @@ def add_attach(commands: Commands) -> None:
         lazy("attach", "attach"),
         "create an acceptance test project from a running cluster, without changing it",
         "Logs in with your SSH settings, reads and checks the configuration, and writes a project as `adopt` does.\n"
-        "Its attach.yaml names each machine with its host key. One member of a Pacemaker cluster is enough if the\n"
-        "others can be reached under their own names. For keepalived, give every director.\n"
-        "example: fenceline attach root@node1 --into staging",
+        "Its attach.yaml names each machine with its host key. Name every member: Fenceline logs in nowhere else.\n"
+        "example: fenceline attach root@node1 root@node2 --into staging",
     )
     attach.add_argument("members", nargs="+", metavar="[USER@]HOST", help="a user other than root needs sudo")
     _add_project_options(attach)

@@ -29,7 +29,7 @@ ADOPTION_JSON, PAGE = "adoption.json", "report.html"
 FEATURE, BRING_UP_FEATURE = "features/acceptance.feature", "features/0-bring-up.feature"
 #: The folders in a report: the scenarios' runs, the first start, and the copy with the recommended changes.
 RUNS, _BRING_UP, _CHANGED = "runs", "bring-up", "changed"
-#: In the report of a live run: the folder of its runs, and a file with the name of the rehearsal's report.
+#: In the report of a live run: the folder of its runs, and a file with the names of the rehearsals' reports.
 LIVE, REHEARSAL = "live", "rehearsal.txt"
 _ADOPTION_KEYS = frozenset(
     {"topology", "nodes", "budget", "is_budget_explicit", "budget_rows", "stubs", "address_only", "unprobed"}
@@ -209,7 +209,18 @@ def write_report(project: Path, folder: Path, expected: int | None = None) -> Ac
 def _rehearsal_rows(folder: Path, adoption: dict[str, Any]) -> list[Row]:
     if not (folder / REHEARSAL).is_file():
         return []
-    return read_rows(confined(folder.parent, confined(folder, REHEARSAL).read_text().strip()), adoption)
+    names = confined(folder, REHEARSAL).read_text().splitlines()
+    return rehearsal_results([confined(folder.parent, name) for name in names], adoption)
+
+
+def rehearsal_results(folders: Sequence[Path], adoption: dict[str, Any]) -> list[Row]:
+    """Return each scenario's latest result in the reports ``folders``, oldest first. Only a PASS clears a failure."""
+    rows: dict[str, Row] = {}
+    for row in (row for folder in folders for row in read_rows(folder, adoption)):
+        has_failed = row.scenario in rows and rows[row.scenario].may_have_failed
+        if not has_failed or row.verdict in (Verdict.PASS, Verdict.FAIL):
+            rows[row.scenario] = row
+    return list(rows.values())
 
 
 def write_pdf(page: Path) -> Path:

@@ -99,6 +99,7 @@ class _Mapper:
             "ssh": member.session.destination,
             "host_key": member.session.relay.host_key,
             "name": member.name,
+            "identity": member.session.identity,
             "networks": {network: interface for network, interface in interfaces.items() if interface},
         }
 

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import os
 import sys
 from collections.abc import Sequence
 from pathlib import Path
@@ -18,7 +17,8 @@ from fenceline.config.adopt.acceptance import (
     RUNS,
     create_report_folder,
     read_adoption,
-    read_rows,
+    rehearsal_results,
+    count_scenarios,
     run_pytest,
 )
 from fenceline.core.paths import replace_file
@@ -39,20 +39,20 @@ def print_live_plan(project: Path, options: Sequence[str], include_failed: bool)
 def run_live(project: Path, options: Sequence[str], include_failed: bool) -> Path:
     """Run the scenarios on the real cluster, and return the report's folder. ``options`` are for pytest.
 
-    Scenarios that failed in the latest rehearsal are left out, unless ``include_failed`` is true.
+    Scenarios that failed in a rehearsal, and passed in no later one, are left out, unless ``include_failed`` is true.
 
     Raises:
         AttachError: If the project is not attached to a cluster, or no scenario was run.
     """
-    failed, rehearsal = _excluded_scenarios(project, include_failed), _latest_rehearsal(project)
+    failed, rehearsals = _excluded_scenarios(project, include_failed), _rehearsals(project)
     folder = create_report_folder(project)
     run_pytest(project, [FEATURE], folder / LIVE, [*_options(failed), "--fenceline-live", *options])
     if not any((folder / LIVE).glob("*/events.jsonl")):
         raise AttachError("no scenario was run on the cluster: see the messages above")
     for title in failed:
         note_skipped(folder / LIVE, title, _FAILED_IN_REHEARSAL)
-    if rehearsal:
-        replace_file(folder / REHEARSAL, os.path.basename(rehearsal) + "\n")
+    if rehearsals:
+        replace_file(folder / REHEARSAL, "".join(f"{rehearsal.name}\n" for rehearsal in rehearsals))
     return folder
 
 
@@ -61,14 +61,14 @@ def _options(excluded: Sequence[str]) -> list[str]:
     return [f"--fenceline-driver={DRIVER}", *(f"--fenceline-exclude={title}" for title in excluded)]
 
 
-def _latest_rehearsal(project: Path) -> Path | None:
-    return max((runs.parent for runs in project.glob(f"reports/acceptance-*/{RUNS}")), default=None)
+def _rehearsals(project: Path) -> list[Path]:
+    return sorted(runs.parent for runs in project.glob(f"reports/acceptance-*/{RUNS}"))
 
 
 def _excluded_scenarios(project: Path, include_failed: bool) -> list[str]:
     load_settings(project)
-    if (rehearsal := _latest_rehearsal(project)) is None:
-        print("there has been no rehearsal: `fenceline accept --rehearse` finds many failures safely", file=sys.stderr)
-    if rehearsal is None or include_failed:
-        return []
-    return [row.scenario for row in read_rows(rehearsal, read_adoption(project)) if row.may_have_failed]
+    rows = rehearsal_results(_rehearsals(project), read_adoption(project))
+    if len(rows) < (count := count_scenarios(project)):
+        advice = "`fenceline accept --rehearse` finds many failures safely"
+        print(f"{len(rows)} of {count} scenarios were rehearsed: {advice}", file=sys.stderr)
+    return [row.scenario for row in rows if row.may_have_failed and not include_failed]

@@ -91,7 +91,7 @@ class AttachedKeepalived(SessionStack):
     def is_idle(self) -> bool:
         return True
 
-    def power_devices(self, node: str) -> list[FenceDevice]:
+    def power_levels(self, node: str) -> list[list[FenceDevice]]:
         return []
 
     def start_script(self, daemon: str = "") -> str | None:

@@ -18,6 +18,7 @@ from fenceline.model import booleans
 from fenceline.model.topology import Topology
 from fenceline.stacks.attached import Change, FenceDevice, Site, start_units_script
 from fenceline.stacks.pacemaker import crm_mon, marked_changes
+from fenceline.stacks.pacemaker.fence_devices import enabled_devices, power_levels
 from fenceline.stacks.pacemaker.marked_changes import MarkedOption
 from fenceline.stacks.pacemaker.settings import settings_of
 from fenceline.stacks.pacemaker.stack import PacemakerStack
@@ -25,10 +26,6 @@ from fenceline.stacks.state import ClusterState, ResourceState
 
 #: Seconds for a running transition to end. Until then, a stopped resource may be about to start.
 _SETTLE_TIMEOUT_S = 30
-#: Fence agents that cannot switch a machine off and on.
-_NO_POWER_AGENT = re.compile(r"fence_(sbd|watchdog|kdump|scsi|mpath|heuristics_ping|dummy|manual|ack_manual|legacy)")
-#: Agents whose device belongs to one machine, whatever plug they are asked for.
-_BMC_AGENT = re.compile(r"fence_(ipmi|ilo|idrac|drac|imm|redfish|amt|irmc|rsb)")
 
 
 class AttachedPacemaker(PacemakerStack):
@@ -100,7 +97,7 @@ class AttachedPacemaker(PacemakerStack):
         name = self._value("crm_config", "cluster-name") or self._site.cluster_name
         if name != self._site.cluster_name or members != sorted(self._names.values()):
             return [f"these machines are the cluster {name} of {', '.join(members)}: run `fenceline attach` again"]
-        has_device = self._configuration.find(".//primitive[@class='stonith']") is not None
+        has_device = bool(enabled_devices(self._configuration))
         has_watchdog = booleans.PACEMAKER.is_true(self._value("crm_config", "have-watchdog") or "")
         is_enabled = all(
             not booleans.PACEMAKER.is_false(self._value("crm_config", option) or "")
@@ -180,22 +177,8 @@ class AttachedPacemaker(PacemakerStack):
         pair = self._configuration.find(f"{path}/*/nvpair[@name='{name}']")
         return None if pair is None else pair.get("value")
 
-    def power_devices(self, node: str) -> list[FenceDevice]:
-        member = self._names[node]
-        primitives = [
-            primitive
-            for primitive in self._configuration.iterfind(".//primitive[@class='stonith']")
-            if re.fullmatch(r"fence_\w+", agent := primitive.get("type", "")) and not _NO_POWER_AGENT.match(agent)
-        ]
-        devices = {
-            device.name: device
-            for primitive in primitives
-            if (device := _device_for(member, primitive, is_only_device=len(primitives) == 1))
-        }
-        levels = self._configuration.findall(f"fencing-topology/fencing-level[@target='{member}']")
-        levels.sort(key=lambda level: level.get("index", ""))
-        choices = [re.split(r"[,\s]+", level.get("devices", "")) for level in levels] + [[name] for name in devices]
-        return next(([devices[name] for name in names] for names in choices if devices.keys() >= set(names)), [])
+    def power_levels(self, node: str) -> list[list[FenceDevice]]:
+        return power_levels(self._configuration, self._names[node])
 
     def start_script(self, daemon: str = "") -> str:
         return start_units_script(self.topology.stack.units(self.topology))
@@ -298,27 +281,3 @@ class AttachedPacemaker(PacemakerStack):
 
     def has_moves(self, service: str) -> bool:
         return self._mark("constraints", service) in self.command(["cibadmin", "--query", "--scope", "constraints"])
-
-
-def _device_for(member: str, primitive: ET.Element, is_only_device: bool) -> FenceDevice | None:
-    """Return the stonith resource ``primitive`` as Pacemaker would call it for ``member``.
-
-    Return None unless it is certain to switch that member. See Pacemaker Explained, "Fencing".
-    """
-    agent = primitive.get("type", "")
-    values = {pair.get("name", ""): pair.get("value", "") for pair in primitive.iterfind("instance_attributes/nvpair")}
-    plugs = dict(re.findall(r"([^\s;:=]+)[:=]([^\s;]+)", values.get("pcmk_host_map", "")))
-    hosts = re.findall(r"[^\s,;]+", values.get("pcmk_host_list", "")) or list(plugs)
-    if member not in hosts and (hosts or not is_only_device or _BMC_AGENT.match(agent)):
-        return None
-    if _BMC_AGENT.match(agent) and len(hosts) > 1:
-        return None
-    parameters = {
-        name: value
-        for name, value in values.items()
-        if re.fullmatch(r"[\w-]+", name) and not name.startswith("pcmk_") and name not in ("action", "delay")
-    }
-    plug_parameter = values.get("pcmk_host_argument", "plug")
-    if plug_parameter != "none" and not parameters.keys() & {"plug", "port"}:
-        parameters[plug_parameter] = plugs.get(member, member)
-    return FenceDevice(primitive.get("id", agent), agent, parameters)
