@@ -94,7 +94,7 @@ def test_power_is_cut_only_if_something_can_restore_it():
         cluster = SimpleNamespace(nodes=machines, is_running=lambda node: True)
         return live_refusal(make_fault("power-off-several", nodes=",".join(nodes)), cluster)
 
-    assert "no fence agent is known" in refusal(None, "rs-01")
+    assert refusal(None, "rs-01") is refusal(None, *MEMBERS) is None  # with SysRq
     assert refusal(SimpleNamespace(runs_on_controller=False), "rs-01") is None
     assert "no member would be left" in refusal(SimpleNamespace(runs_on_controller=False), *MEMBERS)
     assert refusal(SimpleNamespace(runs_on_controller=True), *MEMBERS) is None

@@ -40,8 +40,8 @@ LIVE_FAULTS = {
     "start-interrupted": _STOP,
     "near-quorum": _STOP,
     "component-stop": "stop or kill one unit of the cluster software with systemctl",
-    "power-off": "switch it off with its fence agent",
-    "power-off-several": "switch them off with their fence agents",
+    "power-off": "switch it off with its fence agent; without one, reboot it with SysRq b and hold its boot",
+    "power-off-several": "switch them off with their fence agents; without any, use SysRq b and hold their boots",
     "reset": "switch it off and on with its fence agent; without one, reboot it at once with SysRq b",
     "panic": "crash its kernel with SysRq c",
     "shutdown": "systemctl poweroff",
@@ -109,7 +109,7 @@ def stranding_reason(cluster: LiveCluster, nodes: set[str]) -> str | None:
 
 def _power_refusal(fault: Fault, cluster: LiveCluster) -> str | None:
     if lacking := [node for node in fault.targets if cluster.nodes[node].switch is None]:
-        if isinstance(fault, Reset):
+        if type(fault) in (PowerOff, PowerOffSeveral, Reset) and len(lacking) == len(fault.targets):  # with SysRq
             return None
         return f"no fence agent is known that switches {lacking[0]}: give it a `power` section in {FILE}"
     return stranding_reason(cluster, {*fault.targets, *itertools.filterfalse(cluster.is_running, cluster.nodes)})
@@ -160,7 +160,7 @@ def describe(fault: Fault, cluster: LiveCluster) -> str:
         return effect.describe(cluster.settings.firewall)
     text = f"{', '.join(fault.targets) or 'the cluster'}: {LIVE_FAULTS[fault.name]}"
     if leaves_off(fault):
-        switches = dict.fromkeys(str(cluster.nodes[node].switch) for node in fault.targets)
+        switches = dict.fromkeys(str(cluster.nodes[node].switch or "SysRq b") for node in fault.targets)
         return f"{text} (power: {', '.join(switches)})"
     if isinstance(fault, ServiceKill | ServiceStop):
         return f"{text} (process: {cluster.settings.services[fault.service].process})"

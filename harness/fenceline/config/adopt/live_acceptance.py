@@ -15,10 +15,10 @@ from fenceline.config.adopt.acceptance import (
     LIVE,
     REHEARSAL,
     RUNS,
+    count_scenarios,
     create_report_folder,
     read_adoption,
     rehearsal_results,
-    count_scenarios,
     run_pytest,
 )
 from fenceline.core.paths import replace_file
