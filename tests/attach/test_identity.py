@@ -127,8 +127,8 @@ def test_directors_must_hear_each_other():
 
 _ADVERTISE = """
 import socket, subprocess, sys, time
-subprocess.run("ip link add a type veth peer name b; ip addr add 10.0.0.1/24 dev a; ip link set a up; "
-               "ip link set b up; ip route add 224.0.0.0/4 dev a", shell=True, check=True)
+subprocess.run("ip link add v0 type veth peer name v1; ip addr add 10.0.0.1/24 dev v0; ip link set v0 up; "
+               "ip link set v1 up; ip route add 224.0.0.0/4 dev v0", shell=True, check=True)
 listeners = [subprocess.Popen([sys.executable, "-S", sys.argv[1], path], stdout=open(path + ".out", "w"))
              for path in sys.argv[2:]]
 while any(listener.poll() is None for listener in listeners):
@@ -151,7 +151,7 @@ def test_only_a_later_pass_clears_a_failed_rehearsal(project, monkeypatch):  # n
     (project / FILE).write_text(yaml.safe_dump(raw_settings()))
     for title in ("Dangerous", "Fixed"):
         run_folder(project / "reports/acceptance-1", title, green().mount(3, B).events)
-    run_folder(project / "reports/acceptance-2", "Fixed")
+    run_folder(project / "reports/acceptance-2", "Fixed", green().events)
     given = []
 
     def run_pytest(project, tests, runs, options):

@@ -86,7 +86,8 @@ def cluster(web, tmp_path, monkeypatch):
     }
     for name, node in cluster.nodes.items():
         node.session, node.agent = StubSession(name, tmp_path, stubs), MagicMock()
-        node.session.relay = SimpleNamespace(server_address="10.1.0.1")
+        node.session.relay = SimpleNamespace(server_address="10.1.0.1", boot="1")
+        node.agent.isolated_since_ns = None
     cluster.devices = {"rs-01": [bmc("10.0.0.1")], "rs-02": [bmc("10.0.0.2")]}
     cluster.attached_stack = MagicMock(read_configuration=list, power_levels=lambda node: [cluster.devices[node]])
     cluster.client, cluster.connect, cluster._health_problems = MagicMock(), MagicMock(), list
