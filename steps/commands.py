@@ -11,6 +11,7 @@ import re
 import textwrap
 from collections.abc import Callable
 
+from fenceline.cluster.log_markers import prove_logs
 from fenceline.core.errors import ClusterError, FencelineError, Timeout, Undecided
 from fenceline.guest.ssh import Result
 from fenceline.model.event import Event, is_event
@@ -123,9 +124,13 @@ def _matching_line(context: ScenarioContext, node: str | None, pattern: str) -> 
 
 
 def _require_all_lines(context: ScenarioContext, node: str | None) -> None:
-    """Raise ``Undecided`` if lines were dropped, because the absence of a line then proves nothing."""
+    """Raise ``Undecided`` if lines were dropped or a log is not read: the absence of a line then proves nothing."""
     if dropped := _matching_line(context, node, _DROPPED):
         raise Undecided(f"{dropped.node} logged too much, and not all lines were kept")
+    assert context.run.log.node_logs is not None
+    for name, reason in context.run.log.node_logs.unproven.items():
+        if node in (None, name):
+            raise Undecided(f"the log of {name} may be incomplete, because {reason}")
 
 
 def _forms(line: Event) -> list[str]:
@@ -136,7 +141,8 @@ def _forms(line: Event) -> list[str]:
 def _wait_for_lines(context: ScenarioContext, node: str | None) -> list[str]:
     """Wait until the lines written so far have arrived. Return the running nodes whose lines have not."""
     cluster, now_ns, silent = context.cluster, context.clock.now_ns(), []
-    for name in filter(cluster.is_running, [node] if node else cluster.topology.nodes):
+    running = list(filter(cluster.is_running, [node] if node else cluster.topology.nodes))
+    for name in running:
         silent.append(name)
         with contextlib.suppress(Timeout):
             # The node may be booting, and its first sign of life may have been on its way already.
@@ -145,6 +151,8 @@ def _wait_for_lines(context: ScenarioContext, node: str | None) -> list[str]:
             has_caught_up = is_event("tick", name, logs_behind=None)
             context.run.log.wait_for(has_caught_up, within, "the rest of the log", first.t_ns + 1)
             silent.pop()
+    assert context.run.log.node_logs is not None
+    prove_logs(cluster, context.run.log.node_logs, (name for name in running if name not in silent))
     return silent
 
 

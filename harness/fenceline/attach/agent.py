@@ -151,6 +151,7 @@ def agent_config(topology: Topology, node: str, drbd_names: list[str]) -> dict[s
     """Return the agent's settings, as ``programs/recorder.py`` describes them."""
     config = common_setup.agent_settings(topology, node)
     config["logs"]["saved_files"] = {}  # the scheduler's inputs contain the fence devices' passwords
+    config["logs"]["journal"] = True
     config["membership"]["instances"] = []  # only a generated keepalived.conf reports their states
     return config | {
         "drbd": dict.fromkeys(drbd_names),
@@ -161,9 +162,6 @@ def agent_config(topology: Topology, node: str, drbd_names: list[str]) -> dict[s
         "takeover_s": None if topology.fencing.method == "none" else topology.stack.member_timeout_s,
         "member_count": len(topology.cluster_nodes),
         "manager": topology.stack.first_process,
-        "responder_ports": sorted(
-            {vip.probe_port for service in topology.services.values() for vip in service.vips if vip.probe_port}
-        ),
     }
 
 

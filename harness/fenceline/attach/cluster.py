@@ -32,6 +32,7 @@ from fenceline.attach.watch import MAX_SILENCE_S
 from fenceline.cluster.agents import Agents
 from fenceline.cluster.cluster import Cluster
 from fenceline.cluster.health import health_problems, state_problems
+from fenceline.cluster.log_markers import prove_logs
 from fenceline.core.clock import HOST_CLOCK
 from fenceline.core.errors import ClusterError, FencelineError, Timeout
 from fenceline.core.progress import Progress
@@ -337,6 +338,13 @@ class AttachedCluster(Cluster):
             except Timeout:
                 node.watch.has_agent = False
                 node.watch.give_up("its agent reports nothing")
+
+    def baseline(self) -> None:
+        """See ``Cluster.baseline``. Also prove the logs, because a node may be off when a step asks about them."""
+        super().baseline()
+        if (logs := self.log.node_logs) is not None:
+            logs.unproven = dict.fromkeys(self.nodes, "no marker line could be written")
+            prove_logs(self, logs, self.nodes)
 
     def versions(self) -> dict[str, str]:
         node = next(iter(self.nodes.values()))

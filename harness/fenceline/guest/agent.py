@@ -24,7 +24,8 @@ The kernel or Corosync pushes changes of mounts, addresses, quorum and DRBD stat
 persistent reservation keys are polled every 100 ms. The patterns in "lines" and DRBD's out-of-sync count are polled
 every 250 ms. If the kernel signals changes of its listening sockets, ports are polled only after such a signal.
 
-The "logs" are streamed as they are written, so that the last lines of a node that is fenced survive.
+The "logs" are streamed as they are written, so that the last lines of a node that is fenced survive. With
+"journal", they include the journal. With "from_boot", that and the kernel log are read from their first line.
 """
 
 import binascii
@@ -40,6 +41,7 @@ import socket
 import struct
 import sys
 import termios
+import threading
 import time
 import tty
 from collections import deque
@@ -48,7 +50,10 @@ CONFIG = "/etc/fenceline/agent.json"
 LISTENERS_FILE = "/sys/kernel/tcp_listeners"  # exists only in virtual time (kernel patch 0017)
 TICK_S = 0.250
 PORT_POLL_S = 0.100
-KERNEL_LOG = "/dev/kmsg"
+SYSFS, DEVICES = "/sys", "/dev"
+#: (offset of the magic number, the magic number, offset of the UUID) in the superblocks of ext2/3/4, XFS and Btrfs.
+SUPERBLOCKS = ((0x438, b"\x53\xef", 0x468), (0, b"XFSB", 32), (0x10040, b"_BHRfS_M", 0x10020))
+KERNEL_LOG, JOURNAL = "/dev/kmsg", "journal"
 KERNEL_RECORDS_PER_READ = 4096
 DROP_NOTE = "[fenceline: {} lines dropped]"
 LOG_SIZES_FILE = "/run/fenceline-log-sizes"  # the output of `wc -c` for the log files, at the start of this boot
@@ -88,6 +93,51 @@ def parse_mountinfo(text, mountpoints):
         if mountpoint in mountpoints:
             mounts[mountpoint] = (unescape(rest[1]), rest[0])
     return mounts
+
+
+def parse_block_mounts(text, mountpoints):
+    """Return {(the kernel's name of a block device, its mountpoint)} for the ``text`` of /proc/self/mountinfo.
+
+    Further mounts of a device are left out, unless they put its whole file system on one of ``mountpoints``.
+    """
+    mounts, seen = set(), set()
+    for line in text.splitlines():
+        number, root, mountpoint = map(unescape, line.split()[2:5])
+        source = unescape(line.partition(" - ")[2].split()[1])
+        is_anonymous = number.startswith("0:")  # Btrfs, and file systems without a device
+        is_wanted = number not in seen or (root == "/" and mountpoint in mountpoints)
+        if is_wanted and (not is_anonymous or source.startswith("/dev/")):
+            link = source if is_anonymous else f"{SYSFS}/dev/block/{number}"
+            mounts.add((os.path.basename(os.path.realpath(link)), mountpoint))
+        seen.add(number)
+    return mounts
+
+
+def read_filesystem_id(device):
+    """Return the UUID of the file system on the block ``device``, or else the device's own id, or else its name."""
+    with contextlib.suppress(OSError), open(f"{DEVICES}/{device}", "rb", buffering=0) as file:
+        os.posix_fadvise(file.fileno(), 0, 0, os.POSIX_FADV_RANDOM)  # no readahead
+        for magic_offset, magic, uuid_offset in SUPERBLOCKS:
+            if os.pread(file.fileno(), len(magic), magic_offset) == magic:
+                return os.pread(file.fileno(), 16, uuid_offset).hex()
+    for attribute in ("dm/uuid", "device/wwid", "wwid"):
+        with contextlib.suppress(OSError, ValueError), open(f"{SYSFS}/class/block/{device}/{attribute}") as text:
+            return text.read().strip() or device
+    return device
+
+
+def journal_records(entry):
+    """Return the lines of an ``entry`` from ``journalctl --output=json``, in the form of the kernel log's records."""
+    if entry.get("_TRANSPORT") == "kernel":
+        return []
+    if "N_DROPPED" in entry:  # journald's rate limit
+        return [DROP_NOTE.format(entry["N_DROPPED"])]
+    message = entry.get("MESSAGE") or ""
+    if isinstance(message, list):  # it has control characters, or is not UTF-8
+        message = bytes(message).decode("utf-8", "replace")
+    program = re.sub(r"[^\w.@-]", "", str(entry.get("SYSLOG_IDENTIFIER") or entry.get("_COMM") or JOURNAL))
+    prefix = f"{entry.get('PRIORITY', 6)},0,{entry['__MONOTONIC_TIMESTAMP']},-;{program}[0]: "
+    return [prefix + line[:LOG_LINE_LENGTH] for line in message.splitlines()]
 
 
 def unescape(text):
@@ -282,7 +332,7 @@ class LogTail:
 
 
 class KernelTail:
-    """Follows the kernel log, to which journald forwards the journal. It starts at the boot, or else at the end."""
+    """Follows the kernel log, to which our guests forward the journal. It starts at the boot, or else at the end."""
 
     path = KERNEL_LOG
 
@@ -314,6 +364,46 @@ class KernelTail:
         return records
 
 
+class JournalTail:
+    """Follows the journal with journalctl. It starts at the boot, or else at the last entry."""
+
+    path = JOURNAL
+
+    def __init__(self, from_boot):
+        self.fd, self._output = os.pipe()
+        os.set_blocking(self.fd, False)
+        self._position = ["--boot", "--no-tail"] if from_boot else ["--lines=1"]
+        self.has_more, self.process, self._rest = False, None, b""
+
+    def read(self):
+        """Return the new records. Start journalctl if it is not running: early in a boot, it may find no journal."""
+        try:
+            chunk = os.read(self.fd, 65536)
+        except BlockingIOError:
+            chunk = b""
+            if self.process is None or self.process.poll() is not None:
+                self._start()
+        self.has_more = len(chunk) == 65536
+        *lines, self._rest = (self._rest + chunk).split(b"\n")
+        records = []
+        for line in lines:
+            try:
+                entry = json.loads(line.decode("utf-8", "replace"))
+                self._position = ["--no-tail", "--after-cursor=" + entry["__CURSOR"]]
+                records += journal_records(entry)
+            except (ValueError, KeyError, TypeError):
+                records.append(DROP_NOTE.format(1))
+        return records
+
+    def _start(self):
+        import subprocess  # slow to import, and our own guests do not need it
+
+        self._rest = b""
+        command = ["journalctl", "--follow", "--quiet", "--all", "--output=json", *self._position]
+        with contextlib.suppress(OSError):  # the host notices that its marker line does not arrive
+            self.process = subprocess.Popen(command, stdout=self._output, stderr=subprocess.DEVNULL)
+
+
 class LogStream:
     """Cuts the new lines of the node's logs, and the files that the cluster saves, into small reports.
 
@@ -332,9 +422,10 @@ class LogStream:
         self._unwatched.update(dict.fromkeys(self._saved_files, IN_CLOSE_WRITE))
         self._folders = {}  # by watch descriptor
         self.fds = [self._inotify]
-        if config.get("kernel"):
-            self._tails.append(KernelTail(from_boot=sizes is not None))
-            self.fds.append(self._tails[-1].fd)
+        for key, tail_class in (("kernel", KernelTail), ("journal", JournalTail)):
+            if config.get(key):
+                self._tails.append(tail_class(from_boot=config.get("from_boot", sizes is not None)))
+                self.fds.append(self._tails[-1].fd)
         self._read_at = 0.0
         # Bytes for each log, so that a flood in one does not silence the others. None stands for the saved files.
         self._budgets = dict.fromkeys([None, *self._tails], LOG_BURST_BYTES)
@@ -418,7 +509,7 @@ class LogStream:
         kind, data, read_times = self.pending.popleft()
         if read_times:
             now, wall = time.monotonic(), time.time()
-            clock_s = now if data["file"] == KERNEL_LOG else (wall + time.localtime(wall).tm_gmtoff) % 86400
+            clock_s = now if data["file"] in (KERNEL_LOG, JOURNAL) else (wall + time.localtime(wall).tm_gmtoff) % 86400
             data.update(clock_s=round(clock_s, 4), age_s=[round(now - read_at, 4) for read_at in read_times])
         return kind, data
 
@@ -437,12 +528,61 @@ def take_log_sizes():
 # The agent
 
 
+class FilesystemWatch:
+    """Reports each mounted file system except the root by its id, so that the host recognizes it at any path.
+
+    ``put`` takes a report's data. ``call_from_thread`` has the agent's main thread call a function with arguments.
+    """
+
+    def __init__(self, put, call_from_thread):
+        self._put, self._call_from_thread = put, call_from_thread
+        self.reported = set()  # (id, mountpoint)
+        self._mounts, self._pathless = set(), set()  # (device, mountpoint)
+        self._ids = {}  # by device; None while it is being read
+        self._folders = [f"{SYSFS}/fs/ext4", f"{SYSFS}/fs/xfs"]
+
+    def set_mounts(self, mounts):
+        """Take the result of ``parse_block_mounts``."""
+        self._mounts = mounts
+        self._report()
+
+    def check_pathless(self):
+        """Look for file systems that are mounted in another namespace, or still in use after a lazy unmount."""
+        in_use, visible = set(), {device for device, _ in self._mounts}
+        for folder in self._folders:
+            with contextlib.suppress(OSError):
+                in_use.update(os.listdir(folder))
+        self._pathless = {(device, "") for device in in_use - visible - {"features", "stats", "debug"}}
+        self._ids = {device: value for device, value in self._ids.items() if device in in_use or device in visible}
+        self._report()
+
+    def _report(self):
+        mounts = [(device, path) for device, path in self._mounts | self._pathless if (device, "/") not in self._mounts]
+        for device in sorted({device for device, _ in mounts} - set(self._ids)):
+            self._ids[device] = None
+            # A read blocks while the storage is unreachable.
+            threading.Thread(target=self._identify, args=(device,), daemon=True).start()
+        current = {(self._ids[device], path) for device, path in mounts if self._ids[device]}
+        for filesystem_id, path in sorted(current ^ self.reported):
+            data = {"filesystem": filesystem_id, "mountpoint": path, "present": (filesystem_id, path) in current}
+            self._put(data if path else dict(data, late_s=2 * TICK_S))
+        self.reported = current
+
+    def _identify(self, device):
+        self._call_from_thread(self._set_id, device, read_filesystem_id(device))
+
+    def _set_id(self, device, filesystem_id):
+        self._ids[device] = filesystem_id
+        self._report()
+
+
 class Agent:
     """Watches one node according to ``config``, and writes its reports to ``fd``."""
 
     def __init__(self, config, fd):
         self.out = Outbox(fd)
         self.mountpoints = config.get("mountpoints", [])
+        self.filesystems = FilesystemWatch(lambda data: self.out.put("filesystem", data), self._call_from_thread)
         self.addresses = set(config.get("addresses", []))
         self.ports = {int(port) for port in config.get("ports", [])}
         self.logs = LogStream(config.get("logs", {}))
@@ -497,7 +637,8 @@ class Agent:
         """Report the complete state, as at the start."""
         self.out.put("agent.start", {})
         self.mounts, self.devices, self.listening = {}, {}, None
-        current = self._read_mounts()
+        self.filesystems.reported = set()
+        current = parse_mountinfo(self._read_mountinfo(), self.mountpoints)
         for mountpoint in self.mountpoints:
             if mountpoint not in current:
                 self._put_mount(mountpoint, "", "", False)
@@ -561,6 +702,8 @@ class Agent:
                     self.check_logs()
                 self.check_lines()
                 self.check_drbd()
+                if self.mountpoints:
+                    self.filesystems.check_pathless()
                 next_tick = now + TICK_S
 
     def _dispatch(self, ready):
@@ -585,17 +728,18 @@ class Agent:
             elif self.logs.pending and not self.out.size:  # the port is idle, and no observation is waiting
                 self.out.put(*self.logs.take())
 
-    def _read_mounts(self):
+    def _read_mountinfo(self):
         os.lseek(self._mountinfo, 0, os.SEEK_SET)
         chunks = []
         while True:
             chunk = os.read(self._mountinfo, 65536)
             if not chunk:
-                return parse_mountinfo(b"".join(chunks).decode("utf-8", "replace"), self.mountpoints)
+                return b"".join(chunks).decode("utf-8", "replace")
             chunks.append(chunk)
 
     def check_mounts(self):
-        current = self._read_mounts()
+        text = self._read_mountinfo()
+        current = parse_mountinfo(text, self.mountpoints)
         for mountpoint, (source, fstype) in self.mounts.items():
             if current.get(mountpoint) != (source, fstype):
                 self._put_mount(mountpoint, source, fstype, False)
@@ -603,6 +747,8 @@ class Agent:
             if self.mounts.get(mountpoint) != (source, fstype):
                 self._put_mount(mountpoint, source, fstype, True)
         self.mounts = current
+        if self.mountpoints:
+            self.filesystems.set_mounts(parse_block_mounts(text, self.mountpoints))
 
     def _put_mount(self, mountpoint, source, fstype, mounted):
         self.out.put("mount", {"source": source, "mountpoint": mountpoint, "fstype": fstype, "mounted": mounted})

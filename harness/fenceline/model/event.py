@@ -45,6 +45,8 @@ write              storage   {lun, count}: write commands of node to a shared di
 scsi.key           storage   {lun, registered, writes, preempted}: whether node's key is registered for a disk, whether
                              node may write to it, and whether its key was just preempted, which fences it
 mount              guest     {source, mountpoint, fstype, mounted: bool}
+filesystem         guest     {filesystem, mountpoint, present: bool}: any mount of a block device, by UUID or device id.
+                             The mountpoint is "" in another mount namespace, and after a lazy unmount
 address            guest     {ip, device, present: bool}
 dad.failed         guest     {ip, device}: another host has the IPv6 address, so node cannot use it
 listen             guest     {port, present: bool}

@@ -10,7 +10,9 @@ from pathlib import Path
 
 #: The levels of a line, most severe first.
 LEVELS = ("error", "warning", "notice", "info")
-KERNEL_LOG = "/dev/kmsg"
+KERNEL_LOG, JOURNAL = "/dev/kmsg", "journal"
+#: The agent sends the lines of both as records of the kernel log.
+SYSTEM_LOGS = (KERNEL_LOG, JOURNAL)
 _LEVEL_BY_PREFIX = {"eme": 0, "ale": 0, "cri": 0, "err": 0, "war": 1, "not": 2}
 #: The index in ``LEVELS`` of each syslog severity (RFC 5424, 6.2.1).
 _LEVEL_BY_SEVERITY = (0, 0, 0, 0, 1, 2, 3, 3)
@@ -62,7 +64,7 @@ class LogFormat:
 
     def parse(self, file: str, line: str) -> ParsedLine:
         """Split ``line`` of ``file``. A line of an unknown form is kept whole, with the file's name as its source."""
-        if file == KERNEL_LOG and (record := _KERNEL_RECORD.fullmatch(line)):
+        if file in SYSTEM_LOGS and (record := _KERNEL_RECORD.fullmatch(line)):
             level = LEVELS[_LEVEL_BY_SEVERITY[int(record[1]) % 8]]
             return ParsedLine(record[3] or "kernel", level, record[4], int(record[2]) / 1e6)
         prefix = next(filter(None, (re.match(pattern, line) for pattern in self.prefixes)), None)

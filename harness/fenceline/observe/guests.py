@@ -32,6 +32,7 @@ _REQUIRED_KEYS = {
     "agent.start": (),
     "tick": (),
     "mount": ("source", "mountpoint", "fstype", "mounted"),
+    "filesystem": ("filesystem", "mountpoint", "present"),
     "address": ("ip", "device", "present"),
     "dad.failed": ("ip", "device"),
     "listen": ("port", "present"),
@@ -208,6 +209,8 @@ class GuestObserver:
             self._clear_state()
         elif kind == "mount":
             self._set(("mount", data["mountpoint"]), data)
+        elif kind == "filesystem":
+            self._set((kind, str(data["filesystem"]), str(data["mountpoint"])), data)
         elif kind == "address":
             # An address that the node lacked at first was reported with the device "". That entry goes when it appears.
             self._set(

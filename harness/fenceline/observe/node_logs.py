@@ -15,7 +15,7 @@ from typing import Any
 from fenceline.core.clock import SECOND
 from fenceline.core.paths import create_file, replace_file
 from fenceline.model.event import DECISION_SOURCE, Event
-from fenceline.model.log_format import KERNEL_LOG, LogFormat
+from fenceline.model.log_format import SYSTEM_LOGS, LogFormat
 from fenceline.model.node_logs import CLUSTER_FOLDER, FILE, OPEN_FILE
 from fenceline.observe.log import EventLog
 
@@ -58,6 +58,8 @@ class NodeLogs:
 
     Attributes:
         lines: The lines so far, in the form that ``fenceline.model.node_logs`` describes.
+        markers: {a marker line that was written to a log: whether it has arrived}. These are not among ``lines``.
+        unproven: {node: why its logs may be incomplete}, according to its latest marker lines.
 
     Raises:
         HostError: If the file cannot be created.
@@ -66,6 +68,8 @@ class NodeLogs:
     def __init__(self, folder: Path, log_format: LogFormat, events: EventLog) -> None:
         self.lines = EventLog(folder / OPEN_FILE, events.clock)
         self._folder, self._format, self._events = folder, log_format, events
+        self.markers: dict[str, bool] = {}
+        self.unproven: dict[str, str] = {}
         self._lock = threading.Lock()
         self._is_closed = False
         self._begun: dict[tuple[str, str], list[Event]] = defaultdict(list)  # by (node, kind without its stage)
@@ -84,14 +88,17 @@ class NodeLogs:
             ValueError, TypeError, OverflowError: If the report is malformed.
         """
         file, clock_s = str(report["file"]), float(report["clock_s"])
-        if file not in (KERNEL_LOG, *self._format.files):
+        if file not in (*SYSTEM_LOGS, *self._format.files):
             raise ValueError(f"lines of an unknown file: {file[:80]!r}")
         min_age_s, max_age_s = (min(max(float(age), 0.0), _DAY_S) for age in report["age_s"])
         for text in str(report["text"]).split("\n"):
             line = self._format.parse(file, text[:_MAX_LINE_LENGTH])
+            if line.message in self.markers:
+                self.markers[line.message] = True
+                continue
             line = replace(line, message=self._events.mask(line.message))
             age_s = 0.0 if line.clock_s is None else clock_s - line.clock_s
-            if file != KERNEL_LOG:
+            if file not in SYSTEM_LOGS:
                 age_s = (age_s + _DAY_S / 2) % _DAY_S - _DAY_S / 2  # across midnight
             t_ns = arrived_ns - round(min(max(age_s, min_age_s), max_age_s) * SECOND)
             # The error of the conversion differs between reports, and must not reorder the lines of a file.

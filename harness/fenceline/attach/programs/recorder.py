@@ -8,7 +8,6 @@ a JSON file with the settings of ``agent``, and with these keys:
     lease_s, boot_grace_s: How long the lease lasts, and how long the controller may take to connect after a boot.
     takeover_s: How long the node may be silent before the others fence it and take over. None without fencing.
     member_count, manager: The size of the cluster, and the name of the process that manages the node's resources.
-    responder_ports: TCP ports that accept connections, so that clients can probe an address without an application.
 
 With the further argument "wake", it only runs ``wake``.
 """
@@ -77,6 +76,7 @@ def record(config):
     from agent import Agent  # type: ignore[import-not-found]
 
     spool = Spool(spool_path(config))
+    config["logs"]["from_boot"] = len(os.listdir(config["folder"] + "/spool")) > 1
     agent = Agent(config, spool.fd)
     agent.out = spool
     in_background(spool.sync_regularly)
@@ -84,16 +84,6 @@ def record(config):
         with socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) as systemd:
             systemd.sendto(b"READY=1", os.environ["NOTIFY_SOCKET"].replace("@", "\0", 1))
     agent.run()
-
-
-def accept_connections(port):
-    server = socket.socket()
-    server.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
-    server.bind(("", port))
-    server.listen(128)
-    while True:
-        with contextlib.suppress(OSError):
-            server.accept()[0].close()
 
 
 def in_background(function, *arguments):
@@ -217,8 +207,6 @@ def main():
     signal.signal(signal.SIGTERM, lambda *_: is_terminated.set())
     # The dead man's switch has the main thread, so that it works even if the recording fails, as on a full disk.
     in_background(record, config)
-    for port in config["responder_ports"]:
-        in_background(accept_connections, port)
     wait_for_expiry(config)
     wake(config)
     if is_terminated.is_set() and is_shutting_down():

@@ -208,6 +208,20 @@ class Mount(NodeEvent):
     mounted: bool
 
 
+@event_type("filesystem")
+class FilesystemUse(NodeEvent):
+    """The file system with the id ``filesystem`` was mounted or unmounted. ``mountpoint`` is "" if it has no path."""
+
+    filesystem: str
+    mountpoint: str
+    present: bool
+
+    @property
+    def key(self) -> tuple[str, str]:
+        """The key of this mount's intervals."""
+        return "filesystem", f"{self.filesystem} {self.mountpoint}"
+
+
 @event_type("address")
 class Address(NodeEvent):
     """An address was added or removed."""

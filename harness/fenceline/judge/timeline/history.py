@@ -9,7 +9,7 @@ from functools import cached_property, wraps
 from typing import Any, Concatenate, ParamSpec, TypeVar, cast
 
 from fenceline.core.clock import SECOND
-from fenceline.judge.timeline.events import EVENT_TYPES, E, LinkChange, PowerOn, Ready, typed
+from fenceline.judge.timeline.events import EVENT_TYPES, E, FilesystemUse, LinkChange, PowerOn, Ready, typed
 from fenceline.judge.timeline.intervals import FOREVER, Edge, Interval, IntervalSet, Key, Span, by_start
 from fenceline.judge.timeline.node_states import OFF, ON, POWER, QUORUM, node_intervals
 from fenceline.judge.timeline.resources import all_resource_keys
@@ -163,7 +163,7 @@ class History:
     @cached_property
     def _intervals(self) -> dict[Key, tuple[Interval, ...]]:
         by_node: dict[str, list[Event]] = defaultdict(list)
-        kinds = ("mount", "address", "listen", "quorum", "drbd.role", "agent.start")
+        kinds = ("mount", "filesystem", "address", "listen", "quorum", "drbd.role", "agent.start")
         parsed = {
             index: event
             for kind in self._indexes
@@ -174,6 +174,7 @@ class History:
             if event.node is not None and (index in parsed or event.source == "guest"):
                 by_node[event.node].append(parsed.get(index, event))
         by_key: dict[Key, list[Interval]] = {key: [] for key in (POWER, QUORUM, *all_resource_keys(self.topology))}
+        by_key |= {use.key: [] for use in self.of(FilesystemUse)}
         for node, events in by_node.items():
             for interval in node_intervals(node, events, self.start_ns):
                 by_key.get(interval.key, []).append(interval)

@@ -6,7 +6,7 @@ from collections.abc import Sequence
 from dataclasses import replace
 
 from fenceline.core.clock import SECOND
-from fenceline.judge.timeline.events import Address, AgentStart, Drbd, Listen, Mount, Power, View
+from fenceline.judge.timeline.events import Address, AgentStart, Drbd, FilesystemUse, Listen, Mount, Power, View
 from fenceline.judge.timeline.intervals import Edge, Ended, Interval, Key
 from fenceline.model.event import Event
 
@@ -28,6 +28,8 @@ def node_intervals(node: str, events: Sequence[Event], start_ns: int) -> list[In
             tracker.change_power(event)
         elif isinstance(event, AgentStart):
             tracker.restart_agent(event)
+        elif isinstance(event, FilesystemUse):
+            tracker.report(event.key, event.present or None, event)
         elif (reported := reported_state(event)) is not None:
             tracker.report(*reported, event)
         if event.source == "guest":

@@ -47,14 +47,12 @@ def is_refused(history: History, write: DiskWrite) -> bool:
     return not any(interval.includes(Edge.of(write).span.widened(1, 1)) for interval in intervals)
 
 
-def held_with_access(history: History, key: Key) -> tuple[Interval, ...]:
-    """Return the intervals in which nodes held the resource ``key`` and could write to the disks under it."""
-    luns = _disks_under(history.topology, key)
+def held_with_access(history: History, key: Key, aliases: Iterable[Key] = ()) -> tuple[Interval, ...]:
+    """Return the intervals in which nodes held ``key`` or its ``aliases``, and could write to its disks."""
+    luns, intervals = _disks_under(history.topology, key), history.held_any([key, *aliases])
     if not luns or not history.has("scsi.key"):
-        return history.held(key)
-    return by_start(
-        piece for held in history.held(key) for piece in held.during(access_intervals(history, held.node, luns))
-    )
+        return by_start(intervals)
+    return by_start(piece for held in intervals for piece in held.during(access_intervals(history, held.node, luns)))
 
 
 def _disks_under(topology: Topology, key: Key) -> frozenset[str]:
