@@ -79,6 +79,7 @@ KNOWN_BAD = {
     ),
     "iscsi-slow-token": Case(ISCSI, _then_answers(_POWER_CUT), _slow_token("web")),
     "iscsi-second-mount": Case(ISCSI, _on_standby("mount /dev/fenceline/www /srv/www")),
+    "iscsi-mount-elsewhere": Case(ISCSI, _on_standby("mount /dev/fenceline/www /mnt")),
     "drbd-slow-token": Case(DRBD, _then_answers(_POWER_CUT), _slow_token("ledger")),
     "drbd-lying-bmc": Case(DRBD, _then_waits(_HANG, 20), hidden_faults=("fence-device-lies node=node1",)),
     "drbd-second-vip": Case(DRBD, _on_standby("ip addr add 192.168.75.244/24 dev eth1")),

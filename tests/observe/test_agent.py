@@ -6,6 +6,7 @@ import errno
 import json
 import os
 import pty
+import queue
 import select
 import shlex
 import shutil
@@ -50,6 +51,44 @@ def test_mountinfo():
 def test_malformed_mountinfo(text):
     with pytest.raises(ValueError):
         agent.parse_mountinfo(text, ["/srv/www"])
+
+
+def test_a_file_system_is_reported_by_its_uuid_at_any_path_or_none(tmp_path, monkeypatch):
+    for name in ("SYSFS", "DEVICES"):
+        monkeypatch.setattr(agent, name, str(tmp_path))
+    for folder in ("dev/block", "fs/ext4/sdb"):
+        (tmp_path / folder).mkdir(parents=True)
+    (tmp_path / "dev/block/8:16").symlink_to("../../sdb")
+    uuid = "01234567-89ab-cdef-0123-456789abcdef"
+    subprocess.run(["mkfs.ext4", "-q", "-U", uuid, tmp_path / "sdb", "4M"], check=True)
+    root = "21 1 254:0 / / rw - ext4 /dev/root rw\n22 21 254:0 / /srv/www rw - ext4 /dev/root rw\n"
+    reports, calls = [], queue.Queue()
+    watch = agent.FilesystemWatch(reports.append, lambda *call: calls.put(call))
+    watch.set_mounts(agent.parse_block_mounts(root + "37 21 8:16 / /mnt rw - ext4 /dev/alias rw\n", ["/srv/www"]))
+    function, *arguments = calls.get(timeout=WAIT_TIMEOUT_S)
+    function(*arguments)
+    watch.set_mounts(agent.parse_block_mounts(root, ["/srv/www"]))
+    watch.check_pathless()
+    (tmp_path / "fs/ext4/sdb").rmdir()
+    watch.check_pathless()
+    assert {report["filesystem"] for report in reports} == {uuid.replace("-", "")}
+    changes = [(report["mountpoint"], report["present"]) for report in reports]
+    assert changes == [("/mnt", True), ("/mnt", False), ("", True), ("", False)]
+
+
+def test_the_journal_is_read_and_resumed(tmp_path, monkeypatch):
+    entry = {"__CURSOR": "c1", "__MONOTONIC_TIMESTAMP": "2000000", "PRIORITY": "3", "SYSLOG_IDENTIFIER": "shop"}
+    variants = [{"MESSAGE": list(b"one\ntwo")}, {"MESSAGE": "Oops", "_TRANSPORT": "kernel"}, {"N_DROPPED": "7"}]
+    text = "\n".join(json.dumps(entry | variant) for variant in variants)
+    (tmp_path / "journalctl").write_text(f"#!/bin/bash\necho {shlex.quote(text)}\n")
+    (tmp_path / "journalctl").chmod(0o755)
+    monkeypatch.setenv("PATH", str(tmp_path))
+    tail = agent.JournalTail(from_boot=False)
+    assert tail.read() == [] and tail.process.wait() == 0
+    lines = [Pacemaker.log_format.parse(tail.path, record) for record in tail.read()]
+    assert [line.message for line in lines] == ["one", "two", agent.DROP_NOTE.format(7)]
+    assert (lines[0].source, lines[0].level, lines[0].clock_s) == ("shop", "error", 2.0)
+    assert tail.read() == [] and tail.process.wait() == 0 and "--after-cursor=c1" in tail.process.args
 
 
 def address_message(kind, ip, index=2, family=socket.AF_INET):

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from types import SimpleNamespace
 
 import pytest
@@ -95,12 +96,26 @@ def test_a_malformed_pattern_is_found_before_the_run(context):
         check_arguments(context, {"pattern": "("})
 
 
+def echo_markers(context, node, lost="no log"):
+    """Make ``node`` report the marker lines that it is given, except that of the command which contains ``lost``."""
+
+    def answer(script):
+        markers = (re.search(r"fenceline-marker[\w-]+", line)[0] for line in script.splitlines() if lost not in line)
+        report = {"file": "journal", "text": "\n".join(markers), "clock_s": 0, "age_s": (0, 0)}
+        context.run.log.node_logs.add_lines(node, report, context.clock.now_ns())
+        return ""
+
+    context.cluster.sessions[node].answer = answer
+
+
 @pytest.fixture
 def log_line(context, tmp_path, emit):
     """Return a function that adds a log line. All agents keep reporting."""
     log = context.run.log
     log.node_logs = NodeLogs(tmp_path, context.cluster.topology.stack.log_format, log)
     emit(None, "ready", 1, service="web")
+    for node in context.cluster.topology.nodes:
+        echo_markers(context, node)
     with context.clock.every(0.25, lambda: [emit(node, "tick") for node in context.cluster.topology.nodes]):
         yield lambda node, text, seconds_ago=0.0: log.node_logs.lines.record(
             "corosync", node, "log", {"line": text, "level": "error", "tag": "CRIT"}, context.clock.ago(seconds_ago)
@@ -139,6 +154,14 @@ def test_a_line_that_the_host_may_have_dropped_decides_nothing(context, log_line
     context.run.log.node_logs.add_lines("rs-01", report, context.clock.now_ns())
     with pytest.raises(Undecided, match="not all lines were kept"):
         step(context, "too many", A)
+
+
+@pytest.mark.parametrize("lost", ["systemd-cat", "kmsg", "pacemaker.log"])
+def test_a_log_that_loses_its_marker_proves_nothing(context, log_line, lost):
+    echo_markers(context, "rs-02", lost)
+    green(commands.log_does_not_contain, context, "fence", A)  # markers themselves match nothing
+    with pytest.raises(Undecided, match="rs-02 may be incomplete, because a marker"):
+        commands.log_does_not_contain(context, "error")
 
 
 def test_the_log_of_a_silent_node_proves_nothing(context, tmp_path, emit):

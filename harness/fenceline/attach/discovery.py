@@ -30,7 +30,9 @@ _PACEMAKER_FILES = {
     ),
 }
 _HTTP_STATUS = (
-    "import http.client, sys; c = http.client.HTTPConnection(sys.argv[1], int(sys.argv[2]), timeout=2); "
+    "import http.client as h, ssl, sys; t = ssl.SSLContext(); "
+    "c = getattr(h, sys.argv[1].upper() + 'Connection')(sys.argv[2], int(sys.argv[3]), timeout=2, "
+    "**({'context': t} if sys.argv[1] == 'https' else {})); "
     "c.request('GET', '/'); print(c.getresponse().status)"
 )
 
@@ -115,9 +117,20 @@ class Member:
         """Return the addresses at whose ``port`` it has a TCP connection."""
         return re.findall(rf"\s\[?([0-9a-f.:]+)\]?:{port}\s*$", self.output("ss -tn state established"), re.M)
 
-    def serves_page(self, address: str, port: int) -> bool:
-        """Return whether ``address`` answers GET / with the status 200 at ``port``."""
-        return self.output(shlex.join(["python3", "-S", "-c", _HTTP_STATUS, address, str(port)])).strip() == "200"
+    def probe_scheme(self, address: str, port: int) -> str:
+        """Return "http" or "https" if ``address`` answers GET / with the status 200 at ``port``, and else "tcp"."""
+        for scheme in ("http", "https"):
+            if self.output(shlex.join(["python3", "-S", "-c", _HTTP_STATUS, scheme, address, str(port)])) == "200\n":
+                return scheme
+        return "tcp"
+
+    def is_started_by(self, listener: Listener, resource_id: str, unit: str) -> bool:
+        """Return whether the process of ``listener`` is in the systemd ``unit``, or stems from the resource's agent."""
+        process, unit = f"/proc/{listener.pid}", unit.removesuffix(".service")
+        if re.search(rf"/{re.escape(unit)}\.service(/|$)", self.output(f"cat {process}/cgroup"), re.M):
+            return True
+        variable = self.output(f"grep -z ^OCF_RESOURCE_INSTANCE= {process}/environ")
+        return bool(re.fullmatch(rf"OCF_RESOURCE_INSTANCE={re.escape(resource_id)}(:\d+)?\x00", variable))
 
     def unit_of(self, listener: Listener) -> str | None:
         """Return the systemd unit that is named after the process of ``listener`` and contains it, or None."""

@@ -4,9 +4,9 @@ from __future__ import annotations
 
 import json
 from typing import Any
-from urllib.parse import urlsplit
 
 from fenceline.attach.settings import FILE, AttachedService, AttachError, AttachSettings
+from fenceline.judge.timeline.resources import serves_clients
 from fenceline.model.fencing import SCSI
 from fenceline.model.load import parse_topology
 from fenceline.model.topology import Topology
@@ -45,6 +45,8 @@ def live_topology(copy: Topology, settings: AttachSettings) -> Topology:
         }
     for name, service in settings.services.items():
         raw["services"][name] |= {"guarantees": None, "client": None}
+        if service.has_probe or service.port or needs_probe(copy, name):
+            raw["services"][name]["is_probed"] = service.has_probe
         raw["services"][name]["group"] = _group(copy, raw["services"][name]["group"], name, service)
     if "cloned_ports" in raw["stack"]:
         raw["stack"]["expected_down"] = []  # the attached stack counts the instances that are stopped at the start
@@ -52,11 +54,19 @@ def live_topology(copy: Topology, settings: AttachSettings) -> Topology:
     return parse_topology(raw, FILE)
 
 
+def needs_probe(copy: Topology, name: str) -> bool:
+    """Return whether the cluster can be accepted only if the downtime of the service ``name`` was measured.
+
+    That is not so for mere storage, or for a clone without clients, such as a lock manager.
+    """
+    service = copy.services[name]
+    has_application = any(resource.kind != "filesystem" for resource in service.group)
+    return serves_clients(service) or (service.active == "one" and has_application)
+
+
 def _group(copy: Topology, group: list[dict[str, Any]], name: str, service: AttachedService) -> list[dict[str, Any]]:
     """Return ``group`` with the real VIPs, and with the real application in the place of those of the copy."""
     addresses = {str(vip): str(real) for vip, real in service.addresses.items()}
-    has_responder = service.probe and service.port is None and not copy.services[name].virtual_server
-    probe_port = urlsplit(service.probe).port if has_responder else None
     result: list[dict[str, Any]] = []
     position = len(group)
     for entry in group:
@@ -65,8 +75,8 @@ def _group(copy: Topology, group: list[dict[str, Any]], name: str, service: Atta
         elif entry["kind"] != "vip":
             result.append(entry)
         elif entry["address"] in addresses:
-            result.append(entry | {"address": addresses[entry["address"]], "probe_port": probe_port})
-    if service.port is not None:
+            result.append(entry | {"address": addresses[entry["address"]], "probe_port": None})
+    if service.port is not None or not result:  # a group cannot be empty
         application = {
             "kind": "resource",
             "agent": service.agent or _NO_AGENT.format(name),

@@ -2,8 +2,9 @@
 
 from __future__ import annotations
 
+import contextlib
 import socket
-from collections.abc import Mapping
+from collections.abc import Callable
 from typing import Any
 from urllib.parse import urlsplit
 
@@ -13,12 +14,15 @@ from fenceline.attach.settings import EACH_NODE, FILE, AttachError, AttachSettin
 from fenceline.core.clock import Flag, Task
 from fenceline.model.topology import Topology
 from fenceline.observe.client import ClientObserver
-from fenceline.observe.dialogue import HttpDialogue
+from fenceline.observe.command import CommandDialogue
+from fenceline.observe.dialogue import Dialogue, HttpDialogue, TlsDialogue
 from fenceline.observe.log import EventLog
 from fenceline.observe.loop import ObserverLoop
 from fenceline.observe.targets import Target, target_fields
 
 _POLL_INTERVAL_S, _POLL_TIMEOUT_S = 0.05, 10.0
+_URL_INTERVAL_S, _COMMAND_INTERVAL_S = 0.05, 0.5
+_DEFAULT_PORTS = {"http": 80, "https": 443}
 
 
 class ControllerNetwork:
@@ -30,9 +34,13 @@ class ControllerNetwork:
         """Return an unconnected TCP socket."""
         return socket.socket(family)
 
+    def entered(self) -> contextlib.AbstractContextManager[None]:
+        """Return a context that does nothing, because the caller is in this network already."""
+        return contextlib.nullcontext()
+
 
 class LiveClient(ClientObserver):
-    """Probes the URL of each service in ``settings`` from the controller.
+    """Probes each service in ``settings`` from the controller.
 
     A reply never names its node, as a real application's would not. It is attributed to the holder of the VIP.
     """
@@ -42,29 +50,53 @@ class LiveClient(ClientObserver):
         super().__init__(ControllerNetwork(), topology, log, loop)
         self._nodes = set()
         for name in self._targets:
-            url = urlsplit(str(settings.services[name].probe))
-            self._dialogues[name] = HttpDialogue if url.scheme == "http" else None
-            self._requests[name] = url.path + (url.query and f"?{url.query}")
-            self._usual_interval_s[name] = settings.services[name].probe_interval
+            service = settings.services[name]
+            self._requests[name] = service.probe_command or service.probe
+            if service.probe_command:
+                self._dialogues[name], default_s = CommandDialogue, _COMMAND_INTERVAL_S
+            else:
+                self._dialogues[name], default_s = _DIALOGUES[urlsplit(str(service.probe)).scheme], _URL_INTERVAL_S
+            self._usual_interval_s[name] = service.probe_interval or default_s
 
     def _targets_in(self, topology: Topology) -> dict[str, list[Target]]:
         targets = {}
-        for name, service in self._settings.services.items():
-            if service.probe is None:
-                continue
-            url, network = urlsplit(service.probe), topology.networks_with("service")[0]
-            addresses: Mapping[Any, Any] = {None: url.hostname}
-            if url.hostname == EACH_NODE:
-                addresses = {node: host.networks[network].address for node, host in self._settings.nodes.items()}
+        for name in (name for name, service in self._settings.services.items() if service.has_probe):
             try:
-                targets[name] = [Target(name, node, _resolved(host), url.port or 0) for node, host in addresses.items()]
+                targets[name] = self._targets_for(topology, name)
             except (OSError, ValueError) as error:
                 raise AttachError(f"{FILE}: services.{name}.probe: {error}") from None
         return targets
 
+    def _targets_for(self, topology: Topology, name: str) -> list[Target]:
+        service, vip = self._settings.services[name], topology.services[name].vip
+        host, port = str(vip.address) if vip else "", service.port or 0
+        if service.probe:
+            url = urlsplit(service.probe)
+            host, port = str(url.hostname), url.port or _DEFAULT_PORTS.get(url.scheme, 0)
+        elif topology.services[name].active == "all":
+            host = EACH_NODE
+        if host != EACH_NODE:
+            return [Target(name, None, host and str(socket.getaddrinfo(host, None)[0][4][0]), port)]
+        network, nodes = topology.networks_with("service")[0], self._settings.nodes
+        if lacking := [node for node in nodes if network not in nodes[node].networks]:
+            raise ValueError(f"the address of {lacking[0]} is unknown: add nodes.{lacking[0]}.networks.{network}")
+        return [Target(name, node, str(nodes[node].networks[network].address), port) for node in nodes]
 
-def _resolved(host: object) -> str:
-    return str(socket.getaddrinfo(str(host), None)[0][4][0])
+
+def _http_dialogue(_service: str, url: str | None) -> Dialogue:
+    parts = urlsplit(str(url))
+    return HttpDialogue(parts.netloc, parts.path + (parts.query and f"?{parts.query}"))
+
+
+def _https_dialogue(service: str, url: str | None) -> Dialogue:
+    return TlsDialogue(_http_dialogue(service, url), urlsplit(str(url)).hostname)
+
+
+_DIALOGUES: dict[str, Callable[[str, str | None], Dialogue] | None] = {
+    "http": _http_dialogue,
+    "https": _https_dialogue,
+    "tcp": None,
+}
 
 
 class RemoteClient(LiveClient):
@@ -87,10 +119,18 @@ class RemoteClient(LiveClient):
         self._stopping.set()
 
     def _describe(self, target: Target) -> dict[str, Any]:
-        dialogue = self._dialogues[target.service]
-        request = dialogue(target.service, self._requests[target.service]).opening.decode() if dialogue else ""
-        interval_s = self._usual_interval_s[target.service]
-        return {"address": target.address, "port": target.port, "request": request, "interval_s": interval_s}
+        service = self._settings.services[target.service]
+        url = urlsplit(service.probe or "")
+        is_http = url.scheme in _DEFAULT_PORTS
+        return {
+            "service": target.service,
+            "address": target.address,
+            "port": target.port,
+            "request": _http_dialogue(target.service, service.probe).opening.decode() if is_http else "",
+            "tls_name": url.hostname if url.scheme == "https" else None,
+            "command": service.probe_command,
+            "interval_s": self._usual_interval_s[target.service],
+        }
 
     def _fetch_results(self) -> None:
         clock: ClockOffset | None = None
@@ -114,6 +154,5 @@ class RemoteClient(LiveClient):
             "from": None,
             "status": None,
             "error": result["error"],
-            "connect_ns": result["connect_ns"],
-        }
+        } | ({"connect_ns": result["connect_ns"]} if "connect_ns" in result else {})
         self._log.record("client", None, self.kind, data | target_fields(target), t_ns, error_ns)

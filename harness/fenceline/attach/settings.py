@@ -5,7 +5,7 @@ from __future__ import annotations
 from pathlib import Path
 from typing import Annotated, Literal
 
-from pydantic import Field, IPvAnyAddress, ValidationError
+from pydantic import Field, IPvAnyAddress, ValidationError, model_validator
 
 from fenceline.core.errors import FencelineError
 from fenceline.model.documents import errors_text, read_mapping
@@ -20,6 +20,7 @@ HOST_NAME_PATTERN = r"[A-Za-z0-9_][A-Za-z0-9_.:-]*"
 DESTINATION_PATTERN = rf"^([A-Za-z0-9_][A-Za-z0-9_.@-]*@)?{HOST_NAME_PATTERN}$"
 Destination = Annotated[str, Field(pattern=DESTINATION_PATTERN)]
 Word = Annotated[str, Field(pattern=r"^[A-Za-z0-9_][A-Za-z0-9_.:@-]*$")]
+ProbeUrl = Annotated[str, Field(pattern=r"^(https?://[\w.:\[\]-]+|tcp://[\w.:\[\]-]+:\d{1,5})(/\S*)?$")]
 Selector = Annotated[str, Field(pattern=r"^((tcp|udp)/\d{1,5}(-\d{1,5})?|vrrp|[0-9a-f]*[.:][0-9a-f.:]+)$")]
 
 
@@ -77,18 +78,20 @@ class AttachedService(Strict):
     """What a service of the topology consists of on the real cluster."""
 
     addresses: dict[IPvAnyAddress, IPvAnyAddress] = Field(description="{VIP in the topology: the real VIP}")
-    probe: Annotated[str, Field(pattern=r"^(http|tcp)://[\w.:\[\]-]+:\d{1,5}(/\S*)?$")] | None = Field(
+    probe: ProbeUrl | None = Field(
         None,
-        description=f"http://ADDRESS:PORT/PATH, which must give status 200, or tcp://ADDRESS:PORT; ADDRESS may be "
-        f"{EACH_NODE}",
+        description="http://ADDRESS:PORT/PATH or https://..., which must give status 200, or tcp://ADDRESS:PORT; "
+        f"ADDRESS may be {EACH_NODE}; the certificate is not checked",
     )
-    probe_interval: Duration = Field(0.05, ge=0.008, le=0.5, description="time between two probes")
-    port: int | None = Field(
+    probe_command: SingleLine | None = Field(
         None,
-        ge=1,
-        le=65535,
-        description="the TCP port of its application; without one, Fenceline's agent accepts the probes",
+        description="instead of probe: a shell command that must exit with 0 within a second; it gets the VIP as "
+        "$ADDRESS and port as $PORT, and runs on probe_host or else in the controller's sandbox",
     )
+    probe_interval: Annotated[Duration, Field(ge=0.008, le=0.5)] | None = Field(
+        None, description="time between two probes; default: 50ms, and 500ms for a command"
+    )
+    port: int | None = Field(None, ge=1, le=65535, description="the TCP port of its application")
     process: Annotated[str, Field(pattern=r"^[\w.:+-]{1,15}$")] | None = Field(
         None, description="the name of the process that listens there"
     )
@@ -100,6 +103,19 @@ class AttachedService(Strict):
         "$ACTIVE_NODE names the new owner",
     )
     start: SingleLine | None = Field(None, description="keepalived: the command that starts the application again")
+
+    @model_validator(mode="after")
+    def _check_keys(self) -> AttachedService:
+        if self.probe and self.probe_command:
+            raise ValueError("it has both probe and probe_command: remove one")
+        if self.process and not self.port:
+            raise ValueError("a process is recognized by its port: add port")
+        return self
+
+    @property
+    def has_probe(self) -> bool:
+        """Whether clients can measure its downtime."""
+        return bool(self.probe or self.probe_command)
 
 
 class AttachSettings(Strict):

@@ -108,6 +108,7 @@ def _judge_subject(history: History, tally: Tally) -> None:
             continue
         if not serves_clients(service):
             lack = "an address" if service.port else "an application that listens, or a probe_port"
+            lack = "a probe in attach.yaml" if history.topology.attached else lack
             reason = f"no client can probe {ready.service}, because it lacks {lack}: nothing shows that it works"
             tally.add(Verdict.INVALID, ready.t_ns, reason, ready)
         elif active and (owners := _vip_owners(history, service, ready.t_ns)) and active not in owners:

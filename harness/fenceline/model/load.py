@@ -295,6 +295,8 @@ def load_with_overrides(
     topology = parse_topology(raw, origin, path, changes)
     if topology.attached:  # it would switch off the checks of the topology, and several invariants
         raise TopologyError(f"{origin}: attached: only Fenceline sets this field: remove it")
+    for key in (key for key, service in topology.services.items() if service.is_probed is not None):
+        raise TopologyError(f"{origin}: services.{key}.is_probed: only Fenceline sets this field: remove it")
     check_paths(host_paths(topology), folders, origin)
     return topology
 

@@ -250,6 +250,11 @@ class Service(Strict):
         default_factory=dict,
         description="Pacemaker: meta attributes of the group, such as priority, migration-threshold, failure-timeout",
     )
+    is_probed: bool | None = Field(
+        None,
+        exclude_if=lambda value: value is None,
+        description="whether attach.yaml has a probe of its application; only Fenceline sets this, in a run",
+    )
 
     @property
     def vip(self) -> Vip | None:

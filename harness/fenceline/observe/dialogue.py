@@ -6,7 +6,10 @@ received bytes into bytes to send, and finally into an ``Answer``. Dialogues do 
 
 from __future__ import annotations
 
+import contextlib
+import ssl
 from dataclasses import dataclass
+from functools import cache
 from typing import Any, Protocol
 
 import h11
@@ -106,3 +109,42 @@ class HttpDialogue:
             return b""
         status, node = answer
         return Answer(status == 200, node, status, None if status == 200 else f"status {status}")
+
+
+@cache
+def _tls_context() -> ssl.SSLContext:
+    # As with Kubernetes' HTTPS probes, any certificate will do: few name the VIP, and a probe sends no credentials.
+    context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
+    context.check_hostname, context.verify_mode = False, ssl.CERT_NONE
+    return context
+
+
+class TlsDialogue:
+    """Speaks the dialogue ``inner`` over TLS with the server ``host_name``."""
+
+    def __init__(self, inner: Dialogue, host_name: str | None) -> None:
+        self._inner, self._unsent = inner, inner.opening
+        self._incoming, self._outgoing = ssl.MemoryBIO(), ssl.MemoryBIO()
+        self._tls = _tls_context().wrap_bio(self._incoming, self._outgoing, server_hostname=host_name)
+        with contextlib.suppress(ssl.SSLWantReadError):
+            self._tls.do_handshake()
+        self.opening = self._outgoing.read()
+
+    def feed(self, chunk: bytes) -> Answer | bytes:
+        """See ``Dialogue``."""
+        if not chunk:
+            return self._inner.feed(b"")
+        self._incoming.write(chunk)
+        try:
+            self._tls.do_handshake()
+            while True:
+                if self._unsent:
+                    self._tls.write(self._unsent)
+                    self._unsent = b""
+                if isinstance(result := self._inner.feed(self._tls.read(65536)), Answer):
+                    return result
+                self._unsent = result
+        except ssl.SSLWantReadError:
+            return self._outgoing.read()
+        except ssl.SSLError as error:
+            raise ValueError(f"TLS: {error.reason}") from error

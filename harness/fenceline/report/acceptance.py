@@ -13,7 +13,8 @@ from pathlib import Path
 from typing import Any
 
 from fenceline.judge import judge, load_run
-from fenceline.judge.timeline.events import InitialState, ManualStep, typed
+from fenceline.judge.timeline.events import FaultBegin, InitialState, ManualStep, Ready, typed
+from fenceline.judge.timeline.history import History
 from fenceline.model.load import TopologyError
 from fenceline.model.run_folder import AlteredRunError, read_run_facts, reporting_bad_events
 from fenceline.model.verdict import Verdict, time_scale_text
@@ -45,6 +46,8 @@ class Row:
         unobservable: (invariant, reason) for those that an attached cluster does not show.
         manual_steps: What Fenceline did in an administrator's place.
         initial_conditions: The stopped resources, bans and the like with which the cluster counted as healthy.
+        unmeasured: The services of an attached cluster that lacked a probe.
+        has_power_loss: Whether the active node, or any node if none is active, lost its power.
     """
 
     scenario: str
@@ -63,6 +66,8 @@ class Row:
     unobservable: tuple[tuple[str, str], ...] = ()
     manual_steps: tuple[ManualStep, ...] = ()
     initial_conditions: tuple[str, ...] = ()
+    unmeasured: tuple[str, ...] = ()
+    has_power_loss: bool = False
 
     @property
     def may_have_failed(self) -> bool:
@@ -102,9 +107,22 @@ class LiveRun:
 
     @property
     def impossible(self) -> list[str]:
-        """The skipped scenarios that did not fail in rehearsal. They do not keep the cluster from being accepted."""
+        """The skipped scenarios that did not fail in rehearsal. Only ``gaps`` prevent the acceptance."""
         failed = {row.scenario for row in self.rehearsal if row.may_have_failed}
         return [scenario for scenario in self.skipped if scenario not in failed]
+
+    def gaps(self, rows: Sequence[Row]) -> list[str]:
+        """Return what keeps the cluster from being accepted even if all of its live ``rows`` passed."""
+        unmeasured = dict.fromkeys(name for row in rows for name in row.unmeasured)
+        gaps = [f"the downtime of {name} was not measured (set its probe in attach.yaml)" for name in unmeasured]
+        if not any(row.has_power_loss for row in rows):
+            gaps.append("the active node's loss of power was not tested")
+        return gaps
+
+
+def is_complete(rows: Sequence[Row], planned: int, live: LiveRun | None) -> bool:
+    """Return whether ``rows`` are all ``planned`` scenarios, and tested enough for an acceptance."""
+    return bool(rows) and len(rows) >= planned and not (live and live.gaps(rows))
 
 
 def read_row(folder: Path, diagnostics: dict[str, list[dict[str, Any]]]) -> Row | None:
@@ -147,7 +165,14 @@ def read_row(folder: Path, diagnostics: dict[str, list[dict[str, Any]]]) -> Row 
         unobservable=tuple((result.check, result.reason) for result in judgement.results if result.is_unobservable),
         manual_steps=tuple(note for note in notes if isinstance(note, ManualStep)),
         initial_conditions=tuple(text for note in notes if isinstance(note, InitialState) for text in note.conditions),
+        unmeasured=tuple(key for key, service in topology.services.items() if service.is_probed is False),
+        has_power_loss=_has_power_loss(History(events, topology)),
     )
+
+
+def _has_power_loss(history: History) -> bool:
+    active = next((ready.roles.get("the active node") for ready in history.of(Ready)), None)
+    return any(begin.fault == "power-off" and active in (None, *begin.targets) for begin in history.of(FaultBegin))
 
 
 def count_errors(adoption: dict[str, Any]) -> int:
@@ -169,7 +194,7 @@ def summary(adoption: dict[str, Any], rows: Sequence[Row], planned: int, live: L
         return [f"No scenario was run on {cluster}.", *_configuration_sentences(errors)]
     return [
         _downtime_sentence(cluster, rows),
-        _verdict_sentence(adoption, rows, planned),
+        _verdict_sentence(adoption, rows, planned, live),
         *_configuration_sentences(errors),
         *_administration_sentences(rows),
         *(_live_sentences(rows, live) if live else _coverage_sentences(adoption)),
@@ -186,7 +211,7 @@ def _downtime_sentence(cluster: str, rows: Sequence[Row]) -> str:
     return f"The longest downtime of {cluster} was {worst.downtime_s:.1f} s."
 
 
-def _verdict_sentence(adoption: dict[str, Any], rows: Sequence[Row], planned: int) -> str:
+def _verdict_sentence(adoption: dict[str, Any], rows: Sequence[Row], planned: int, live: LiveRun | None) -> str:
     failed = [row for row in rows if row.verdict is Verdict.FAIL]
     passed = sum(row.verdict is Verdict.PASS for row in rows)
     if failed:
@@ -195,6 +220,8 @@ def _verdict_sentence(adoption: dict[str, Any], rows: Sequence[Row], planned: in
         gaps = {"were not decided": len(rows) - passed, "were not run": planned - len(rows)}
         listed = " and ".join(f"{count} {text}" for text, count in gaps.items() if count > 0)
         return f"It is not accepted yet: {passed} of {max(planned, len(rows))} scenarios passed, and {listed}."
+    if not is_complete(rows, planned, live):
+        return f"It is not accepted yet, although all {passed} scenarios that were run passed."
     if adoption["is_budget_explicit"]:
         return f"It passed all {passed} scenarios within the required {adoption['budget']:g} s."
     return (
@@ -224,10 +251,13 @@ def _administration_sentences(rows: Sequence[Row]) -> list[str]:
 def _live_sentences(rows: Sequence[Row], live: LiveRun) -> list[str]:
     counts = {
         "Scenarios that failed in rehearsal and were not run: {}.": len(live.skipped) - len(live.impossible),
-        "Scenarios that cannot be run on a real cluster: {}.": len(live.impossible),
         "Invariants that cannot be observed there, such as the durability of writes: {}.": len(rows[0].unobservable),
     }
-    return [text.format(count) for text, count in counts.items() if count]
+    lists = {"Missing for an acceptance: {}.": live.gaps(rows), "Not tested: {}.": live.impossible}
+    return [
+        *(text.format("; ".join(entries)) for text, entries in lists.items() if entries),
+        *(text.format(count) for text, count in counts.items() if count),
+    ]
 
 
 def _coverage_sentences(adoption: dict[str, Any]) -> list[str]:
@@ -258,7 +288,7 @@ def acceptance_page(
         live: Given if ``rows`` ran on the real cluster.
     """
     failed = any(row.verdict is Verdict.FAIL for row in rows)
-    accepted = bool(rows) and len(rows) >= planned and all(row.verdict is Verdict.PASS for row in rows)
+    accepted = is_complete(rows, planned, live) and all(row.verdict is Verdict.PASS for row in rows)
     versions: dict[str, Any] = {}
     for row in rows:
         versions |= row.versions

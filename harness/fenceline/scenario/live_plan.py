@@ -10,6 +10,7 @@ from typing import Any
 
 from fenceline.attach.cluster import AttachedCluster
 from fenceline.attach.offered_faults import LIVE_FAULTS, describe, leaves_off, live_refusal, stranding_reason
+from fenceline.attach.settings import FILE
 from fenceline.core.errors import FencelineError
 from fenceline.core.paths import replace_file
 from fenceline.scenario.feature_checks import step_definitions
@@ -47,6 +48,8 @@ def plan_scenario(steps: Sequence[Any], cluster: AttachedCluster) -> LivePlan:
         FencelineError: If the cluster does not report its state.
     """
     topology, service = cluster.topology, service_of(steps)
+    if service in topology.services and not cluster.settings.services[service].has_probe:
+        return LivePlan(refusal=f"nothing would measure the downtime of {service}: set its probe in {FILE}")
     active = cluster.stack.state().owner(service) or topology.preferred_nodes(service)[0]
     context, plan, stopped = StaticContext(topology, service, active), LivePlan(), set[str]()
     for step, _, text, definition in matched_steps(steps, step_definitions()):

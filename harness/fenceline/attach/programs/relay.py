@@ -133,7 +133,10 @@ def uses_fanotify(pid):
 
 
 def start_probes(targets):
-    """Probe each of ``targets``, which have address, port, request (HTTP, or "" for TCP) and interval_s."""
+    """Probe each of ``targets``, which have service, address, port and interval_s.
+
+    A probe runs the target's command, or else connects, starts TLS if there is a tls_name, and sends any HTTP request.
+    """
 
     def probe_regularly(number, target):
         while not has_ended.wait(target["interval_s"]):
@@ -145,19 +148,42 @@ def start_probes(targets):
 
 
 def probe(number, target):
-    result = {"target": number, "sent_ns": now_ns(), "connect_ns": None, "error": None}
+    result = {"target": number, "sent_ns": now_ns()}
     try:
-        with socket.create_connection((target["address"], target["port"]), PROBE_TIMEOUT_S) as connection:
-            result["connect_ns"] = now_ns() - result["sent_ns"]
-            if target["request"]:
-                connection.sendall(target["request"].encode())
-                with connection.makefile("rb") as response:
-                    status = response.readline(200).split()[1:2]
-                if status != [b"200"]:
-                    result["error"] = "status " + b"".join(status).decode("latin-1")
+        result["error"] = command_error(target) if target["command"] else request_error(target, result)
     except OSError as error:
         result["error"] = str(error)
     probe_results.append(dict(result, ns=now_ns()))
+
+
+def command_error(target):
+    status = subprocess.call(
+        ["timeout", "--signal=KILL", str(PROBE_TIMEOUT_S), "sh", "-c", target["command"]],
+        env=dict(os.environ, ADDRESS=target["address"], PORT=str(target["port"]), SERVICE=target["service"]),
+        stdin=subprocess.DEVNULL,
+        stdout=subprocess.DEVNULL,
+        stderr=subprocess.DEVNULL,
+    )
+    return f"the command ended with {status}" if status else None
+
+
+def request_error(target, result):
+    """Return what is wrong with the response, or None. Add connect_ns to ``result``."""
+    result["connect_ns"] = None
+    with contextlib.ExitStack() as stack:
+        connection = stack.enter_context(socket.create_connection((target["address"], target["port"]), PROBE_TIMEOUT_S))
+        result["connect_ns"] = now_ns() - result["sent_ns"]
+        if target["tls_name"]:
+            import ssl  # slow to import, and only a probe host needs it
+
+            context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
+            context.check_hostname, context.verify_mode = False, ssl.CERT_NONE
+            connection = stack.enter_context(context.wrap_socket(connection, server_hostname=target["tls_name"]))
+        if not target["request"]:
+            return None
+        connection.sendall(target["request"].encode())
+        status = stack.enter_context(connection.makefile("rb")).readline(200).split()[1:2]
+    return None if status == [b"200"] else "status " + b"".join(status).decode("latin-1")
 
 
 OPERATIONS = {function.__name__: function for function in (run, poll, release, freeze, thaw, start_probes)}

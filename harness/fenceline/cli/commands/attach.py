@@ -23,7 +23,7 @@ def attach(args: argparse.Namespace) -> int:
     """
     from fenceline.attach import audit, settings
     from fenceline.attach.discovery import configuration_files, connected_members
-    from fenceline.attach.live_topology import live_topology
+    from fenceline.attach.live_topology import live_topology, needs_probe
     from fenceline.attach.relay import Relay
     from fenceline.config.adopt.attach_settings import attach_settings_text
     from fenceline.config.adopt.project_builder import make_project
@@ -55,7 +55,13 @@ def attach(args: argparse.Namespace) -> int:
     print_adoption(project, folder)
     written = settings.load_settings(folder)
     for name, service in written.services.items():
-        print(f"clients of {name} probe {service.probe or 'nothing'}: check that in {folder / settings.FILE}")
+        if service.probe:
+            print(f"clients of {name} probe {service.probe}: check that in {folder / settings.FILE}")
+        elif needs_probe(project.topology, name):
+            print(
+                f"the application of {name} was not identified, and the cluster is not accepted without its downtime: "
+                f"set probe or probe_command in {folder / settings.FILE}, and port and process to have it killed"
+            )
     try:
         live_topology(project.topology, written)
     except settings.AttachError as error:

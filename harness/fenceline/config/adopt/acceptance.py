@@ -20,7 +20,7 @@ from fenceline.core.errors import FencelineError
 from fenceline.core.interrupts import uninterrupted
 from fenceline.core.paths import confined, replace_file
 from fenceline.model.verdict import Verdict
-from fenceline.report.acceptance import LiveRun, Row, acceptance_page, count_errors, read_row, summary
+from fenceline.report.acceptance import LiveRun, Row, acceptance_page, count_errors, is_complete, read_row, summary
 from fenceline.report.start_problems import start_problems
 from fenceline.scenario.live_plan import read_skipped
 from fenceline.scenario.names import slug
@@ -197,7 +197,7 @@ def write_report(project: Path, folder: Path, expected: int | None = None) -> Ac
         rows, live = read_rows(folder, adoption), None
     retried = read_rows(folder / _CHANGED, adoption)
     page = replace_file(folder / PAGE, acceptance_page(adoption, rows, retried, count, folder, live), 0o600)
-    decided = bool(rows) and len(rows) >= count and all(row.verdict in (Verdict.PASS, Verdict.FAIL) for row in rows)
+    decided = is_complete(rows, count, live) and all(row.verdict in (Verdict.PASS, Verdict.FAIL) for row in rows)
     return Acceptance(
         page,
         " ".join(summary(adoption, rows, count, live)),

@@ -95,6 +95,8 @@ def vip_key(service: Service) -> Key:
 
 def serves_clients(service: Service) -> bool:
     """Return whether the client observer can probe ``service``: it has a port, and a VIP or runs on all nodes."""
+    if service.is_probed is not None:
+        return service.is_probed
     return (service.vip is not None or service.active == "all") and service.port is not None
 
 

@@ -1,0 +1,137 @@
+"""Only the application answers a probe, and a cluster is accepted only for what was measured."""
+
+from __future__ import annotations
+
+import http.server
+import os
+import ssl
+import subprocess
+import sys
+import threading
+from dataclasses import replace
+from pathlib import Path
+from types import SimpleNamespace
+
+import pytest
+
+from fenceline.attach.agent import agent_config
+from fenceline.attach.discovery import Listener, Member
+from fenceline.attach.live_topology import live_topology
+from fenceline.attach.probes import LiveClient, RemoteClient
+from fenceline.attach.programs import relay
+from fenceline.config.adopt import acceptance
+from fenceline.config.adopt.attach_settings import application_listener
+from fenceline.model.load import dump_topology, load_topology
+from fenceline.model.verdict import Verdict
+from fenceline.observe.log import EventLog
+from fenceline.observe.loop import ObserverLoop
+from fenceline.report.acceptance import LiveRun, read_row
+from fenceline.scenario.live_plan import note_skipped, plan_scenario
+from tests.accept.test_acceptance import project, run_folder  # noqa: F401  (a fixture)
+from tests.attach.sample import VIP, settings
+from tests.clocks import WAIT_TIMEOUT_S
+from tests.reports import sample
+
+MONITOR, SHOP = Listener("0.0.0.0", 80, "exporter", 1), Listener("*", 9000, "java", 2)
+NGINX, BY_AGENT = Listener("::", 80, "nginx", 4), Listener("*", 1521, "tnslsnr", 3)
+
+
+def attached(**service):
+    written = settings(services={"web": {"addresses": {VIP: VIP}} | service})
+    return live_topology(load_topology("web-iscsi"), written), written
+
+
+@pytest.mark.parametrize(
+    ("resources", "listeners", "expected"),
+    [
+        (["shop"], [MONITOR], None),
+        (["shop"], [replace(MONITOR, address=VIP, port=9100)], None),
+        (["shop"], [MONITOR, SHOP], SHOP),
+        (["shop"], [MONITOR, BY_AGENT], BY_AGENT),
+        (["shop"], [SHOP, replace(SHOP, port=9001)], None),
+        (["shop", "exporter"], [MONITOR], None),
+        ([], [SHOP, NGINX], NGINX),
+    ],
+)
+def test_the_application_is_never_guessed(resources, listeners, expected):
+    files = {
+        "/proc/1/cgroup": "0::/system.slice/exporter.service\n",
+        "/proc/2/cgroup": "0::/system.slice/shop.service\n",
+        "/proc/3/environ": "OCF_RESOURCE_INSTANCE=shop\0",
+    }
+    holder = Member(None)
+    holder.listeners, holder.output = listeners, lambda command: files.get(command.split()[-1], "")
+    applications = [SimpleNamespace(id=name, type=name) for name in resources]
+    assert application_listener(load_topology("web-iscsi").services["web"], applications, holder, VIP) == expected
+
+
+def test_the_agent_reads_the_journal_and_does_not_know_the_probed_port():
+    config = agent_config(attached(probe=f"tcp://{VIP}:7799")[0], "rs-01", [])
+    assert config["logs"]["journal"] and "7799" not in str(config)
+
+
+@pytest.mark.parametrize("service", [{}, {"port": 80}])
+def test_a_service_without_a_probe_is_neither_attacked_nor_accepted(tmp_path, service):
+    topology, written = attached(**service)
+    steps = [SimpleNamespace(name='the topology "web-iscsi" is up and "web" is answering')]
+    assert "set its probe" in plan_scenario(steps, SimpleNamespace(topology=topology, settings=written)).refusal
+    folder = run_folder(tmp_path, "Another service fails over")
+    (folder / "topology.yaml").write_text(dump_topology(topology))
+    assert "web was not measured" in LiveRun([], {}).gaps([read_row(folder, {})])[0]
+
+
+@pytest.mark.parametrize("fault", ["network-cut", "power-off"])
+def test_a_cluster_is_accepted_only_after_a_power_loss(project, monkeypatch, fault):  # noqa: F811
+    monkeypatch.setattr(acceptance, "count_errors", lambda adoption: 0)
+    events = [
+        replace(event, data=event.data | {"fault": fault}) if event.kind == "fault.begin" else event
+        for event in sample.heartbeat_cut()
+    ]
+    live = project / "reports" / "a" / acceptance.LIVE
+    assert read_row(run_folder(live, "Run", events), {}).verdict is Verdict.PASS
+    note_skipped(live, "Something breaks", "it is not offered")
+    report = acceptance.write_report(project, live.parent, expected=2)
+    assert report.accepted == (fault == "power-off") == ("not accepted" not in report.summary)
+    assert "Not tested: Something breaks." in report.summary
+
+
+def check_probes(folder: Path) -> None:
+    """Probe a TLS server as the controller and as a probe host. This needs a network namespace of its own."""
+    pem, context = folder / "server.pem", ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+    request = "openssl req -x509 -newkey ed25519 -nodes -subj /CN=shop"
+    subprocess.run([*request.split(), "-keyout", pem, "-out", pem], check=True)
+    context.load_cert_chain(pem)
+    server = http.server.ThreadingHTTPServer(("127.0.0.1", 443), http.server.SimpleHTTPRequestHandler)
+    server.socket = context.wrap_socket(server.socket, server_side=True)
+    threading.Thread(target=server.serve_forever, daemon=True).start()
+    member = Member(None)
+    member.output = lambda command: subprocess.run(command, shell=True, capture_output=True, text=True).stdout
+    assert member.probe_scheme("127.0.0.1", 443) == "https"
+    relay.PROBE_TIMEOUT_S = WAIT_TIMEOUT_S
+    for service, error, remote_error in [
+        ({"probe": "https://127.0.0.1/"}, None, None),
+        ({"probe": "https://127.0.0.1:443/none"}, "status 404", "status 404"),
+        ({"probe_command": f"[ $ADDRESS:$PORT = {VIP}:53 ]", "port": 53}, None, None),
+        ({"probe_command": "exit 3"}, "the command ended with 3: ", "the command ended with 3"),
+        ({"probe_command": f"[ -e {pem} ]"}, "the command ended with 1: ", None),  # the sandbox hides it
+    ]:
+        log = EventLog(folder / "events.jsonl")
+        loop = ObserverLoop(log)
+        LiveClient(*attached(**service), log, loop).start()
+        try:
+            log.wait_for(lambda event, error=error: event.data.get("error", "") == error, WAIT_TIMEOUT_S, str(service))
+            remote = RemoteClient(None, *attached(**service), log, loop)
+        finally:
+            loop.stop()
+        relay.probe(0, remote._describe(remote.targets_of("web")[0]))
+        assert relay.probe_results.pop()["error"] == remote_error
+
+
+@pytest.mark.skipif(os.geteuid() != 0, reason="needs root to make a namespace")
+def test_https_and_command_probes(tmp_path):
+    in_namespace = ["unshare", "--net", "sh", "-c", 'ip link set lo up; exec "$@"', "sh"]
+    subprocess.run([*in_namespace, sys.executable, "-m", __name__, tmp_path], cwd=Path(__file__).parents[2], check=True)
+
+
+if __name__ == "__main__":
+    check_probes(Path(sys.argv[1]))
