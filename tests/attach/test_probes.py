@@ -30,7 +30,7 @@ from fenceline.scenario.live_plan import note_skipped, plan_scenario
 from tests.accept.test_acceptance import project, run_folder  # noqa: F401  (a fixture)
 from tests.attach.sample import VIP, settings
 from tests.clocks import WAIT_TIMEOUT_S
-from tests.reports import sample
+from tests.judge.logs import green
 
 MONITOR, SHOP = Listener("0.0.0.0", 80, "exporter", 1), Listener("*", 9000, "java", 2)
 NGINX, BY_AGENT = Listener("::", 80, "nginx", 4), Listener("*", 1521, "tnslsnr", 3)
@@ -85,7 +85,7 @@ def test_a_cluster_is_accepted_only_after_a_power_loss(project, monkeypatch, fau
     monkeypatch.setattr(acceptance, "count_errors", lambda adoption: 0)
     events = [
         replace(event, data=event.data | {"fault": fault}) if event.kind == "fault.begin" else event
-        for event in sample.heartbeat_cut()
+        for event in green().events
     ]
     live = project / "reports" / "a" / acceptance.LIVE
     assert read_row(run_folder(live, "Run", events), {}).verdict is Verdict.PASS

@@ -103,7 +103,7 @@ def echo_markers(context, node, lost="no log"):
         markers = (re.search(r"fenceline-marker[\w-]+", line)[0] for line in script.splitlines() if lost not in line)
         report = {"file": "journal", "text": "\n".join(markers), "clock_s": 0, "age_s": (0, 0)}
         context.run.log.node_logs.add_lines(node, report, context.clock.now_ns())
-        return ""
+        return 0, ""
 
     context.cluster.sessions[node].answer = answer
 
