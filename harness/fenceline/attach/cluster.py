@@ -206,6 +206,9 @@ class AttachedCluster(Cluster):
     def baseline(self) -> None:
         """See ``Cluster.baseline``. This also records what is unusual about the healthy state."""
         super().baseline()
+        if (logs := self.log.node_logs) is not None:  # now, because a node may be off when a step asks about its logs
+            logs.unproven = dict.fromkeys(self.nodes, "no marker line could be written")
+            prove_logs(self, logs, self.nodes)
         if conditions := self.attached_stack.initial_conditions():
             self.log.record("stack", None, "initial", {"conditions": conditions})
         if self._rejoiner.commands:
@@ -338,13 +341,6 @@ class AttachedCluster(Cluster):
             except Timeout:
                 node.watch.has_agent = False
                 node.watch.give_up("its agent reports nothing")
-
-    def baseline(self) -> None:
-        """See ``Cluster.baseline``. Also prove the logs, because a node may be off when a step asks about them."""
-        super().baseline()
-        if (logs := self.log.node_logs) is not None:
-            logs.unproven = dict.fromkeys(self.nodes, "no marker line could be written")
-            prove_logs(self, logs, self.nodes)
 
     def versions(self) -> dict[str, str]:
         node = next(iter(self.nodes.values()))
