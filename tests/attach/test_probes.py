@@ -102,7 +102,7 @@ def check_probes(folder: Path) -> None:
     subprocess.run([*request.split(), "-keyout", pem, "-out", pem], check=True)
     context.load_cert_chain(pem)
     server = http.server.ThreadingHTTPServer(("127.0.0.1", 443), http.server.SimpleHTTPRequestHandler)
-    server.socket = context.wrap_socket(server.socket, server_side=True)
+    server.socket = context.wrap_socket(server.socket, server_side=True, do_handshake_on_connect=False)
     threading.Thread(target=server.serve_forever, daemon=True).start()
     member = Member(None)
     member.output = lambda command: subprocess.run(command, shell=True, capture_output=True, text=True).stdout
@@ -115,7 +115,7 @@ def check_probes(folder: Path) -> None:
         ({"probe_command": "exit 3"}, "the command ended with 3: ", "the command ended with 3"),
         ({"probe_command": f"[ -e {pem} ]"}, "the command ended with 1: ", None),  # the sandbox hides it
     ]:
-        log = EventLog(folder / "events.jsonl")
+        log = EventLog()
         loop = ObserverLoop(log)
         LiveClient(*attached(**service), log, loop).start()
         try:
