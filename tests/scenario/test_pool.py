@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from types import SimpleNamespace
+
 import pytest
 
 from fenceline.core.errors import ClusterError, MachineError
@@ -14,6 +16,7 @@ from fenceline.provision.cluster import ClusterOptions
 from fenceline.provision.snapshots import SavedState, Snapshot
 from fenceline.scenario import pool as pool_module
 from fenceline.scenario.pool import ClusterPool, reset_placement
+from fenceline.stacks.keepalived.stack import KeepalivedStack
 from tests.clocks import SimulatedClock
 from tests.fakes import FakeCluster
 
@@ -104,6 +107,20 @@ def test_a_healthy_cluster_is_reused(rig, tmp_path):
     assert kinds(first)[:2] == ["scenario.begin", "power.on"]  # the new segment starts with the current state
     assert first.calls == ["up", "baseline"] and (tmp_path / "consoles" / "rs-01.log").is_symlink()
     assert rig.has_printed("reused, because it is healthy")
+
+
+@pytest.mark.xfail(
+    strict=True, raises=AssertionError, reason="only a new cluster waits for keepalived's first health checks"
+)
+def test_a_director_that_has_just_restarted_is_not_reused(rig):
+    topology, age = load_topology("lvs-keepalived"), SimpleNamespace(out="9")
+    sessions = dict.fromkeys(topology.cluster_nodes, SimpleNamespace(run=lambda command, within: age))
+    first = rig.acquire(topology)
+    first.stack.redundancy_problems = KeepalivedStack(topology, sessions, lambda node: True).redundancy_problems
+    first.waits.healthy(1)
+    age.out = "0"
+    rig.pool.release(first)
+    assert rig.acquire(topology) is not first
 
 
 def test_what_happened_between_scenarios_is_in_no_scenarios_log(rig):
