@@ -490,3 +490,9 @@ def test_the_complete_agent(running_agent):
     soon(0.1, logged)
     soon(0.3, listened)
     assert running_agent.process.poll() is None
+
+
+@pytest.mark.xfail(strict=True, reason="lines are cut at 500 characters, so `no log contains` misses the rest")
+def test_the_end_of_a_long_line_can_be_searched():
+    records = agent.journal_records({"MESSAGE": "x" * 600 + " on fire", "__MONOTONIC_TIMESTAMP": "1"})
+    assert any("on fire" in record for record in records)
