@@ -97,6 +97,7 @@ def test_a_clone_with_the_same_host_key_is_refused_at_a_later_login(host_key, tm
     with contextlib.closing(relay.RelaySession("rs-01", "node", host_key, AuditLog(None), needs_root=False)) as session:
         session.connect()
         (tmp_path / "product_uuid").write_text("clone")
+        session.relay.boot = "earlier"
         with pytest.raises(WrongMachine, match="may be a clone"):
             session.connect()
 

@@ -195,6 +195,8 @@ class RelaySession:
         return relay
 
     def _require_identity(self, relay: Relay) -> None:
+        if self._relay is not None and relay.boot == self._relay.boot:
+            return  # the boot's id is random, and an active fault might keep the files from being read
         command = _IDENTITY_COMMAND.format(address=shlex.quote(relay.server_address))
         self._audit.record(self.node, command)
         request = relay.send("run", command=command, text="", timeout_s=_START_TIMEOUT_S)
