@@ -13,8 +13,9 @@ import sys
 from pathlib import Path
 
 from benchmarks.attach.cases import ISCSI
-from benchmarks.attach.site import Site, running_site
-from fenceline.attach.settings import load_settings
+from benchmarks.attach.site import running_site
+from fenceline.judge import judge_folder
+from fenceline.model.verdict import Verdict
 
 _ADDRESS = "192.168.98.245"
 _NODE_SETUP = """\
@@ -39,41 +40,47 @@ cibadmin --modify --allow-create --xml-text '<configuration><resources><group id
 crm_resource --wait
 """
 _PROBE = "bash -c 'exec 3<>/dev/udp/$ADDRESS/7; echo >&3; read -t 0.8 <&3'"
-_MOVE = 'When "echo" is moved to the standby\nThen "echo" relocates to the standby within 20 seconds'
-_LOG = """\
+#: On a busy host, the monitor of nginx would time out.
+_GROUP = [
+    {"kind": "filesystem", "lun": "www", "mountpoint": "/srv/www", "monitor": "120s"},
+    {"kind": "vip", "address": "192.168.98.244", "monitor": "120s"},
+    {"kind": "daemon", "name": "nginx", "monitor": "0s"},
+]
+_STEPS = """\
 Then no log contains "disk on fire"
 When the command "logger -t shop disk on fire" is run on the standby
 Then no log contains "disk on fire"
+Scenario: Slow start
+Given the topology "{topology}" is up and "echo" is answering
+When "echo" is moved to the standby
+Then "echo" relocates to the standby within 20 seconds
+Scenario: Second mount
+Given the topology "{topology}" is up and "web" is answering
+When the command "mount /dev/fenceline/www /mnt" is run on the standby
+And 3 seconds pass
 """
-_MOUNT = 'When the command "mount /dev/fenceline/www /mnt" is run on the standby\nAnd 3 seconds pass'
-
-
-def reports(site: Site, service: str, steps: str, expected: str) -> bool:
-    """Run ``steps`` for ``service``, and return whether the output contains ``expected``."""
-    with site.edited() as settings:  # a scenario is about the first service
-        settings["services"] = {service: None} | settings["services"]
-    result = subprocess.run(site.live_command(service, steps), cwd=site.project, capture_output=True, text=True)
-    output = result.stdout + result.stderr
-    print(output, "found:" if expected in output else "MISSED:", expected, flush=True)
-    return expected in output
+#: What the reason of each scenario's FAIL must mention.
+_REASONS = ("logged: shop: disk on fire", "echo", "at /mnt")
 
 
 def main() -> int:
     """Run the benchmark."""
-    with running_site(Path(sys.argv[1]).absolute(), ISCSI, {"stack": {"token": "5s"}}) as site:
+    overrides = {"stack": {"token": "5s"}, "services": {"web": {"group": _GROUP}}}
+    with running_site(Path(sys.argv[1]).absolute(), ISCSI, overrides) as site:
         for node in site.topology.cluster_nodes:
             site.on_node(node, _NODE_SETUP)
         site.on_node("rs-01", _CLUSTER_SETUP)
         site.attach()
-        web = next(name for name in load_settings(site.project).services if name != "echo")
-        results = [
-            reports(site, "echo", _MOVE, "set its probe"),
-            reports(site, web, _LOG, "logged: shop: disk on fire"),
-        ]
         with site.edited() as settings:
+            if guessed := {"probe", "port", "process"} & set(settings["services"]["echo"]):
+                sys.exit(f"attach has guessed: {', '.join(sorted(guessed))}")
             settings["services"]["echo"]["probe_command"] = _PROBE
-        results += [reports(site, "echo", _MOVE, "FAIL"), reports(site, web, _MOUNT, "on rs-02 at /mnt")]
-    return int(not all(results))
+        subprocess.run(site.live_command("Journal", _STEPS), cwd=site.project, check=False)
+    judgements = [judge_folder(log.parent) for log in sorted(site.project.glob("reports/runs/[0-9]*/events.jsonl"))]
+    pairs = zip(judgements, _REASONS, strict=False)
+    found = sum(judgement.verdict is Verdict.FAIL and text in judgement.reason for judgement, text in pairs)
+    print(f"{found} of {len(_REASONS)} defects were found")
+    return int(found < len(_REASONS))
 
 
 if __name__ == "__main__":
