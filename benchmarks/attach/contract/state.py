@@ -15,7 +15,7 @@ _SCRIPT = Path(__file__).with_name("node_state.sh")
 _TIMEOUT_S = 20
 #: What comes and goes by itself, by section: logins, resource agents, and temporary names.
 _NOISE = {
-    "processes": r"^[^T].* (sshd\S*|pacemaker.service (?!pacemaker).*|keepalived.service (?!keepalived).*|\(udev-worker\))$",
+    "processes": r"^[^T].* (sshd\S*|(pacemaker|keepalived).service (?!\2).*|\(udev-worker\))$",
     "files": r"/systemd-private-",
     "mounts": r"^/run/credentials/",
     "cib": r"name=last-lrm-refresh ",  # the time of the last cleanup
