@@ -323,7 +323,7 @@ class FakeWaits(Waits):
 class FakeCluster:
     """A cluster whose state is in plain attributes that tests can set."""
 
-    machine = ProvisionedCluster.machine
+    machine, hardware = ProvisionedCluster.machine, ProvisionedCluster.hardware
     is_running = ProvisionedCluster.is_running
     power_on = ProvisionedCluster.power_on
     state = ProvisionedCluster.state

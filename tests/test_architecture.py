@@ -59,6 +59,11 @@ def test_the_paths_on_the_page_exist():
     ] == []
 
 
+@pytest.mark.parametrize("module", ["fenceline.faults.cluster_handle", "fenceline.model.topology_view"])
+def test_the_protocols_for_plug_ins_are_fully_typed(module):
+    assert not re.search(r"\bAny\b", MODULES[module].read_text())
+
+
 def attributes_used(variable: str, source: str) -> set[str]:
     return {
         node.attr

@@ -81,9 +81,8 @@ def _net(tmp_path_factory):
             is_running=lambda node: True,
             session=session_of,
             faults=_Faults(),
-            machine=lambda node: SimpleNamespace(
-                power=lambda: Power.ON, link=lambda network: Cable(cluster, node, network)
-            ),
+            machine=lambda node: SimpleNamespace(power=lambda: Power.ON),
+            hardware=lambda node: SimpleNamespace(link=lambda network: Cable(cluster, node, network)),
         )
         try:
             yield SimpleNamespace(cluster=cluster, guests=guests)

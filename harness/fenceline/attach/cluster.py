@@ -6,7 +6,6 @@ import contextlib
 from functools import partial
 from pathlib import Path
 from types import SimpleNamespace
-from typing import Any, cast
 
 from fenceline.attach import DRIVER
 from fenceline.attach.agent import CHECK_ADVICE, NodeResetting, UndoFailed, agent_config
@@ -68,7 +67,6 @@ class AttachedCluster(Cluster):
         super().__init__(topology, log, Path("/dev/null"), progress)
         self.settings, self._audit, self.stop_switch = settings, audit, log.stop_switch
         self.driver = SimpleNamespace(name=DRIVER)
-        self.fabric = cast(Any, ControllerNetwork())
         self.faults = LiveFaultControl(self)
         self.journal = open_journal(self.identity, self._undo)
         self._undo.callback(abort_marker(self.journal.path).unlink, missing_ok=True)
@@ -88,8 +86,8 @@ class AttachedCluster(Cluster):
         for name, node in self.nodes.items():
             node.agent.guard = partial(self._guard.require_no_takeover, name)
             node.heartbeat_networks = topology.networks_with("heartbeat")
-        self.machines = cast(Any, self.nodes)
-        self._sessions = cast(Any, {name: node.session for name, node in self.nodes.items()})
+        self.machines = self.nodes
+        self._sessions = {name: node.session for name, node in self.nodes.items()}
         site = Site(
             settings.cluster,
             {name: node.name for name, node in settings.nodes.items()},
@@ -100,7 +98,7 @@ class AttachedCluster(Cluster):
             },
         )
         self.attached_stack: AttachedStack = topology.stack.attach(topology, self._sessions, self._is_reachable, site)
-        self.stack = cast(Any, self.attached_stack)
+        self.stack = self.attached_stack
         self.backend = Backend(
             NodePowerObserver(self.nodes),
             AgentUndo(self.nodes, self.attached_stack),
@@ -108,7 +106,7 @@ class AttachedCluster(Cluster):
             NodeFilter(self.nodes, settings, topology),
             NodeShaper(self.nodes, settings),
         )
-        self.append_client = AppendClient(self.fabric, topology, log, self._loop)  # no service takes writes
+        self.append_client = AppendClient(ControllerNetwork(), topology, log, self._loop)  # no service takes writes
         self.routed_client = LiveClient(topology, settings.model_copy(update={"services": {}}), log, self._loop)
         self.client = LiveClient(topology, settings, log, self._loop)
         self._starter, self._rejoiner = StackStarter(self.nodes, log), Rejoiner(self.nodes, topology, settings, log)

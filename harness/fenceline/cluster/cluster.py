@@ -8,7 +8,7 @@ from __future__ import annotations
 import contextlib
 import secrets
 from abc import ABC, abstractmethod
-from collections.abc import Callable
+from collections.abc import Callable, Mapping
 from pathlib import Path
 from typing import Any
 
@@ -26,10 +26,9 @@ from fenceline.faults.base import FaultControl
 from fenceline.faults.cluster_handle import Backend
 from fenceline.fencing.bmc import BmcRack
 from fenceline.fencing.pdu import PduRack
-from fenceline.guest.ssh import Session
 from fenceline.journal.journal import Journal
 from fenceline.machines.network.protocols import Networks
-from fenceline.machines.protocol import Machine, Power
+from fenceline.machines.protocol import Machine, Power, PowerSwitchable, Session
 from fenceline.model.topology import Topology
 from fenceline.observe.append_client import AppendClient
 from fenceline.observe.capture import Capture
@@ -70,9 +69,9 @@ class Cluster(ABC):
         self.progress = progress or Progress()
         self.identity = secrets.token_hex(4)
         self.consoles = consoles.absolute()  # libvirtd opens these files, and has another working directory
-        self.machines: dict[str, Machine] = {}
+        self.machines: Mapping[str, PowerSwitchable] = {}
         self._undo = contextlib.ExitStack()
-        self._sessions: dict[str, Session] = {}
+        self._sessions: Mapping[str, Session] = {}
         self._is_down = False
         #: The services that could not fail over when the cluster was first healthy. None until then.
         self.pinned_services: frozenset[str] | None = None
@@ -102,11 +101,15 @@ class Cluster(ABC):
         """Raise ``ClusterError``, unless a subclass can upgrade ``node``."""
         raise ClusterError(f"{node} cannot be upgraded, because Fenceline did not install it")
 
+    def hardware(self, node: str) -> Machine:
+        """Return the machine ``node`` with its cables and disks. Raise ``ClusterError`` unless a driver runs it."""
+        raise ClusterError(f"the cables, disks and CPU speed of {node} are out of reach, because no driver runs it")
+
     def is_running(self, node: str) -> bool:
         """Return whether ``node`` is powered on and not paused."""
         return self.machines[node].power() is Power.ON
 
-    def machine(self, node: str) -> Machine:
+    def machine(self, node: str) -> PowerSwitchable:
         """Return the machine ``node``.
 
         Raises:

@@ -10,12 +10,12 @@ from fenceline.cluster.cluster import Cluster
 from fenceline.core.errors import FencelineError, Timeout
 from fenceline.core.wait import poll_until
 from fenceline.model.log_format import JOURNAL, KERNEL_LOG
-from fenceline.observe.node_logs import NodeLogs
+from fenceline.observe.log import NodeLogSink
 
 _TIMEOUT_S = 15.0
 
 
-def prove_logs(cluster: Cluster, logs: NodeLogs, nodes: Iterable[str]) -> None:
+def prove_logs(cluster: Cluster, logs: NodeLogSink, nodes: Iterable[str]) -> None:
     """Send a marker line through each log of ``nodes``, and update ``logs.unproven``.
 
     All earlier lines of a log arrive before its marker. A node that accepts no command keeps its previous result.
@@ -36,7 +36,7 @@ def prove_logs(cluster: Cluster, logs: NodeLogs, nodes: Iterable[str]) -> None:
             logs.unproven[node] = f"a marker line did not come back from: {', '.join(sources)}"
 
 
-def _write_markers(cluster: Cluster, logs: NodeLogs, node: str) -> dict[str, str]:
+def _write_markers(cluster: Cluster, logs: NodeLogSink, node: str) -> dict[str, str]:
     """Return {log: its marker} for the logs that exist on ``node``. Raise the errors of its session."""
     files = cluster.topology.stack.log_format.files if node in cluster.topology.service_nodes else ()
     prefix = f"fenceline-marker-{node}-{cluster.clock.now_ns()}"

@@ -9,7 +9,7 @@ from typing import cast
 
 from fenceline.guest.seed import SeedDisk
 from fenceline.model.daemon import DAEMON_KINDS, DATABASE_USER, RECORDS_TABLE, DaemonKind
-from fenceline.model.topology import Service, Topology
+from fenceline.model.topology import Daemon, Service, Topology
 from fenceline.model.topology_view import TopologyView
 
 CONF = "/etc/mysql/my.cnf"  # read by the OCF agent, the init script and the systemd unit
@@ -48,19 +48,20 @@ class MariaDB(DaemonKind):
         return agent == "lsb:mariadb"  # the init script runs mysqld_safe, which restarts the server
 
     def problems(self, topology: TopologyView) -> list[str]:
+        topology = cast(Topology, topology)
         messages, service_names = [], []
         for path, name, index in self.resources(topology):
             service = topology.services[name]
-            resource = service.group[index]
+            resource = cast(Daemon, service.group[index])
             service_names.append(name)
             if service.filesystem is not None and index < service.group.index(service.filesystem):
                 messages.append(f"{path}: mariadb must start after the file system that holds its data")
             if resource.document_root is not None:
                 messages.append(f"{path}.document_root: mariadb keeps its data on the group's file system")
-            kind_and_disk = cast(Topology, topology).disk_of(service.filesystem) if service.filesystem else None
+            kind_and_disk = topology.disk_of(service.filesystem) if service.filesystem else None
             kind, disk = kind_and_disk or (None, None)
             if kind is not None and disk is not None and kind.is_block and disk.size < _MIN_DISK_BYTES:
-                filesystem_index = service.group.index(service.filesystem)
+                filesystem_index = service.group.index(service.required_filesystem)
                 messages.append(
                     f"services.{name}.group.{filesystem_index}.{kind.disk_field}: mariadb needs a file system of "
                     f"{_MIN_DISK_BYTES // 2**20}M at least, {disk.name!r} has {disk.size // 2**20}M"

@@ -332,7 +332,7 @@ class FaultControl:
     def _claims(self) -> ClaimTracker:
         return ClaimTracker(self._cluster.topology, self.active, self._cluster.log.events, self._cluster.clock)
 
-    def is_claimed_by_other(self, fault: Fault, claim: Claim) -> bool:
+    def is_claimed_by_other(self, fault: object, claim: Claim) -> bool:
         """Return whether another active fault also holds a claim of ``fault``, which is being healed."""
         healing = next((active for active in self.active if active.fault is fault), None)
         return healing is not None and bool(self._claims().other_holders(healing, claim))

@@ -7,19 +7,22 @@ from __future__ import annotations
 
 from collections.abc import Callable, Collection, Mapping, Sequence
 from dataclasses import dataclass
-from typing import TYPE_CHECKING, Any, Literal, Protocol, runtime_checkable
+from typing import TYPE_CHECKING, Literal, Protocol, runtime_checkable
 
 if TYPE_CHECKING:
     from fenceline.core.clock import Clock
-    from fenceline.faults.claims import Claim
-    from fenceline.guest.ssh import Session
+    from fenceline.faults.claims import Claim, InjectedFault
+    from fenceline.fencing.bmc import BmcRack
+    from fenceline.fencing.pdu import PduRack
     from fenceline.journal.journal import Journal
     from fenceline.machines.network.packets import Packets, Shaping
     from fenceline.machines.network.protocols import Networks
-    from fenceline.machines.protocol import Machine
+    from fenceline.machines.protocol import Machine, PowerSwitchable, Session
     from fenceline.model.topology import Topology
     from fenceline.observe.log import EventLog
+    from fenceline.observe.register_clients import RegisterClients
     from fenceline.stacks.attached import AttachedStack, Change
+    from fenceline.stacks.base import Stack
     from fenceline.stacks.state import ClusterState
 
 
@@ -27,11 +30,11 @@ class Faults(Protocol):
     """The active faults. Implemented by ``fenceline.faults.FaultControl``."""
 
     @property
-    def active(self) -> Sequence[Any]: ...
+    def active(self) -> Sequence[InjectedFault]: ...
     @property
-    def blocking_recovery(self) -> Sequence[Any]: ...
-    def active_by_name(self, name: str) -> Sequence[Any]: ...
-    def is_claimed_by_other(self, fault: Any, claim: Claim) -> bool: ...
+    def blocking_recovery(self) -> Sequence[InjectedFault]: ...
+    def active_by_name(self, name: str) -> Sequence[InjectedFault]: ...
+    def is_claimed_by_other(self, fault: object, claim: Claim) -> bool: ...
 
 
 class Agents(Protocol):
@@ -58,9 +61,9 @@ class Effect(Protocol):
     """Packet filter rules or a load. Creating one changes nothing. ``Fault`` explains the methods."""
 
     def inject(self, cluster: ClusterHandle) -> None: ...
-    def confirm(self, cluster: ClusterHandle, since_ns: int) -> dict[str, Any]: ...
+    def confirm(self, cluster: ClusterHandle, since_ns: int) -> dict[str, object]: ...
     def heal(self, cluster: ClusterHandle) -> None: ...
-    def confirm_healed(self, cluster: ClusterHandle) -> dict[str, Any]: ...
+    def confirm_healed(self, cluster: ClusterHandle) -> dict[str, object]: ...
 
 
 class Cables(Effect, Protocol):
@@ -69,7 +72,7 @@ class Cables(Effect, Protocol):
     def switch(self, cluster: ClusterHandle, is_down: bool) -> None:
         """Begin one phase of the flapping, whatever the state of the node."""
 
-    def confirm_flapping(self, cluster: ClusterHandle, since_ns: int, down: float, up: float) -> dict[str, Any]:
+    def confirm_flapping(self, cluster: ClusterHandle, since_ns: int, down: float, up: float) -> dict[str, object]:
         """Like ``confirm``, for phases of ``down`` and ``up`` seconds."""
 
 
@@ -131,7 +134,9 @@ class PowerObserver(Protocol):
     def expect_shutdown(self, node: str) -> None:
         """Note that ``node`` is about to switch itself off."""
 
-    def confirm_paused(self, cluster: ClusterHandle, node: str, since_ns: int, brief_s: float = 0.0) -> dict[str, Any]:
+    def confirm_paused(
+        self, cluster: ClusterHandle, node: str, since_ns: int, brief_s: float = 0.0
+    ) -> dict[str, object]:
         """Return evidence of a pause, or raise ``FaultError``. ``brief_s`` is its length, if it may be over already."""
 
 
@@ -185,19 +190,17 @@ class ClusterHandle(Protocol):
     backend: Backend
     fabric: Networks
     bmc_password: str
-    #: The operations differ by stack; see ``fenceline.stacks.capabilities``.
-    stack: Any
-    driver: Any
-    bmcs: Any
-    pdus: Any
-    register_clients: Any
+    stack: Stack
+    bmcs: BmcRack
+    pdus: PduRack
+    register_clients: RegisterClients
     failover_doubt: str
     pinned_services: frozenset[str] | None
 
     @property
     def clock(self) -> Clock: ...
     @property
-    def machines(self) -> Mapping[str, Machine]: ...
+    def machines(self) -> Mapping[str, PowerSwitchable]: ...
     @property
     def agents(self) -> Agents: ...
     @property
@@ -206,7 +209,8 @@ class ClusterHandle(Protocol):
     def faults(self) -> Faults: ...
     @property
     def boot_deadline(self) -> float: ...
-    def machine(self, node: str) -> Machine: ...
+    def machine(self, node: str) -> PowerSwitchable: ...
+    def hardware(self, node: str) -> Machine: ...
     def session(self, node: str) -> Session: ...
     def is_running(self, node: str) -> bool: ...
     def power_on(self, node: str) -> None: ...

@@ -119,37 +119,47 @@ class Link(Protocol):
     def is_up(self) -> bool: ...
 
 
-class Machine(Protocol):
-    """A node with its own kernel. Methods block until they are done, and raise ``MachineError`` on failure.
+class PowerSwitchable(Protocol):
+    """The power and the CPUs of a node, whether a driver runs it or it is attached.
 
-    ``power_off`` is a power cut: nothing is flushed and the guest gets no warning. Each change of power is reported to
-    the driver's listener. Its timestamp is a time after which the machine certainly did not execute, or for power.on, a
-    time before which it did not.
+    Methods block until they are done, and raise ``MachineError`` on failure.
     """
-
-    spec: MachineSpec
 
     @property
     def name(self) -> str: ...
+    def power(self) -> Power: ...
     def start(self) -> None: ...
-    def power_off(self, why: str = "power_off") -> int:
-        """Cut the power, and return the time (ns) by which execution had stopped.
-
-        ``why`` is recorded in the power.off event. If the machine is already off, return the time at which it stopped.
-        """
+    def power_off(self, why: str = "power_off") -> int | None:
+        """Cut the power: nothing is flushed, and the node gets no warning. ``why`` is for the power.off event."""
 
     def reset(self, why: str = "reset") -> None:
         """Cut the power and start again."""
-
-    def reinstall(self, image: GuestImage) -> None:
-        """Replace the system of a powered-off machine with ``image``. Its seed disk and other disks are kept."""
 
     def pause(self, watchdog: float = 0.0) -> None:
         """Stop the CPUs. Unless ``watchdog`` is 0, a hardware watchdog resets the machine after that many seconds."""
 
     def resume(self) -> None: ...
     def panic(self) -> None:
-        """Make the guest's kernel panic. The machine is then off."""
+        """Make the node's kernel panic. The machine is then off."""
+
+
+class Machine(PowerSwitchable, Protocol):
+    """A node with its own kernel, which a driver runs.
+
+    Each change of power is reported to the driver's listener. Its timestamp is a time after which the machine certainly
+    did not execute, or for power.on, a time before which it did not.
+    """
+
+    spec: MachineSpec
+
+    def power_off(self, why: str = "power_off") -> int:
+        """Cut the power, and return the time (ns) by which execution had stopped.
+
+        ``why`` is recorded in the power.off event. If the machine is already off, return the time at which it stopped.
+        """
+
+    def reinstall(self, image: GuestImage) -> None:
+        """Replace the system of a powered-off machine with ``image``. Its seed disk and other disks are kept."""
 
     def slow_down(self, slowness: float) -> None:
         """Make all CPU work take ``slowness`` times as long as at full speed, from now on. Virtual time only."""
@@ -163,7 +173,6 @@ class Machine(Protocol):
         The driver's listener gets a disk.torn event with the numbers of written and lost sectors.
         """
 
-    def power(self) -> Power: ...
     def link(self, network: str) -> Link: ...
     def processes(self) -> tuple[int, ...]:
         """Return the host pids that execute the machine, without their children. Empty while it is off."""

@@ -10,10 +10,10 @@ An application that needs no Python code is declared in YAML instead: see ``decl
 from __future__ import annotations
 
 from collections.abc import Iterator
-from typing import Any, ClassVar
+from typing import Any, ClassVar, cast
 
 from fenceline.core.registry import Registry
-from fenceline.model.topology_view import TopologyView
+from fenceline.model.topology_view import ApplicationView, TopologyView
 
 #: The user as which test clients log in to a database. It has no password, because the test networks are isolated.
 DATABASE_USER = "fenceline"
@@ -82,7 +82,7 @@ class DaemonKind:
         """Yield (field path, service name, index in the group) for each resource of this kind in ``topology``."""
         for name, service in topology.services.items():
             for index, resource in enumerate(service.group):
-                if resource.kind == "daemon" and resource.name == self.name:
+                if resource.kind == "daemon" and cast(ApplicationView, resource).name == self.name:
                     yield f"services.{name}.group.{index}", name, index
 
 

@@ -21,6 +21,7 @@ from fenceline.model.service import Filesystem, Service
 from fenceline.model.stack import STACKS, StackModel, default_stack
 from fenceline.model.storage import Disk, StorageKind, storage_kinds, storage_kinds_in, storage_model
 from fenceline.model.strict import Name, Strict
+from fenceline.model.topology_view import NetworkRole, NodeRole
 from fenceline.model.units import Bandwidth, Duration, Size
 from fenceline.model.virtual_machines import virtual_machine_packages
 
@@ -38,8 +39,6 @@ else:
     Storage = storage_model()
     #: The ``stack`` section: one of the installed kinds, selected by ``kind``.
     Stack = Annotated[Union[tuple(STACKS.values())], Field(discriminator="kind")]  # noqa: UP007
-NodeRole = Literal["cluster", "remote", "storage", "quorum-device", "real-server", "client"]
-NetworkRole = Literal["heartbeat", "service", "storage", "management"]
 
 
 class Node(Strict):

@@ -2,9 +2,12 @@
 
 from __future__ import annotations
 
-from typing import Any
+from typing import TYPE_CHECKING, cast
 
-from fenceline.model.topology_view import TopologyView
+from fenceline.model.topology_view import ServiceView, TopologyView
+
+if TYPE_CHECKING:
+    from fenceline.model.service import Daemon
 
 AGENT = "ocf:heartbeat:VirtualDomain"
 #: The packages that a node needs to run virtual machines.
@@ -13,7 +16,7 @@ PACKAGES = frozenset({"libvirt-clients", "libvirt-daemon", "libvirt-daemon-drive
 MIN_MEMORY_BYTES = 512 * 2**20
 
 
-def is_virtual_machine(service: Any) -> bool:
+def is_virtual_machine(service: ServiceView) -> bool:
     """Return whether ``service`` is a virtual machine, so that its address and application are not on the node.
 
     The stub that ``fenceline adopt`` runs in place of a user's virtual machine does not count.
@@ -38,7 +41,7 @@ def virtual_machine_problems(topology: TopologyView) -> list[str]:
                 f"{path}: a virtual machine needs exactly one vip, which is its address, and one daemon, which runs "
                 "in it"
             )
-        daemon = service.daemon
+        daemon = cast("Daemon", service.daemon)
         # The virtual machine has no operating system, so it can run only "ledger", Fenceline's own test application.
         if not daemon.daemon_kind.runs_bare or not daemon.document_root:
             problems.append(

@@ -25,6 +25,8 @@ class NodeLogSink(Protocol):
     """Receives the nodes' own logs during one run; see ``node_logs.NodeLogs``."""
 
     lines: EventLog
+    markers: dict[str, bool]
+    unproven: dict[str, str]
 
     def add_lines(self, node: str, report: dict[str, Any], arrived_ns: int) -> None: ...
     def add_file_part(self, node: str, report: dict[str, Any]) -> None: ...

@@ -34,7 +34,7 @@ from fenceline.machines.drivers import (
 )
 from fenceline.machines.image.store import using_image
 from fenceline.machines.network.protocols import HostNetworks
-from fenceline.machines.protocol import DriverContext, HasListCommand, SavesMachines
+from fenceline.machines.protocol import DriverContext, HasListCommand, Machine, SavesMachines
 from fenceline.machines.supported_host import require_supported_host
 from fenceline.model.addressing import hypervisor_address
 from fenceline.model.fencing import VIRSH
@@ -84,6 +84,8 @@ class ProvisionedCluster(Cluster):
     Raises:
         ClusterError: If the snapshot cannot be read.
     """
+
+    machines: dict[str, Machine]
 
     def __init__(
         self,
@@ -330,6 +332,11 @@ class ProvisionedCluster(Cluster):
 
     # -- use -----------------------------------------------------------------------------------------------
 
+    def hardware(self, node: str) -> Machine:
+        """See ``Cluster.hardware``."""
+        self.machine(node)  # raises for an unknown node
+        return self.machines[node]
+
     def versions(self) -> dict[str, str]:
         """Return the versions of the image, the kernel and the packages that affect failover."""
         return self.guests.versions(self.driver.name)
@@ -342,7 +349,7 @@ class ProvisionedCluster(Cluster):
             MachineError: If ``node`` is running.
         """
         newer = self.guests.upgrade_image(node)
-        self.machine(node).reinstall(newer)
+        self.hardware(node).reinstall(newer)
         older, self.guests.images[node] = self.guests.images[node], newer
         return changed_versions(older, newer, self.driver.name)
 

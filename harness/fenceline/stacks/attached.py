@@ -7,6 +7,8 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Literal, Protocol, runtime_checkable
 
+from fenceline.stacks.base import Stack
+
 #: What a fault changes in the cluster's configuration: the constraints or the target role of a service, an attribute
 #: of a node, or a property of the cluster.
 Change = Literal["constraints", "target-role", "standby", "maintenance", "maintenance-mode"]
@@ -57,8 +59,8 @@ class FenceDevice:
         return f"{self.name} ({' '.join(words)})"
 
 
-class AttachedStack(Protocol):
-    """What an attached cluster needs in addition to ``fenceline.stacks.base.Stack``."""
+class AttachedStack(Stack, Protocol):
+    """The stack of an attached cluster."""
 
     def read_configuration(self) -> list[str]:
         """Read the current configuration, and return why it does not allow a test. This changes nothing.

@@ -8,7 +8,7 @@ from __future__ import annotations
 import math
 from abc import ABC, abstractmethod
 from collections.abc import Callable, Mapping, Sequence
-from typing import Any, Protocol, TypeVar, runtime_checkable
+from typing import Literal, Protocol, TypeVar, overload, runtime_checkable
 
 from fenceline.core.errors import ClusterError, ClusterSilent, FencelineError, MachineError, UnreadableOutput
 from fenceline.guest.seed import SeedDisk
@@ -193,7 +193,17 @@ ABILITIES: Mapping[str, type] = {
 }
 
 
-def require_ability(stack: Any, ability: str) -> Any:
+@overload
+def require_ability(stack: Stack, ability: Literal["ban"]) -> BansNodes: ...
+@overload
+def require_ability(stack: Stack, ability: Literal["configuration"]) -> HasProperties: ...
+@overload
+def require_ability(stack: Stack, ability: Literal["fail counts"]) -> CountsFailures: ...
+@overload
+def require_ability(stack: Stack, ability: Literal["node maintenance"]) -> MaintainsNodes: ...
+@overload
+def require_ability(stack: Stack, ability: Literal["service switch"]) -> SwitchesServices: ...
+def require_ability(stack: Stack, ability: str) -> object:
     """Return ``stack`` after checking that it has ``ability``, a key of ABILITIES.
 
     Raises:

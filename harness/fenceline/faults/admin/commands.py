@@ -18,7 +18,7 @@ from fenceline.faults.step_text import StepContext, StepText
 from fenceline.model import common_impacts
 from fenceline.model.impact import Impact
 from fenceline.stacks.attached import Change
-from fenceline.stacks.base import MaintainsNodes, require_ability
+from fenceline.stacks.base import HasProperties, MaintainsNodes, require_ability
 
 if TYPE_CHECKING:
     from fenceline.faults.cluster_handle import ClusterHandle
@@ -32,6 +32,10 @@ _PROPAGATION_TIMEOUT_S = 20.0  # time until a change must have reached every mem
 _CONFIRM_PID_FILE = "/run/fenceline-confirm.pid"  # the pid of stonith_admin --confirm
 # Heartbeat reports standby only after the peer has taken over everything, including a database
 _STANDBY_TIMEOUT_S = 40.0
+
+
+def _properties(cluster: ClusterHandle) -> HasProperties:
+    return require_ability(cluster.stack, "configuration")
 
 
 def _error_if_not_shown(cluster: ClusterHandle) -> type[FaultError]:
@@ -162,7 +166,7 @@ class ConfigChange(OnCluster):
         return common_impacts.property_set(topology, self.key, self.value)
 
     def inject(self, cluster: ClusterHandle) -> None:
-        require_ability(cluster.stack, "configuration").set_property(self.key, self.value)
+        _properties(cluster).set_property(self.key, self.value)
 
     def _wait_for_value(self, cluster: ClusterHandle, expected: str | None) -> dict[str, Any]:
         values: dict[str, str | None] = {}
@@ -170,7 +174,7 @@ class ConfigChange(OnCluster):
         def all_agree() -> bool:
             members = [node for node in cluster.stack.state().online() if node in cluster.topology.cluster_nodes]
             values.clear()  # remote nodes are left out, because they have no copy of the configuration
-            values.update({node: cluster.stack.property(self.key, node) for node in members})
+            values.update({node: _properties(cluster).property(self.key, node) for node in members})
             return bool(values) and set(values.values()) == {expected}
 
         try:
@@ -185,14 +189,14 @@ class ConfigChange(OnCluster):
         return self._wait_for_value(cluster, self.value)
 
     def _original(self, cluster: ClusterHandle) -> str | None:
-        return cluster.stack.original_property(self.key)
+        return _properties(cluster).original_property(self.key)
 
     def heal(self, cluster: ClusterHandle) -> None:
         original = self._original(cluster)
         if original is None:
-            cluster.stack.delete_property(self.key)
+            _properties(cluster).delete_property(self.key)
         else:
-            cluster.stack.set_property(self.key, original)
+            _properties(cluster).set_property(self.key, original)
 
     def confirm_healed(self, cluster: ClusterHandle) -> dict[str, Any]:
         return self._wait_for_value(cluster, self._original(cluster))
@@ -256,13 +260,13 @@ class _ClusterProperty(OnCluster):
         return frozenset({Claim(f"the property {self.property_name}")})
 
     def _query(self, cluster: ClusterHandle) -> str:
-        return cluster.stack.property(self.property_name) or ""
+        return _properties(cluster).property(self.property_name) or ""
 
     def impact(self, topology: Topology) -> Impact:
         return common_impacts.property_set(topology, self.property_name, self.value)
 
     def inject(self, cluster: ClusterHandle) -> None:
-        cluster.stack.set_property(self.property_name, self.value)
+        _properties(cluster).set_property(self.property_name, self.value)
 
     def confirm(self, cluster: ClusterHandle, since_ns: int) -> dict[str, Any]:
         current = self._query(cluster)
@@ -271,7 +275,7 @@ class _ClusterProperty(OnCluster):
         return {self.property_name: current}
 
     def heal(self, cluster: ClusterHandle) -> None:
-        cluster.stack.set_property(self.property_name, {"true": "false", "false": "true"}[self.value])
+        _properties(cluster).set_property(self.property_name, {"true": "false", "false": "true"}[self.value])
 
     def confirm_healed(self, cluster: ClusterHandle) -> dict[str, Any]:
         current = self._query(cluster)

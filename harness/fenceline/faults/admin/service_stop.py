@@ -48,7 +48,7 @@ class ServiceStopped(OnCluster):
         require_ability(cluster.stack, "service switch").switch_service(self.service, on=False)
 
     def confirm(self, cluster: ClusterHandle, since_ns: int) -> dict[str, Any]:
-        if not cluster.stack.is_switched_off(self.service):
+        if not require_ability(cluster.stack, "service switch").is_switched_off(self.service):
             raise FaultError(f"not confirmed: the cluster is not configured to keep {self.service} stopped")
 
         def is_stopped() -> bool:
@@ -60,9 +60,9 @@ class ServiceStopped(OnCluster):
         return "target-role", self.service
 
     def heal(self, cluster: ClusterHandle) -> None:
-        cluster.stack.switch_service(self.service, on=True)
+        require_ability(cluster.stack, "service switch").switch_service(self.service, on=True)
 
     def confirm_healed(self, cluster: ClusterHandle) -> dict[str, Any]:
-        if cluster.stack.is_switched_off(self.service):
+        if require_ability(cluster.stack, "service switch").is_switched_off(self.service):
             raise FaultError(f"the cluster is still configured to keep {self.service} stopped")
         return {"told_to_run": True}

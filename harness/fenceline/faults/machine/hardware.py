@@ -49,7 +49,7 @@ class CpuSlow(MachineFault):
         return common_impacts.node_slowed(topology, self.node, self.times)
 
     def inject(self, cluster: ClusterHandle) -> None:
-        cluster.machine(self.node).slow_down(self.times)
+        cluster.hardware(self.node).slow_down(self.times)
 
     def confirm(self, cluster: ClusterHandle, since_ns: int) -> dict[str, Any]:
         """Compare the speed of system calls with another machine, preferably one without a fault.
@@ -92,7 +92,7 @@ class CpuSlow(MachineFault):
         return float(timing[1]) / (2 * count), cluster.clock.now() - start_s
 
     def heal(self, cluster: ClusterHandle) -> None:
-        cluster.machine(self.node).slow_down(cluster.topology.nodes[self.node].cpu_slowdown)
+        cluster.hardware(self.node).slow_down(cluster.topology.nodes[self.node].cpu_slowdown)
 
 
 @fault
@@ -110,7 +110,7 @@ class PowerOffTorn(PowerOff):
     )
 
     def inject(self, cluster: ClusterHandle) -> None:
-        cluster.machine(self.node).tear_writes(self.percent / 100)
+        cluster.hardware(self.node).tear_writes(self.percent / 100)
 
     def confirm(self, cluster: ClusterHandle, since_ns: int) -> dict[str, Any]:
         evidence = super().confirm(cluster, since_ns)

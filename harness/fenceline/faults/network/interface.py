@@ -66,7 +66,7 @@ class InterfaceDown(NetworkCut):
             cluster.session(self.node).run(f"ip link set dev {interface} down{flush}", within=20)
 
     def confirm(self, cluster: ClusterHandle, since_ns: int) -> dict[str, Any]:
-        unplugged = [network for network in self.networks if not cluster.machine(self.node).link(network).is_up()]
+        unplugged = [network for network in self.networks if not cluster.hardware(self.node).link(network).is_up()]
         if unplugged:
             raise FaultError(f"not confirmed: the cable of {self.node} in {', '.join(unplugged)} is unplugged")
         return {"cable": "in", **super().confirm(cluster, since_ns)}

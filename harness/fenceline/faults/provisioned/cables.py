@@ -26,7 +26,7 @@ class FabricCables:
     stays_cut: Callable[[str], bool]
 
     def switch(self, cluster: ClusterHandle, is_down: bool) -> None:
-        for link in map(cluster.machine(self.node).link, self.networks):
+        for link in map(cluster.hardware(self.node).link, self.networks):
             link.down() if is_down else link.up()
 
     def inject(self, cluster: ClusterHandle) -> None:
@@ -71,14 +71,14 @@ class FabricCables:
         connected = cluster.topology.networks_of(self.node) if self.node in cluster.topology.nodes else ()
         for network in self.networks:
             if network in connected and not self.stays_cut(network):
-                cluster.machine(self.node).link(network).up()
+                cluster.hardware(self.node).link(network).up()
 
     def confirm_healed(self, cluster: ClusterHandle) -> dict[str, Any]:
         topology = cluster.topology
         if self.node not in topology.nodes or not set(self.networks) <= set(topology.networks_of(self.node)):
             return {"links": "unchanged: the node or the network does not exist"}
         networks = [network for network in self.networks if not self.stays_cut(network)]
-        down = [network for network in networks if not cluster.machine(self.node).link(network).is_up()]
+        down = [network for network in networks if not cluster.hardware(self.node).link(network).is_up()]
         if down:
             raise FaultError(f"the cables of {self.node} in {', '.join(down)} are still unplugged")
         if not cluster.is_running(self.node):

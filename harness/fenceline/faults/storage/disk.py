@@ -170,7 +170,7 @@ class BadSectors(_DiskFault):
     )
 
     def _set_bad_sectors(self, cluster: ClusterHandle, sectors: range) -> None:
-        cluster.machine(cluster.topology.storage.iscsi.target).fail_sectors(lun_number(cluster, self.lun), sectors)
+        cluster.hardware(cluster.topology.storage.iscsi.target).fail_sectors(lun_number(cluster, self.lun), sectors)
 
     def inject(self, cluster: ClusterHandle) -> None:
         self._set_bad_sectors(cluster, range(self.first, self.first + self.count))

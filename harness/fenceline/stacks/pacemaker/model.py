@@ -20,13 +20,13 @@ class Pacemaker(PacemakerSettings):
     def resource_of(self, topology: TopologyView, service: str, resource: Any) -> str | None:
         from fenceline.stacks.pacemaker.cib import resource_name
 
-        settings = topology.services[service]
+        settings = cast("Topology", topology).services[service]
         if self.runs_own_configuration:
             return None
         # If the service is a virtual machine, its VIP has no resource of its own: it comes and goes with the machine.
         return resource_name(
             service,
-            settings.daemon if is_virtual_machine(settings) and resource.kind == "vip" else resource,
+            settings.builtin_daemon if is_virtual_machine(settings) and resource.kind == "vip" else resource,
             settings.group,
         )
 

@@ -235,7 +235,8 @@ class PacemakerSettings(StackModel):
 
     def clears_failures(self, topology: TopologyView, service: str) -> bool:
         settings = topology.services[service]
-        meta_sets = (settings.meta, self.resource_defaults, *(resource.extra.meta for resource in settings.group))
+        resources = (resource for resource in settings.group if hasattr(resource, "extra"))
+        meta_sets = (settings.meta, self.resource_defaults, *(resource.extra.meta for resource in resources))
         return (
             self.runs_own_configuration
             or settings.recovery == "relocate"
