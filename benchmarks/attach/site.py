@@ -57,10 +57,13 @@ class Site:
         """Return the command line that runs ``command`` as the controller, which has its own journals."""
         return [FENCELINE, "exec", "-c", self.name, "--", "env", *self._environment, *command]
 
+    def ssh_settings(self) -> str:
+        """Return the controller's ssh_config."""
+        return run(*self.on_controller("sh", "-c", f"cat ${CONFIG_VARIABLE}"))
+
     def use_ssh_settings(self, text: str) -> None:
         """Put ``text`` at the top of the controller's ssh_config."""
-        own = run(*self.on_controller("sh", "-c", f"cat ${CONFIG_VARIABLE}"))
-        (path := self.folder / "ssh_config").write_text(text + own)
+        (path := self.folder / "ssh_config").write_text(text + self.ssh_settings())
         self._environment.append(f"{CONFIG_VARIABLE}={path}")
 
     def attach(self, user: str = "root", options: Sequence[str] = ()) -> None:
@@ -93,10 +96,10 @@ class Site:
 def running_site(
     folder: Path, topology_name: str, overrides: Mapping[str, Any], options: Sequence[str] = ("--driver=uml",)
 ) -> Iterator[Site]:
-    """Start a shipped topology with ``overrides``, and take it down afterwards. ``options`` are for `fenceline up`."""
+    """Start a topology with ``overrides``, and take it down afterwards. ``options`` are for `fenceline up`."""
     folder.mkdir(parents=True)
     topology = load_with_overrides(topology_name, (), dict(overrides), folder.name)
-    (path := folder / f"{topology_name}.yaml").write_text(dump_topology(topology))
+    (path := folder / f"{topology.name}.yaml").write_text(dump_topology(topology))
     site = Site(f"site-{os.getpid()}-{folder.name}", topology, folder)
     # The kernel in Debian's UML package has no packet filter.
     run(

@@ -198,8 +198,8 @@ def test_a_log_is_followed_through_rotation_and_truncation(tmp_path):
     assert tail.read() == ["4"]
     missing = agent.LogTail(str(tmp_path / "later"))
     assert missing.read() == []
-    (tmp_path / "later").write_text("x" * 1000 + "\n")
-    assert missing.read() == ["x" * agent.LOG_LINE_LENGTH]
+    (tmp_path / "later").write_text("x" * 4000 + "\n")
+    assert missing.read() == ["x" * agent.LOG_LINE_LENGTH + " " + agent.DROP_NOTE.format(1)]
 
 
 def test_pacemakers_fencing_target_is_reported(tmp_path, pipe):
@@ -492,7 +492,7 @@ def test_the_complete_agent(running_agent):
     assert running_agent.process.poll() is None
 
 
-@pytest.mark.xfail(strict=True, reason="lines are cut at 500 characters, so `no log contains` misses the rest")
-def test_the_end_of_a_long_line_can_be_searched():
-    records = agent.journal_records({"MESSAGE": "x" * 600 + " on fire", "__MONOTONIC_TIMESTAMP": "1"})
-    assert any("on fire" in record for record in records)
+@pytest.mark.parametrize(("length", "end"), [(600, "on fire"), (9000, "[fenceline: 1 lines dropped]")])
+def test_the_end_of_a_long_line_can_be_searched_or_counts_as_dropped(length, end):
+    [record] = agent.journal_records({"MESSAGE": "x" * length + " on fire", "__MONOTONIC_TIMESTAMP": "1"})
+    assert record.endswith(end)

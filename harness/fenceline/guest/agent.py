@@ -62,7 +62,7 @@ LOG_BYTES_PER_S, LOG_BURST_BYTES = 64 * 1024, 1024 * 1024  # for each log; lines
 LOG_MIN_LINE_BYTES = 100  # a shorter line counts as this long: parsing it costs the host as much
 LOG_CHUNK_BYTES = 1500  # an observation waits on the serial line for one such piece at most
 IN_MODIFY, IN_CLOSE_WRITE = 0x2, 0x8  # sys/inotify.h
-LOG_LINE_LENGTH = 500  # characters
+LOG_LINE_LENGTH = 3000  # characters
 SOFT_LIMIT = 64 * 1024  # queued bytes above which ticks and notes are dropped
 HARD_LIMIT = 4 * SOFT_LIMIT  # queued bytes above which everything is dropped, and reported again later
 RTMGRP_IPV4_IFADDR, RTMGRP_IPV6_IFADDR = 0x10, 0x100
@@ -126,6 +126,11 @@ def read_filesystem_id(device):
     return device
 
 
+def shortened(line):
+    """Return a log ``line``. One that is cut counts as dropped, because a search could miss its end."""
+    return line if len(line) <= LOG_LINE_LENGTH else f"{line[:LOG_LINE_LENGTH]} {DROP_NOTE.format(1)}"
+
+
 def journal_records(entry):
     """Return the lines of an ``entry`` from ``journalctl --output=json``, in the form of the kernel log's records."""
     if entry.get("_TRANSPORT") == "kernel":
@@ -137,7 +142,7 @@ def journal_records(entry):
         message = bytes(message).decode("utf-8", "replace")
     program = re.sub(r"[^\w.@-]", "", str(entry.get("SYSLOG_IDENTIFIER") or entry.get("_COMM") or JOURNAL))
     prefix = f"{entry.get('PRIORITY', 6)},0,{entry['__MONOTONIC_TIMESTAMP']},-;{program}[0]: "
-    return [prefix + line[:LOG_LINE_LENGTH] for line in message.splitlines()]
+    return [prefix + shortened(line) for line in message.splitlines()]
 
 
 def unescape(text):
@@ -327,7 +332,7 @@ class LogTail:
                 break
             *complete_lines, self._rest = (self._rest + chunk).split(b"\n")
             self._rest = self._rest[-4096:]
-            lines += [line.decode("utf-8", "replace")[:LOG_LINE_LENGTH] for line in complete_lines]
+            lines += [shortened(line.decode("utf-8", "replace")) for line in complete_lines]
         return lines
 
 
@@ -359,7 +364,7 @@ class KernelTail:
                 records.append(DROP_NOTE.format(number - self._last_number - 1))
             self._last_number = number
             if not (self._is_booting and record[:2] in ("5,", "6,", "7,")):
-                records.append(record[:LOG_LINE_LENGTH])
+                records.append(shortened(record))
         self._is_booting, self.has_more = False, len(records) >= KERNEL_RECORDS_PER_READ
         return records
 

@@ -20,7 +20,8 @@ from fenceline.model.node_logs import CLUSTER_FOLDER, FILE, OPEN_FILE
 from fenceline.observe.log import EventLog
 
 _MAX_FILES_BYTES = 64 * 2**20
-_MAX_LINE_LENGTH = 1000
+#: Enough for a line that the agent has cut, with its note.
+_MAX_LINE_LENGTH = 4000
 _DAY_S = 86_400
 #: The error bound of a line's time: the delay of the serial line, and a guest clock that advances in steps of 10 ms.
 _LATE_NS = 30_000_000

@@ -122,7 +122,7 @@ _TOPICS = {
     "invariants always apply, so declare an expected outage if the command stops a service. In a `Then` step the "
     "command must change nothing, and a check of its output also requires exit status 0. The steps about logs search "
     "the cluster logs, the journal and the kernel log since the cluster was ready, each line as `PROGRAM: MESSAGE` "
-    "and as `PROGRAM: LEVEL: MESSAGE`. They see the first 500 characters of a line, and no `info` lines of "
+    "and as `PROGRAM: LEVEL: MESSAGE`. They see the first 3000 characters of a line, and no `info` lines of "
     "`pacemaker-based`. The fail count of a service is the sum over its resources.",
     _OTHER: "",
 }
