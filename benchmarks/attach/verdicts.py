@@ -16,6 +16,7 @@ import argparse
 import contextlib
 import subprocess
 import sys
+from collections.abc import Sequence
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass, replace
 from pathlib import Path
@@ -26,6 +27,7 @@ from benchmarks.attach.site import Site, running_site
 from fenceline.judge import judge, judge_folder, load_run
 from fenceline.model.addressing import address
 from fenceline.model.event import Event
+from fenceline.model.topology import Topology
 from fenceline.model.verdict import Incident, Judgement, Verdict
 
 CASES = GOOD | KNOWN_BAD
@@ -38,11 +40,12 @@ _MIN_OUTAGE_S = 0.5
 
 @dataclass(frozen=True)
 class Comparison:
-    """The judgements of the case ``name``."""
+    """The judgements of the case ``name``, and the verdict that it is meant to have, if any."""
 
     name: str
     attached: Judgement
     truth: Judgement
+    intended: Verdict | None = None
 
     @property
     def incident_pairs(self) -> list[tuple[Incident | None, Incident]]:
@@ -57,7 +60,7 @@ class Comparison:
     def problems(self) -> list[str]:
         """What misses the targets, apart from an UNKNOWN."""
         problems = []
-        if self.truth.verdict is not (Verdict.PASS if self.name in GOOD else Verdict.FAIL):
+        if self.intended not in (None, self.truth.verdict):
             problems.append(f"the truth is not as intended: {self.truth.reason}")
         if self.attached.verdict not in (self.truth.verdict, Verdict.UNKNOWN):
             problems.append(f"wrong verdict: {self.attached.reason}")
@@ -81,9 +84,9 @@ def _duration(incident: Incident | None) -> str:
     return f"{incident.seconds:.2f} s ± {incident.plus_minus:.2f} s" if incident else "none"
 
 
-def ground_truth(own_run: Path, attached_run: Path) -> Judgement:
+def ground_truth(own_events: Sequence[Event], topology: Topology, attached_run: Path) -> Judgement:
     """Judge the cluster's own log, with the actions of the attached run. Both are on this host's monotonic clock."""
-    (own_events, topology), (events, _) = load_run(own_run), load_run(attached_run)
+    events, _ = load_run(attached_run)
     service = next(iter(topology.services))
 
     def with_own_names(event: Event) -> Event:
@@ -127,7 +130,8 @@ def run_case(name: str, case: Case, folder: Path) -> Comparison:
             subprocess.run(command, cwd=site.project, stdout=output, stderr=output, timeout=_SCENARIO_TIMEOUT_S)
     if (log := next(site.project.glob("reports/runs/*/events.jsonl"), None)) is None:
         raise RuntimeError((folder / "output.txt").read_text())
-    return Comparison(name, judge_folder(log.parent), ground_truth(site.run_folder, log.parent))
+    intended = Verdict.PASS if name in GOOD else Verdict.FAIL
+    return Comparison(name, judge_folder(log.parent), ground_truth(*load_run(site.run_folder), log.parent), intended)
 
 
 def main() -> int:
