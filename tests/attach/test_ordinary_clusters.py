@@ -188,6 +188,14 @@ def test_stopped_resources_are_no_services():
     assert list(result.topology.services) == ["web"] and "retired" not in result.files["adopted/cib.xml"][0]
 
 
+@pytest.mark.parametrize(("nodes", "severity"), [((), "warning"), ((A,), "error")])
+def test_a_mistake_in_a_stopped_resource_does_not_block_the_acceptance(nodes, severity):
+    group = f'<group id="shop">{ADDRESS.format("shop-ip", 52)}<primitive id="a" class="systemd" type="nginx"/></group>'
+    result = attached(status(resource("web", *nodes)), group)
+    severities = {diagnostic.rule: diagnostic.severity for diagnostic in result.diagnostics}
+    assert severities["resource-missing-from-group, no-monitor"] == severity
+
+
 def test_no_service_is_expected_on_a_node_with_a_ban_or_in_standby():
     result = attached(
         status(),

@@ -178,7 +178,7 @@ def test_outages_during_healing_are_marked():
         ),
         (
             {"redundancy": {"seconds": 31.2, "plus_minus": 0.04, "restored_s": None, "after_heal_s": None}},
-            "redundancy was not seen to return: no full standby for at least 31.2 s",
+            "redundancy was not seen to return by itself: no full standby for at least 31.2 s",
         ),
     ],
 )

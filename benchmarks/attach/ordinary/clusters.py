@@ -34,9 +34,9 @@ stonith_admin --history '*'
 """
 
 
-def _script(name: str, **variables: object) -> str:
+def _script(file: str, **variables: object) -> str:
     settings = "".join(f"{key}={shlex.quote(str(value))}\n" for key, value in variables.items())
-    return settings + Path(__file__).with_name(name).read_text()
+    return settings + Path(__file__).with_name(file).read_text()
 
 
 def build(site: Site) -> None:

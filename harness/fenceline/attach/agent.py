@@ -93,11 +93,14 @@ sync -f /etc /var/lib
 systemctl daemon-reload
 """
 #: With KillMode=process, an application that an undo script has started outlives the agent.
+#: A journalctl that starts before journald has created its folder never finds the journal.
 _UNIT_TEXT = f"""\
 [Unit]
 Description=Temporary agent of a Fenceline test
 DefaultDependencies=no
 RequiresMountsFor={FOLDER}
+Wants=systemd-journald.service
+After=systemd-journald.service
 Before={{units}} sbd.service drbd.service
 [Service]
 Type=notify

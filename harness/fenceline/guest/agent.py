@@ -381,7 +381,7 @@ class JournalTail:
         self.has_more, self.process, self._rest = False, None, b""
 
     def read(self):
-        """Return the new records. Start journalctl if it is not running: early in a boot, it may find no journal."""
+        """Return the new records. Start journalctl if it is not running."""
         try:
             chunk = os.read(self.fd, 65536)
         except BlockingIOError:

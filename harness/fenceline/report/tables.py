@@ -193,7 +193,9 @@ def _redundancy_text(redundancy: dict | None) -> str:
     if not redundancy:
         return ""
     if redundancy["restored_s"] is None:
-        return f"redundancy was not seen to return: no full standby for at least {redundancy['seconds']:.1f} s"
+        return (
+            f"redundancy was not seen to return by itself: no full standby for at least {redundancy['seconds']:.1f} s"
+        )
     after_heal_s = redundancy.get("after_heal_s")
     return f"redundancy was restored after {redundancy['seconds']:.1f} s ± {redundancy['plus_minus']:.1f} s" + (
         f", {after_heal_s:.1f} s after the last fault was healed" if after_heal_s is not None else ""

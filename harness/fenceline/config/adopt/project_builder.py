@@ -22,7 +22,7 @@ from fenceline.config.adopt.conversion import converted_topology
 from fenceline.config.adopt.corosync_writer import corosync_text
 from fenceline.config.adopt.dispositions import Dispositions
 from fenceline.config.adopt.project_paths import harmless_name, is_executed_on_host, is_guest_path
-from fenceline.config.adopt.running_state import STATE_RULES, as_running
+from fenceline.config.adopt.running_state import as_running, running_diagnostics
 from fenceline.config.adopt.saved_state import without_saved_state
 from fenceline.config.adopt.volumes import file_commands
 from fenceline.config.convert.cluster_conf_cib import untranslated_attributes
@@ -140,12 +140,8 @@ def _adopt(
         raise _with_diagnostics(error, run_rules(error.config, DEFAULT_BUDGET_S, {BUDGET_RULE})) from error
     config.has_explicit_budget = explicit_budget is not None
     # The rules judge the real cluster, whose applications may be slower than those of the test cluster.
-    diagnostics = run_rules(config, failover_budget(config, explicit_budget).total)
-    if state is not None:
-        diagnostics = [
-            replace(each, severity="warning") if STATE_RULES.issuperset(each.rule_ids) and not each.is_note else each
-            for each in diagnostics
-        ]
+    budget_s = failover_budget(config, explicit_budget).total
+    diagnostics = run_rules(config, budget_s) if state is None else running_diagnostics(config, state, budget_s)
     try:
         return _build_project(config, name, explicit_budget, diagnostics, forced_stubs, tools, state)
     except FencelineError as error:

@@ -8,11 +8,12 @@ from fenceline.config.adopt.dispositions import Dispositions
 from fenceline.config.formats.cib.values import is_true
 from fenceline.config.formats.cib.view import Cib, deep_copy
 from fenceline.config.formats.xml_tree import Element
+from fenceline.config.lint.diagnostic import Diagnostic, run_rules
 from fenceline.config.source.source_config import SourceConfig
 from fenceline.stacks.state import ClusterState
 
 #: The lint rules that report such a state.
-STATE_RULES = frozenset({"leftover-location-constraint", "node-in-standby", "resource-stopped-or-unmanaged"})
+_STATE_RULES = frozenset({"leftover-location-constraint", "node-in-standby", "resource-stopped-or-unmanaged"})
 #: {an element: the children without which it is invalid}
 _CONTENTS = {
     "group": ("primitive",),
@@ -49,6 +50,16 @@ def as_running(config: SourceConfig, state: ClusterState, dispositions: Disposit
     running = Cib(cib.source, root, cib.by_pcs)
     running.obsolete_properties = cib.obsolete_properties
     return replace(config, cib=running)
+
+
+def running_diagnostics(config: SourceConfig, state: ClusterState, budget_s: float) -> list[Diagnostic]:
+    """Return the diagnostics of ``config``. An error about ``state``, or only about stopped resources, is a warning."""
+    running = run_rules(as_running(config, state, Dispositions()), budget_s)
+    in_effect = {each.location for each in running if not _STATE_RULES.issuperset(each.rule_ids)}
+    return [
+        each if each.is_note or each.location in in_effect else replace(each, severity="warning")
+        for each in run_rules(config, budget_s)
+    ]
 
 
 def stopped_ids(state: ClusterState) -> set[str]:
