@@ -16,7 +16,7 @@ import argparse
 import contextlib
 import subprocess
 import sys
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass, replace
 from pathlib import Path
@@ -33,7 +33,17 @@ from fenceline.model.verdict import Incident, Judgement, Verdict
 CASES = GOOD | KNOWN_BAD
 _SCENARIO_TIMEOUT_S = 600
 #: What only the controller knows, apart from its faults.
-_CONTROLLER_KINDS = ("power.paused", "power.resumed", "link.down", "link.up", "command", "healing", "whole")
+_CONTROLLER_KINDS = (
+    *("power.paused", "power.resumed", "link.down", "link.up"),
+    *("ready", "expect", "command", "manual", "healing", "whole", "scenario.end"),
+)
+#: The events that hold until the next of their kind, and the keys that say what each is about.
+_STATE_KINDS = (
+    *("power.on", "agent.start", "unclean.watch", "mount", "filesystem", "address", "listen", "quorum", "reply"),
+    *("drbd.role", "drbd.connection", "drbd.disk", "fault.begin", "fault.injected", "fault.confirmed"),
+)
+_POWER_CUTS = ("power-off", "power-off-several", "reset")
+_STATE_KEYS = ("mountpoint", "ip", "port", "resource", "id", "service")
 #: The controller's client may miss a shorter outage between two probes.
 _MIN_OUTAGE_S = 0.5
 
@@ -63,7 +73,7 @@ class Comparison:
         if self.intended not in (None, self.truth.verdict):
             problems.append(f"the truth is not as intended: {self.truth.reason}")
         if self.attached.verdict not in (self.truth.verdict, Verdict.UNKNOWN):
-            problems.append(f"wrong verdict: {self.attached.reason}")
+            problems.append(f"wrong verdict: {self.attached.reason}; in truth: {self.truth.reason}")
         for seen, true in self.incident_pairs:
             if seen is None or abs(seen.seconds - true.seconds) > seen.plus_minus + true.plus_minus:
                 problems.append(f"the downtime of {_duration(true)} was measured as {_duration(seen)}")
@@ -84,6 +94,41 @@ def _duration(incident: Incident | None) -> str:
     return f"{incident.seconds:.2f} s ± {incident.plus_minus:.2f} s" if incident else "none"
 
 
+def _state_at(events: Sequence[Event], ns: int) -> list[Event]:
+    """Return the latest report before ``ns`` on each thing that a node has, as the baseline of a log from ``ns`` on."""
+    latest: dict[tuple[object, ...], Event] = {}
+    for event in events:
+        if event.t_ns < ns and event.kind == "power.on":
+            latest = {key: report for key, report in latest.items() if report.node != event.node}
+        if event.t_ns < ns and event.kind in _STATE_KINDS:
+            latest[event.node, event.kind, *map(event.data.get, _STATE_KEYS)] = event
+    return [replace(event, t_ns=ns, data=event.data | {"baseline": True, "sent_ns": ns}) for event in latest.values()]
+
+
+def _excerpt(events: Sequence[Event], start_ns: int, end_ns: int) -> list[Event]:
+    """Return a part of the log of `fenceline up` as a log of its own."""
+    excerpt = _state_at(events, start_ns) + [event for event in events if start_ns <= event.t_ns <= end_ns]
+    # That log omits repetitions. A "quiet" event stands for those since its ``since_ns``.
+    for quiet in (event for event in events if event.kind == "quiet" and event.data["since_ns"] <= end_ns < event.t_ns):
+        excerpt += [Event(end_ns, "guest", node, "tick", {}) for node in quiet.data["nodes"]]
+        excerpt += [event for event in _state_at(events, end_ns) if event.kind == "reply"]
+        excerpt.append(replace(quiet, t_ns=end_ns))
+    return excerpt
+
+
+def _without_own_fencing(own_events: Sequence[Event], events: Sequence[Event]) -> Iterator[Event]:
+    """Yield ``own_events``, in which the power cuts of the attached run's ``events`` are no longer a fencing."""
+    injected_ns = {event.data["id"]: event.t_ns for event in events if event.kind == "fault.injected"}
+    begins = [event for event in events if event.kind == "fault.begin" and event.data["fault"] in _POWER_CUTS]
+    for event in own_events:
+        is_cut = any(
+            event.node in begin.data["targets"] and begin.t_ns <= event.t_ns <= injected_ns.get(begin.data["id"], 0)
+            for begin in begins
+        )
+        if not (is_cut and event.source == "bmc"):
+            yield replace(event, data={"why": "power_off"}) if is_cut and event.kind == "power.off" else event
+
+
 def ground_truth(own_events: Sequence[Event], topology: Topology, attached_run: Path) -> Judgement:
     """Judge the cluster's own log, with the actions of the attached run. Both are on this host's monotonic clock."""
     events, _ = load_run(attached_run)
@@ -93,14 +138,15 @@ def ground_truth(own_events: Sequence[Event], topology: Topology, attached_run: 
         data = dict(event.data)
         if "id" in data:
             data["id"] = f"attached-{data['id']}"  # the hidden faults have the same ids
+        if "service" in data:
+            data["service"] = service
         if "service" in data.get("params", ()):
             data["params"] = data["params"] | {"service": service}
         return replace(event, data=data)
 
     actions = [with_own_names(event) for event in events if event.source == "fault" or event.kind in _CONTROLLER_KINDS]
-    truth = judge(sorted([*own_events, *actions], key=lambda event: event.t_ns), topology)
-    end_ns = max(event.t_ns for event in events)
-    return replace(truth, incidents=tuple(each for each in truth.incidents if each.end_ns and each.end_ns < end_ns))
+    during = _excerpt(own_events, events[0].t_ns, max(event.t_ns for event in events))
+    return judge([*_without_own_fencing(during, events), *actions], topology)
 
 
 def attach_as_user_would(site: Site) -> None:

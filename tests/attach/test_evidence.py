@@ -94,9 +94,26 @@ def test_a_report_from_after_the_supposed_stop_is_a_contradiction(spool):
     assert spool.contradictions == ["it was taken for off, but its agent ran on"]
 
 
-def test_a_boot_that_was_never_reached_is_a_contradiction(spool):
-    spool.reader.read("third", poll_reply(5, 140, second=[(3, "tick", {})]))
+@pytest.mark.parametrize(
+    ("kind", "data"),
+    [
+        ("mount", {"mounted": True}),
+        ("filesystem", {"present": True}),
+        ("address", {"present": True}),
+        ("listen", {"present": True}),
+        ("quorum", {"quorate": True}),
+        ("drbd.role", {"role": "Primary"}),
+    ],
+)
+def test_a_boot_that_was_never_reached_is_a_contradiction_if_it_took_part(spool, kind, data):
+    spool.reader.read("third", poll_reply(5, 140, second=[(3, kind, data)]))
     assert spool.contradictions and not spool.lines
+
+
+def test_of_an_idle_boot_that_was_never_reached_only_the_logs_count(spool):
+    reports = [(3, "mount", {"mounted": False}), (3, "quorum", {"quorate": False}), (4, "log.lines", {"text": "oops"})]
+    spool.reader.read("third", poll_reply(5, 140, second=reports))
+    assert not spool.contradictions and [report["kind"] for report, _ in spool.lines] == ["log.lines"]
 
 
 class Node:

@@ -23,7 +23,7 @@ from benchmarks.attach.ordinary import clusters
 from benchmarks.attach.site import FENCELINE, Site, run, running_site
 from benchmarks.attach.verdicts import Comparison, ground_truth
 from fenceline.config.adopt.acceptance import LIVE, count_scenarios
-from fenceline.judge import judge_folder, load_run
+from fenceline.judge import judge_folder
 from fenceline.model.run_folder import read_run_facts
 from fenceline.scenario.live_plan import read_skipped
 
@@ -55,10 +55,7 @@ def check_verdicts(site: Site, is_whole_suite: bool) -> Checks:
     if is_whole_suite:
         is_complete = len(runs) + len(skipped) == count_scenarios(site.project)
         yield f"the suite is complete: {len(runs)} scenarios ran, and {len(skipped)} cannot run live", is_complete
-    events, topology = load_run(site.run_folder)
-    events = [event for event in events if event.node not in clusters.PRODUCTION]
-    nodes = {name: node for name, node in topology.nodes.items() if name not in clusters.PRODUCTION}
-    topology = topology.model_copy(update={"nodes": nodes})
+    events, topology = clusters.staging_log(site)
     for path in runs:
         title, truth = read_run_facts(path)["scenario"], ground_truth(events, topology, path)
         comparison = Comparison(title, judge_folder(path), truth)

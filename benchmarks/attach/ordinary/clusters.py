@@ -5,10 +5,14 @@ from __future__ import annotations
 import json
 import shlex
 from concurrent.futures import ThreadPoolExecutor
+from dataclasses import replace
 from pathlib import Path
 
 from benchmarks.attach.site import Site
+from fenceline.judge import load_run
 from fenceline.model.addressing import address, bmc_address, management_address
+from fenceline.model.event import Event
+from fenceline.model.topology import Topology
 
 MACHINES = Path(__file__).with_name("machines.yaml")
 STAGING, PRODUCTION = ("node1", "node2", "node3"), ("twin1", "twin2", "twin3")
@@ -78,6 +82,23 @@ def state(site: Site) -> list[str]:
     """Return the configuration of all machines, and for production also its boots, memberships and actions."""
     scripts = dict.fromkeys(STAGING, _CONFIGURATION) | dict.fromkeys(PRODUCTION, _CONFIGURATION + _HISTORY)
     return [f"{node}: {line}" for node in scripts for line in site.on_node(node, scripts[node]).splitlines()]
+
+
+def staging_log(site: Site) -> tuple[list[Event], Topology]:
+    """Return the events of the machines' own observers, and their topology, without production."""
+    events, topology = load_run(site.run_folder)
+    names = {str(address(topology, node, "heartbeat")): node for node in STAGING}
+
+    def with_names(event: Event) -> Event:
+        if event.kind != "quorum":
+            return event
+        return replace(event, data=event.data | {"members": [names[member] for member in event.data["members"]]})
+
+    nodes = {name: node for name, node in topology.nodes.items() if name not in PRODUCTION}
+    return (
+        [with_names(event) for event in events if event.node not in PRODUCTION],
+        topology.model_copy(update={"nodes": nodes}),
+    )
 
 
 def production_logins(site: Site) -> int:

@@ -64,12 +64,23 @@ class SpoolReader:
         spools = {str(name): str(text) for name, text in dict(poll.reply["spools"]).items()}
         for name in sorted(spools, key=lambda name: name == boot):  # earlier boots first
             self.offsets[name] = self.offsets.get(name, 0) + len(spools[name])
-            if name != boot and name not in self._clocks:
-                self._on_contradiction("it booted and stopped again before it could be reached")
-                continue
             for line in spools[name].splitlines():
                 with contextlib.suppress(ValueError, KeyError, TypeError, OverflowError):  # a reset tears the last one
-                    self._read_line(name, parse_json(line), clock if name == boot else self._clocks[name])
+                    if name in self._clocks:
+                        self._read_line(name, parse_json(line), clock if name == boot else self._clocks[name])
+                    else:
+                        self._read_unseen_boot(parse_json(line), poll.ended_ns)
+
+    def _read_unseen_boot(self, record: dict[str, Any], now_ns: int) -> None:
+        """Read a line from a boot that ended before the node was reached, as when a fencing was still pending.
+
+        The log says that the node was off. That is harmless unless it has joined the cluster or held a resource.
+        """
+        kind, data = str(record["kind"]), dict(record["data"])
+        if any(map(data.get, ("mounted", "present", "quorate"))) or data.get("role") == "Primary":
+            self._on_contradiction("it booted, took part in the cluster and stopped again before it could be reached")
+        elif kind == "log.lines":
+            self._observer.add_line(json.dumps(record).encode(), now_ns, 0, 0)
 
     def _read_line(self, boot: str, record: dict[str, Any], clock: ClockOffset) -> None:
         node_ns, kind = int(record["ns"]), str(record["kind"])
