@@ -62,7 +62,11 @@ class _Cpu(_Load):
 
     def _program(self, cluster: ClusterHandle) -> str:
         self.machine.watch.may_stall_until_s = cluster.clock.now() + self.seconds + 1
-        loops = f"for i in $(seq $(nproc)); do while ((SECONDS < {self.seconds:.0f})); do :; done & done; wait"
+        read_clock = "read now _ </proc/uptime; now=${now/./}"  # in centiseconds; $SECONDS may be a second early
+        loops = (
+            f"{read_clock}; end=$((now + {round(100 * self.seconds)})); "
+            f"for i in $(seq $(nproc)); do while {read_clock}; ((now < end)); do :; done & done; wait"
+        )
         return (
             f"limit=$(cat {RT_LIMIT}); sleep 0.3; echo -1 >{RT_LIMIT}; "
             f"chrt -f 99 bash -c {shlex.quote(loops)}; echo $limit >{RT_LIMIT}"
