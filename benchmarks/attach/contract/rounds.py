@@ -22,7 +22,8 @@ class Round:
 
 
 # Without a failure-timeout, a failure that nobody cleans up stays.
-_STACK = {"stack": {"token": "5s", "ping": None, "resource_defaults": {"failure-timeout": "0"}}}
+# A node that is back before its fence agent has finished learns that it was fenced, and shuts Pacemaker down.
+_STACK = {"stack": {"token": "5s", "ping": None, "resource_defaults": {"failure-timeout": "0"}}, "boot_time": "10s"}
 # Without monitors, the cluster repairs nothing that Fenceline should, and an idle node needs little CPU time.
 _GROUP = [
     {"kind": "filesystem", "lun": "www", "mountpoint": "/srv/www", "monitor": "0s"},
