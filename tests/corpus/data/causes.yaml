@@ -59,3 +59,16 @@ missing-unfence-handler:
   names: ["returned 127 on elm", "crm-unfence-peer.sh"]
 wrong-unicast-peer:
   names: ["10.33.3.21"]
+disabled-sbd:
+  names: ["fence device was disabled", "target-role=Stopped"]
+  omits: ["msgwait"]
+no-two-node:
+  names: ["`two_node`, which corosync.conf does not set"]
+  omits: ["wait_for_all"]
+no-ipfail:
+  names: ["ipfail"]
+wrong-check-path:
+  names: ["path /healthz"]
+no-replication-access:
+  names: ["no pg_hba.conf entry"]
+  omits: ["synchronous_mode_strict"]

@@ -35,7 +35,7 @@ class ObservedCauses(Diagnosis):
                     f"nothing listened on port {ports[0][1]}" if is_closed else "requests failed" + self._error(span)
                 )
                 said = failure.complaint(Span(failure.span.start_ns, span.end_ns), node, failure.service_terms)
-                text = f"{node} had the address, but {state}{said or '; its logs do not show why'}"
+                text = f"{node} had the address, but {state}{said or '; the reason was not found in its logs'}"
                 yield Wait(span, Cause(text))
 
     def _error(self, span: Span) -> str:

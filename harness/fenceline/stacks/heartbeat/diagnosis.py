@@ -32,7 +32,8 @@ class HeartbeatDiagnosis(Diagnosis):
                 if self.running_nodes(boot.t_ns + SECOND) == [node]:
                     cause = Cause(f"{node} had booted alone, and waited for its peer", self._directives("initdead"))
                     yield Wait(Span(boot.t_ns, first_ns(event for event in reactions if event.t_ns > boot.t_ns)), cause)
-        if failure.incident and not (detection or failure.decisions("member.lost")):
+        lost = {event.data.get("member") for event in failure.decisions("member.lost")}  # ping nodes too
+        if failure.incident and not (detection or lost.intersection(self.topology.cluster_nodes)):
             yield Wait(Span(0, first_ns(reactions)), self._unnoticed())
 
     def _fencings(self) -> Iterator[Wait]:

@@ -44,6 +44,7 @@ class KeepalivedDiagnosis(Diagnosis):
             yield from self._dead_real_server(since)
             return
         yield from self._unable_backups(until_takeover)
+        yield from self._without_real_servers()
         vip = vip_key(self.topology.services[failure.service])
         has_vip = times_of(self.history.while_running(self.history.held(vip, owner)))
         has_left = first(event for event in failure.decisions("vrrp.state", since) if event.node == owner)
@@ -73,6 +74,18 @@ class KeepalivedDiagnosis(Diagnosis):
         yield Wait(Span(since.start_ns, removed_ns), Cause(text, checks or failure.settings.quote("haproxy", "server")))
         if persistence := failure.settings.quote(_CONF, "persistence_timeout", "inhibit_on_failure"):
             yield Wait(since, Cause("clients stayed bound to the failed real server", persistence))
+
+    def _without_real_servers(self) -> Iterator[Wait]:
+        """Yield the time in which the last master forwarded nothing, because its checks had removed real servers."""
+        failure = self.failure
+        node = failure.owner_at(failure.end_ns)
+        changes = failure.logged("(?:Lost|Gained) quorum", node, Span(0, failure.end_ns))
+        if changes and "Lost" in (lost := changes[-1]).data["line"]:
+            said = cited(first(failure.logged("(?i)error|fail|timeout", node, Span(lost.t_ns - SECOND, lost.t_ns))))
+            keys = "path", "status_code", "digest", "connect_port", "misc_path", "quorum"
+            settings = failure.settings.quote(_CONF, *keys, node=node, section="^virtual_server")
+            cause = Cause(f"the health checks of {node} had left it too few real servers{said}", settings)
+            yield Wait(Span(lost.t_ns), cause, is_obstacle=True)
 
     def _unable_backups(self, span: Span) -> Iterator[Wait]:
         failure = self.failure

@@ -37,7 +37,8 @@ LOG_FORMAT = LogFormat(
         ("fencing.delayed", r"Delaying '\w+' action targeting (?P<target>\S+) using \S+ for (?P<delay>\d+)s"),
         (
             "fencing.end",
-            r"Operation '(?P<action>\w+)' targeting (?P<target>\S+) (?:by \S+ )?for \S+: (?P<result>[^|]+)",
+            r"Operation '(?P<action>\w+)' targeting (?P<target>\S+) (?:by (?:unknown node|\S+) )?"
+            r"for \S+: (?P<result>[^|]+)",
         ),
         ("fencing.disabled", r'<nvpair (?=.*name="(?P<setting>stonith-enabled)").*value="(?i:false|no|off|n|0)"'),
     ),

@@ -10,10 +10,11 @@ from fenceline.judge.timeline.intervals import FOREVER, Span
 from fenceline.model.event import Event
 from fenceline.model.node_logs import LIVE
 from fenceline.report.explanation.diagnosis import Cause, Diagnosis, Wait, listed
-from fenceline.report.explanation.failure import cited
+from fenceline.report.explanation.failure import cited, shortened
 from fenceline.stacks.replicating import vip_waits
 
 _PROMOTED = "promoted self to leader|acquired session lock as a leader"
+_REFUSED_REPLICA = "could not connect to the primary server.*FATAL:(?!.*database system is)"
 _SOURCES = f"^{LIVE}|patroni/config"
 #: (message, what it means, the settings that govern it) for the decisions that keep a service down.
 _REFUSALS = (
@@ -92,8 +93,13 @@ class PatroniDiagnosis(Diagnosis):
         only_writes = incident and (incident.write_s or 0) > 2 * (incident.read_s or 0)
         if only_writes and (names := self._settings(r"synchronous_standby_names \S+")):
             mode = self._settings("synchronous_mode_strict: true") or self._settings("synchronous_mode: true", "ttl")
-            cause = Cause("commits waited for a synchronous standby, and none answered", mode or names)
-            yield Wait(self.failure.outage, cause)
+            text, outage = "commits waited for a synchronous standby", self.failure.outage
+            last_part = Span(outage.scaled(0.7).end_ns, outage.end_ns)
+            for line in self.failure.logged(_REFUSED_REPLICA, span=last_part)[-1:]:
+                reason = shortened(line.data["line"].rpartition("FATAL:")[2].strip())
+                cause = Cause(f'{text}, but the primary refused replication to {line.node}: "{reason}"')
+                yield Wait(outage, cause, is_obstacle=True)
+            yield Wait(outage, Cause(f"{text}, and none answered", mode or names))
 
     def why_interrupted(self) -> Iterator[Cause]:
         failure = self.failure

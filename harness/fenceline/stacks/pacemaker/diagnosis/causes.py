@@ -80,6 +80,8 @@ class PacemakerDiagnosis(Diagnosis):
             keys = ["two_node", "expected_votes", "auto_tie_breaker", "auto_tie_breaker_node", "last_man_standing"]
             keys += ["quorum_votes: [^1]", "algorithm", "tie_breaker", "host", r"exec_\w+"]
             said = cited(first(failure.logged("Waiting for all cluster members", nodes[0], span.widened(SECOND))))
+            if not self._has_enough_votes(nodes):  # Corosync logs that line for a minority too
+                said = ""
             settings = failure.settings.quote("corosync.conf", *(["wait_for_all"] if said else keys), node=nodes[0])
             if self.topology.device_votes and not said:
                 said = ", and no vote from the quorum device" + failure.complaint(failure.span, nodes[0], ["qd"])
@@ -89,6 +91,11 @@ class PacemakerDiagnosis(Diagnosis):
             elif len(self.topology.cluster_nodes) == 2 and failure.settings.get("corosync.conf", "provider"):
                 settings = settings or "`two_node`, which corosync.conf does not set"
             yield Wait(span, Cause(f"{' and '.join(nodes)} had no quorum{said}", settings), is_obstacle=True)
+
+    def _has_enough_votes(self, nodes: list[str]) -> bool:
+        topology = self.topology
+        is_two_node = self.failure.settings.get("corosync.conf", "two_node: 1") is not None
+        return is_two_node or 2 * (topology.votes_of(nodes) + topology.device_votes) > topology.expected_votes
 
     def _deliberate_waits(self) -> Iterator[Wait]:
         failure = self.failure

@@ -22,6 +22,12 @@ _ADDRESS = "^(?:ip|ipaddr|ipport|plug|port|username|login|lanplus|privlvl|method
 _AGENT_ERROR = r"(?:stderr|error output).*(?:ERROR|Failed|Unable|[Tt]imed out|not found|No such)"
 
 
+def _disabling_role(cib: Cib, target: str) -> str:
+    """Return a phrase with a target-role if all fence devices of ``target`` are disabled, or ""."""
+    roles = [cib.meta(device, "target-role") for device in cib.devices_for(target)]
+    return roles[0][1] if roles and all(role.lower() == "stopped" for role, _ in roles) else ""
+
+
 class Fencings:
     """The fencings during ``failure``."""
 
@@ -43,7 +49,8 @@ class Fencings:
             span, until_ns[request.node, target] = Span(request.t_ns, end_ns), end_ns
             failed = first(end for end in ends if end.t_ns < end_ns and not has_succeeded(end))
             # Without a device, the fencer waits for one until the request times out.
-            lacks_device = end_ns == FOREVER and self._lacks_device(self._inputs.at(request.t_ns), target)
+            cib = self._inputs.at(request.t_ns)
+            lacks_device = end_ns == FOREVER and (self._lacks_device(cib, target) or _disabling_role(cib, target))
             if failed or lacks_device or failure.logged(_AGENT_ERROR, span=span):
                 yield Wait(span, self._failed(target, span, failed), is_obstacle=True)
             else:
@@ -61,9 +68,8 @@ class Fencings:
         if self._lacks_device(cib, target):
             lists = (quoted(cib.parameters(name), "^pcmk_host_(?:list|map)=", name) for name in cib.with_agent("^ston"))
             return Cause(f"{text}, because no fence device has it as a target", listed(*lists))
-        roles = [cib.meta(device, "target-role") for device in devices]
-        if roles and all(role.lower() == "stopped" for role, _ in roles):
-            return Cause(f"{text}, because its fence device was disabled", roles[0][1])
+        if role := _disabling_role(cib, target):
+            return Cause(f"{text}, because its fence device was disabled", role)
         if error := first(failure.logged(_AGENT_ERROR, span=span)):
             settings = self._device_settings(cib, target, f"{_ADDRESS}|timeout=")
             return Cause(

@@ -84,7 +84,7 @@ class Placement:
             ):
                 value, setting = cib.meta(resource, name)
                 if applies(value):
-                    yield Cause(f"Pacemaker did not recover {resource}, because it was {state}", setting)
+                    yield Cause(f"Pacemaker did not recover the service, because {resource} was {state}", setting)
         locks = (entry.get("id") for entry in cib.root.iter("lrm_resource") if score_of(entry.get("shutdown-lock")))
         if PACEMAKER.is_true(cib.properties.get("shutdown-lock", "")) and set(locks) & set(self.needed):
             text = f"the service stayed locked to {owner}, which was shut down"
