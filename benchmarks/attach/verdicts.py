@@ -42,6 +42,12 @@ _STATE_KINDS = (
     *("power.on", "agent.start", "unclean.watch", "mount", "filesystem", "address", "listen", "quorum", "reply"),
     *("drbd.role", "drbd.connection", "drbd.disk", "fault.begin", "fault.injected", "fault.confirmed"),
 )
+#: Fenceline's guests run HAProxy without a unit, and real hosts with one.
+_HAPROXY_AS_UNIT = """\
+printf '[Service]\\nType=forking\\nExecStart=/usr/sbin/haproxy -D -f /etc/haproxy/fenceline-web.cfg\\n' \\
+    >/etc/systemd/system/haproxy-web.service
+old=$(pgrep -x haproxy) && systemctl start haproxy-web && kill $old
+"""
 _POWER_CUTS = ("power-off", "power-off-several", "reset")
 _STATE_KEYS = ("mountpoint", "ip", "port", "resource", "id", "service")
 #: The controller's client may miss a shorter outage between two probes.
@@ -151,14 +157,14 @@ def ground_truth(own_events: Sequence[Event], topology: Topology, attached_run: 
 
 def attach_as_user_would(site: Site) -> None:
     """Attach to ``site``, and add to the project what discovery cannot know."""
+    for node in site.topology.cluster_nodes[::-1] if site.topology.name == VRRP else ():
+        site.on_node(node, _HAPROXY_AS_UNIT)
     site.attach()
     with site.edited() as settings:
         service, own = next(iter(settings["services"].values())), site.topology.services[site.service]
         if site.topology.name == NFS:  # an application on the NFS client shows whether the export works
             assert own.client is not None
             service["probe"] = f"http://{address(site.topology, own.client.node, 'service')}:{own.client.port}/"
-        if site.topology.name == VRRP:  # this HAProxy has no systemd unit
-            service["start"] = "haproxy -D -f /etc/haproxy/fenceline-web.cfg"
     # The project takes its start order from the CIB, which has the wrong one in a known-bad case.
     with site.edited(f"topologies/{settings['topology']}.yaml") as topology:
         for service in topology["services"].values():
