@@ -323,6 +323,7 @@ class FakeWaits(Waits):
 class FakeCluster:
     """A cluster whose state is in plain attributes that tests can set."""
 
+    log_files = ProvisionedCluster.log_files
     machine, hardware = ProvisionedCluster.machine, ProvisionedCluster.hardware
     is_running = ProvisionedCluster.is_running
     power_on = ProvisionedCluster.power_on

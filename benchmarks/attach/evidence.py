@@ -1,9 +1,10 @@
-"""Check on real nodes that three defects are found which the settings of our own guests would hide.
+"""Check on real nodes that four defects are found which the settings of our own guests would hide.
 
     .venv/bin/python -m benchmarks.attach.evidence DIR
 
-They are a line that is only in the journal, a slow UDP application beside a monitoring agent, and a second mount at
-another path. DIR is a new folder for the runs. The exit status is 1 if a defect is missed.
+They are a line that is only in the journal, one in a Corosync log at another path, a slow UDP application beside a
+monitoring agent, and a second mount at another path. The configuration names the mount point through a link.
+DIR is a new folder for the runs. The exit status is 1 if a defect is missed.
 """
 
 from __future__ import annotations
@@ -29,6 +30,8 @@ while True: server.sendto(*server.recvfrom(99))
 END
 printf '[Service]\\nExecStart=/usr/bin/python3 -S /run/slow.py\\n' >/etc/systemd/system/slow.service
 systemctl restart systemd-journald
+ln -s /srv/www /var/site
+corosync-cmapctl -s logging.logfile str /var/log/elsewhere.log
 """
 _CLUSTER_SETUP = f"""\
 setsid python3 -Sc 'import socket, signal; s = socket.create_server(("", 9100)); signal.pause()' >/dev/null 2>&1 &
@@ -37,6 +40,7 @@ cibadmin --modify --allow-create --xml-text '<configuration><resources><group id
 <nvpair id="echo-a-ip" name="ip" value="{_ADDRESS}"/></instance_attributes></primitive>
 <primitive id="slow" class="systemd" type="slow"/></group></resources>
 <constraints><rsc_location id="echo-l" rsc="echo" node="rs-01" score="1"/></constraints></configuration>'
+crm_resource --resource web-filesystem -p directory -v /var/site
 crm_resource --wait
 """
 _PROBE = "bash -c 'exec 3<>/dev/udp/$ADDRESS/7; echo >&3; read -t 0.8 <&3'"
@@ -50,6 +54,10 @@ _STEPS = """\
 Then no log contains "disk on fire"
 When the command "logger -t shop disk on fire" is run on the standby
 Then no log contains "disk on fire"
+Scenario: Moved log
+Given the topology "{topology}" is up and "web" is answering
+When the command "echo token lost >>/var/log/elsewhere.log" is run on the standby
+Then no log contains "token lost"
 Scenario: Slow start
 Given the topology "{topology}" is up and "echo" is answering
 When "echo" is moved to the standby
@@ -60,7 +68,7 @@ When the command "mount /dev/fenceline/www /mnt" is run on the standby
 And 3 seconds pass
 """
 #: What the reason of each scenario's FAIL must mention.
-_REASONS = ("logged: shop: disk on fire", "echo", "at /mnt")
+_REASONS = ("logged: shop: disk on fire", "token lost", "echo", "at /mnt")
 
 
 def main() -> int:

@@ -28,6 +28,13 @@ _NODES = ("rs-01", "rs-02")
 _CONFIGURATION = "cibadmin --query --scope configuration"
 _MAINTENANCE = "crm_attribute --name maintenance-mode"
 _IS_MOUNTED = "grep -q /srv/www /proc/mounts"
+_KEEP_MOUNT = "mount --bind /srv/www /mnt; umount /srv/www; sleep 600"
+#: A monitor that writes would notice a lost storage path, and get the node fenced.
+_GROUP = [
+    {"kind": "filesystem", "lun": "www", "mountpoint": "/srv/www", "monitor_depth": 0},
+    {"kind": "vip", "address": "192.168.98.244"},
+    {"kind": "daemon", "name": "nginx", "monitor": "10s", "probe_interval": "100ms"},
+]
 _BOOT_ID = "cat /proc/sys/kernel/random/boot_id"
 
 
@@ -40,6 +47,11 @@ def _succeeds(site: Site, node: str, script: str) -> bool:
 
 def _wait_for(site: Site, node: str, script: str) -> None:
     poll_until(HOST_CLOCK, lambda: _succeeds(site, node, script), 120, f"`{script}` on {node}", interval_s=2)
+
+
+def _active_node(site: Site) -> str:
+    _wait_for(site, "rs-01", "crm_mon -1 | grep -q 'Online:.*rs-01 rs-02' && crm_resource --wait")
+    return next(node for node in _NODES if _succeeds(site, node, _IS_MOUNTED))
 
 
 def _run_scenario(site: Site, steps: str) -> subprocess.CompletedProcess[str]:
@@ -63,8 +75,7 @@ def _killed_afterwards(site: Site, steps: str) -> Iterator[subprocess.Popen[byte
 @contextlib.contextmanager
 def _reset_despite_lying_device(site: Site) -> Iterator[str]:
     """Yield the active node, whose fence device lies. Afterwards it must have rebooted."""
-    _wait_for(site, "rs-01", "crm_mon -1 | grep -q 'Online:.*rs-01 rs-02' && crm_resource --wait")
-    active = next(node for node in _NODES if _succeeds(site, node, _IS_MOUNTED))
+    active = _active_node(site)
     boot = site.on_node(active, _BOOT_ID)
     with contextlib.suppress(RuntimeError):  # it may lie since an earlier check
         site.inject(f"fence-device-lies node={active}")
@@ -129,9 +140,50 @@ def check_lease_end(site: Site) -> None:
         assert "fsck" in run(*site.on_controller("sh", "-c", f"{FENCELINE} reap 2>&1"))
 
 
+def check_stray_mount(site: Site) -> None:
+    """A node that keeps the file system in another namespace does not get its storage path back after a move."""
+    active = _active_node(site)
+    boot = site.on_node(active, _BOOT_ID)
+    site.on_node(active, f"systemd-run unshare --mount --propagation private sh -c '{_KEEP_MOUNT}'")
+    steps = """
+        When the storage network of the active node is cut
+        And "{service}" is moved to the standby
+        And 40 seconds pass
+    """
+    assert "mounted on two nodes" in _run_scenario(site, steps).stdout
+    assert site.on_node(active, _BOOT_ID) != boot
+
+
+def check_slow_agent(site: Site) -> None:
+    """With noexec on /run, a stop that is being delayed when the run ends still succeeds."""
+    active = _active_node(site)
+    boot = site.on_node(active, f"mount -o remount,noexec /run; {_BOOT_ID}")
+    steps = """
+        When the stop of "{service}" begins to take 15 seconds longer on the active node
+        And "{service}" is moved to the standby
+    """
+    with _killed_afterwards(site, steps.rstrip()) as controller:
+        _wait_for(site, active, "pgrep -fx 'sleep 15' && cibadmin --query | grep 'fenceline-.*-move'")
+        run(*site.on_controller(FENCELINE, "abort"))
+        controller.wait(60)
+    assert site.on_node(active, f"crm_resource --wait; ! crm_mon -1 | grep Failed && {_BOOT_ID}") == boot
+
+
+def check_firewall_reload(site: Site) -> None:
+    """A fault that a reload of the firewall removes gives no PASS."""
+    active = _active_node(site)
+    flush = "until nft list tables | grep fenceline_; do sleep 1; done; sleep 5; nft flush ruleset"
+    site.on_node(active, f"systemd-run timeout 120 sh -c '{flush}'")
+    steps = 'When the firewall of the active node drops what is sent to the port of "{service}"\nAnd 10 seconds pass'
+    assert "has removed a fault's firewall rules" in _run_scenario(site, steps).stdout
+
+
 _CHECKS: dict[str, Callable[[Site], None]] = {
     check.__name__.removeprefix("check_"): check
-    for check in (check_harmless, check_stale_script, check_stopped_unit, check_heal, check_lease_end)
+    for check in (
+        *(check_harmless, check_stale_script, check_stopped_unit, check_slow_agent, check_firewall_reload),
+        *(check_stray_mount, check_heal, check_lease_end),
+    )
 }
 
 
@@ -142,7 +194,10 @@ def main() -> int:
     names = parser.parse_args().checks or list(_CHECKS)
     if unknown := set(names) - set(_CHECKS):
         parser.error(f"no check {min(unknown)}")
-    overrides = {"stack": {"token": "3s"}, "services": {"web": {"failover_budget": "60s"}}}
+    overrides = {
+        "stack": {"token": "3s", "ping": None},
+        "services": {"web": {"failover_budget": "60s", "group": _GROUP}},
+    }
     with TemporaryDirectory() as folder, running_site(Path(folder, "undo"), ISCSI, overrides) as site:
         site.attach()
         for name in names:

@@ -111,7 +111,7 @@ def test_a_boot_that_was_never_reached_is_a_contradiction_if_it_took_part(spool,
 
 
 def test_of_an_idle_boot_that_was_never_reached_only_the_logs_count(spool):
-    reports = [(3, "mount", {"mounted": False}), (3, "quorum", {"quorate": False}), (4, "log.lines", {"text": "oops"})]
+    reports = [(3, "mount", {"mounted": False}), (3, "quorum", {"quorate": False}), (4, "log.lines", {"file": "x"})]
     spool.reader.read("third", poll_reply(5, 140, second=reports))
     assert not spool.contradictions and [report["kind"] for report, _ in spool.lines] == ["log.lines"]
 

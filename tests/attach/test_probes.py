@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import contextlib
 import http.server
 import os
 import ssl
@@ -14,21 +15,28 @@ from types import SimpleNamespace
 
 import pytest
 
+from fenceline.attach import identity
 from fenceline.attach.agent import agent_config
 from fenceline.attach.discovery import Listener, Member
 from fenceline.attach.live_topology import live_topology
+from fenceline.attach.offered_faults import live_refusal
 from fenceline.attach.probes import LiveClient, RemoteClient
-from fenceline.attach.programs import relay
+from fenceline.attach.programs import recorder, relay
+from fenceline.attach.settings import AttachError, Host
 from fenceline.config.adopt import acceptance
 from fenceline.config.adopt.attach_settings import application_listener
+from fenceline.faults.base import make_fault
 from fenceline.model.load import dump_topology, load_topology
 from fenceline.model.verdict import Verdict
 from fenceline.observe.log import EventLog
 from fenceline.observe.loop import ObserverLoop
 from fenceline.report.acceptance import LiveRun, read_row
 from fenceline.scenario.live_plan import note_skipped, plan_scenario
+from fenceline.stacks.attached import Site
+from fenceline.stacks.pacemaker.attached import AttachedPacemaker
 from tests.accept.test_acceptance import project, run_folder  # noqa: F401  (a fixture)
-from tests.attach.sample import VIP, settings
+from tests.attach.sample import KEY, VIP, settings
+from tests.attach.stub_nodes import StubSession
 from tests.clocks import WAIT_TIMEOUT_S
 from tests.judge.logs import green
 
@@ -66,8 +74,42 @@ def test_the_application_is_never_guessed(resources, listeners, expected):
 
 
 def test_the_agent_reads_the_journal_and_does_not_know_the_probed_port():
-    config = agent_config(attached(probe=f"tcp://{VIP}:7799")[0], "rs-01", [])
+    config = agent_config(attached(probe=f"tcp://{VIP}:7799")[0], "rs-01", [], {})
     assert config["logs"]["journal"] and "7799" not in str(config)
+
+
+def test_the_agent_reads_the_logs_where_the_software_writes_them(tmp_path):
+    stubs = {"corosync-cmapctl": "echo 'logging.logfile (str) = /log/c'", "tr": "echo PCMK_logfile=/log/p"}
+    topology, session = attached()[0], StubSession("rs-01", tmp_path, stubs | {"pgrep": "echo $PPID"})
+    stack = AttachedPacemaker(topology, {"rs-01": session}, lambda node: True, Site("shop", {}, {}))
+    config = agent_config(topology, "rs-01", [], stack.log_paths("rs-01"))
+    assert config["logs"]["files"] == ["/log/c", "/log/p"] and config["lines"]["fenced"][0] == "/log/p"
+
+
+@pytest.mark.parametrize(
+    ("http", "https", "scheme"),
+    [("200", "", "http"), ("400", "200", "https"), ("302", "", None), ("400", "403", None), ("", "", "tcp")],
+)
+def test_a_web_server_is_never_probed_with_tcp_alone(http, https, scheme):
+    member = Member(None)
+    member.output = lambda command: f"{https if command.split()[-3] == 'https' else http}\n"
+    assert member.probe_scheme(VIP, 80) == scheme
+
+
+def test_a_hang_of_the_application_needs_more_than_a_tcp_probe():
+    topology, written = attached(probe=f"tcp://{VIP}:80", port=80, process="nginx")
+    cluster = SimpleNamespace(topology=topology, settings=written, nodes=written.nodes, stack=None)
+    assert "still accepts connections" in live_refusal(make_fault("service-stop", node="rs-01", service="web"), cluster)
+
+
+@pytest.mark.parametrize(
+    ("boot", "refused"), [("probe", "the probe host root@client"), (recorder.boot_id(), "this machine"), ("other", "")]
+)
+def test_no_member_probes_its_own_cluster(monkeypatch, boot, refused):
+    monkeypatch.setattr(identity, "Relay", lambda *_, **__: SimpleNamespace(boot="probe", close=lambda: None))
+    member = SimpleNamespace(destination="root@one", relay=SimpleNamespace(boot=boot))
+    with pytest.raises(AttachError, match=f"{refused} is the member") if refused else contextlib.nullcontext():
+        identity.require_outsiders([member], Host(ssh="root@client", host_key=KEY))
 
 
 @pytest.mark.parametrize("service", [{}, {"port": 80}])

@@ -16,7 +16,7 @@ import pytest
 
 from fenceline.attach import agent
 from fenceline.attach.audit import AuditLog
-from fenceline.attach.backend.shaper import NodeShaper
+from fenceline.attach.backend import shaper
 from fenceline.attach.firewall import FIREWALLS, Rule
 from fenceline.attach.machine import AttachedMachine
 from fenceline.attach.programs import recorder, relay
@@ -25,6 +25,7 @@ from fenceline.attach.stop import LiveLog
 from fenceline.attach.takeover import TakeoverGuard
 from fenceline.core.errors import FaultError, MachineError
 from fenceline.guest.ssh import Result
+from fenceline.model.load import load_with_overrides
 from fenceline.stacks.attached import Site, start_units_script
 from fenceline.stacks.pacemaker.attached import AttachedPacemaker
 from fenceline.stacks.state import ClusterState, MemberState
@@ -33,6 +34,7 @@ from tests.attach.sample import settings
 from tests.clocks import eventually
 
 BAN = '<rsc_location id="cli-ban-web-on-two" rsc="web" node="two" score="-INFINITY" />'
+ONLY_RS_02 = {"nodes": ["rs-02"], "restricted": True}
 CIB = (
     '<cib have-quorum="1"><configuration><crm_config><cluster_property_set id="options">'
     '<nvpair id="mode" name="maintenance-mode" value="false" /></cluster_property_set></crm_config>'
@@ -41,6 +43,11 @@ CIB = (
     f"</meta_attributes></primitive></group></resources><constraints>{BAN}</constraints></configuration>"
     '<status><node_state join="member" /></status></cib>'
 )
+
+
+def use(mountpoint, is_present=True, uuid="shared"):
+    """Return the data of a ``filesystem`` report."""
+    return {"filesystem": uuid, "mountpoint": mountpoint, "present": is_present}
 
 
 def shell(script):
@@ -126,6 +133,11 @@ def test_a_move_never_lifts_a_ban(stack, cib):
     assert cib.read_text() == CIB
 
 
+def test_a_move_grants_no_permission_that_an_opt_in_cluster_withholds(stack):
+    stack.topology = load_with_overrides("web-iscsi", (), {"services": {"web": {"domain": ONLY_RS_02}}}, "test")
+    assert "does not let web run on rs-01" in stack.move_refusal("web", "rs-01")
+
+
 @pytest.mark.parametrize(
     ("stopped_s", "result", "starts"), [(100, "success", 1), (110, "success", 0), (110, "signal", 1)]
 )
@@ -146,7 +158,8 @@ class Node:
         self.root, self.agent = root, agent.NodeAgent(self, "ours")
         self.folder, self.volatile, self.sysrq = root / "lib", root / "run", root / "sysrq"
         manager = Path("/proc/self/comm").read_text().strip()
-        self.agent.install(topology, agent.agent_config(topology, "rs-01", []) | {"manager": manager, "takeover_s": 30})
+        config = agent.agent_config(topology, "rs-01", [], {})
+        self.agent.install(topology, config | {"manager": manager, "takeover_s": 30})
         program = self._confined(Path(recorder.__file__).read_text()).replace("RESET_DELAY_S = 2", "RESET_DELAY_S = 0")
         assert "sysrq-trigger" not in program
         (self.folder / "agent.pyz").write_text(program)
@@ -163,7 +176,7 @@ class Node:
         result = subprocess.run(arguments, input=text, capture_output=True, text=True, check=check)
         return Result(command, result.returncode, result.stdout, result.stderr, 0.0)
 
-    def isolate(self, seconds, is_frozen=False, members=1, is_mounted=True):
+    def isolate(self, seconds, is_frozen=False, members=1, is_mounted=True, uses=()):
         self.agent.hold("cut", f"touch {self.root}/undone", isolates=True)
         marker = self.volatile / "isolations/cut"
         marker.write_text(str(float(marker.read_text().split()[0]) - seconds))
@@ -172,6 +185,7 @@ class Node:
         reports = [
             {"ns": -(10**18), "kind": "quorum", "data": {"members": ["a"] * members}},
             {"ns": 0, "kind": "mount", "data": {"mountpoint": "/srv/www", "mounted": is_mounted}},
+            *({"ns": 0, "kind": "filesystem", "data": use} for use in uses),
             {"ns": 10**18, "kind": "tick", "data": {}},
         ]
         (self.folder / "spool" / recorder.boot_id()).write_text("".join(f"{json.dumps(each)}\n" for each in reports))
@@ -239,6 +253,8 @@ def test_rules_do_not_count_as_removed_if_the_tool_fails(stub, firewall):
         ({"seconds": 60}, None, "sysrq"),
         ({"seconds": 60, "members": 2}, None, "undone"),
         ({"seconds": 60, "is_mounted": False}, None, "undone"),
+        ({"seconds": 0, "members": 2, "uses": [use("/srv/www", False), use("")]}, None, "sysrq"),
+        ({"seconds": 0, "members": 2, "uses": [use("/srv/www", False), use("/boot", uuid="local")]}, None, "undone"),
         ({"seconds": 60}, "no", "undone"),
         ({"seconds": 0}, "yes", "sysrq"),
     ],
@@ -329,16 +345,58 @@ def test_an_interface_below_that_of_ssh_keeps_its_queue(cluster):
     cluster.machine.pause()
     commands = str(cluster.machine.session.run.mock_calls)
     assert "add dev eth1 root" in commands and "dev eth0" not in commands
-    shaper = NodeShaper({"rs-01": cluster.machine}, settings())
-    assert shaper.refusal(cluster, "rs-01", "storage") is None
+    netem = shaper.NodeShaper({"rs-01": cluster.machine}, settings())
+    assert netem.refusal(cluster, "rs-01", "storage") is None
     cluster.machine.session.run.return_value = Result("", 0, LINKS.replace("eth0", "eth1"), "", 0.0)
-    assert "eth1 of rs-01 also carries SSH" in shaper.refusal(cluster, "rs-01", "storage")
+    assert "eth1 of rs-01 also carries SSH" in netem.refusal(cluster, "rs-01", "storage")
 
 
 def test_a_node_that_is_still_a_member_is_woken(cluster):
     cluster.machine.pause()
     cluster.machine.resume()
     assert not cluster.machine.is_paused and cluster.log.stop_switch.reason is None
+
+
+@pytest.mark.parametrize(
+    ("ours", "theirs", "takeover"),
+    [
+        (use(""), use("/srv/www"), "yes"),
+        (use("/srv/www"), use("/mnt"), "yes"),
+        (use("", False), use("/srv/www"), "no"),
+        (use("/boot"), use("/boot"), "no"),  # cloned machines
+    ],
+)
+def test_a_takeover_is_recognized_by_the_file_systems_uuid(cluster, ours, theirs, takeover):
+    cluster.machine.add_rules("cut", [Rule("in", "eth1")], ["storage"])
+    cluster.agents.observer = lambda name: SimpleNamespace(current={"": ours if name == "rs-01" else theirs})
+    guard = TakeoverGuard(cluster, {"rs-01": cluster.machine, "rs-02": Mock()}, cluster.log.stop_switch)
+    assert guard.assess("rs-01") == takeover
+
+
+@pytest.mark.parametrize(
+    ("status", "listing", "is_lost"),
+    [
+        (0, 'iifname "eth0" counter packets 3 bytes 9 drop', False),
+        (1, "", True),
+        (0, "Chain cut_in (0 references)\n 3 9 DROP all", True),
+        (-1, "", False),  # the node has just been fenced
+    ],
+)
+def test_rules_that_a_reload_has_removed_end_the_run(cluster, status, listing, is_lost):
+    cluster.machine.add_rules("cut", [Rule("in", "eth0", "udp")], ["heartbeat"])
+    cluster.machine.session.run.return_value = Result("", status, listing, "", 0.0)
+    cluster.machine.remove_rules("cut")
+    assert ("broken" in [event.kind for event in cluster.log.events()]) == is_lost
+
+
+@pytest.mark.parametrize(("queue", "is_lost"), [("qdisc netem fe: root", False), ("qdisc mq 0: root", True)])
+def test_netem_that_was_removed_ends_the_run(cluster, monkeypatch, queue, is_lost):
+    monkeypatch.setattr(shaper, "prepare_for_heal", lambda cluster, node: True)
+    cluster.session.return_value.run.return_value = Result("", 0, queue, "", 0.0)
+    netem = shaper.NodeShaper({"rs-01": cluster.machine}, settings())
+    netem.add(cluster, "rs-01", "service", SimpleNamespace(tc=["netem"]))
+    netem.remove(cluster, "rs-01", "service")
+    assert bool(cluster.log.stop_switch.reason) == is_lost
 
 
 @pytest.mark.parametrize("is_frozen", [True, False])

@@ -313,7 +313,8 @@ def test_tick_is_at_its_offset_in_struct_timex():
 def test_properties_are_set_and_restored(cluster, name, value, opposite):
     namespace = {}
     cluster.stack.set_property = namespace.__setitem__
-    cluster.stack.property = namespace.get
+    cluster.stack.property = cluster.stack.original_property = namespace.get
+    cluster.stack.delete_property = namespace.pop
     fault = make_fault(name)
     with pytest.raises(FaultError, match="not confirmed"):
         fault.confirm(cluster, 0)

@@ -78,6 +78,14 @@ def test_agent_that_cannot_be_replaced_is_an_error(cluster, status, words):
         cluster.faults.inject(make_fault(FAILS[0], node=NODE, **FAILS[1]))
 
 
+def test_a_delayed_action_survives_the_healing(tmp_path):
+    (restored := tmp_path / "nginx").write_text('#!/bin/sh\necho "restored: $1"\n')
+    restored.chmod(0o755)
+    fault = make_fault("agent-slow", node=NODE, service="web", seconds=0.5)
+    text = fault._wrapper_script(str(restored), load_topology("web-iscsi")).replace("/run/", f"{tmp_path}/gone/")
+    assert subprocess.check_output(["sh", "-c", text, "nginx", "stop"], text=True) == "restored: stop\n"
+
+
 def wrapped_agent(tmp_path, fault, topology=None):
     """Put the fault's wrapper in front of an agent that prints its arguments."""
     agent = tmp_path / "nginx"

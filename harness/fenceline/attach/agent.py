@@ -16,7 +16,7 @@ import os
 import shlex
 import socket
 import zipfile
-from collections.abc import Callable
+from collections.abc import Callable, Mapping
 from pathlib import Path
 from typing import Any, Literal
 
@@ -150,9 +150,11 @@ def agent_archive(topology: Topology) -> bytes:
     return buffer.getvalue()
 
 
-def agent_config(topology: Topology, node: str, drbd_names: list[str]) -> dict[str, Any]:
-    """Return the agent's settings, as ``programs/recorder.py`` describes them."""
+def agent_config(topology: Topology, node: str, drbd_names: list[str], log_paths: Mapping[str, str]) -> dict[str, Any]:
+    """Return the agent's settings, as ``programs/recorder.py`` describes them. See ``AttachedStack.log_paths``."""
     config = common_setup.agent_settings(topology, node)
+    config["logs"]["files"] = list(dict.fromkeys(log_paths.get(path, path) for path in config["logs"]["files"]))
+    config["lines"] = {kind: (log_paths.get(path, path), text) for kind, (path, text) in config["lines"].items()}
     config["logs"]["saved_files"] = {}  # the scheduler's inputs contain the fence devices' passwords
     config["logs"]["journal"] = True
     config["membership"]["instances"] = []  # only a generated keepalived.conf reports their states
@@ -197,8 +199,13 @@ class NodeAgent:
         return min(self._isolations_ns.copy().values(), default=None)
 
     def note_stopped(self) -> None:
-        """Note that the node has stopped, which ends its isolation."""
+        """Note that the node has stopped, which ends its isolation and the faults that no reboot survives."""
         self._isolations_ns.clear()
+        self._paths = {name: path for name, path in self._paths.items() if path.startswith(FOLDER)}
+
+    def holds(self, name: str) -> bool:
+        """Return whether the fault of the script ``name`` should still be on the node."""
+        return name in self._paths
 
     def require_unlocked(self) -> None:
         """Raise ``AttachError`` if another run has an agent on the node."""

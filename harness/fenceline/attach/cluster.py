@@ -17,7 +17,7 @@ from fenceline.attach.backend.shaper import NodeShaper
 from fenceline.attach.backend.undo import AgentUndo
 from fenceline.attach.cleanup import NodeJournal, abort_marker
 from fenceline.attach.device_checks import shared_device_problems, wrong_bmc_problems
-from fenceline.attach.identity import require_one_cluster
+from fenceline.attach.identity import require_one_cluster, require_outsiders
 from fenceline.attach.machine import AttachedMachine
 from fenceline.attach.manual_steps import Rejoiner, StackStarter
 from fenceline.attach.offered_faults import LiveFaultControl
@@ -126,7 +126,9 @@ class AttachedCluster(Cluster):
         for node in self.nodes.values():
             node.session.connect()
             self._undo.callback(node.session.close)
-        require_one_cluster([node.session for node in self.nodes.values()], self.topology.stack.on_corosync)
+        sessions = [node.session for node in self.nodes.values()]
+        require_one_cluster(sessions, self.topology.stack.on_corosync)
+        require_outsiders(sessions, self.settings.probe_host)
         for node in self.nodes.values():
             node.watch.start()
             self._undo.callback(node.watch.stop)
@@ -237,7 +239,8 @@ class AttachedCluster(Cluster):
         self._undo.callback(self.client.stop)
         for name, node in self.nodes.items():
             self._undo.callback(self._remove_agent, node, self._node_journal.note_agent(name))
-            config = agent_config(self.topology, name, list(self.settings.drbd.values()))
+            node.spool.log_paths = self.attached_stack.log_paths(name)
+            config = agent_config(self.topology, name, list(self.settings.drbd.values()), node.spool.log_paths)
             config["membership"]["names"] = self.attached_stack.member_names_by_id()
             node.agent.install(self.topology, config)
             node.watch.has_agent = True
@@ -319,6 +322,9 @@ class AttachedCluster(Cluster):
     def is_running(self, node: str) -> bool:
         """Return whether ``node`` is a member that has booted and is not paused."""
         return node in self.nodes and self.nodes[node].watch.is_up and not self.nodes[node].is_paused
+
+    def log_files(self, node: str) -> tuple[str, ...]:
+        return tuple(self.nodes[node].spool.log_paths.get(path, path) for path in super().log_files(node))
 
     def power_on(self, node: str) -> None:
         def is_being_fenced() -> bool:

@@ -117,12 +117,17 @@ class Member:
         """Return the addresses at whose ``port`` it has a TCP connection."""
         return re.findall(rf"\s\[?([0-9a-f.:]+)\]?:{port}\s*$", self.output("ss -tn state established"), re.M)
 
-    def probe_scheme(self, address: str, port: int) -> str:
-        """Return "http" or "https" if ``address`` answers GET / with the status 200 at ``port``, and else "tcp"."""
-        for scheme in ("http", "https"):
-            if self.output(shlex.join(["python3", "-S", "-c", _HTTP_STATUS, scheme, address, str(port)])) == "200\n":
-                return scheme
-        return "tcp"
+    def probe_scheme(self, address: str, port: int) -> str | None:
+        """Return "http" or "https" if ``address`` answers GET / with the status 200 at ``port``.
+
+        Return None for another status, since only the user knows a page that works, and "tcp" for another protocol.
+        """
+        statuses = {
+            scheme: self.output(shlex.join(["python3", "-S", "-c", _HTTP_STATUS, scheme, address, str(port)])).strip()
+            for scheme in ("http", "https")
+        }
+        working = (scheme for scheme, status in statuses.items() if status == "200")
+        return next(working, None if any(statuses.values()) else "tcp")
 
     def is_started_by(self, listener: Listener, resource_id: str, unit: str) -> bool:
         """Return whether the process of ``listener`` is in the systemd ``unit``, or stems from the resource's agent."""

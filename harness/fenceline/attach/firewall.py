@@ -148,4 +148,9 @@ class Iptables:
         return sum(map(int, re.findall(r"^\s*(\d{1,18})\s+\d+\s+(?:DROP|REJECT)\b", listing, re.MULTILINE)))
 
 
+def is_in_effect(listing: str) -> bool:
+    """Return whether the output of a ``list_script`` shows rules that packets still pass through."""
+    return bool(re.search(r"\b(drop|reject)\b", listing, re.IGNORECASE)) and "(0 references)" not in listing
+
+
 FIREWALLS: dict[str, type[Nftables | Iptables]] = {"nftables": Nftables, "iptables": Iptables}

@@ -6,14 +6,17 @@ something that came about at run time.
 
 from __future__ import annotations
 
+import contextlib
+import itertools
 import re
 from collections.abc import Sequence
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
-from fenceline.attach.relay import RelaySession
-from fenceline.attach.settings import AttachError
+from fenceline.attach.relay import Relay, RelaySession
+from fenceline.attach.settings import AttachError, Host
 
+_BOOT_ID = Path("/proc/sys/kernel/random/boot_id")
 _VRRP_PROGRAM = Path(__file__).with_name("programs") / "vrrp_adverts.py"
 #: The members are not read at the same instant, and the cluster may change meanwhile.
 _ATTEMPTS = 3
@@ -55,6 +58,23 @@ def require_one_cluster(sessions: Sequence[RelaySession], on_corosync: bool) -> 
         f"{problem}, so it may belong to another cluster. Nothing was changed. Check which machine that name leads "
         "to, and that the cluster is healthy"
     )
+
+
+def require_outsiders(members: Sequence[RelaySession], probe_host: Host | None) -> None:
+    """Check that neither this machine nor ``probe_host`` is one of the ``members``.
+
+    A member reaches its own VIP without the network, and so would miss the outage that clients see.
+
+    Raises:
+        AttachError: If one is, or ``probe_host`` cannot be reached.
+    """
+    boots = {"this machine": _BOOT_ID.read_text().strip()}
+    if probe_host:
+        with contextlib.closing(Relay(probe_host.ssh, probe_host.host_key, needs_root=False)) as relay:
+            boots[f"the probe host {probe_host.ssh}"] = relay.boot
+    for (name, boot), member in itertools.product(boots.items(), members):
+        if boot == member.relay.boot:
+            raise AttachError(f"{name} is the member {member.destination}: use a machine outside the cluster")
 
 
 def _corosync_problem(sessions: Sequence[RelaySession]) -> str | None:

@@ -10,7 +10,7 @@ from collections.abc import Collection, Sequence
 from fenceline.attach.agent import FOLDER, FROZEN_PIDS, HELD_FILE, MAX_HOLD_S, UNIT, VOLATILE_FOLDER, NodeAgent
 from fenceline.attach.audit import AuditLog
 from fenceline.attach.cleanup import NodeJournal
-from fenceline.attach.firewall import FIREWALLS, Rule
+from fenceline.attach.firewall import FIREWALLS, Rule, is_in_effect
 from fenceline.attach.power import PowerSwitch
 from fenceline.attach.relay import RelaySession
 from fenceline.attach.settings import FILE, AttachError, AttachSettings
@@ -76,7 +76,7 @@ class AttachedMachine:
             name, self.settings.ssh, self.settings.host_key, audit, log.clock, identity=self.settings.identity
         )
         self.agent = NodeAgent(self.session, journal.identity)
-        spool = SpoolReader(
+        self.spool = SpoolReader(
             observer,
             {node.name: machine for machine, node in settings.nodes.items()},
             {real: resource for resource, real in settings.drbd.items()},
@@ -84,7 +84,7 @@ class AttachedMachine:
         )
         self.watch: NodeWatch = NodeWatch(
             self.session,
-            spool,
+            self.spool,
             log,
             journal.identity,
             "fence" if has_fencing else "crash",
@@ -348,8 +348,16 @@ class AttachedMachine:
     def remove_rules(self, name: str) -> None:
         """Remove the rule set ``name``, if it is there. Raise the errors of ``NodeAgent.guard`` if it must stay."""
         self.agent.require_safe_to_undo(name)
+        if name in self.cut_networks:
+            listing = self.session.run(self._firewall(name).list_script, check=False)
+            if listing.status >= 0 and not is_in_effect(listing.out):  # negative: the node is gone
+                self.report_lost_fault("firewall rules")
         self._record_links(name, is_up=True)
         self.agent.undo(name)
+
+    def report_lost_fault(self, effect: str) -> None:
+        """Stop the run without a verdict on the cluster, because the ``effect`` of an active fault has disappeared."""
+        self.watch.give_up(f"something has removed a fault's {effect}, such as a reload or configuration management")
 
     def _record_links(self, name: str, is_up: bool, late_ns: int = 0) -> None:
         for network in self.cut_networks.pop(name, ()) if is_up else self.cut_networks[name]:

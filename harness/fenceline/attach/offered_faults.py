@@ -126,6 +126,8 @@ def _refusal(fault: Fault, cluster: LiveCluster) -> str | None:
         return f"{cluster.stack.name} has no command for it that leaves its configuration as it is"
     if type(fault) is Move and isinstance(cluster.stack, RestoresConfiguration):
         return cluster.stack.move_refusal(fault.service, fault.node)
+    if isinstance(fault, ServiceStop) and str(cluster.settings.services[fault.service].probe).startswith("tcp:"):
+        return f"a stopped process still accepts connections: give {fault.service} another probe than tcp:// in {FILE}"
     if isinstance(fault, DaemonKill | DaemonRespawnLoop):
         return _start_refusal(fault.daemon, cluster)
     if isinstance(fault, ServiceKill | ServiceStop) and not cluster.settings.services[fault.service].process:

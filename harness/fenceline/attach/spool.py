@@ -24,6 +24,7 @@ class SpoolReader:
 
     Attributes:
         offsets: {boot id: the bytes of its spool that have been read}.
+        log_paths: See ``AttachedStack.log_paths``.
         heard_ns: The node's reports are complete until this time on the controller's clock.
     """
 
@@ -37,6 +38,7 @@ class SpoolReader:
         self._observer, self._names, self._drbd_names = observer, names, drbd_names
         self._on_contradiction = on_contradiction
         self.offsets: dict[str, int] = {}
+        self.log_paths: dict[str, str] = {}
         self.heard_ns = 0
         self._clocks: dict[str, ClockOffset] = {}
         self._off_ns: dict[str, int] = {}
@@ -80,7 +82,8 @@ class SpoolReader:
         if any(map(data.get, ("mounted", "present", "quorate"))) or data.get("role") == "Primary":
             self._on_contradiction("it booted, took part in the cluster and stopped again before it could be reached")
         elif kind == "log.lines":
-            self._observer.add_line(json.dumps(record).encode(), now_ns, 0, 0)
+            line = json.dumps({"kind": kind, "data": self._with_topology_names(kind, data)})
+            self._observer.add_line(line.encode(), now_ns, 0, 0)
 
     def _read_line(self, boot: str, record: dict[str, Any], clock: ClockOffset) -> None:
         node_ns, kind = int(record["ns"]), str(record["kind"])
@@ -102,6 +105,8 @@ class SpoolReader:
     def _with_topology_names(self, kind: str, data: dict[str, Any]) -> dict[str, Any]:
         if "target" in data:
             data["target"] = self._names.get(data["target"], data["target"])
+        if kind == "log.lines":
+            data["file"] = {real: usual for usual, real in self.log_paths.items()}.get(data["file"], data["file"])
         if "members" in data:
             data["members"] = [self._names.get(name, name) for name in data["members"]]
         if kind.startswith("drbd."):

@@ -55,7 +55,7 @@ class TakeoverGuard:
         if since_ns is None or cluster.topology.fencing.method == "none":
             return "no"
         peers = [peer for peer in self._nodes if peer != name and self._nodes[peer].watch.is_up]
-        if node.watch.claimed_ns > since_ns or any(self._mounts(name) & self._mounts(peer) for peer in peers):
+        if node.watch.claimed_ns > since_ns or any(self._share_a_filesystem(name, peer) for peer in peers):
             return "yes"
         is_brief = cluster.clock.now_ns() - since_ns < cluster.topology.stack.detection_s * SECOND
         # A frozen node may be about to mount, so its holdings prove nothing.
@@ -64,13 +64,24 @@ class TakeoverGuard:
         views = {self._view_of(peer, name) for peer in peers if cluster.is_running(peer)}
         return "yes" if "yes" in views else "unknown" if "unknown" in views else "no"
 
-    def _mounts(self, name: str) -> set[str]:
-        """Return the mount points on ``name`` that only one node may have."""
+    def _share_a_filesystem(self, one: str, other: str) -> bool:
+        """Return whether both nodes have a file system that only one may have: by its mount point, or by its UUID."""
+        topology = self._cluster.topology
+        services = (service for service in topology.services.values() if service.active != "all")
+        paths = {filesystem.mountpoint for service in services for filesystem in service.filesystems}
+        paths -= topology.cluster_mountpoints
+        ours, theirs = self._mounts(one), self._mounts(other)
+        exclusive = {identity for identity, path in ours | theirs if path in paths}
+        return any(exclusive.intersection(dict(ours), dict(theirs)))
+
+    def _mounts(self, name: str) -> set[tuple[str, str]]:
+        """Return (its UUID or else its path, its path) for each mount on ``name``. A path may be ""."""
         reports = list(self._cluster.agents.observer(name).current.values())
-        mounted = {report["mountpoint"] for report in reports if report.get("mounted")}
-        services = (service for service in self._cluster.topology.services.values() if service.active != "all")
-        exclusive = {filesystem.mountpoint for service in services for filesystem in service.filesystems}
-        return mounted & exclusive.difference(self._cluster.topology.cluster_mountpoints)
+        return {
+            (report.get("filesystem", report["mountpoint"]), report["mountpoint"])
+            for report in reports
+            if report.get("mounted") or ("filesystem" in report and report["present"])
+        }
 
     def _view_of(self, peer: str, name: str) -> Takeover:
         try:

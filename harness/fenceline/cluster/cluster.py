@@ -105,6 +105,10 @@ class Cluster(ABC):
         """Return the machine ``node`` with its cables and disks. Raise ``ClusterError`` unless a driver runs it."""
         raise ClusterError(f"the cables, disks and CPU speed of {node} are out of reach, because no driver runs it")
 
+    def log_files(self, node: str) -> tuple[str, ...]:
+        """Return the paths of the stack's logs on ``node``."""
+        return self.topology.stack.log_format.files if node in self.topology.service_nodes else ()
+
     def is_running(self, node: str) -> bool:
         """Return whether ``node`` is powered on and not paused."""
         return self.machines[node].power() is Power.ON

@@ -38,7 +38,7 @@ def prove_logs(cluster: Cluster, logs: NodeLogSink, nodes: Iterable[str]) -> Non
 
 def _write_markers(cluster: Cluster, logs: NodeLogSink, node: str) -> dict[str, str]:
     """Return {log: its marker} for the logs that exist on ``node``. Raise the errors of its session."""
-    files = cluster.topology.stack.log_format.files if node in cluster.topology.service_nodes else ()
+    files = cluster.log_files(node)
     prefix = f"fenceline-marker-{node}-{cluster.clock.now_ns()}"
     markers = {source: f"{prefix}-{number}" for number, source in enumerate((JOURNAL, KERNEL_LOG, *files))}
     logs.markers.update(dict.fromkeys(markers.values(), False))

@@ -587,6 +587,8 @@ class Agent:
     def __init__(self, config, fd):
         self.out = Outbox(fd)
         self.mountpoints = config.get("mountpoints", [])
+        # A cluster's configuration may name a link to a mount point, but the kernel lists the link's target.
+        self._links = {os.path.realpath(path): path for path in self.mountpoints if os.path.realpath(path) != path}
         self.filesystems = FilesystemWatch(lambda data: self.out.put("filesystem", data), self._call_from_thread)
         self.addresses = set(config.get("addresses", []))
         self.ports = {int(port) for port in config.get("ports", [])}
@@ -739,8 +741,12 @@ class Agent:
         while True:
             chunk = os.read(self._mountinfo, 65536)
             if not chunk:
-                return b"".join(chunks).decode("utf-8", "replace")
+                break
             chunks.append(chunk)
+        text = b"".join(chunks).decode("utf-8", "replace")
+        for target, link in self._links.items():
+            text = text.replace(f" {target} ", f" {link} ")
+        return text
 
     def check_mounts(self):
         text = self._read_mountinfo()

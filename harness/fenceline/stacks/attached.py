@@ -75,6 +75,9 @@ class AttachedStack(Stack, Protocol):
     def member_names_by_id(self) -> dict[str, str]:
         """Return {node id: the member's name in the configuration}. Empty if the stack has no such ids."""
 
+    def log_paths(self, node: str) -> dict[str, str]:
+        """Return {the usual path of a log file: its path on ``node``}, where the running software names one."""
+
     def is_idle(self) -> bool:
         """Return whether the stack has no pending action, after a short wait."""
 

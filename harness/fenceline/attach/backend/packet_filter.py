@@ -178,10 +178,9 @@ class NodeFilter:
 
     def cables(self, table: str, node: str, networks: Sequence[str], stays_cut: Callable[[str], bool]) -> _Cables:
         rules = {node: self._rules(node, networks, map(Rule, _DIRECTIONS))}
-        # A ping from another node that is cut off would never reach these rules. The node's own does.
-        senders = [name for name, other in self.nodes.items() if not any(other.cut_networks.values())]
-        links = [(sender, node) for sender in senders] + [(node, other) for other in self.nodes]
-        probed, devices = self._probed(networks, links), dedicated_devices(self.settings, node, networks)
+        # The node pings, because another one would get no answer to its ARP request, and so never reach the rules.
+        probed = self._probed(networks, ((node, other) for other in self.nodes))
+        devices = dedicated_devices(self.settings, node, networks)
         return _Cables(self.nodes, key_of(table), rules, probed, node=node, networks=networks, devices=devices)
 
     def links(

@@ -49,4 +49,7 @@ class NodeShaper:
 
     def remove(self, cluster: ClusterHandle, node: str, network: str) -> None:
         if prepare_for_heal(cluster, node):
+            queue = cluster.session(node).run(["tc", "qdisc", "show", "dev", self.device(cluster, node, network)])
+            if self.nodes[node].agent.holds(key_of(("netem", network))) and " fe:" not in queue.out:
+                self.nodes[node].report_lost_fault("queueing discipline")
             self.nodes[node].agent.undo(key_of(("netem", network)))

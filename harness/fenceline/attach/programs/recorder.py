@@ -110,24 +110,40 @@ def isolation_s(folder):
     return None
 
 
-def read_spool(config, since_ns):
-    """Return whether the node holds resources, and whether it has stayed in a majority since ``since_ns``."""
-    holdings, is_in_majority, last_ns = {}, False, 0
+def spooled_reports(config):
+    """Yield (time in ns, kind, data) for each report of this boot."""
     with contextlib.suppress(OSError), open(spool_path(config), errors="replace") as lines:
         for line in lines:
             with contextlib.suppress(ValueError, KeyError):
                 report = json.loads(line)
-                kind, data = report["kind"], report["data"]
-                if kind == "tick":
-                    last_ns = report["ns"]
-                elif kind == "quorum" and (is_in_majority or report["ns"] < since_ns):
-                    is_in_majority = 2 * len(data["members"]) > config["member_count"]
-                elif kind in ("mount", "address", "listen", "drbd.role"):
-                    key = tuple(map(data.get, ("mountpoint", "ip", "port", "resource")))
-                    holdings[key] = data.get("mounted") or data.get("present") or data.get("role") == "Primary"
+                yield report["ns"], report["kind"], report["data"]
+
+
+def read_spool(config, since_ns):
+    """Return whether the node holds resources, and whether it has stayed in a majority since ``since_ns``."""
+    holdings, is_in_majority, last_ns = {}, False, 0
+    for ns, kind, data in spooled_reports(config):
+        if kind == "tick":
+            last_ns = ns
+        elif kind == "quorum" and (is_in_majority or ns < since_ns):
+            is_in_majority = 2 * len(data["members"]) > config["member_count"]
+        elif kind in ("mount", "address", "listen", "drbd.role"):
+            key = tuple(map(data.get, ("mountpoint", "ip", "port", "resource")))
+            holdings[key] = data.get("mounted") or data.get("present") or data.get("role") == "Primary"
     if now_ns() - last_ns > MAX_SPOOL_AGE_S * 1e9:
         return True, False
     return any(holdings.values()) or not holdings, is_in_majority
+
+
+def has_stray_mount(config):
+    """Return whether a file system has left a service's mount point, but is still in use elsewhere on the node.
+
+    The cluster takes it for unmounted, and so mounts it on another node without any fencing.
+    """
+    reports = (data for _, kind, data in spooled_reports(config) if kind == "filesystem")
+    mounts = {(data["filesystem"], data["mountpoint"]): data["present"] for data in reports}
+    left = {uuid for (uuid, path), is_present in mounts.items() if path in config["mountpoints"] and not is_present}
+    return any(is_present and uuid in left for (uuid, _), is_present in mounts.items())
 
 
 def may_be_taken_over(config):
@@ -139,6 +155,8 @@ def may_be_taken_over(config):
     takeover = read_text(config["lease"] + ".returned")  # the controller can ask the other members
     if takeover in ("yes", "no"):
         return takeover == "yes"
+    if has_stray_mount(config):
+        return True
     if seconds < config["takeover_s"]:
         return False
     if os.path.exists(volatile_folder + "/frozen"):

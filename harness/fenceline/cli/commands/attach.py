@@ -23,6 +23,7 @@ def attach(args: argparse.Namespace) -> int:
     """
     from fenceline.attach import audit, settings
     from fenceline.attach.discovery import configuration_files, connected_members
+    from fenceline.attach.identity import require_outsiders
     from fenceline.attach.live_topology import live_topology, needs_probe
     from fenceline.attach.relay import Relay
     from fenceline.config.adopt.attach_settings import attach_settings_text
@@ -42,6 +43,7 @@ def attach(args: argparse.Namespace) -> int:
         probe_host = settings.Host(ssh=args.probe_from, host_key=relay.host_key)
         relay.close()
     with masked_errors(), connected_members(args.members, log, progress) as members:
+        require_outsiders([member.session for member in members], probe_host)
         files = configuration_files(members)
         with progress.step(f"checking {', '.join(files)}"):
             sources = classify_sources([Source(name, text) for name, text in files.items()])
@@ -59,7 +61,7 @@ def attach(args: argparse.Namespace) -> int:
             print(f"clients of {name} probe {service.probe}: check that in {folder / settings.FILE}")
         elif needs_probe(project.topology, name):
             print(
-                f"the application of {name} was not identified, and the cluster is not accepted without its downtime: "
+                f"no probe was found that shows whether {name} works, and the cluster is not accepted without one: "
                 f"set probe or probe_command in {folder / settings.FILE}, and port and process to have it killed"
             )
     try:

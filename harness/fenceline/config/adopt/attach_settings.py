@@ -168,8 +168,11 @@ class _Mapper:
         port = listener.port if listener else service.virtual_server.port if service.virtual_server else None
         if port is None:
             return entry
-        scheme, host = holder.probe_scheme(vip or "localhost", port), vip or EACH_NODE
-        entry["probe"] = f"{scheme}://{f'[{host}]' if ':' in host else host}:{port}{'' if scheme == 'tcp' else '/'}"
+        servers, host = [holder] if vip else self._members.values(), vip or EACH_NODE
+        scheme, *others = {server.probe_scheme(vip or "localhost", port) for server in servers}
+        if scheme and not others:
+            path = "" if scheme == "tcp" else "/"
+            entry["probe"] = f"{scheme}://{f'[{host}]' if ':' in host else host}:{port}{path}"
         if listener is None:
             return entry
         is_managed = self._topology.stack.manages_resources

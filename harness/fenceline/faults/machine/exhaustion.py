@@ -252,9 +252,10 @@ class FileExhaustion(GuestFault):
         return {"open": "too many open files in system"}
 
     def _undo_command(self, cluster: ClusterHandle) -> str:
-        restore = "[ ! -e /run/fenceline-files ] || cat /run/fenceline-files > /proc/sys/fs/file-max"
+        limit, saved = "/proc/sys/fs/file-max", "/run/fenceline-files"
+        restore = f"[ ! -e {saved} ] || [ $(cat {limit}) != 1 ] || cat {saved} > {limit}"  # only while it is ours
         # A real node's limit may change before the next run.
-        return f"{restore} && rm -f /run/fenceline-files" if cluster.topology.attached else restore
+        return f"{restore} && rm -f {saved}" if cluster.topology.attached else restore
 
     def _confirm_undone(self, cluster: ClusterHandle) -> dict[str, Any]:
         result = cluster.session(self.node).run(self._PROBE, within=20, check=False)

@@ -85,14 +85,18 @@ case ${{OCF_RESOURCE_INSTANCE:-{self.service}-daemon}} in
     fenceline) r={_WRAPPER_STATUS}; {self._effect()}; exit {_WRAPPER_STATUS} ;;
     esac ;;
 esac
-exec {self._folder}/{_COPY_FOLDER}/{file.rpartition("/")[2]} "$@"
+copy={self._folder}/{_COPY_FOLDER}/{file.rpartition("/")[2]}
+[ -e $copy ] || exec {file} "$@"  # the fault was healed during the delay
+exec $copy "$@"
 """
 
     def inject(self, cluster: ClusterHandle) -> None:
         file, folder = self._agent_path(cluster), self._folder
         wrapper = shlex.quote(self._wrapper_script(file, cluster.topology))
+        # The folder gets a file system of its own, because /run is usually mounted with noexec.
         result = cluster.session(self.node).run(
-            f"! grep -q ' {file} ' /proc/mounts || exit 3; mkdir -p {folder}/{_COPY_FOLDER} && "
+            f"! grep -q ' {file} ' /proc/mounts || exit 3; mkdir -p {folder} && "
+            f"mount -t tmpfs -o mode=755 fenceline {folder} && mkdir -p {folder}/{_COPY_FOLDER} && "
             f"cp -p {file} {folder}/{_COPY_FOLDER}/ && ln -sfn /usr/lib/ocf/lib {folder}/lib && "
             f"printf %s {wrapper} > {folder}/program && chmod 755 {folder}/program && "
             f"mount --bind {folder}/program {file}",
@@ -114,8 +118,9 @@ exec {self._folder}/{_COPY_FOLDER}/{file.rpartition("/")[2]} "$@"
         return status, elapsed_ns / 1e9
 
     def _undo_command(self, cluster: ClusterHandle) -> str:
-        file = self._agent_path(cluster)
-        return f"! grep -q ' {file} ' /proc/mounts || umount -l {file} || exit 1; rm -rf {self._folder}"
+        paths = self._agent_path(cluster), self._folder
+        unmounts = (f"! grep -q ' {path} ' /proc/mounts || umount -l {path} || exit 1; " for path in paths)
+        return f"{''.join(unmounts)}rm -rf {self._folder}"
 
     def heal(self, cluster: ClusterHandle) -> None:
         super().heal(cluster)

@@ -88,6 +88,9 @@ class AttachedKeepalived(SessionStack):
     def member_names_by_id(self) -> dict[str, str]:
         return {}
 
+    def log_paths(self, node: str) -> dict[str, str]:
+        return {}
+
     def is_idle(self) -> bool:
         return True
 

@@ -19,6 +19,7 @@ from fenceline.model.topology import Topology
 from fenceline.stacks.attached import Change, FenceDevice, Site, start_units_script
 from fenceline.stacks.pacemaker import crm_mon, marked_changes
 from fenceline.stacks.pacemaker.fence_devices import enabled_devices, power_levels
+from fenceline.stacks.pacemaker.logs import COROSYNC_LOG, PACEMAKER_LOG
 from fenceline.stacks.pacemaker.marked_changes import MarkedOption
 from fenceline.stacks.pacemaker.settings import settings_of
 from fenceline.stacks.pacemaker.stack import PacemakerStack
@@ -26,6 +27,9 @@ from fenceline.stacks.state import ClusterState, ResourceState
 
 #: Seconds for a running transition to end. Until then, a stopped resource may be about to start.
 _SETTLE_TIMEOUT_S = 30
+_LOG_PATHS_COMMAND = (
+    "corosync-cmapctl -g logging.logfile; tr '\\0' '\\n' </proc/$(pgrep -ox pacemakerd)/environ | grep ^PCMK_logfile="
+)
 
 
 class AttachedPacemaker(PacemakerStack):
@@ -170,6 +174,11 @@ class AttachedPacemaker(PacemakerStack):
     def member_names_by_id(self) -> dict[str, str]:
         return {node.get("id", ""): node.get("uname", "") for node in self._configuration.iterfind("nodes/node")}
 
+    def log_paths(self, node: str) -> dict[str, str]:
+        output = self._sessions[node].run(_LOG_PATHS_COMMAND, check=False).out
+        patterns = {COROSYNC_LOG: r"^logging\.logfile \(str\) = (/.*)", PACEMAKER_LOG: "^PCMK_logfile=(/.*)"}
+        return {usual: match[1] for usual, pattern in patterns.items() if (match := re.search(pattern, output, re.M))}
+
     def is_idle(self) -> bool:
         return self._wait_until_idle(2)
 
@@ -258,6 +267,8 @@ class AttachedPacemaker(PacemakerStack):
             obstacles = ("-INFINITY",) if is_here else ("INFINITY", "+INFINITY")
             if location.get("rsc") in resources and location.get("score") in obstacles:
                 return f"the constraint {location.get('id')} keeps {service} away from {node}, and is not lifted"
+        if node not in self.topology.preferred_nodes(service):  # in an opt-in cluster, our constraint would allow it
+            return f"the configuration does not let {service} run on {node}"
         return None
 
     def move(self, service: str, target: str | None) -> None:
