@@ -126,8 +126,8 @@ And the service network of node rs-02 is cut"""
 def check_heal(site: Site) -> None:
     """Waking a node that was not really fenced resets it instead, and the scenario fails."""
     with _reset_despite_lying_device(site):
-        output = _run_scenario(site, "When the active node hangs for 10 seconds\nAnd 30 seconds pass").stdout
-        assert "FAIL" in output and "fsck" in output
+        result = _run_scenario(site, "When the active node hangs for 10 seconds\nAnd 30 seconds pass")
+        assert "FAIL" in result.stdout and "fsck" in result.stderr
 
 
 def check_lease_end(site: Site) -> None:
