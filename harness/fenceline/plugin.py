@@ -17,7 +17,6 @@ from typing import TYPE_CHECKING, Any
 import pytest
 from _pytest.runner import runtestprotocol
 
-from fenceline.attach import EXPERIMENTAL
 from fenceline.core import trust
 from fenceline.core.aliases import TAGS
 from fenceline.core.build import begin_session
@@ -197,10 +196,8 @@ def _runs_dir(config: pytest.Config) -> Path:
 
 
 def pytest_sessionstart(session: pytest.Session) -> None:
-    """Warn of a live run, and delete the project's expired runs."""
+    """Delete the project's expired runs."""
     config = session.config
-    if option(config, "live"):
-        TerminalWriter(config)(EXPERIMENTAL)
     # A replay has a runs folder of its own, and must not lose the run that it replays.
     keeps_all = option(config, "runs-dir") or config.option.collectonly or hasattr(config, "workerinput")
     try:

@@ -588,7 +588,3 @@ HostInfo.which = lambda self, program: None
     assert refused["kind"] == "NotJudged" and not refused["assertion"]
     assert "the fault panic can't be injected: this host has no uml_mconsole" in refused["text"]
     assert refused["clusters"] == [] and done.phase("without_it")["outcome"] == "passed"
-
-
-def test_a_live_run_says_that_it_is_experimental(tmp_path):
-    assert "--live is experimental" in session(tmp_path, options=("--driver=attach", "--live", "-qq")).output

@@ -28,7 +28,7 @@ _OPTIONS: dict[str, dict[str, Any]] = {
     },
     "live": {
         "action": "store_true",
-        "help": f"experimental; with the driver {ATTACH}: really inject the faults, instead of printing them",
+        "help": f"with the driver {ATTACH}: really inject the faults, instead of printing them",
     },
     "yes": {"action": "store_true", "help": "with --live: do not ask before the first fault"},
     "exclude": {

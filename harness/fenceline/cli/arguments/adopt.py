@@ -110,7 +110,7 @@ def add_accept(commands: Commands) -> None:
     accept.add_argument("--runs", metavar="DIR", help="run nothing, and write the report for the runs in DIR")
     where = accept.add_mutually_exclusive_group()
     where.add_argument("--rehearse", action="store_true", help="run on a virtual copy (the default)")
-    where.add_argument("--live", action="store_true", help="experimental: run on the real cluster in attach.yaml")
+    where.add_argument("--live", action="store_true", help="run on the real cluster in attach.yaml")
     accept.add_argument(
         "--dry-run", action="store_true", help="with --live: only check the cluster, and print what would be done"
     )

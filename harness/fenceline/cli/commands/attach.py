@@ -72,7 +72,7 @@ def attach(args: argparse.Namespace) -> int:
         f"next:\n  cd {folder}\n"
         "  fenceline accept --rehearse         # the scenarios on a virtual copy\n"
         "  fenceline accept --live --dry-run   # what they would do to which machine\n"
-        "  fenceline accept --live             # on the real cluster (experimental)"
+        "  fenceline accept --live             # on the real cluster"
     )
     return 0
 
