@@ -289,6 +289,7 @@ def test_no_other_module_sends_signals_on_the_host():
     users = [name for name, path in MODULES.items() if _SIGNALS.search(path.read_text())]
     # Code that runs inside a guest or its image has a separate process table.
     assert set(users) == {
+        "fenceline.attach.programs.recorder",
         "fenceline.attach.programs.relay",
         "fenceline.config.source.tool_readers",
         "fenceline.guest.service_processes",

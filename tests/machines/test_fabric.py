@@ -331,7 +331,7 @@ def cluster(fabric, topology):
         clock=HOST_CLOCK,
         boot_deadline=3.0,
         is_running=lambda node: True,
-        machine=lambda node: SimpleNamespace(link=lambda network: Cable(fake_cluster, node, network)),
+        hardware=lambda node: SimpleNamespace(link=lambda network: Cable(fake_cluster, node, network)),
     )
     fake_cluster.faults = FaultControl(fake_cluster)
     return fake_cluster
@@ -393,5 +393,6 @@ def test_cards_have_the_addresses_of_the_plan(fabric, topology):
 
 def test_packet_sockets_are_made_in_one_place():
     assert [name for name, path in MODULES.items() if "AF_PACKET" in path.read_text()] == [
-        "fenceline.machines.network.sockets"
+        "fenceline.attach.programs.vrrp_adverts",  # runs on an attached node
+        "fenceline.machines.network.sockets",
     ]

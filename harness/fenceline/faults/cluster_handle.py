@@ -96,8 +96,8 @@ class PacketFilter(Protocol):
     def large_packets(self, table: str, network: str, size: int) -> Effect:
         """Drop the IP packets of more than ``size`` bytes."""
 
-    def replication(self, table: str, resource: str) -> Effect:
-        """Drop the packets of the DRBD ``resource``."""
+    def replication(self, table: str, resource: str, network: str, port: int) -> Effect:
+        """Drop the packets of the DRBD ``resource``. ``network`` and ``port`` are those in the topology."""
 
     def firewall(
         self, node: str, table: str, networks: Sequence[str], peers: Sequence[str], is_inbound: bool, rejects: bool

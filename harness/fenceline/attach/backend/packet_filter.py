@@ -216,7 +216,7 @@ class NodeFilter:
         # The pings are larger than every ``size``, and not fragmented.
         return self._on_every_member(table, network, Rule("in", longer_than=size), "-s", "1420")
 
-    def replication(self, table: str, resource: str) -> NodeRules:
+    def replication(self, table: str, resource: str, network: str, port: int) -> NodeRules:
         selectors = self.settings.traffic.get(f"drbd-{resource}", ())
         rules = [rule for way in _DIRECTIONS for selector in selectors for rule in Rule(way).narrowed(selector)]
         return NodeRules(self.nodes, key_of(table), dict.fromkeys(self.nodes, rules))

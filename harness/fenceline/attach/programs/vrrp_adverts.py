@@ -11,7 +11,7 @@ import select
 import socket
 import struct
 import sys
-import time
+import threading
 
 ETH_P_ALL, ETH_P_IP, ETH_P_IPV6, SO_ATTACH_FILTER = 3, 0x0800, 0x86DD, 26
 VRRP, AH, AH_BYTES = 112, 51, 24
@@ -47,8 +47,9 @@ def listen(seconds):
     with socket.socket(socket.AF_PACKET, socket.SOCK_DGRAM, socket.htons(ETH_P_ALL)) as listener:
         code = ctypes.create_string_buffer(b"".join(struct.pack("HBBI", *line) for line in FILTER))
         listener.setsockopt(socket.SOL_SOCKET, SO_ATTACH_FILTER, struct.pack("HP", len(FILTER), ctypes.addressof(code)))
-        end_s = time.monotonic() + seconds
-        while time.monotonic() < end_s:
+        timer = threading.Timer(seconds, lambda: None)
+        timer.start()
+        while timer.is_alive():
             if select.select([listener], [], [], 0.1)[0]:
                 packet, (device, ethertype, direction, *_) = listener.recvfrom(2048)
                 advert = parse(packet, ethertype)
@@ -61,7 +62,7 @@ def main():
         text = re.sub(r"[#!].*", "", file.read())
     router_ids = set(map(int, re.findall(r"\bvirtual_router_id\s+(\d+)", text)))
     interval_s = max([1.0, *map(float, re.findall(r"\badvert_int\s+(\d+(?:\.\d+)?)", text))])
-    adverts = set(listen(2 * interval_s + MARGIN_S))
+    adverts = list(listen(2 * interval_s + MARGIN_S))
     mastered = {router for is_sent, router, _ in adverts if is_sent}
     for is_sent, router, digest in adverts:
         if router[2] in router_ids and (is_sent or router not in mastered):

@@ -14,7 +14,6 @@ from fenceline.faults.network.sampling_error import min_sample_size, tolerance_p
 from fenceline.guest.ping import parse_ping, ping_command
 from fenceline.machines.network.packets import Drop, Packets
 from fenceline.model.addressing import address
-from fenceline.storage.drbd import resources as drbd
 
 _MIN_PACKETS = 60  # the smallest sample from which a loss rate is measured
 _COUNT_TIMEOUT_S = 20.0  # the longest time for counting packets
@@ -172,14 +171,14 @@ class Replication(SwitchRules):
     """See ``PacketFilter.replication``."""
 
     resource: str
+    network: str
+    port: int
     _subject = "the rule that cuts the link of {resource}"
 
     def inject(self, cluster: ClusterHandle) -> None:
-        topology, fabric = cluster.topology, cluster.fabric
-        network, port = drbd.network(topology, self.resource), drbd.port(topology, self.resource)
-        interfaces = [(node, network) for node in topology.cluster_nodes]
+        interfaces, port = [(node, self.network) for node in cluster.topology.cluster_nodes], self.port
         # Drop the packets both to and from the replication port.
-        fabric.drop_packets(
+        cluster.fabric.drop_packets(
             self._table, [Drop(Packets("tcp", ((port, port),), sender), interfaces) for sender in (False, True)]
         )
 

@@ -125,7 +125,8 @@ class DrbdLinkCut(DropsPackets, OnCluster):
 
     def effect(self, cluster: ClusterHandle) -> Effect:
         resource_settings(cluster, self.resource)  # raises for an unknown resource
-        return cluster.backend.packet_filter.replication(self._table, self.resource)
+        network, port = drbd.network(cluster.topology, self.resource), drbd.port(cluster.topology, self.resource)
+        return cluster.backend.packet_filter.replication(self._table, self.resource, network, port)
 
     def confirm(self, cluster: ClusterHandle, since_ns: int) -> dict[str, Any]:
         config = resource_settings(cluster, self.resource)
