@@ -331,6 +331,7 @@ def cluster(fabric, topology):
         clock=HOST_CLOCK,
         boot_deadline=3.0,
         is_running=lambda node: True,
+        machine=lambda node: None,
         hardware=lambda node: SimpleNamespace(link=lambda network: Cable(fake_cluster, node, network)),
     )
     fake_cluster.faults = FaultControl(fake_cluster)
