@@ -48,6 +48,8 @@ printf '[Service]\\nType=forking\\nExecStart=/usr/sbin/haproxy -D -f /etc/haprox
     >/etc/systemd/system/haproxy-web.service
 old=$(pgrep -x haproxy) && systemctl start haproxy-web && kill $old
 """
+#: An agent gives a sign of life at least this often.
+_TICK_NS = 300_000_000
 _POWER_CUTS = ("power-off", "power-off-several", "reset")
 _STATE_KEYS = ("mountpoint", "ip", "port", "resource", "id", "service")
 #: The controller's client may miss a shorter outage between two probes.
@@ -115,7 +117,8 @@ def _excerpt(events: Sequence[Event], start_ns: int, end_ns: int) -> list[Event]
     """Return a part of the log of `fenceline up` as a log of its own."""
     excerpt = _state_at(events, start_ns) + [event for event in events if start_ns <= event.t_ns <= end_ns]
     # That log omits repetitions. A "quiet" event stands for those since its ``since_ns``.
-    for quiet in (event for event in events if event.kind == "quiet" and event.data["since_ns"] <= end_ns < event.t_ns):
+    quiet_periods = (event for event in events if event.kind == "quiet" and event.data["since_ns"] <= end_ns)
+    for quiet in (event for event in quiet_periods if event.t_ns > end_ns - _TICK_NS):
         excerpt += [Event(end_ns, "guest", node, "tick", {}) for node in quiet.data["nodes"]]
         excerpt += [event for event in _state_at(events, end_ns) if event.kind == "reply"]
         excerpt.append(replace(quiet, t_ns=end_ns))

@@ -63,9 +63,10 @@ class _Cpu(_Load):
     def _program(self, cluster: ClusterHandle) -> str:
         self.machine.watch.may_stall_until_s = cluster.clock.now() + self.seconds + 1
         read_clock = "read now _ </proc/uptime; now=${now/./}"  # in centiseconds; $SECONDS may be a second early
+        spin = "for ((n = 0; n < 20000; n++)); do :; done"  # a system call may let other processes run
         loops = (
             f"{read_clock}; end=$((now + {round(100 * self.seconds)})); "
-            f"for i in $(seq $(nproc)); do while {read_clock}; ((now < end)); do :; done & done; wait"
+            f"for i in $(seq $(nproc)); do while {read_clock}; ((now < end)); do {spin}; done & done; wait"
         )
         return (
             f"limit=$(cat {RT_LIMIT}); sleep 0.3; echo -1 >{RT_LIMIT}; "
