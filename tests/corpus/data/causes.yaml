@@ -72,3 +72,12 @@ wrong-check-path:
 no-replication-access:
   names: ["no pg_hba.conf entry"]
   omits: ["synchronous_mode_strict"]
+real-server-without-vip:
+  names: ["real server", "on www1"]
+  omits: ["track_script"]
+wrong-masterauth:
+  names: ["Unable to AUTH to MASTER"]
+  omits: ["min-replicas"]
+etcd-without-quorum:
+  names: ["etcd had no quorum"]
+  omits: ["ttl"]

@@ -143,12 +143,17 @@ class Failure:
         """Return the last fault that began until ``t_ns``, or None."""
         return first(record for record in reversed(self.faults) if record.begin.t_ns <= t_ns + REPORT_DELAY_NS)
 
+    def nodes_hit_by(self, record: FaultRecord) -> set[str]:
+        """Return the targets of a fault, or the node on which a command ran."""
+        return {*record.begin.targets, *filter(None, [record.begin.params.get("node")])}
+
     def fault_name(self, record: FaultRecord | None) -> str:
         """Return a noun phrase for a fault, in the words of the step that injected it."""
         if record is None:
             return "the failure"
         if record.begin.fault == COMMAND:
-            return f"the command `{shortened(str(record.begin.params.get('command')))}`"
+            command, node = map(record.begin.params.get, ("command", "node"))
+            return f"the command `{shortened(str(command))}`" + (f" on {node}" if node else "")
         begun = [step for step in self.history.of(Step) if step.status == "begin" and step.t_ns <= record.begin.t_ns]
         order = {id(event): index for index, event in enumerate(self.history.events_of("step", "fault.begin"))}
         # In virtual time the next step may begin at the same instant.

@@ -62,11 +62,9 @@ class HeartbeatDiagnosis(Diagnosis):
             script = str(begin.data.get("resource")).partition(" ")[0]
             said = failure.complaint(span.widened(SECOND, SECOND // 10), begin.node, [script])
             if end in ends and end and not has_succeeded(end):
-                yield Wait(
-                    Span(begin.t_ns),
-                    Cause(f"{name} failed{said}", f"that resource in haresources on {begin.node}"),
-                    is_obstacle=True,
-                )
+                is_application = any(term in script for term in failure.service_terms)
+                where = f"the configuration of {script}" if is_application else "that resource in haresources"
+                yield Wait(Span(begin.t_ns), Cause(f"{name} failed{said}", f"{where} on {begin.node}"), True)
             elif span.seconds >= SLOW_S:
                 yield Wait(span, Cause(f"Heartbeat waited for {name}{said}"))
         for line in failure.logged("Cannot locate resource script|Giving up resources due to"):

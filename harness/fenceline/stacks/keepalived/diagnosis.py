@@ -7,7 +7,7 @@ from collections.abc import Iterator
 
 from fenceline.core.clock import SECOND
 from fenceline.judge.timeline.history import first, first_ns, times_of
-from fenceline.judge.timeline.intervals import Span
+from fenceline.judge.timeline.intervals import FOREVER, Span
 from fenceline.judge.timeline.node_states import ON
 from fenceline.judge.timeline.resources import vip_key
 from fenceline.model.event import Event
@@ -40,7 +40,8 @@ class KeepalivedDiagnosis(Diagnosis):
         record = failure.fault_before(failure.outage.start_ns)
         since = Span(record.begin.t_ns if record else failure.span.start_ns, failure.end_ns)
         until_takeover = Span(since.start_ns, first_ns(self._entered("MASTER", since)))
-        if record and not (record.impact.lost | record.impact.ineligible).isdisjoint(self._real_servers):
+        hit = failure.nodes_hit_by(record) if record else set()
+        if record and not (record.impact.lost | record.impact.ineligible | hit).isdisjoint(self._real_servers):
             yield from self._dead_real_server(since)
             return
         yield from self._unable_backups(until_takeover)
@@ -55,7 +56,7 @@ class KeepalivedDiagnosis(Diagnosis):
         check = first(self._failed_scripts(owner, since))
         if check and not has_left:
             yield Wait(Span(check.t_ns, until_takeover.end_ns), self._stayed_master(check), is_obstacle=True)
-        if record and (owner in record.begin.targets or failure.service in record.impact.disturbed):
+        if record and (owner in hit or (not hit and failure.service in record.impact.disturbed)):
             unnoticed = Span(since.start_ns, first_ns(filter(None, (check, has_left)))) & until_takeover
             yield Wait(unnoticed, self._unnoticed(failure.fault_name(record), check))
 
@@ -71,6 +72,11 @@ class KeepalivedDiagnosis(Diagnosis):
         checks = failure.settings.quote(_CONF, "delay_loop", "retry", "delay_before_retry", "TCP_CHECK")
         fault = failure.fault_name(failure.fault_before(since.start_ns))
         text = f"the health check had not removed the real server after {fault}, so it still got requests"
+        if removed_ns == FOREVER and all(
+            self.history.power_at(node, since.end_ns) == ON for node in self._real_servers
+        ):
+            text = f"a real server failed its clients after {fault}, but no health check removed it"
+            checks = failure.settings.quote(_CONF, "TCP_CHECK", "HTTP_GET", "delay_loop") or checks
         yield Wait(Span(since.start_ns, removed_ns), Cause(text, checks or failure.settings.quote("haproxy", "server")))
         if persistence := failure.settings.quote(_CONF, "persistence_timeout", "inhibit_on_failure"):
             yield Wait(since, Cause("clients stayed bound to the failed real server", persistence))

@@ -4,8 +4,9 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
+from fenceline.core.clock import SECOND
 from fenceline.judge.timeline.events import PowerOff
-from fenceline.judge.timeline.history import first, first_ns
+from fenceline.judge.timeline.history import first, first_ns, times_of
 from fenceline.judge.timeline.intervals import FOREVER, Span
 from fenceline.model.event import Event
 from fenceline.model.node_logs import LIVE
@@ -46,6 +47,7 @@ class PatroniDiagnosis(Diagnosis):
         if paused := self._settings("pause: true"):
             yield Wait(leaderless, Cause(_REFUSALS[0][1], paused), is_obstacle=True)
         yield from self._refusals(leaderless & failure.outage)
+        yield from self._without_etcd(leaderless & failure.outage)
         retries = failure.logged(
             "starting (?:primary after failure|as readonly)|before failing over|crash recov", owner
         )
@@ -59,10 +61,25 @@ class PatroniDiagnosis(Diagnosis):
         elif any(owner in record.impact.lost | record.impact.ineligible for record in failure.faults):
             expired_ns = first_ns(failure.logged("Got response from|Request failed to", span=failure.outage))
             cause = Cause(f"the replicas waited for the leader key of {owner} to expire", self._settings("ttl"))
-            yield Wait(leaderless & Span(0, expired_ns), cause)
+            yield Wait(leaderless & Span(0, min(expired_ns, self._key_expired_ns())), cause)
         if promotion:
             yield from self._after_promotion(promotion)
         yield from self._blocked_commits()
+
+    def _key_expired_ns(self) -> int:
+        """Return by when the replicas must have seen the leader key expire. A longer wait has another cause."""
+        ttl = self.failure.settings.get(_SOURCES, "ttl", section="^(?!bootstrap)")
+        ttl_s = int(ttl.value) if ttl and ttl.value.isdecimal() else self.topology.stack.notice_s
+        return self.failure.outage.start_ns + round(2 * ttl_s * SECOND)
+
+    def _without_etcd(self, span: Span) -> Iterator[Wait]:
+        """Yield the time in which no running node saw a quorum of etcd, if that lasted to the end of ``span``."""
+        history, failure = self.history, self.failure
+        for gap in times_of(history.while_running(history.quorate())).complement() & [span]:
+            if gap.end_ns >= span.end_ns - self.topology.stack.notice_s * SECOND and 2 * gap.seconds > span.seconds:
+                faults = " and ".join(map(failure.fault_name, failure.faults))
+                text = f"etcd had no quorum{faults and f' after {faults}'}, so Patroni could elect no leader"
+                yield Wait(gap, Cause(text, "the members of etcd, of which a majority must run"), is_obstacle=True)
 
     def _refusals(self, span: Span) -> Iterator[Wait]:
         """Yield the reasons that the replicas still gave in the last part of the time without a leader."""

@@ -86,7 +86,18 @@ class SentinelDiagnosis(Diagnosis):
             if refused := [request for request in requests if code in str(request.data.get("error"))]:
                 node = self.failure.owner_at(refused[0].t_ns)
                 text = f'the master {node} refused requests with "{shortened(str(refused[0].data["error"]))}"'
-                yield Wait(Span(refused[0].t_ns, refused[-1].t_ns), Cause(text, self._redis(*keys, node=node)), True)
+                span = Span(refused[0].t_ns, refused[-1].t_ns)
+                said = self._replica_complaint(node, span) if code == "NOREPLICAS" else ""
+                yield Wait(span, Cause(text + said, "" if said else self._redis(*keys, node=node)), is_obstacle=True)
+
+    def _replica_complaint(self, master: str | None, span: Span) -> str:
+        """Return a clause with why replicas could not connect, if enough of them ran for the master to take writes."""
+        replicas = [node for node in self.running_nodes(span.end_ns) if node != master]
+        needed = self.failure.settings.get(f"^{LIVE}", "min-replicas-to-write", master)
+        if needed is None or len(replicas) < int(needed.value):
+            return ""
+        lines = (line for node in replicas for line in self.failure.new_lines.ranked(span, node, ["master"]))
+        return cited(first(line for line in lines if line.source != "sentinel"))
 
     def why_interrupted(self) -> Iterator[Cause]:
         for line in self.failure.logged(r"^\+odown master"):
