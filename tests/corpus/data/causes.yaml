@@ -81,3 +81,9 @@ wrong-masterauth:
 etcd-without-quorum:
   names: ["etcd had no quorum"]
   omits: ["ttl"]
+stopped-qdevice:
+  names: ["corosync-qdevice had exited"]
+  omits: ["tie_breaker"]
+forwarding-off:
+  names: ["ip_forward"]
+  xfail: "the nodes' sysctls are not saved, so the opening names only the symptom"

@@ -84,13 +84,24 @@ class PacemakerDiagnosis(Diagnosis):
                 said = ""
             settings = failure.settings.quote("corosync.conf", *(["wait_for_all"] if said else keys), node=nodes[0])
             if self.topology.device_votes and not said:
-                said = ", and no vote from the quorum device" + failure.complaint(failure.span, nodes[0], ["qd"])
-                if failure.logged("Connect timeout|Can't connect to qnetd", nodes[0]):
-                    host = failure.settings.quote("corosync.conf", "host", node=nodes[0])
-                    settings = listed(f"qnetd, the network path to it from {nodes[0]}", host)
+                said, settings = self._without_device_vote(nodes[0], settings)
             elif len(self.topology.cluster_nodes) == 2 and failure.settings.get("corosync.conf", "provider"):
                 settings = settings or "`two_node`, which corosync.conf does not set"
             yield Wait(span, Cause(f"{' and '.join(nodes)} had no quorum{said}", settings), is_obstacle=True)
+
+    def _without_device_vote(self, node: str, quorum_settings: str) -> tuple[str, str]:
+        """Return a clause on the quorum device's missing vote, and what to look at."""
+        failure, text = self.failure, ", and no vote from the quorum device"
+        if failure.logged("Lost connection with heuristics worker", node):  # its last line when it is terminated
+            return f"{text}, because corosync-qdevice had exited there", f"the unit corosync-qdevice on {node}"
+        text += failure.complaint(failure.span, node, ["qd"])
+        if failure.logged("Connect timeout|Can't connect to qnetd", node):
+            host = failure.settings.quote("corosync.conf", "host", node=node)
+            return text, listed(f"qnetd, the network path to it from {node}", host)
+        # The algorithm and the tie-breaker decide only between partitions.
+        is_split = any(record.impact.dead_links for record in failure.faults)
+        heuristics = failure.settings.quote("corosync.conf", r"exec_\w+", node=node)
+        return text, quorum_settings if is_split else listed(f"whether corosync-qdevice runs on {node}", heuristics)
 
     def _has_enough_votes(self, nodes: list[str]) -> bool:
         topology = self.topology
