@@ -12,6 +12,7 @@ from types import SimpleNamespace
 import pytest
 
 from fenceline.attach.agent import stack_start_script
+from fenceline.attach.live_topology import live_topology
 from fenceline.attach.manual_steps import Rejoiner, StackStarter
 from fenceline.config.adopt import acceptance
 from fenceline.judge.timeline.history import History
@@ -177,6 +178,13 @@ def test_only_the_instances_that_were_stopped_at_the_start_may_be_stopped():
 )
 def test_some_states_are_never_healthy(xml, problem):
     assert problem in Pacemaker(xml).read_configuration()[0]
+
+
+def test_a_service_needs_no_address_mount_or_port():
+    copy = attached(status(), '<primitive id="jobs" class="systemd" type="nightly-jobs"/>').topology
+    services = {name: {"addresses": {}} for name in copy.services}
+    nodes = {name: node | {"networks": {}} for name, node in raw_settings()["nodes"].items()}
+    assert live_topology(copy, settings(services=services, nodes=nodes)).services["jobs"].is_probed is False
 
 
 def test_stopped_resources_are_no_services():
