@@ -50,6 +50,17 @@ def test_answers(context, reply):
     green(assertions.answers, context, "web", "5")
 
 
+@pytest.mark.xfail(strict=True, raises=pytest.fail.Exception, reason="a reply from before the outage began counts")
+def test_a_service_that_went_down_after_the_fault_does_not_answer(context, reply):
+    """As when Patroni loses etcd: the primary answers for a few seconds more, and then demotes itself."""
+    reply("rs-01")
+    context.clock.sleep(1)
+    for _ in range(30):
+        reply(None, ok=False)
+        context.clock.sleep(1)
+    red(assertions.answers, context, "web", "5")
+
+
 def test_answers_by_a_node_that_is_lost_do_not_count(context, reply):
     log = context.run.log
     log.record(

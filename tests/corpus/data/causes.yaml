@@ -87,3 +87,9 @@ stopped-qdevice:
 forwarding-off:
   names: ["ip_forward"]
   xfail: "the nodes' sysctls are not saved, so the opening names only the symptom"
+stopped-third-node:
+  names: ["node3"]
+  xfail: "the opening does not name the member whose vote was missing"
+outdated-replica:
+  names: ["replication link"]
+  xfail: "the opening names DRBD's constraint, but not that it protects against stale data"
