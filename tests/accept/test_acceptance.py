@@ -123,6 +123,7 @@ def adoption(errors=0, **changes):
         ),
         ([row(Verdict.PASS, 12.3)], 1, adoption(is_budget_explicit=True), "scenarios within the required 45 s."),
         ([row(Verdict.PASS)], 1, adoption(), "No client of the cluster pair saw an outage."),
+        ([row(Verdict.INVALID)], 1, adoption(), "a scenario that ended early may have caused one."),
         ([row(Verdict.PASS, 12.3), row(Verdict.PASS, 207.5, expected=True)], 2, adoption(), "was 12.3 s."),
         (
             [row(Verdict.PASS), row(Verdict.FAIL)],

@@ -12,6 +12,7 @@ import threading
 from dataclasses import replace
 from pathlib import Path
 from types import SimpleNamespace
+from unittest.mock import Mock
 
 import pytest
 
@@ -24,7 +25,7 @@ from fenceline.attach.probes import LiveClient, RemoteClient
 from fenceline.attach.programs import recorder, relay
 from fenceline.attach.settings import AttachError, Host
 from fenceline.config.adopt import acceptance
-from fenceline.config.adopt.attach_settings import application_listener
+from fenceline.config.adopt.attach_settings import _Mapper, application_listener
 from fenceline.faults.base import make_fault
 from fenceline.model.load import dump_topology, load_topology
 from fenceline.model.verdict import Verdict
@@ -94,6 +95,16 @@ def test_a_web_server_is_never_probed_with_tcp_alone(http, https, scheme):
     member = Member(None)
     member.output = lambda command: f"{https if command.split()[-3] == 'https' else http}\n"
     assert member.probe_scheme(VIP, 80) == scheme
+
+
+@pytest.mark.parametrize(("on_standby", "probe"), [("http", "http://each-node:80/"), (None, None)])
+def test_a_clone_gets_a_probe_only_if_it_works_on_every_member(on_standby, probe):
+    service = load_topology("web-iscsi").services["web"]
+    clone = service.model_copy(update={"active": "all", "group": (service.daemon,)})
+    members = [Mock(listeners=[NGINX], probe_scheme=Mock(return_value=scheme)) for scheme in ("http", on_standby)]
+    adopted = Mock(machines={}, real_addresses={}, topology=load_topology("web-iscsi"))
+    adopted.config.cib, adopted.config.drbd = None, []
+    assert _Mapper(adopted, members)._service("web", clone)["probe"] == probe
 
 
 def test_a_hang_of_the_application_needs_more_than_a_tcp_probe():

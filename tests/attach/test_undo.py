@@ -23,7 +23,7 @@ from fenceline.attach.programs import recorder, relay
 from fenceline.attach.spool import SpoolReader
 from fenceline.attach.stop import LiveLog
 from fenceline.attach.takeover import TakeoverGuard
-from fenceline.core.errors import FaultError, MachineError
+from fenceline.core.errors import FaultError, FencelineError, MachineError
 from fenceline.guest.ssh import Result
 from fenceline.model.load import load_with_overrides
 from fenceline.stacks.attached import Site, start_units_script
@@ -397,6 +397,16 @@ def test_netem_that_was_removed_ends_the_run(cluster, monkeypatch, queue, is_los
     netem.add(cluster, "rs-01", "service", SimpleNamespace(tc=["netem"]))
     netem.remove(cluster, "rs-01", "service")
     assert bool(cluster.log.stop_switch.reason) == is_lost
+
+
+def test_netem_that_tc_refused_is_not_reported_as_removed(cluster, monkeypatch):
+    monkeypatch.setattr(shaper, "prepare_for_heal", lambda cluster, node: True)
+    cluster.session.return_value.run.return_value = Result("", 2, "", "Exclusivity flag on", 0.0)
+    netem = shaper.NodeShaper({"rs-01": cluster.machine}, settings())
+    with pytest.raises(FencelineError, match="exit|Exclusivity"):
+        netem.add(cluster, "rs-01", "service", SimpleNamespace(tc=["netem"]))
+    netem.remove(cluster, "rs-01", "service")
+    assert cluster.log.stop_switch.reason is None
 
 
 @pytest.mark.parametrize("is_frozen", [True, False])

@@ -357,7 +357,7 @@ class AttachedMachine:
 
     def report_lost_fault(self, effect: str) -> None:
         """Stop the run without a verdict on the cluster, because the ``effect`` of an active fault has disappeared."""
-        self.watch.give_up(f"something has removed a fault's {effect}, such as a reload or configuration management")
+        self.watch.give_up(f"a reload or another tool has removed a fault's {effect}")
 
     def _record_links(self, name: str, is_up: bool, late_ns: int = 0) -> None:
         for network in self.cut_networks.pop(name, ()) if is_up else self.cut_networks[name]:

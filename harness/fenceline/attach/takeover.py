@@ -72,7 +72,7 @@ class TakeoverGuard:
         paths -= topology.cluster_mountpoints
         ours, theirs = self._mounts(one), self._mounts(other)
         exclusive = {identity for identity, path in ours | theirs if path in paths}
-        return any(exclusive.intersection(dict(ours), dict(theirs)))
+        return bool(exclusive.intersection(dict(ours), dict(theirs)))
 
     def _mounts(self, name: str) -> set[tuple[str, str]]:
         """Return (its UUID or else its path, its path) for each mount on ``name``. A path may be ""."""

@@ -203,6 +203,8 @@ def summary(adoption: dict[str, Any], rows: Sequence[Row], planned: int, live: L
 
 def _downtime_sentence(cluster: str, rows: Sequence[Row]) -> str:
     outages = [row for row in rows if row.downtime_s is not None and not row.expected]
+    if not outages and any(row.verdict in (Verdict.INVALID, Verdict.BROKEN) for row in rows):
+        return f"No outage of {cluster} was measured, but a scenario that ended early may have caused one."
     if not outages:
         return f"No client of {cluster} saw an outage."
     worst = max(outages, key=lambda row: (not row.is_over, row.downtime_s))

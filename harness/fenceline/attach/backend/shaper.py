@@ -45,7 +45,11 @@ class NodeShaper:
         is_storage = cluster.topology.networks[network].role == "storage"
         self.nodes[node].agent.hold(key_of(("netem", network)), script, isolates=is_storage)
         # The handle marks it as ours. This fails if the administrator has set a queueing discipline.
-        cluster.session(node).run(f"tc qdisc add dev {device} root handle fe: {shlex.join(shaping.tc)}")
+        command = f"tc qdisc add dev {device} root handle fe: {shlex.join(shaping.tc)}"
+        result = cluster.session(node).run(command, check=False)
+        if result.status > 0:  # tc has refused it, so its absence later is no lost fault
+            self.nodes[node].agent.drop(key_of(("netem", network)))
+        result.checked(node)
 
     def remove(self, cluster: ClusterHandle, node: str, network: str) -> None:
         if prepare_for_heal(cluster, node):

@@ -178,7 +178,7 @@ def reset(config):
             os.fsync(file.fileno())
 
     in_background(write_note)  # the disk may be full, or hang
-    lease_has_expired.wait(RESET_DELAY_S)  # it is not set yet
+    lease_has_expired.wait(RESET_DELAY_S)  # a plain delay: the event is set only after `wake`
     with contextlib.suppress(OSError), open(SYSRQ_TRIGGER, "w") as trigger:
         trigger.write("b")
     with contextlib.suppress(OSError):

@@ -47,9 +47,9 @@ def listen(seconds):
     with socket.socket(socket.AF_PACKET, socket.SOCK_DGRAM, socket.htons(ETH_P_ALL)) as listener:
         code = ctypes.create_string_buffer(b"".join(struct.pack("HBBI", *line) for line in FILTER))
         listener.setsockopt(socket.SOL_SOCKET, SO_ATTACH_FILTER, struct.pack("HP", len(FILTER), ctypes.addressof(code)))
-        timer = threading.Timer(seconds, lambda: None)
-        timer.start()
-        while timer.is_alive():
+        is_over = threading.Event()
+        threading.Timer(seconds, is_over.set).start()
+        while not is_over.is_set():
             if select.select([listener], [], [], 0.1)[0]:
                 packet, (device, ethertype, direction, *_) = listener.recvfrom(2048)
                 advert = parse(packet, ethertype)
