@@ -178,7 +178,7 @@ def test_every_file_allowed_to_name_a_driver_still_does():
 
 IMPORTER_PLUGIN = """
 import re
-from fenceline.config.convert.file_kinds import FileKind, register_file_kind
+from fenceline.config.source.file_kinds import FileKind, register_file_kind
 
 def read(draft, files):
     source = files["coffee.conf"][0]

@@ -6,7 +6,7 @@ import shutil
 import pytest
 
 from fenceline.cli import main
-from fenceline.config.convert.file_kinds import detect_kind
+from fenceline.config.source.file_kinds import detect_kind
 from fenceline.core.errors import FencelineError
 from tests.importers import fuzz
 from tests.importers.files import DATA, imported, source

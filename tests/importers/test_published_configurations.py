@@ -2,7 +2,7 @@
 
 import pytest
 
-from fenceline.config.convert.file_kinds import detect_kind
+from fenceline.config.source.file_kinds import detect_kind
 from fenceline.config.formats.source import decode_source
 from fenceline.core.errors import FencelineError
 from tests.importers.files import imported, source

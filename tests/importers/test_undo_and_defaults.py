@@ -2,7 +2,7 @@
 
 import pytest
 
-from fenceline.config.convert.file_kinds import detect_kind
+from fenceline.config.source.file_kinds import detect_kind
 from tests.importers.files import DATA, imported, source
 
 SETUP = "pcs cluster setup demo alpha beta\n"

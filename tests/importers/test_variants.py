@@ -2,7 +2,7 @@
 
 import pytest
 
-from fenceline.config.convert.file_kinds import detect_kind
+from fenceline.config.source.file_kinds import detect_kind
 from fenceline.config.convert.mount_options import nfs_options
 from fenceline.config.formats.source import read_source
 from fenceline.core.errors import FencelineError

@@ -157,7 +157,6 @@ def agent_config(topology: Topology, node: str, drbd_names: list[str], log_paths
     config["lines"] = {kind: (log_paths.get(path, path), text) for kind, (path, text) in config["lines"].items()}
     config["logs"]["saved_files"] = {}  # the scheduler's inputs contain the fence devices' passwords
     config["logs"]["journal"] = True
-    config["membership"]["instances"] = []  # only a generated keepalived.conf reports their states
     return config | {
         "drbd": dict.fromkeys(drbd_names),
         "folder": FOLDER,

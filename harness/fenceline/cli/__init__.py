@@ -60,7 +60,6 @@ def make_parser() -> argparse.ArgumentParser:
     runs.add_steps(commands)
     runs.add_topology(commands)
     adopt.add_lint(commands)
-    adopt.add_import(commands)
     adopt.add_accept(commands)
     adopt.add_attach(commands)
     return parser

@@ -81,9 +81,9 @@ class Waits:
         within, since_ns = cluster.topology.form_deadline, cluster.clock.now_ns()
         cluster.append_client.wait_acknowledged(within)
         for name, service in cluster.topology.services.items():
-            if service.client is not None:
-                is_held = is_event("nfs.lock", service.client.node, service=name, state="held")
-                cluster.log.wait_for(is_held, within, f"{service.client.node} to lock a file on {name}", since_ns)
+            if service.nfs_client is not None:
+                is_held = is_event("nfs.lock", service.nfs_client.node, service=name, state="held")
+                cluster.log.wait_for(is_held, within, f"{service.nfs_client.node} to lock a file on {name}", since_ns)
 
     def last_client_reports(self) -> None:
         """Wait for what the clients have yet to report about the run so far: lost probes, and the state of NFS locks.
@@ -92,7 +92,7 @@ class Waits:
         """
         cluster = self._cluster
         for name, service in cluster.topology.services.items():
-            if service.client is not None and cluster.services.is_answering(name):
+            if service.nfs_client is not None and cluster.services.is_answering(name):
                 self._lock_test(name, service.builtin_daemon.grace + _LOCK_TEST_TIMEOUT_S)
         cluster.client.wait_for_lost_probes()
 

@@ -40,7 +40,6 @@ GROUPS = {
     "fault": "fenceline.faults",
     "invariant": "fenceline.invariants",
     "step": "fenceline.steps",
-    "importer": "fenceline.importers",
     "lint rule": "fenceline.lint_rules",
 }
 

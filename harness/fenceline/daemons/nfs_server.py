@@ -102,10 +102,10 @@ def _client_problems(topology: Topology, name: str) -> list[str]:
     messages = []
     if is_server and service.export is None:
         messages.append(f"{path}.group: an nfs-server needs an export beside it")
-    if is_server and service.client is None:
+    if is_server and service.nfs_client is None:
         messages.append(f"{path}.client: is required, because only a machine can be the client of an nfs-server")
     if service.client is not None:
-        if not is_server:
+        if service.nfs_client and not is_server:
             messages.append(f"{path}.client: is only for an nfs-server; Fenceline probes other services itself")
         if service.client.node not in topology.nodes_with("client"):
             messages.append(
@@ -145,7 +145,7 @@ def seed_client(topology: Topology, node: str, seed: SeedDisk) -> None:
     also runs ``lock_holder.py``, which holds a lock there.
     """
     for name, service in topology.services.items():
-        client = service.client
+        client = service.nfs_client
         if client is None or client.node != node:
             continue
         seed.add(PROGRAM, PROGRAM_SOURCE.read_text(), 0o755)

@@ -7,6 +7,7 @@ The files and boot commands go on the node's ``SeedDisk``, a configuration disk 
 from __future__ import annotations
 
 import json
+import re
 import shlex
 from collections.abc import Mapping, Sequence
 from pathlib import Path
@@ -114,6 +115,9 @@ def _network_commands(topology: Topology, node: str) -> list[str]:
     networks = topology.networks_of(node)
     if any(bond_of(topology, node, network) or device(topology, node, network) == "bond0" for network in networks):
         lines.append(LOAD_DRIVER)
+    # On QEMU the cards start as eth0, eth1, ..., and the topology may give one of these names to another card.
+    if any(re.fullmatch(rf"eth(?!{index}$)\d+", device(topology, node, name)) for index, name in enumerate(networks)):
+        lines.append("for card in /sys/class/net/eth*; do ip link set ${card##*/} name was${card##*/} || :; done")
     for network in topology.networks_of(node):
         node_address = address(topology, node, network)
         prefix = topology.networks[network].subnet.prefixlen
@@ -165,7 +169,7 @@ def agent_settings(topology: Topology, node: str) -> dict:
             "kind": topology.stack.kind,
             "self": node,
             "nodes": list(topology.cluster_nodes),
-            "instances": list(topology.services),
+            **topology.stack.membership_settings(topology),
         }
         if is_member and topology.stack.membership is not None
         else None,
@@ -181,7 +185,7 @@ def _log_patterns(topology: Topology, node: str) -> dict[str, tuple[str, str]]:
     patterns = {}
     if topology.nodes[node].rc_local:
         patterns["rc.failed"] = (_RC_FAILED, r"(?P<command>.*): exit status (?P<status>\d+)")
-    if any(service.client and service.client.node == node for service in topology.services.values()):
+    if any(service.nfs_client and service.nfs_client.node == node for service in topology.services.values()):
         patterns["nfs.lock"] = (lock_holder.REPORT_FILE, lock_holder.REPORT_PATTERN)
     stack, stack_logs = topology.stack, {}
     if topology.nodes[node].role == "cluster":

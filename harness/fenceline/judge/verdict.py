@@ -62,7 +62,8 @@ def judge_history(history: History) -> Judgement:
         incidents, figures = (), {}
         results.append(_crashed("figures", error))
     worst = max((Verdict.PASS, *(result.verdict for result in results)), key=Tally.SEVERITY.index)
-    return Judgement(Verdict.FAIL if is_unsafe else worst, tuple(results), incidents, figures)
+    verdict = Verdict.FAIL if is_unsafe else worst
+    return Judgement(verdict, tuple(results), incidents, figures, history.topology.not_tested)
 
 
 def _isolated(name: str, check: Check, history: History) -> CheckResult:

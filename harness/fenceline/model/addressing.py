@@ -229,9 +229,10 @@ def device(topology: TopologyFields, node: str, network: str) -> str:
     """Return the name of ``node``'s interface in ``network`` inside the guest.
 
     Cluster and remote nodes use the network's ``device`` if it is set. Otherwise interfaces are eth0, eth1, ... in the
-    order of the topology file.
+    order of the topology file, or netN if another network has that name.
     """
-    configured = topology.networks[network].device
-    if configured is not None and topology.nodes[node].role in ("cluster", "remote"):
-        return configured
-    return f"eth{topology.networks_of(node).index(network)}"
+    index = topology.networks_of(node).index(network)
+    if topology.nodes[node].role not in ("cluster", "remote"):
+        return f"eth{index}"
+    is_taken = any(other.device == f"eth{index}" for other in topology.networks.values())
+    return topology.networks[network].device or f"{'net' if is_taken else 'eth'}{index}"

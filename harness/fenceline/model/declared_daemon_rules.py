@@ -57,11 +57,12 @@ def declared_problems(topology: TopologyFields) -> list[str]:
 
 def _agent_problems(topology: TopologyFields, path: str, service: Service, resource: AgentResource) -> list[str]:
     problems = []
-    if topology.stack.moves_addresses_only:
+    is_generated = not topology.stack.runs_own_configuration
+    if topology.stack.moves_addresses_only and is_generated:
         problems.append(f"{path}: {topology.stack.kind} only moves addresses and cannot run a resource")
     if not topology.stack.manages_resources and resource.prepare is not None:
         problems.append(f"{path}.prepare: is for the stack pacemaker")
-    if topology.stack.moves_by_preferred_node and (resource.port is None or len(service.daemons) > 1):
+    if is_generated and topology.stack.moves_by_preferred_node and (resource.port is None or len(service.daemons) > 1):
         problems.append(
             f"{path}.port: with heartbeat a group can have only one application, and it needs a port to be observed"
         )
@@ -167,7 +168,8 @@ def _duplicate_problems(topology: TopologyFields, name: str, service: Service) -
         if sum(resource.kind == kind for resource in service.group) > 1:
             problems.append(f"{path}: more than one {kind}")
     for kind in REPEATABLE_KINDS:
-        if sum(resource.kind == kind for resource in service.group) > 1 and not topology.stack.manages_resources:
+        may_repeat = topology.stack.manages_resources or topology.stack.runs_own_configuration
+        if sum(resource.kind == kind for resource in service.group) > 1 and not may_repeat:
             problems.append(
                 f"{path}: more than one {kind}: this is supported with pacemaker, not with {topology.stack.kind}"
             )

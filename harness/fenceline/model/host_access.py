@@ -60,7 +60,7 @@ def image_paths(topology: TopologyFields) -> Iterator[tuple[str, str]]:
 def host_paths(topology: TopologyFields) -> Iterator[tuple[str, str]]:
     """Yield (field, path) for each host file or folder that ``topology`` names."""
     yield from image_paths(topology)
-    if config := getattr(topology.stack, "config", None):
+    if config := topology.stack.config_folder:
         yield "stack.config", config
 
 

@@ -14,7 +14,7 @@ from fenceline.model.daemon import DAEMON_KINDS, DaemonKind, default_daemon
 from fenceline.model.declared_daemons import AgentResource, Extra, LocalDisk, Options, ProbeInterval
 from fenceline.model.guarantees import DATABASE_PROTOCOLS, Guarantees
 from fenceline.model.storage import storage_kinds, with_disk_fields
-from fenceline.model.strict import GuestPath, Mountpoint, Name, Strict
+from fenceline.model.strict import GuestPath, Mountpoint, Name, SingleLine, Strict
 from fenceline.model.units import Duration
 
 
@@ -211,6 +211,21 @@ class NfsClient(Strict):
     sync: bool = Field(True, description="a record is on the server before it is acknowledged")
 
 
+_Iqn = Annotated[str, Field(pattern=r"^[A-Za-z0-9][A-Za-z0-9.:_-]{0,222}$")]
+
+
+class IscsiClient(Strict):
+    """A machine that logs in to the service's iSCSI target and runs the append workload on one of its LUNs."""
+
+    node: Name = Field(description="a machine with the role client")
+    target: _Iqn
+    lun: int = Field(0, ge=0)
+    portal_port: int = Field(3260, ge=1, le=65535)
+    initiator: _Iqn = "iqn.2024-01.test.fenceline:client"
+    chap: tuple[SingleLine, SingleLine] | None = Field(None, description="the user and the password")
+    port: int = Field(80, ge=1, le=65535, description="the port on which its ledger application is probed")
+
+
 class Service(Strict):
     """A group of resources that start in order and stop in reverse order."""
 
@@ -224,8 +239,8 @@ class Service(Strict):
     guarantees: Guarantees | None = Field(
         None, description="for a database that is probed with pgsql, mysql or redis: what its clients may rely on"
     )
-    client: NfsClient | None = Field(
-        None, description="for an nfs-server: the client machine through which it is probed"
+    client: NfsClient | IscsiClient | None = Field(
+        None, description="for an nfs-server or an iSCSI target: the client machine through which it is probed"
     )
     mistakes: tuple[Literal["vip-first", "not-together", "not-sticky", "sticky", "not-announced"], ...] = Field(
         (),
@@ -309,6 +324,11 @@ class Service(Strict):
     def virtual_server(self) -> VirtualServer | None:
         """The group's IPVS service, if it has one."""
         return next((resource for resource in self.group if isinstance(resource, VirtualServer)), None)
+
+    @property
+    def nfs_client(self) -> NfsClient | None:
+        """``client``, if it mounts an NFS export."""
+        return self.client if isinstance(self.client, NfsClient) else None
 
     @property
     def export(self) -> NfsExport | None:

@@ -18,7 +18,7 @@ from pydantic import Field
 from fenceline.core.errors import HostError
 from fenceline.core.registry import Registry, stale_checkout
 from fenceline.model.log_format import LogFormat
-from fenceline.model.strict import Name, Strict
+from fenceline.model.strict import Name, SingleLine, Strict
 from fenceline.model.topology_view import TopologyView
 from fenceline.model.units import Duration
 
@@ -93,6 +93,20 @@ class Quorum(Strict):
 NO_QUORUM = Quorum(without_quorum="ignore", wait_for_all=False)
 
 
+#: The field ``config`` of a stack that can run the user's own files. See ``fenceline.stacks.own_files``.
+OwnFiles = Annotated[
+    SingleLine | None,
+    Field(
+        exclude_if=lambda folder: folder is None,
+        description=(
+            "a folder, relative to this file, with the cluster's own files, which run unchanged: files/ (copied onto "
+            "every member), setup.sh (run on every member at boot), and nodes/NAME/ with the same for one machine; "
+            "the other settings here then only describe those files"
+        ),
+    ),
+]
+
+
 class StackModel(Strict):
     """The ``stack`` section of a topology.
 
@@ -106,6 +120,12 @@ class StackModel(Strict):
         description=(
             "when a member starts its cluster software; never: you start it by hand, on a cluster from `fenceline up`"
         ),
+    )
+
+    provisioned: bool = Field(
+        False,
+        exclude_if=lambda value: not value,
+        description="it describes what the topology's provision has built; only Fenceline sets this",
     )
 
     #: Whether this stack applies to a topology that has no ``stack`` section.
@@ -200,7 +220,16 @@ class StackModel(Strict):
     @property
     def runs_own_configuration(self) -> bool:
         """Whether the cluster runs the user's configuration files unchanged, including their mistakes."""
-        return False
+        return self.provisioned or self.config_folder is not None
+
+    @property
+    def config_folder(self) -> str | None:
+        """The folder with those files, for a stack that has the field ``config``."""
+        return getattr(self, "config", None)
+
+    def membership_settings(self, topology: TopologyView) -> dict[str, Any]:
+        """Return further keys for the ``config`` of the ``membership`` program."""
+        return {}
 
     def follows_promoted_clone(self, service: str) -> bool:
         """Return whether the user's own configuration ties ``service`` to the promoted instance of a clone."""

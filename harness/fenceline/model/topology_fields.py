@@ -17,10 +17,11 @@ from fenceline.model.declared_daemons import AgentResource
 from fenceline.model.fencing import Fencing
 from fenceline.model.filesystems import CLUSTER_FILESYSTEMS
 from fenceline.model.guest import Guest
+from fenceline.model.provision import Provision
 from fenceline.model.service import Filesystem, Service
 from fenceline.model.stack import STACKS, StackModel, default_stack
 from fenceline.model.storage import Disk, StorageKind, storage_kinds, storage_kinds_in, storage_model
-from fenceline.model.strict import Name, Strict
+from fenceline.model.strict import Name, SingleLine, Strict
 from fenceline.model.topology_view import NetworkRole, NodeRole
 from fenceline.model.units import Bandwidth, Duration, Size
 from fenceline.model.virtual_machines import virtual_machine_packages
@@ -136,6 +137,16 @@ class TopologyFields(Strict):
     )
     attached: bool = Field(
         False, description="it describes an existing cluster, and cannot be built; only Fenceline sets this, in a run"
+    )
+    not_tested: tuple[SingleLine, ...] = Field(
+        (),
+        exclude_if=lambda entries: not entries,
+        description="what differs from the real cluster, or is not observed; every verdict repeats it",
+    )
+    provision: Provision | None = Field(
+        None,
+        exclude_if=lambda provision: provision is None,
+        description="your own playbook or script builds the cluster: see how-to/provision.md in the documentation",
     )
     guest: Guest = Field(Guest(), description="the guest system of all machines")
     upgrade: Guest | None = Field(None, description="overrides for a machine's guest when it is upgraded")

@@ -47,7 +47,9 @@ class Totem:
         """
         if not topology.stack.on_corosync:
             raise ValueError(f"{topology.name}: the stack {topology.stack.kind} has no token")
-        return Totem(topology.stack.token, len(topology.cluster_nodes), len(topology.networks_with("heartbeat")))
+        return Totem(
+            topology.stack.token, len(topology.cluster_nodes), len(topology.stack.heartbeat_networks(topology))
+        )
 
     @property
     def retransmit(self) -> float:

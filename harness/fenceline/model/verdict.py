@@ -178,6 +178,7 @@ class Judgement:
     results: tuple[CheckResult, ...] = ()
     incidents: tuple[Incident, ...] = ()
     figures: dict[str, Any] = field(default_factory=dict)
+    not_tested: tuple[str, ...] = ()  # the topology's field of that name
 
     @property
     def exemptions(self) -> list[tuple[str, ExemptionUse]]:
@@ -222,7 +223,7 @@ class Judgement:
     def is_qualified(self) -> bool:
         """Whether the ``reason`` of a pass says more than that all applicable invariants hold."""
         is_partial = any(result.is_expected_violation or result.is_unobservable for result in self.results)
-        return bool(is_partial or self.caveat or self.exemptions)
+        return bool(is_partial or self.caveat or self.exemptions or self.not_tested)
 
     @property
     def reason(self) -> str:
@@ -240,4 +241,5 @@ class Judgement:
             + (f" ({skipped} of {len(self.results)} checks do not apply)" if skipped else "")
             + (f"; {unobservable} invariants are not observable on an attached cluster" if unobservable else "")
             + (f"; exemptions used: {exemptions}" if exemptions else "")
+            + (f". Not tested: {'; '.join(self.not_tested)}" if self.not_tested else "")
         )

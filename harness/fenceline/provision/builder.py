@@ -18,6 +18,7 @@ from fenceline.core.clock import Clock
 from fenceline.core.key_derivation import derive_bytes
 from fenceline.daemons import tables
 from fenceline.daemons.address_responder import seed_address_responders
+from fenceline.daemons.iscsi_client import seed_initiators
 from fenceline.fencing.bmc import bmc_settings
 from fenceline.guest import fence
 from fenceline.guest.common_setup import add_rc_local, create_seed_disk
@@ -34,6 +35,7 @@ from fenceline.model.load import dump_topology
 from fenceline.model.storage import storage_kinds_in
 from fenceline.model.topology import Topology
 from fenceline.provision.access import close_ssh_connections
+from fenceline.stacks import own_files
 from fenceline.storage.local_disks import make_local_disks, seed_local_disks
 
 _FENCE_AGENT = Path(fence.__file__)
@@ -160,6 +162,7 @@ class MachinePlan:
         for daemon in DAEMON_KINDS.values():
             daemon.seed_helper(topology, node, seed)
         seed_address_responders(topology, node, seed)
+        seed_initiators(topology, node, seed)
         for kind in kinds:
             kind.seed(topology, node, seed, self.secrets.storage)
         seed_local_disks(topology, node, seed, storage_disk_count)
@@ -167,6 +170,8 @@ class MachinePlan:
             self.stack.seed_member(node, seed)
         else:
             self.stack.seed_helper(node, seed)
+        if topology.stack.config_folder:
+            own_files.seed_files(topology, node, seed, self.secrets.bmc_password)
         bmcs = bmc_settings(topology, self.secrets.bmc_password)
         if node in bmcs:
             seed.add("/usr/sbin/fence_fenceline", _FENCE_AGENT.read_text(), 0o755)

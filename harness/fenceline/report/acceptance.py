@@ -263,12 +263,7 @@ def _live_sentences(rows: Sequence[Row], live: LiveRun) -> list[str]:
 
 
 def _coverage_sentences(adoption: dict[str, Any]) -> list[str]:
-    sentences = {
-        "stubs": "Stubs replaced {}, so that software was not tested.",
-        "address_only": "Of {}, clients tested only the address.",
-        "unprobed": "No client could reach {}.",
-    }
-    return [text.format(", ".join(adoption[key])) for key, text in sentences.items() if adoption[key]]
+    return [f"Not tested: {'; '.join(adoption['not_tested'])}."] if adoption["not_tested"] else []
 
 
 def acceptance_page(

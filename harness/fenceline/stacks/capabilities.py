@@ -114,7 +114,7 @@ def capabilities_of(topology: Topology) -> frozenset[str]:
         names.add("corosync.conf")
     if topology.upgrade is not None:
         names.add("upgrade")
-    if any(service.client for service in topology.services.values()):
+    if any(service.nfs_client for service in topology.services.values()):
         names.add("client")
     for name, service in topology.services.items():
         names |= _service_capabilities(topology, name, service)

@@ -1,4 +1,4 @@
-"""Arguments of the commands for existing clusters: lint, import, adopt, accept, attach and abort."""
+"""Arguments of the commands for existing clusters: lint, adopt, accept, attach and abort."""
 
 from __future__ import annotations
 
@@ -33,22 +33,6 @@ def add_lint(commands: Commands) -> None:
     )
 
 
-def add_import(commands: Commands) -> None:
-    importer = commands.add(
-        "import",
-        lazy("imports", "import_files"),
-        "convert a cluster's configuration to a topology",
-        "Give the files of one cluster, or a folder or an archive of them. They are recognised by their content:\n"
-        "ha.cf with haresources (and authkeys); keepalived.conf of one director or of each; a CIB (cibadmin --query),\n"
-        "crm shell text (crm configure show) or a script of pcs commands, preferably with corosync.conf;\n"
-        "cluster.conf of cman and rgmanager; drbd.conf or *.res, alone or with any of these.\n"
-        "The topology goes to stdout. Everything that was changed or left out is listed with its file and line,\n"
-        "on stderr.",
-    )
-    importer.add_argument("files", nargs="+", metavar="FILE", help="configuration files of one cluster")
-    importer.add_argument("--name", default="imported", help="the topology's name (default: imported)")
-
-
 def _add_project_options(parser: argparse.ArgumentParser) -> None:
     parser.add_argument("--into", metavar="DIR", help="the project's folder (default: the cluster's name)")
     parser.add_argument(
@@ -72,7 +56,7 @@ def add_accept(commands: Commands) -> None:
         "create an acceptance test project that runs a cluster's own configuration",
         "FILES are the files of one cluster, folders of them, or an archive (crm report, sosreport): a CIB, crm shell\n"
         "text or a script of pcs commands, with corosync.conf; ha.cf, haresources and authkeys of each node;\n"
-        "keepalived.conf of each director; or cluster.conf. You can add DRBD's files, SBD's sysconfig file, the\n"
+        "keepalived.conf of each director; patroni.yml; or cluster.conf. You can add DRBD's and SBD's files, the\n"
         "output of `sbd dump`, application files whose first line is a comment with their path, and scripts that\n"
         "the other files refer to.\n"
         "Creates config/ (the input files), adopted/ (the files that run), topologies/, features/acceptance.feature\n"

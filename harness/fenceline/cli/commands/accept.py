@@ -53,7 +53,7 @@ def print_adoption(project: Project, folder: Path, messages: Sequence[str] = ())
     diagnostics = [replace(entry, locations=tuple(map(one_line, entry.locations))) for entry in project.diagnostics]
     lines += [f"{location}: {message}" for location, message in project.tool_messages]
     lines += format_text(diagnostics, ()).splitlines()
-    lines += [f"stubs replace {', '.join(project.stubs)}"] if project.stubs else []
+    lines += [f"not tested: {text}" for text in project.topology.not_tested]
     page = folder / PRIVATE_REPORTS / "adoption.md"
     replaced, left_out = (len(project.dispositions.all(kind)) for kind in ("stood in", "left out"))
     lines += [

@@ -27,8 +27,8 @@ def attach(args: argparse.Namespace) -> int:
     from fenceline.attach.live_topology import live_topology, needs_probe
     from fenceline.attach.relay import Relay
     from fenceline.config.adopt.attach_settings import attach_settings_text
+    from fenceline.config.adopt.live_status import settled_state
     from fenceline.config.adopt.project_builder import make_project
-    from fenceline.config.convert.pacemaker.live_status import settled_state
     from fenceline.config.formats.source import Source
     from fenceline.config.source.input_files import classify_sources
     from fenceline.config.source.tools import find_tools

@@ -8,14 +8,14 @@ import sys
 from collections.abc import Iterable, Sequence
 from dataclasses import replace
 
-from fenceline.config.convert.inputs.secret_search import without_secrets
 from fenceline.config.formats.ha_cf import runs_pacemaker
 from fenceline.config.formats.limits import resource_limits
-from fenceline.config.formats.source import oversized_numbers_explained
+from fenceline.config.formats.source import Location, oversized_numbers_explained
 from fenceline.config.lint.diagnostic import RULES, Diagnostic, run_rules
 from fenceline.config.lint.output import FORMATTERS
 from fenceline.config.lint.system.budget import BUDGET_RULE
 from fenceline.config.source.archives import read_sources
+from fenceline.config.source.extraction.secret_search import without_secrets
 from fenceline.config.source.failover_budget import DEFAULT_BUDGET_S, failover_budget
 from fenceline.config.source.input_files import InputFile, classify_unpacked, unread_messages
 from fenceline.config.source.source_config import IncompleteConfigError, SourceConfig, read_source_config
@@ -45,7 +45,7 @@ def lint(args: argparse.Namespace) -> int:
                 diagnostic,
                 message=_masked_line(diagnostic.message),
                 shown_by=_masked_line(diagnostic.shown_by),
-                locations=tuple(_masked_line(_full_location(location, paths)) for location in diagnostic.locations),
+                locations=tuple(_shown_location(Location.of(location), paths) for location in diagnostic.locations),
             )
             for diagnostic in diagnostics
         ]
@@ -84,7 +84,9 @@ def _check(files: list[InputFile], ignored: set[str]) -> tuple[list[Diagnostic],
             error.config, DEFAULT_BUDGET_S, ignored | _undecidable_rules(error.config) | {BUDGET_RULE}
         ), warnings
     warnings += [f"{name}: not read: {reason}" for name, reason in config.skipped_files]
-    return run_rules(config, failover_budget(config).total, ignored), list(dict.fromkeys(warnings + config.unread))
+    return run_rules(config, failover_budget(config).total, ignored), list(
+        dict.fromkeys([*warnings, *map(str, config.unread)])
+    )
 
 
 def _undecidable_rules(config: SourceConfig) -> set[str]:
@@ -95,11 +97,10 @@ def _undecidable_rules(config: SourceConfig) -> set[str]:
     return {"heartbeat-not-fenced"} if runs_pacemaker(config.ha_cf[0].source) else set()
 
 
-def _full_location(location: str, paths: Sequence[str]) -> str:
+def _shown_location(location: Location, paths: Sequence[str]) -> Location:
     """Restore the folder that was stripped from the location's file name, so that editors and CI find the file."""
-    name, _, line = location.rpartition(":")
-    matches = [path for path in paths if f"/{path}".endswith(f"/{name}")]
-    return f"{min(matches, key=len)}:{line}" if matches else location
+    matches = [path for path in paths if f"/{path}".endswith(f"/{location.file}")]
+    return Location(_masked_line(min(matches, key=len, default=location.file)), location.line)
 
 
 def _masked_line(text: str) -> str:

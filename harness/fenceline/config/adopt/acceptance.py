@@ -32,7 +32,7 @@ RUNS, _BRING_UP, _CHANGED = "runs", "bring-up", "changed"
 #: In the report of a live run: the folder of its runs, and a file with the names of the rehearsals' reports.
 LIVE, REHEARSAL = "live", "rehearsal.txt"
 _ADOPTION_KEYS = frozenset(
-    {"topology", "nodes", "budget", "is_budget_explicit", "budget_rows", "stubs", "address_only", "unprobed"}
+    {"topology", "nodes", "budget", "is_budget_explicit", "budget_rows", "not_tested"}
     | {"diagnostics", "shows", "dispositions", "questions"}
 )
 _BROWSERS = ("chromium", "chromium-browser", "google-chrome")
@@ -60,7 +60,7 @@ def read_adoption(project: Path) -> dict[str, Any]:
     """Return the contents of the project's adoption.json: the private one, which a clone lacks, or the public one.
 
     ``diagnostics`` has the lint diagnostics in groups, and ``shows`` those that each scenario demonstrates.
-    ``address_only`` and ``unprobed`` are the services of which clients probe only the address, or nothing.
+    ``not_tested`` is the topology's field of that name.
 
     Raises:
         FencelineError: If ``project`` is not an adopted project.

@@ -367,7 +367,7 @@ def _standby_and_dc_faults(
 
 
 def _link_faults(topology: Topology, name: str) -> Iterator[Scenario]:
-    links = topology.networks_with("heartbeat")
+    links = topology.stack.heartbeat_networks(topology)
     quiet_s = math.ceil(topology.stack.notice_s + 3)
     if len(links) > 1:
         for link in links:

@@ -30,7 +30,7 @@ class Project:
     """An adopted project.
 
     ``files`` has (text, mode) for each path in the project. ``questions`` has (location, question, assumed answer) for
-    everything that the input does not say. ``stubs`` names the applications that do not run for real.
+    everything that the input does not say.
     """
 
     config: SourceConfig
@@ -39,7 +39,6 @@ class Project:
     diagnostics: list[Diagnostic]
     dispositions: Dispositions
     questions: list[tuple[str, str, str]]
-    stubs: list[str] = field(default_factory=list)
     #: (location, message) for each complaint of crmsh, crm_verify or Corosync.
     tool_messages: list[tuple[str, str]] = field(default_factory=list)
     files: dict[str, tuple[str, int]] = field(default_factory=dict)

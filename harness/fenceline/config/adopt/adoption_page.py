@@ -25,11 +25,6 @@ def adoption_page(project: Project) -> str:
 
 def _introduction(project: Project) -> list[str]:
     topology, config = project.topology, project.config
-    what_runs = (
-        "The machines run the files in `adopted/`, which differ from them only as listed below."
-        if config.cib is not None
-        else "The machines run a configuration that is generated from the topology."
-    )
     return [
         f"# Adoption of {topology.name}",
         "",
@@ -38,8 +33,10 @@ def _introduction(project: Project) -> list[str]:
         f"{topology.stack.kind}, {len(topology.services)} observed service{'s' * (len(topology.services) != 1)} "
         f"({', '.join(topology.services)}).",
         "",
-        f"The input files are in `config/`, unchanged. {what_runs}",
+        "The input files are in `config/`, unchanged. The machines run the files in `adopted/`, which differ from them "
+        "only as listed below.",
         "",
+        *(["Not tested:", "", *(f"- {text}" for text in topology.not_tested), ""] if topology.not_tested else []),
     ]
 
 

@@ -12,23 +12,25 @@ from collections.abc import Collection, Iterable, Iterator
 from itertools import product
 from typing import Any
 
+from fenceline.config.adopt.adoption import CONFIG, Adoption
 from fenceline.config.adopt.dispositions import Dispositions
 from fenceline.config.adopt.fencing import Fencing, uses_sbd
-from fenceline.config.adopt.network_layout import Layout
+from fenceline.config.adopt.installation import Installation
+from fenceline.config.adopt.network_layout import QUORUM_HOST, Layout
 from fenceline.config.adopt.project_paths import is_guest_path
 from fenceline.config.adopt.running_state import stopped_ids
-from fenceline.config.adopt.software import lvm, nfs
+from fenceline.config.adopt.software import iscsi, lvm, nfs
 from fenceline.config.adopt.software.recipe import Recipe, Site
-from fenceline.config.adopt.software.selection import assign_ports, real_software, runs_unchanged
+from fenceline.config.adopt.software.selection import assign_ports, may_listen, real_software, runs_unchanged
 from fenceline.config.adopt.stubs import ADDRESS_PROBE_PORT, MODELLED_PARAMETERS, Stub, registers_by_itself
 from fenceline.config.adopt.volumes import NFS_DEVICE, NFS_HOST, STORAGE_HOST, Volumes, monitor_setting
-from fenceline.config.convert.draft import Draft
-from fenceline.config.convert.pacemaker.constraints import Constraints, Units
-from fenceline.config.convert.pacemaker.converter import CibConverter
+from fenceline.config.convert.pacemaker.constraint_reader import ConstraintReader
+from fenceline.config.convert.pacemaker.constraints import Constraints
 from fenceline.config.convert.pacemaker.fence_levels import FenceLevels
-from fenceline.config.convert.pacemaker.votequorum import QUORUM_HOST
+from fenceline.config.convert.validation import validate_topology
+from fenceline.config.formats.cib.fencing import fencing_delays_s
 from fenceline.config.formats.cib.tags import expand_tags
-from fenceline.config.formats.cib.values import INFINITY, UNPROMOTED_ROLES, score_or_zero
+from fenceline.config.formats.cib.values import INFINITY, UNPROMOTED_ROLES, parse_seconds, score_or_zero
 from fenceline.config.formats.cib.view import Cib, Primitive, deep_copy
 from fenceline.config.formats.names import identifier
 from fenceline.config.formats.xml_tree import Element
@@ -46,10 +48,13 @@ from fenceline.config.source.failover_budget import Durations, failover_budget, 
 from fenceline.config.source.placement import allowed_nodes, is_leftover, units_on_replicas
 from fenceline.config.source.source_config import SourceConfig
 from fenceline.core.errors import FencelineError
+from fenceline.daemons.nfs_server import NFS_SETUP
+from fenceline.model.addressing import address
+from fenceline.model.topology import Topology
 from fenceline.model.units import format_duration
 from fenceline.stacks.state import ClusterState
 
-NFS_CLIENT, _NFS_PORT = "nfs-client", 2049
+_CLIENT, _NFS_PORT = "storage-client", 2049
 PING_AGENTS = ("ping", "pingd")
 #: How long the test cluster takes to start a resource that has neither a recipe nor a stub, and to cycle the power of a
 #: machine. benchmarks/budget_formula.py compares the resulting budgets with measurements.
@@ -58,7 +63,7 @@ _START_TIMES_S, _DEFAULT_START_S, _POWER_CYCLE_S = {"Filesystem": 2.0, "drbd": 2
 _ACTION_S, _UNIT_S = 0.25, 2.0
 
 
-class CibTopology(CibConverter):
+class CibTopology:
     """Builds the topology for a configuration that has a CIB.
 
     Args:
@@ -91,8 +96,9 @@ class CibTopology(CibConverter):
         suspects: frozenset[str] = frozenset(),
         state: ClusterState | None = None,
     ) -> None:
-        super().__init__(Draft(name, config.require_cib.source.name), config.require_cib)
-        self.config, self.dispositions = config, dispositions
+        self.config, self.cib, self.dispositions = config, config.require_cib, dispositions
+        self._services: dict[str, dict[str, Any]] = {}
+        self._probed: list[str] = []
         self._suspects, self._state = suspects, state
         #: The group entry of each stub that clients can probe, by resource id.
         self._probed_stubs: dict[str, dict[str, Any]] = {}
@@ -104,10 +110,8 @@ class CibTopology(CibConverter):
         self._avoids: dict[str, list[str]] = {}
         self._cloned_ports: set[int] = set()
         self.layout = Layout(config, dispositions)
-        for member, machine in self.layout.names.items():
-            self.draft.add_node(member, machine)
-        self.levels = FenceLevels(self.draft, self.cib, keeps_sbd=True)
-        self.volumes = Volumes(config, self.draft, dispositions, forced_stubs)
+        self.levels = FenceLevels(self.layout.members, self.cib)
+        self.volumes = Volumes(config, self.layout.members, dispositions, forced_stubs)
         self.real = self._real_software(forced_stubs)
         self._ports = assign_ports(config, self.real)
         self.raw: dict[str, Any] = {
@@ -120,40 +124,64 @@ class CibTopology(CibConverter):
             "How long does a server take from power-on until its kernel runs?",
             f"{BOOT_TIME_S:g} s (boot_time)",
         )
-        services = self._services()
-        if not services:
+        self._add_services()
+        if not (services := self._services):
             raise FencelineError(
                 f"{self.cib.source.name} has nothing that a client could reach: none of its resources is an address, "
                 "a file system or an application"
             )
-        self._has_nfs_client = any("client" in service for service in services.values())
-        durations = Durations(self._start_s, self._stop_s, _POWER_CYCLE_S, self._has_nfs_client)
-        self.budget = failover_budget(config, explicit_budget, durations)
+        for resource in self.cib.resources:
+            if resource.type == "iSCSILogicalUnit" and resource.id in self.real:
+                self.volumes.back(resource)
+        self._has_client = any("client" in service for service in services.values())
+        self.budget = failover_budget(config, explicit_budget, self._durations())
         for service in services.values():
             service["failover_budget"] = format_duration(self.budget.total)
         # A first start may also wait for each timeout of a failover.
         self.raw["form_deadline"] = format_duration(120 + 2 * self.budget.total)
-        self.fencing = Fencing(config, self.convert_fencing(self.levels), dispositions, self.volumes.disks())
+        self.fencing = Fencing(config, self._fencing(), dispositions, self.volumes.disks())
         self.volumes.links |= self.fencing.links
         if self.fencing.luns:
             self.volumes.luns().extend(self.fencing.luns)
-        fencing = self.fencing.raw
-        if fencing["method"] == "none":
-            for mirror in self.volumes.drbd.raw:
-                if mirror.get("fencing") == "resource-and-stonith":
-                    mirror["fencing"] = "resource-only"
-                    dispositions.record(
-                        config.drbd[0].source.name,
-                        "stood in",
-                        f"{mirror['name']}: fencing resource-only, because the cluster has no fencing",
-                    )
+        self.raw["networks"] = self.layout.networks(bool(self.volumes.raw), self.volumes.drbd.network())
         self.raw["nodes"] = self._nodes()
-        self.raw["networks"] = self.layout.networks(bool(self.volumes.raw))
         if self.volumes.raw:
             self.raw["storage"] = self.volumes.raw
         self.raw["stack"] = self._stack()
-        self.raw["fencing"] = fencing
+        self.raw["fencing"] = self.fencing.raw
         self.raw["services"] = services
+
+    def install(self) -> tuple[Topology, Installation]:
+        """Return the valid topology, and what its machines need besides the cluster software's own files.
+
+        Raises:
+            FencelineError: If the topology cannot describe the cluster.
+        """
+        installation = Installation(self.config, self.layout.members, self.layout.new_addresses, self.dispositions)
+        topology = validate_topology(self.raw, self.cib.source.name)
+        members = self.layout.members.machines if self.volumes.drbd.raw else ()
+        addresses = {machine: str(address(topology, machine, "storage")) for machine in members}
+        self.volumes.drbd.install(installation, addresses, self.fencing.raw["method"] != "none")
+        self.volumes.install(installation)
+        for resource in self.cib.resources:
+            if (recipe := self.real.get(resource.id)) is not None:
+                installation.add_recipe(resource, recipe)
+                if recipe.entry and resource.id not in self._probed:
+                    installation.not_tested.append(f"whether {resource.id} answers: no client probes it")
+            elif resource.id in self.stubs:
+                installation.add_stub(resource, self.stubs[resource.id])
+        real_types = {resource.type for resource in self.cib.resources if resource.id in self.real}
+        if real_types & {"exportfs", *NFS_SERVERS}:
+            installation.run(*NFS_SETUP)
+            if real_types.isdisjoint(NFS_SERVERS):  # The real nodes must start the server at boot.
+                installation.run("systemctl --no-block start nfs-server.service")
+        return topology, installation
+
+    def adoption(self, installation: Installation) -> Adoption:
+        """Return the result, with the ``installation`` that ``install`` began."""
+        return Adoption(
+            self.raw, installation, self.budget, self.questions, self.limitations, self.layout.new_addresses
+        )
 
     def _add_question(self, location: str, question: str, assumed: str) -> None:
         self.questions.append((location, question, assumed))
@@ -161,9 +189,9 @@ class CibTopology(CibConverter):
     # Software
 
     def _real_software(self, forced_stubs: frozenset[str]) -> dict[str, Recipe]:
-        members = tuple(self.layout.names.values())
+        vips, is_alone = tuple(map(str, self.layout.vips.values())), sum(map(may_listen, self.cib.resources)) == 1
         sites = [
-            Site(resource, self.config, members, self.layout.new_addresses, self._primary_address(resource))
+            Site(resource, self.config, self.layout, vips, self._primary_address(resource), is_alone)
             for resource in self.cib.resources
         ]
         groups = self.volumes.groups.values()
@@ -197,6 +225,10 @@ class CibTopology(CibConverter):
         score, resource = max(candidates, key=lambda candidate: candidate[0], default=(0, None))
         return resource if score > 0 else None
 
+    def _durations(self) -> Durations:
+        has_nfs_client = any("path" in service.get("client", ()) for service in self._services.values())
+        return Durations(self._start_s, self._stop_s, _POWER_CYCLE_S, has_nfs_client)
+
     def _start_s(self, resource: Primitive) -> float:
         known = self.real.get(resource.id) or self.stubs.get(resource.id)
         if known is None:
@@ -216,18 +248,36 @@ class CibTopology(CibConverter):
             STORAGE_HOST: ("storage", "iscsi" in self.volumes.raw or uses_sbd(self.cib)),
             NFS_HOST: ("storage", "nfs" in self.volumes.raw),
             QUORUM_HOST: ("quorum-device", self.config.has_quorum_device),
-            NFS_CLIENT: ("client", self._has_nfs_client),
+            _CLIENT: ("client", self._has_client),
         }
         nodes |= {name: {"role": role, "memory": "256M"} for name, (role, is_needed) in helpers.items() if is_needed}
+        drbd_network = str(self.volumes.drbd.network())
         member_addresses = {self.layout.names[name]: self.layout.addresses(name) for name in self.config.members}
         for index, (name, node) in enumerate(nodes.items()):
-            has_clients = name in member_addresses or name == NFS_CLIENT
+            has_clients = name in member_addresses or name == _CLIENT
             addresses = member_addresses.get(name, {}) | (self.layout.service_address(index) if has_clients else {})
+            if name in self.volumes.drbd.addresses and self.raw["networks"]["storage"]["subnet"] == drbd_network:
+                addresses["storage"] = self.volumes.drbd.addresses[name]
             if addresses := addresses | self.layout.management(index):
                 node["addresses"] = addresses
         return nodes
 
     # Cluster software
+
+    def _fencing(self) -> dict[str, Any]:
+        """Return the method, timeout, action, delays and levels of the topology's ``fencing``."""
+        if not self.cib.is_on("stonith-enabled", True):
+            return {"method": "none"}
+        fencing: dict[str, Any] = {"method": "ipmi"}
+        if timeout_s := parse_seconds(self.cib.properties.get("stonith-timeout", ("", ""))[0]):
+            fencing["timeout"] = format_duration(timeout_s)
+        if action := self.cib.properties.get("stonith-action"):
+            fencing["action"] = "off" if action[0].lower() in ("off", "poweroff") else "reboot"
+        delays_s = fencing_delays_s(self.cib.devices, self.layout.members.machines, self.layout.machine)
+        # A delay decides which node wins a fence race only if the nodes' delays differ.
+        if len(set(delays_s.values())) > 1:
+            fencing["delay"] = {node: format_duration(delay_s) for node, delay_s in delays_s.items() if delay_s}
+        return fencing | self.levels.settings()
 
     def _stack(self) -> dict[str, Any]:
         corosync = self.config.corosync
@@ -249,7 +299,7 @@ class CibTopology(CibConverter):
         without_quorum = {"fence": "suicide", "demote": "stop"}.get(policy.value, policy.value) if policy else "stop"
         if without_quorum in ("stop", "freeze", "ignore", "suicide"):
             quorum["without_quorum"] = without_quorum
-        stack: dict[str, Any] = {"kind": "pacemaker", "config": "../adopted", **self.layout.timing(), "quorum": quorum}
+        stack: dict[str, Any] = {"kind": "pacemaker", "config": CONFIG, **self.layout.timing(), "quorum": quorum}
         placement = self.config.option("placement-strategy")
         if placement and placement.value != "default":
             stack["properties"] = {"placement-strategy": placement.value}
@@ -273,19 +323,25 @@ class CibTopology(CibConverter):
 
     # Services
 
-    def _services(self) -> dict[str, Any]:
-        cib, units = self.cib, Units()
-        for unit in cib.top_level:
-            if resources := self._resources_in([unit]):
-                units.primitives[unit] = [resource.element for resource in resources]
-        units.clones = units.primitives.keys() & cib.clones.keys()
-        units.promotable = set(filter(cib.is_promotable, units.clones))
-        constraints = self.read_constraints(_intended_constraints(cib, self._state is not None), units)
+    def _add_services(self) -> None:
+        """Make a service of the units with a mandatory colocation, and one of each clone that clients reach."""
+        cib, machines = self.cib, self.layout.members.machines
+        units = [unit for unit in cib.top_level if self._resources_in([unit])]
+        intended = _intended_constraints(cib, self._state is not None)
+        constraints = ConstraintReader(self.layout.members, cib, intended, units).read()
         constraints.inherit_bans()
         for clone, followers in constraints.with_promoted.items():
             for unit, (node, score) in product(dict.fromkeys(followers), constraints.promotion_scores.get(clone, ())):
                 constraints.add_score(unit, node, score)
-        names = self.convert_services(units, constraints)
+        names: dict[str, str | None] = {}
+        for members in constraints.merge_units(units, [unit for unit in units if cib.top_level[unit].tag == "group"]):
+            if members[0] in cib.clones:
+                names[members[0]] = self._add_clone_service(members[0])
+                continue
+            stickiness = self._stickiness([*members, *constraints.colocated_units(members)])
+            domain = constraints.domain(machines, members, stickiness, not cib.is_on("symmetric-cluster", True))
+            names |= dict.fromkeys(members, self._add_service(members, domain, constraints))
+        constraints.link_services(self._services, names)
         for constraint in cib.constraints("rsc_colocation"):
             # The constraints that are mandatory have become ``apart_from``.
             is_preference = -INFINITY < score_or_zero(constraint.get("score")) < 0
@@ -298,19 +354,25 @@ class CibTopology(CibConverter):
                     self._avoids.setdefault(reader, []).append(primary)
         groups = self.volumes.groups.values()
         self.real |= {resource.id: lvm.recipe(group, groups) for group in groups for resource in group.resources}
-        return self.draft.raw["services"]
+
+    def _stickiness(self, units: Collection[str]) -> int:
+        """Return the total stickiness of ``units``. Pacemaker adds up that of all their primitives."""
+        names = ("resource-stickiness", "resource_stickiness")  # the second is from before Pacemaker 1
+        scores = (
+            score_or_zero(next((value for name, (value, _) in reversed(primitive.meta.items()) if name in names), ""))
+            for unit in units
+            for primitive in self.cib.primitives_in.get(unit, ())
+        )
+        return min(INFINITY, sum(scores))
 
     def _resources_in(self, units: Iterable[str]) -> list[Primitive]:
         """Return the resources of ``units``, without the connections to remote nodes."""
         resources = (resource for unit in units for resource in self.cib.primitives_in.get(unit, ()))
         return [resource for resource in resources if not resource.is_remote]
 
-    def exclusive_kinds(self, unit: str) -> list[str]:
-        """Never merge two colocated groups into one service: an administrator moves each by its own id."""
-        return ["group"] if self.cib.top_level[unit].tag == "group" else []
-
-    def add_service(self, members: list[str], domain: dict[str, Any] | None, constraints: Constraints) -> str | None:
-        services, resources = self.draft.raw["services"], self._resources_in(members)
+    def _add_service(self, members: list[str], domain: dict[str, Any] | None, constraints: Constraints) -> str | None:
+        """Add the service of the units ``members``, and return its name, or None if it has nothing to observe."""
+        services, resources = self._services, self._resources_in(members)
         # Name the service after a unit that no other depends on: moving that unit takes the others along.
         needed = {target for dependent, target in constraints.together if dependent in members and dependent != target}
         in_file_order = [unit for unit in self.cib.top_level if unit in members]
@@ -318,7 +380,7 @@ class CibTopology(CibConverter):
         # "of" is the id of the entry's resource. It is removed again below.
         group = [entry | {"of": resource.id} for resource in resources for entry in self._group_entries(resource)]
         group = self._without_extra_exports(group)
-        client = self._add_nfs_server(resources, group)
+        client = self._add_nfs_server(resources, group) or self._iscsi_client(resources, group)
         clone, cloned = self._cloned_application(resources, group)
         waits_for_promotion = any(
             order.get("first-action") == "promote" and leader in dict(self.cib.dependencies(order))
@@ -329,6 +391,7 @@ class CibTopology(CibConverter):
         if not group:
             return None
         probed = self._choose_probe(group, cloned if self.cib.is_promotable(clone) else [], has_client=bool(client))
+        self._probed.append(probed)
         name = identifier(leader, "service")
         while name in services:
             name = f"{name[:27]}-{len(services)}"
@@ -337,7 +400,7 @@ class CibTopology(CibConverter):
         service: dict[str, Any] = {
             "group": group,
             # A service that no node may run is still expected to run, so that the scenarios show the mistake.
-            "domain": domain or {"nodes": self.draft.cluster_nodes, "ordered": False, "failback": False},
+            "domain": domain or {"nodes": self.layout.members.machines, "ordered": False, "failback": False},
         }
         service |= {"client": client} if client else {}
         if probed in self.real and (guarantees := self.real[probed].guarantees) is not None:
@@ -350,7 +413,7 @@ class CibTopology(CibConverter):
             del entry["of"]
         # The first service gets all scenarios.
         is_suspect = self._suspects & {resource.id for resource in resources}
-        self.draft.raw["services"] = {name: service} | services if is_suspect else services | {name: service}
+        self._services = {name: service} | services if is_suspect else services | {name: service}
         return name
 
     def _without_extra_exports(self, group: list[dict[str, Any]]) -> list[dict[str, Any]]:
@@ -431,10 +494,17 @@ class CibTopology(CibConverter):
             position = 0
             self._cloned_ports.add(_NFS_PORT)
         group[position:position] = [daemon | {"of": ""}, {"kind": "export", "of": ""}]
-        number = sum("client" in service for service in self.draft.raw["services"].values())
-        return {"node": NFS_CLIENT, "path": path, "mountpoint": f"/mnt/nfs{number or ''}", "port": 80 + number}
+        client = self._next_client()
+        return client | {"path": path, "mountpoint": f"/mnt/nfs{client['port'] - 80 or ''}"}
 
-    def add_clone_service(self, clone: str, constraints: Constraints) -> str | None:
+    def _iscsi_client(self, resources: list[Primitive], group: list[dict[str, Any]]) -> dict[str, Any] | None:
+        keys = iscsi.client([resource for resource in resources if resource.id in self.real])
+        return self._next_client() | keys if keys and any(entry["kind"] == "vip" for entry in group) else None
+
+    def _next_client(self) -> dict[str, Any]:
+        return {"node": _CLIENT, "port": 80 + sum("client" in service for service in self._services.values())}
+
+    def _add_clone_service(self, clone: str) -> str | None:
         """Add a clone that has a cluster file system or a listening application. Others run, but are not observed."""
         resources = self._resources_in([clone])
         group = []
@@ -443,9 +513,8 @@ class CibTopology(CibConverter):
                 if NFS_DEVICE.match(resource.value("device")):
                     list(self.volumes.mount(resource))  # only to create the export
                 continue
-            group += [
-                dict(part) for part in self._group_entries(resource) if part["kind"] == "filesystem" or "port" in part
-            ]
+            entries = self._group_entries(resource)
+            group += [part | {"of": resource.id} for part in entries if part["kind"] == "filesystem" or "port" in part]
         inner_id = next((parent.get("id") for parent in resources[0].parents if parent.tag == "group"), resources[0].id)
         name = identifier(inner_id, "service")
         meta = self.cib.meta_of(self.cib.clones[clone])
@@ -458,9 +527,12 @@ class CibTopology(CibConverter):
             return None
         for entry in [entry for entry in group if "probe" in entry][:-1]:
             del entry["probe"]
+        for entry in group:
+            resource_id = entry.pop("of")
+            self._probed += [resource_id] if "probe" in entry else []
         if name != inner_id:
             self.ids[name] = inner_id
-        self.draft.raw["services"][name] = {"group": group, "active": "all"}
+        self._services[name] = {"group": group, "active": "all"}
         return name
 
     def _group_entries(self, resource: Primitive) -> Iterator[dict[str, Any]]:

@@ -6,36 +6,27 @@ a full cluster node. Each change is recorded for the user in ``Dispositions``, w
 
 from __future__ import annotations
 
-import functools
 import re
-import shlex
 from collections.abc import Mapping
-from typing import Any
+from dataclasses import replace
 
 from fenceline.config.adopt.bmc_login import USER_PARAMETERS, use_virtual_bmc_login
 from fenceline.config.adopt.cib_serializer import serialize_cib
 from fenceline.config.adopt.cib_topology import PING_AGENTS, CibTopology
-from fenceline.config.adopt.dispositions import Dispositions
-from fenceline.config.adopt.project_paths import is_executed_on_host, is_guest_path
-from fenceline.config.adopt.software.recipe import Recipe, before_start_path, unit_name
-from fenceline.config.adopt.stubs import AGENT as STUB_AGENT
+from fenceline.config.adopt.installation import Installation
+from fenceline.config.adopt.project_paths import is_executed_on_host
+from fenceline.config.adopt.software.recipe import Recipe
 from fenceline.config.adopt.stubs import (
-    SERVER_PATH,
-    SERVER_SCRIPT,
-    TABLE_PATH,
     Stub,
     fence_agent,
     fence_plugin,
-    systemd_unit,
 )
-from fenceline.config.convert.mount_options import is_bind
 from fenceline.config.convert.pacemaker.fence_levels import PDU_AGENT
 from fenceline.config.formats.cib.builder import add_pairs, remove_pairs
 from fenceline.config.formats.cib.fencing import TEST_ONLY_AGENTS, fence_targets, is_sbd
 from fenceline.config.formats.cib.values import score_or_zero
 from fenceline.config.formats.cib.view import Primitive, deep_copy
 from fenceline.config.formats.xml_tree import Element
-from fenceline.config.source.agent_catalog import NFS_SERVERS
 from fenceline.config.source.fence_devices import (
     ADDRESS_PARAMETERS,
     IPMI_AGENTS,
@@ -45,20 +36,13 @@ from fenceline.config.source.fence_devices import (
 )
 from fenceline.core.errors import FencelineError
 from fenceline.core.masking import is_secret
-from fenceline.daemons.nfs_server import NFS_SETUP
 from fenceline.model.addressing import CLIENT_NAME, ping_address
-from fenceline.model.load import parse_topology
-from fenceline.model.topology import Filesystem, Topology
-from fenceline.storage.mounting import mount_of
+from fenceline.model.topology import Topology
 
 #: Elements that may contain a rule.
 _MAY_HAVE_RULES = ("rsc_location", "instance_attributes", "meta_attributes", "utilization")
 _NODE_NAME_ATTRIBUTES = {"uname", "node", "target", "value"}
 _IPADDR2 = "ocf:heartbeat:IPaddr2"
-#: A sed command that inserts a line into a shell agent. See ``before_start_path``.
-_HOOK = (
-    '1a H=/etc/fenceline/before-start/${OCF_RESOURCE_INSTANCE%%:*}.sh; [ "$1" != start ] || [ ! -e $H ] || sh $H >&2'
-)
 
 
 class CibWriter:
@@ -66,16 +50,11 @@ class CibWriter:
 
     Attributes:
         text: The XML document.
-        files: (text, mode) of the files that the members need, by path.
-        setup: Shell commands that each member runs at boot.
-        repair: Shell commands with an administrator's manual steps after a failover.
     """
 
-    def __init__(self, cib_topology: CibTopology, dispositions: Dispositions) -> None:
-        self._cib_topology, self._cib, self._dispositions = cib_topology, cib_topology.cib, dispositions
-        self.files: dict[str, tuple[str, int]] = {}
-        self.setup: list[str] = []
-        self.repair: list[str] = []
+    def __init__(self, cib_topology: CibTopology, topology: Topology, installation: Installation) -> None:
+        self._cib_topology, self._cib, self._dispositions = cib_topology, cib_topology.cib, cib_topology.dispositions
+        self._topology, self._installation = topology, installation
         self._fence_stubs: dict[str, dict[str, str]] = {}
         self._fence_waits: dict[str, float] = {}
         root = deep_copy(self._cib.as_written)
@@ -97,7 +76,8 @@ class CibWriter:
         for pair, kind, explanation in self._cib.obsolete_properties:
             self._dispositions.record(self._cib.at(pair), kind, explanation)
         self._add_stubs(root)
-        self.text = serialize_cib(root, self._cib, dispositions)
+        installation.mention(alert.get("path") for block in root.all("alerts") for alert in block.all("alert"))
+        self.text = serialize_cib(root, self._cib, self._dispositions)
 
     def _remove_remote_nodes(self, root: Element) -> None:
         """Remove Pacemaker Remote nodes and guest nodes. The members run their resources instead."""
@@ -188,7 +168,9 @@ class CibWriter:
             element = _find_primitive(root, device.id)
             if is_sbd(device):
                 self._use_sbd_luns(element)
-                self._dispositions.record(device.location, "kept", f"{device.id}: SBD, with iSCSI LUNs as its disks")
+                self._dispositions.record(
+                    device.location, "stood in", f"{device.id}: SBD, with iSCSI LUNs as its disks"
+                )
                 continue
             if device.type in TEST_ONLY_AGENTS:
                 self._dispositions.record(
@@ -253,7 +235,7 @@ class CibWriter:
         how = "runs unchanged" if device.type == "fence_scsi" else "becomes fence_scsi, because the disks have one path"
         self._dispositions.record(
             device.location,
-            "kept",
+            "stood in",
             f"{device.id}: {device.type} {how}: it revokes a lost node's access to {', '.join(reserved)}, but leaves "
             "its power and its addresses",
         )
@@ -262,21 +244,20 @@ class CibWriter:
         keeps_address = machine in self._cib_topology.layout.bmcs
         use_virtual_bmc_login(element, device.type.startswith("external/"))
         for pair in _parameter_pairs(element):
-            if pair.get("name") == "hostname" and device.type.startswith("external/"):
+            name = pair.get("name")
+            if name == "hostname" and device.type.startswith("external/"):
                 continue  # Here it is the node's name, not the BMC's address.
-            if pair.get("name") in ADDRESS_PARAMETERS:
-                if not keeps_address:
-                    pair.attributes["value"] = f"@bmc {machine}@"
-            elif pair.get("name") in USER_PARAMETERS:
+            if name in ADDRESS_PARAMETERS and not keeps_address:
+                pair.attributes["value"] = f"@bmc {machine}@"
+            elif name in USER_PARAMETERS:
                 pair.attributes["value"] = "@bmc-user@"
-            elif pair.get("name") in ("passwd_script", "password_script"):
-                pair.attributes["name"] = pair.get("name").removesuffix("_script")  # The script is not available.
-        replaced = "user and password" if keeps_address else "address, user and password"
-        self._dispositions.record(
-            device.location,
-            "kept",
-            f"{device.id}: {device.type} uses the virtual BMC of {machine}, with the test cluster's {replaced}",
-        )
+            elif name in ("passwd_script", "password_script"):
+                pair.attributes["name"] = name.removesuffix("_script")  # The script is not available.
+            elif not is_secret(name):
+                continue
+            replaced = "login" if keeps_address else "address and login"
+            why = f"{device.id}: {device.type} uses the virtual BMC of {machine}, with its {replaced}"
+            self._dispositions.record(device.location_of(name), "stood in", why)
 
     def _use_virtual_pdu(self, element: Element, device: Primitive) -> None:
         """Point a PDU device at the same outlets of a virtual PDU, which supports only one agent."""
@@ -301,7 +282,7 @@ class CibWriter:
         kept = device.type == PDU_AGENT
         self._dispositions.record(
             device.location,
-            "kept" if kept else "stood in",
+            "stood in",
             f"{device.id}: {'' if kept else f'{device.type} becomes {PDU_AGENT}: '}the same outlets on the virtual "
             f"PDU {pdu}; a node is off when all its outlets are off",
         )
@@ -333,10 +314,6 @@ class CibWriter:
         used = {name for name in device.parameters if name.startswith("pcmk_")}
         self._dispositions.record_ignored(device, used | {"port", "plug", "delay", "power_wait", "hostlist"})
 
-    @functools.cached_property
-    def _topology(self) -> Topology:
-        return parse_topology(self._cib_topology.raw, "adopted")
-
     def _set_parameters(self, root: Element, resource: Primitive, values: Mapping[str, str], why: str = "") -> None:
         """Set parameters of ``resource``; an empty value removes one. With ``why``, record those that were changed."""
         element = _find_primitive(root, resource.id)
@@ -355,7 +332,7 @@ class CibWriter:
         for resource in self._cib.resources:
             if (interface := layout.unconnected.get(resource.id)) is not None:
                 self._set_parameters(root, resource, {"nic": interface})
-                self.setup.append(f"ip link add {interface} type dummy 2>/dev/null; ip link set {interface} up")
+                self._installation.run(f"ip link add {interface} type dummy 2>/dev/null; ip link set {interface} up")
             if resource.id not in layout.vips:
                 continue
             values = {"ip": str(layout.vips[resource.id]), "cidr_netmask": "24", "broadcast": ""}
@@ -382,29 +359,12 @@ class CibWriter:
         for resource in self._cib.resources:
             if (recipe := self._cib_topology.real.get(resource.id)) is not None:
                 self._apply_recipe(root, resource, recipe)
-        real_types = {resource.type for resource in self._cib.resources if resource.id in self._cib_topology.real}
-        if real_types & {"exportfs", *NFS_SERVERS}:
-            self.setup += NFS_SETUP
-            if real_types.isdisjoint(NFS_SERVERS):  # The real nodes must start the server at boot.
-                self.setup.append("systemctl --no-block start nfs-server.service")
 
     def _apply_recipe(self, root: Element, resource: Primitive, recipe: Recipe) -> None:
         agent = self._cib_topology.agent_of(resource)
         _set_agent(_find_primitive(root, resource.id), agent)
-        self._dispositions.record(resource.location, "kept", f"{resource.id}: {agent} runs Debian's real software")
+        self._dispositions.record(resource.location, "kept", f"{resource.id}: {agent} runs the real software")
         self._set_parameters(root, resource, recipe.parameters, "because it describes the real site's installation")
-        self.files |= {path: (text, 0o755 if text.startswith("#!") else 0o644) for path, text in recipe.files.items()}
-        self.setup += recipe.setup
-        self.repair += filter(None, [recipe.repair])
-        if recipe.before_start:
-            self._run_before_start(resource, recipe.before_start)
-
-    def _run_before_start(self, resource: Primitive, script: str) -> None:
-        """Make the agent run ``script`` first. A further resource in the CIB would change the configuration."""
-        self.files[before_start_path(resource)] = (f"{script}\n", 0o644)
-        if resource.kind == "ocf":
-            agent = f"/usr/lib/ocf/resource.d/heartbeat/{resource.type}"
-            self.setup.append(f"grep -q before-start {agent} || {{ sed -i {shlex.quote(_HOOK)} {agent} && sync; }}")
 
     def _hasten_first_election(self, root: Element) -> None:
         """Shorten dc-deadtime for diskless SBD. In the guests, sbd feeds no watchdog until the first DC is elected."""
@@ -429,32 +389,8 @@ class CibWriter:
                 add_pairs(element, "meta_attributes", [("clone-max", str(count))], element.line)
 
     def _adapt_filesystems(self, root: Element) -> None:
-        cib_topology = self._cib_topology
         for resource in self._cib.resources:
-            overrides = cib_topology.volumes.parameters.get(resource.id, {})
-            self._set_parameters(root, resource, {name: self._disk_value(text) for name, text in overrides.items()})
-            source = resource.value("device")
-            is_bound = resource.type == "Filesystem" and is_bind(resource.value("fstype"), resource.value("options"))
-            if is_bound and is_guest_path(source):
-                self._run_before_start(resource, f"mkdir -p {source}")
-        for path, target in cib_topology.volumes.links.items():
-            if path != target and path.startswith("/"):
-                self.setup.append(
-                    f"mkdir -p {shlex.quote(path.rpartition('/')[0] or '/')}; ln -sfn {target} {shlex.quote(path)}"
-                )
-        for resource in cib_topology.cib.resources:
-            if resource.type == "Filesystem" and is_guest_path(resource.value("directory")):
-                self.setup.append(f"mkdir -p {resource.value('directory')}")
-
-    def _disk_value(self, text: str) -> str:
-        """Fill in ``@device PATH@``, ``@group PATH@`` or ``@volume PATH@``.
-
-        They stand for the device that the test cluster mounts at PATH, and for its volume group and logical volume.
-        """
-        if not (match := re.fullmatch(r"@(device|group|volume) (\S+)@", text)):
-            return text
-        device = _mounted_device(self._topology, self._cib_topology.volumes.mounts[match[2]])
-        return device if match[1] == "device" else device.split("/")[-2 if match[1] == "group" else -1]
+            self._set_parameters(root, resource, self._cib_topology.volumes.parameters_of(resource, self._topology))
 
     def _set_node_ids(self, root: Element) -> None:
         """Give the members the node ids that Corosync uses."""
@@ -487,47 +423,29 @@ class CibWriter:
                 pair.attributes["value"] = "@bmc-password@"
 
     def _add_stubs(self, root: Element) -> None:
-        stubs = self._cib_topology.stubs
-        for resource in self._cib.primitives:
-            if is_executed_on_host(resource.type) or is_executed_on_host(resource.provider):
-                raise FencelineError(
-                    f"{resource.location}: a stub for {resource.agent} would be a file that pytest runs on the "
-                    "host: rename the agent"
-                )
-        if stubs or self._cib_topology.volumes.drbd.unsupported:
-            self.files[SERVER_PATH] = (SERVER_SCRIPT, 0o755)
-            self.files[TABLE_PATH] = ("\n".join(stub.line for stub in stubs.values()) + "\n", 0o644)
         for resource in self._cib.resources:
-            if resource.id in stubs:
-                self._add_resource_stub(resource, stubs[resource.id])
             if resource.kind != "ocf":
                 _set_agent(_find_primitive(root, resource.id), self._cib_topology.agent_of(resource))
         for name, plugs in self._fence_stubs.items():
             if name.startswith("external/"):
-                self.files[f"/usr/lib/stonith/plugins/{name}"] = (
-                    fence_plugin(name, plugs, self._fence_waits[name]),
-                    0o755,
-                )
+                path, text = f"/usr/lib/stonith/plugins/{name}", fence_plugin(name, plugs, self._fence_waits[name])
             else:
-                self.files[f"/usr/sbin/{name}"] = (fence_agent(name, plugs, self._fence_waits[name]), 0o755)
+                path, text = f"/usr/sbin/{name}", fence_agent(name, plugs, self._fence_waits[name])
+            if is_executed_on_host(name):
+                raise FencelineError(f"{self._cib.source.name}: a stub for {name} would be a file that pytest runs")
+            self._installation.add(path, text)
+            self._installation.not_tested.append(f"{name}, which is a stub")
 
     def _stub_unsupported_drbd(self, root: Element) -> None:
         """Use a promotable stub for each DRBD resource that cannot be built."""
-        for name in self._cib_topology.volumes.drbd.unsupported:
-            element = _find_primitive(root, name)
-            element.attributes |= {"provider": "fenceline", "type": "standin"}
-            element.children = [child for child in element.children if child.tag != "instance_attributes"]
-            self.files["/usr/lib/ocf/resource.d/fenceline/standin"] = (STUB_AGENT, 0o755)
-
-    def _add_resource_stub(self, resource: Primitive, stub: Stub) -> None:
-        self.repair += filter(None, [stub.repair])
-        if resource.kind != "ocf":
-            self.files[f"/etc/systemd/system/{unit_name(resource)}"] = (systemd_unit(stub), 0o644)
-        else:
-            self.files[f"/usr/lib/ocf/resource.d/{resource.provider or 'heartbeat'}/{resource.type}"] = (
-                STUB_AGENT,
-                0o755,
-            )
+        for resource in self._cib.resources:
+            if resource.id in self._cib_topology.volumes.drbd.unsupported:
+                element = _find_primitive(root, resource.id)
+                element.attributes |= {"provider": "fenceline", "type": "standin"}
+                element.children = [child for child in element.children if child.tag != "instance_attributes"]
+                self._installation.add_stub(
+                    replace(resource, provider="fenceline", type="standin"), Stub(resource.id, 0)
+                )
 
 
 def _set_agent(primitive: Element, agent: str) -> None:
@@ -543,8 +461,3 @@ def _parameter_pairs(primitive: Element) -> list[Element]:
 
 def _find_primitive(root: Element, name: str) -> Element:
     return next(element for element in root.walk() if element.tag == "primitive" and element.get("id") == name)
-
-
-def _mounted_device(topology: Topology, part: dict[str, Any]) -> str:
-    """Return the device that ``topology`` mounts for the file system ``part``."""
-    return mount_of(topology, Filesystem.model_validate(part)).device

@@ -9,8 +9,7 @@ import re
 from collections.abc import Iterator
 
 from fenceline.config.adopt.dispositions import Dispositions
-from fenceline.config.adopt.network_layout import Layout
-from fenceline.config.convert.pacemaker.votequorum import QUORUM_HOST
+from fenceline.config.adopt.network_layout import QUORUM_HOST, Layout
 from fenceline.config.formats.blocks import Directive
 from fenceline.config.source.source_config import BlockFile
 from fenceline.model.addressing import address
@@ -46,7 +45,7 @@ def corosync_text(corosync: BlockFile, layout: Layout, topology: Topology, dispo
         lines += _nodelist_lines(corosync, layout, topology, dispositions)
     if not corosync.last("quorum", "provider"):
         dispositions.record(
-            corosync.source.name,
+            corosync.source.at(1),
             "stood in",
             "no quorum provider is set: corosync_votequorum is used, the only one in the guest's Corosync",
         )
@@ -59,7 +58,7 @@ def _nodelist_lines(
 ) -> Iterator[str]:
     """Yield a nodelist for a file that has none, because it is for Corosync 1 or uses multicast."""
     dispositions.record(
-        corosync.source.name,
+        corosync.source.at(1),
         "stood in",
         "there is no nodelist: one is added, with addresses in the same networks, and knet replaces multicast",
     )

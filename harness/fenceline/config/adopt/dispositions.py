@@ -4,9 +4,11 @@ from __future__ import annotations
 
 from collections.abc import Collection
 from dataclasses import dataclass, field
+from itertools import groupby
 from typing import Literal
 
 from fenceline.config.formats.cib.view import Primitive
+from fenceline.config.formats.source import Location
 from fenceline.config.source.input_files import SERVICE_FILE, InputFile
 from fenceline.core.terminal import one_line
 
@@ -26,15 +28,12 @@ class Dispositions:
     by_file: dict[str, tuple[DispositionKind, str]] = field(default_factory=dict)
 
     def record(self, location: str, kind: DispositionKind, text: str) -> None:
-        """Record the disposition of ``location``, which is ``name:line`` or a file name."""
-        name, _, line = location.rpartition(":")
-        text = one_line(text)
-        if name and line.isdecimal():
-            entries = self.by_line.setdefault((name, int(line)), [])
-            if (kind, text) not in entries:
-                entries.append((kind, text))
-        else:
-            self.by_file.setdefault(location, (kind, text))
+        """Record the disposition of ``location``, which is a ``Location`` or a file name."""
+        place, text = Location.of(location), one_line(text)
+        if not place.line:
+            self.by_file.setdefault(place.file, (kind, text))
+        elif (kind, text) not in (entries := self.by_line.setdefault((place.file, place.line), [])):
+            entries.append((kind, text))
 
     def record_ignored(self, resource: Primitive, used: Collection[str]) -> None:
         """Record that the stub of ``resource`` ignores all parameters except those that are ``used``."""
@@ -62,6 +61,16 @@ class Dispositions:
             if entry_kind == kind
         ]
 
+    def not_tested(self) -> list[str]:
+        """Return the files and the lines that do not run as they were supplied. It quotes none of them."""
+        files = [name for name, (kind, _) in self.by_file.items() if kind != "kept"]
+        lines: dict[str, list[int]] = {}
+        for (name, line), entries in sorted(self.by_line.items()):
+            if name not in files and any(kind != "kept" for kind, _ in entries):
+                lines.setdefault(name, []).append(line)
+        places = [*files, *(f"{name}:{_ranges(numbers)}" for name, numbers in lines.items())]
+        return [one_line(f"what adoption.md lists as changed or left out ({', '.join(places)})")] if places else []
+
     def lines(self, file: InputFile) -> list[tuple[int, str, str, str]]:
         """Return (line number, text, kind, explanation) for each line of ``file`` that is not blank.
 
@@ -87,3 +96,9 @@ class Dispositions:
                 )
             )
         return rows
+
+
+def _ranges(numbers: list[int]) -> str:
+    """Return sorted ``numbers`` as text, such as "3-5,8"."""
+    runs = ([number for _, number in run] for _, run in groupby(enumerate(numbers), lambda pair: pair[1] - pair[0]))
+    return ",".join(f"{run[0]}-{run[-1]}" if run[1:] else str(run[0]) for run in runs)

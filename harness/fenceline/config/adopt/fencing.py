@@ -37,7 +37,7 @@ def _is_diskless(cib: Cib) -> bool:
 
 
 class Fencing:
-    """Completes the draft section ``converted`` for the test cluster's method: SBD, SCSI reservations or power.
+    """Completes the section ``converted`` for the test cluster's method: SBD, SCSI reservations or power.
 
     Attributes:
         raw: The section, as YAML will have it.
@@ -101,7 +101,7 @@ class Fencing:
             return {"watchdog_timeout": format_duration(min(60.0, watchdog)), **wait, **self._start_delay(2 * watchdog)}
         if len(disks) == 2:  # A topology takes one or three SBD disks.
             self._dispositions.record(
-                self._cib.source.name, "stood in", f"the SBD disks {' and '.join(disks)} become one disk"
+                self._cib.source.at(1), "stood in", f"the SBD disks {' and '.join(disks)} become one disk"
             )
             self.links[disks.pop()] = "/dev/fenceline/sbd-1"
         for index, disk in enumerate(disks[:3], 1):
@@ -120,6 +120,6 @@ class Fencing:
         delay_s = round(sbd_start_delay_s(self._config, msgwait))
         if delay_s > _MAX_START_DELAY_S:
             self._dispositions.record(
-                self._cib.source.name, "stood in", f"SBD_DELAY_START is shortened to {_MAX_START_DELAY_S} s"
+                self._cib.source.at(1), "stood in", f"SBD_DELAY_START is shortened to {_MAX_START_DELAY_S} s"
             )
         return {"delay_start": format_duration(min(delay_s, _MAX_START_DELAY_S))} if delay_s else {}

@@ -11,8 +11,7 @@ from collections.abc import Collection
 from typing import Any
 
 from fenceline.config.adopt.dispositions import Dispositions
-from fenceline.config.convert.draft_resources import FALLBACK_NETWORK
-from fenceline.config.convert.pacemaker.votequorum import QUORUM_HOST
+from fenceline.config.convert.members import Members
 from fenceline.config.formats.blocks import Directive
 from fenceline.config.formats.cib.fencing import fence_targets
 from fenceline.config.formats.cib.view import Cib, Primitive
@@ -23,10 +22,14 @@ from fenceline.config.source.source_config import SourceConfig, interfaces_of, n
 from fenceline.core.errors import FencelineError
 from fenceline.model.units import format_duration
 
+QUORUM_HOST = "quorum-host"
+#: The clients' network, if the input has no private address.
+FALLBACK_NETWORK = ipaddress.IPv4Network("192.168.99.0/24")
 #: The dummy interface for IPv6 addresses. The test cluster's networks are IPv4 only.
 _IPV6_INTERFACE = "six0"
 #: The first host number for machines whose usual address is taken by an address from the input.
 _FIRST_SPARE_HOST = 200
+_FIRST_OWN_NETWORK = 90  # The networks that the input does not define are in 10.90.0.0/16, or the next that is free.
 _MACHINE_HOSTS = range(11, 61)  # The usual host numbers of machines; see model/addressing.py.
 _SERVICE_HOSTS = (*range(11, 27), 71)  # Those of the members and of a client machine.
 _FREE_HOSTS = range(10, 254)  # The others belong to the harness's clients and their router.
@@ -41,7 +44,7 @@ def floating_addresses(cib: Cib) -> list[tuple[Primitive, str]]:
     for resource in cib.resources:
         parameters = CLOUD_ADDRESS_AGENTS.get(resource.type, ("ip",) if "ip" in resource.type.lower() else ())
         text = next(filter(None, map(resource.value, parameters)), "").split("/")[0]
-        if text and resource.kind == "ocf" and resource.clone is None:
+        if text and resource.kind == "ocf" and resource.clone is None and resource.type != "IPsrcaddr":
             addresses.append((resource, text))
     return sorted(addresses, key=lambda item: item[0].type not in ADDRESS_AGENTS)
 
@@ -63,6 +66,7 @@ class Layout:
     def __init__(self, config: SourceConfig, dispositions: Dispositions) -> None:
         self._config, self._dispositions = config, dispositions
         self.names = self._machine_names()
+        self.members = Members(self.names)
         self._nodes = {self._name_of(node): node for node in (nodes_of(config.corosync) if config.corosync else ())}
         self.device: str | None = None
         self.vips: dict[str, ipaddress.IPv4Address] = {}
@@ -96,10 +100,7 @@ class Layout:
 
     def machine(self, name: str) -> str | None:
         """Return the machine of the member ``name``, which may be a short or a fully qualified name."""
-        if name in self.names:
-            return self.names[name]
-        matches = [machine for other, machine in self.names.items() if other.split(".")[0] == name.split(".")[0]]
-        return matches[0] if len(matches) == 1 else None
+        return self.members.machine(name)
 
     @functools.cached_property
     def node_ids(self) -> dict[str, int]:
@@ -182,7 +183,7 @@ class Layout:
     def _place(self, resource: Primitive, text: str) -> None:
         """Give ``resource`` an address in the clients' network. An IPv6 address gets an unconnected interface."""
         nic, location = resource.value("nic"), resource.location_of("ip")
-        is_usable_nic = re.fullmatch(r"(?!(eth\d+|lo)$)[A-Za-z][A-Za-z0-9_.-]{0,14}", nic)
+        is_usable_nic = re.fullmatch(r"(?!lo$)[A-Za-z][A-Za-z0-9_.-]{0,14}", nic)
         if ":" in text:
             self.unconnected[resource.id] = nic if is_usable_nic and nic != self.device else _IPV6_INTERFACE
             self._dispositions.record(
@@ -218,6 +219,30 @@ class Layout:
             raise FencelineError(f"{self._config.require_cib.source.name} has more addresses than {self.service} holds")
         self._taken.add(address)
         return address
+
+    def is_in_use(self, host: str) -> bool:
+        """Return whether ``host``, a name or an address, may be that of a machine, a BMC, a service or a client."""
+        if (address := _ipv4(host)) is None:
+            return self.machine(host) is not None or bool(re.fullmatch(r"[\d.]+", host))
+        number = int(address) % 256
+        is_fixed = number <= max(_MACHINE_HOSTS) // 2 or number in _SERVICE_HOSTS or number >= _FIRST_SPARE_HOST
+        rings = [each for _, by_member in self.rings for each in by_member.values()]
+        is_own_network = address.packed[0] == 10 and address.packed[1] >= _FIRST_OWN_NETWORK and address.packed[1] < 100
+        return (
+            (address in self.service and is_fixed)
+            or address in (*self._taken, *rings, *self.bmcs.values())
+            or host in self.new_addresses
+            or is_own_network
+        )
+
+    def is_free(self, host: str) -> bool:
+        """Return whether a further machine can have the address ``host`` in the clients' network."""
+        address = _ipv4(host)
+        return address is not None and address in self.service and not self.is_in_use(host)
+
+    def reserve(self, address: str) -> None:
+        """Note that a machine has ``address`` in the clients' network."""
+        self._taken.add(ipaddress.IPv4Address(address))
 
     def service_address(self, index: int) -> dict[str, str]:
         """Return {"service": a spare address} for machine number ``index``, or {} if its default address will do."""
@@ -275,8 +300,8 @@ class Layout:
     def _link_name(self, index: int) -> str:
         return "heartbeat" if len(self.rings) == 1 else f"heartbeat-{index + 1}"
 
-    def networks(self, has_storage: bool) -> dict[str, Any]:
-        """Return the topology's ``networks``."""
+    def networks(self, has_storage: bool, storage: ipaddress.IPv4Network | None = None) -> dict[str, Any]:
+        """Return the topology's ``networks``. The subnet ``storage`` is used unless another network has it."""
         service = self.service
         rings = self._effective_rings()
         configured = [
@@ -284,14 +309,16 @@ class Layout:
             *(network for network, _ in rings if network is not None),
             *map(_network, self.bmcs.values()),
         ]
+        storage = None if storage in configured else storage
+        configured += filter(None, [storage])
         base = next(
             number
-            for number in range(90, 250)
+            for number in range(_FIRST_OWN_NETWORK, 250)
             if not any(ipaddress.IPv4Network(f"10.{number}.0.0/16").overlaps(network) for network in configured)
         )
         networks: dict[str, Any] = {}
         if has_storage:
-            networks["storage"] = {"role": "storage", "subnet": f"10.{base}.3.0/24"}
+            networks["storage"] = {"role": "storage", "subnet": str(storage or f"10.{base}.3.0/24")}
         networks["service"] = {"role": "service", "subnet": str(service)}
         if self.device:
             networks["service"]["device"] = self.device

@@ -5,9 +5,24 @@ from __future__ import annotations
 import re
 from pathlib import PurePosixPath
 
+from fenceline.config.source.input_files import InputFile
 from fenceline.core.project import ADOPTION_FOLDER
 
 _GUEST_PATH = re.compile(r"(/(?!\.\.?(/|$))[A-Za-z0-9_.:@+=,%-]{1,255})+/?")
+#: The folders on a member in which an input file may be installed.
+_ALLOWED_FOLDERS = (
+    "/etc/",
+    "/usr/local/",
+    "/usr/lib/ocf/",
+    "/usr/bin/",
+    "/opt/",
+    "/srv/",
+    "/var/lib/",
+    "/root/",
+    "/home/",
+)
+#: Fenceline's own files on a member.
+_RESERVED = re.compile(r"/etc/(fenceline/|ssh/|hosts$|hostname$|fstab$|passwd$|group$|shadow$)|/root/\.ssh/")
 #: Leaves room for a file name within the limit of a topology's guest paths.
 _MAX_PATH_LENGTH = 768
 #: What pytest runs or reads as its settings, with its defaults or with Fenceline's plugin; and git's own files.
@@ -26,6 +41,19 @@ def is_guest_path(path: str) -> bool:
 def is_executed_on_host(path: str) -> bool:
     """Return whether pytest or git on the host would act on a file at ``path``, or on a folder above it."""
     return any(_ACTIVE_NAME.fullmatch(part) for part in PurePosixPath(path).parts)
+
+
+def why_not_installable(path: str) -> str:
+    """Return why a file of the input may not be installed at ``path`` on a member, or "" if it may."""
+    if not path.startswith(_ALLOWED_FOLDERS) or not is_guest_path(path) or path.endswith("/") or _RESERVED.match(path):
+        return "a service's file may not be installed there"
+    return "pytest or git would act on a file of this name on the host" if is_executed_on_host(path) else ""
+
+
+def installed_path(file: InputFile) -> str | None:
+    """Return the path of ``file`` on a node: from a comment at its top, or from its folders in the input."""
+    match = re.search(r"(?:^|/)((?:etc|usr|opt)/.+)", file.name)
+    return file.path_on_node or (f"/{match[1]}" if match else None)
 
 
 def harmless_name(path: str) -> str:

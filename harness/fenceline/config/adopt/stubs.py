@@ -48,6 +48,7 @@ class Stub:
         folder: The folder that it writes to, or "-".
         address: An address with prefix length that it adds to the node, or "-".
         registers: Whether a former primary becomes a replica by itself.
+        own_process: The name of the real process, if a check looks for it.
     """
 
     id: str
@@ -57,12 +58,13 @@ class Stub:
     folder: str = "-"
     address: str = "-"
     registers: bool = True
+    own_process: str = ""
 
     @property
     def process(self) -> str:
         """Its name for ``pgrep -x``. Process names have at most 15 characters, so long ids are hashed."""
         name = self.id if len(self.id) < 8 else f"{self.id[:3]}{zlib.crc32(self.id.encode()) & 0xFFFF:04x}"
-        return f"standin-{name}".replace("/", "-")
+        return self.own_process or f"standin-{name}".replace("/", "-")
 
     @property
     def line(self) -> str:
@@ -258,22 +260,6 @@ DefaultDependencies=no
 Type=exec
 ExecStart={command}
 {stops}TimeoutStopSec=90
-"""
-
-
-def init_script(stub: Stub) -> str:
-    """Return the script that replaces one of Heartbeat's resource scripts."""
-    return f"""\
-#!/bin/sh
-listens() {{ grep -qi ":{stub.port:04X} 00000000:0000 0A" /proc/net/tcp; }}
-case $1 in
-start)
-    listens && exit 0
-    setsid python3 -S {SERVER_PATH} {stub.process} {stub.port} 0 {stub.folder} </dev/null >/dev/null 2>&1 &
-    until listens; do [ -d /proc/$! ] || exit 1; sleep 0.1; done ;;
-stop) while pkill -9 -x {stub.process}; do sleep 0.1; done ;;
-status) listens && echo running || {{ echo stopped; exit 3; }} ;;
-esac
 """
 
 

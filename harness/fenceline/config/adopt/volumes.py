@@ -13,16 +13,19 @@ from typing import Any
 
 from fenceline.config.adopt.dispositions import Dispositions
 from fenceline.config.adopt.drbd_resources import DrbdResources
+from fenceline.config.adopt.installation import Installation
 from fenceline.config.adopt.project_paths import is_guest_path
 from fenceline.config.adopt.software.lvm import VolumeGroup, volume_groups
-from fenceline.config.convert.draft import Draft
+from fenceline.config.convert.members import Members
 from fenceline.config.convert.mount_options import ext4_options, is_bind, nfs_options
 from fenceline.config.formats.cib.view import Primitive
 from fenceline.config.formats.lvm_paths import parse_lvm_path
 from fenceline.config.formats.names import identifier
 from fenceline.config.source.agent_catalog import CLUSTER_FILESYSTEMS
 from fenceline.config.source.source_config import SourceConfig
+from fenceline.model.topology import Filesystem, Topology
 from fenceline.model.units import format_duration
+from fenceline.storage.mounting import mount_of
 
 STORAGE_HOST, NFS_HOST = "storage-host", "nfs-server"
 #: The size of a file system that may hold a database.
@@ -42,14 +45,14 @@ class Volumes:
     """
 
     def __init__(
-        self, config: SourceConfig, draft: Draft, dispositions: Dispositions, forced_stubs: frozenset[str]
+        self, config: SourceConfig, members: Members, dispositions: Dispositions, forced_stubs: frozenset[str]
     ) -> None:
         self._config, self._cib, self.dispositions = config, config.require_cib, dispositions
         self.has_locks = any(
             resource.type == "controld" or resource.value("fstype").lower() in CLUSTER_FILESYSTEMS
             for resource in self._cib.resources
         )
-        self.drbd = DrbdResources(config, draft, dispositions)
+        self.drbd = DrbdResources(config, members, dispositions)
         self.raw: dict[str, Any] = {"drbd": self.drbd.raw} if self.drbd.raw else {}
         self.links: dict[str, str] = {}
         #: {resource id: {parameter: new value}}. "@device PATH@", "@group PATH@" and "@volume PATH@" stand for the
@@ -71,10 +74,14 @@ class Volumes:
     def _add_physical_volume(self, group: VolumeGroup) -> None:
         """Put ``group`` on the DRBD resource that it is colocated with, or else on a new LUN."""
         size = f"{_VOLUME_MIB * len(group.volumes)}M"
-        mounted = [self.drbd.resource_under(other) for other in self._cib.resources if _is_on_drbd(other)]
+        mounted = [
+            self.drbd.resource_under(other, other.value("device"))
+            for other in self._cib.resources
+            if _is_on_drbd(other)
+        ]
         if (mirror := self.drbd.colocated_with(group.resources[0])) is not None and mirror not in mounted:
             mirror["size"] = size
-            group.disk, group.device = {"drbd": mirror["name"]}, f"/dev/drbd{self.drbd.raw.index(mirror)}"
+            group.disk, group.device = {"drbd": mirror["name"]}, self.drbd.device(mirror)
         else:
             name = self._volume_name(group.name, group.name)
             self.luns().append({"name": name, "size": size})
@@ -156,10 +163,8 @@ class Volumes:
             yield self.mounts[mountpoint]
             return
         if device.startswith("/dev/drbd"):
-            drbd_resource = self.drbd.resource_under(resource)
+            drbd_resource = self._drbd_device(resource, device)
             if drbd_resource is not None:
-                if device != (actual_device := f"/dev/drbd{self.drbd.raw.index(drbd_resource)}"):
-                    self.links[device] = actual_device
                 if fstype in ("ext3", "ext4", *CLUSTER_FILESYSTEMS):
                     drbd_resource["filesystem"] = fstype
                     if resource.clone is not None and fstype in CLUSTER_FILESYSTEMS:
@@ -192,6 +197,55 @@ class Volumes:
             f"{device}: links to a LUN on the machine {STORAGE_HOST}",
         )
         yield self.mounts[mountpoint]
+
+    def _drbd_device(self, user: Primitive, device: str) -> dict[str, Any] | None:
+        """Return the DRBD resource of ``device``, and create that path unless the input's DRBD files lack it."""
+        mirror = self.drbd.resource_under(user, device)
+        if mirror is not None and not self.drbd.is_undefined(device):
+            self.links[device] = self.drbd.device(mirror)
+        return mirror
+
+    def back(self, lun: Primitive) -> None:
+        """Provide the disk that the iSCSILogicalUnit ``lun`` exports."""
+        path = lun.value("path")
+        if path.startswith("/dev/drbd") and self._drbd_device(lun, path):
+            return
+        mirror = self.drbd.colocated_with(lun)
+        is_mounted = mirror is not None and any(entry.get("drbd") == mirror["name"] for entry in self.mounts.values())
+        if mirror is not None and not is_mounted and self.drbd.device(mirror) not in self.links.values():
+            device = self.drbd.device(mirror)
+        else:
+            self.luns().append({"name": (name := self._volume_name(path, PurePosixPath(path).name))})
+            device = f"/dev/fenceline/{name}"
+        self.parameters[lun.id] = {"path": device}
+        self.links[device] = device  # marks it as taken
+        self.dispositions.record(lun.location_of("path"), "stood in", f"{path}: replaced by {device}")
+
+    def install(self, installation: Installation) -> None:
+        """Add the commands that create the links, the mount points and the pages on cluster file systems."""
+        for resource in (resource for resource in self._cib.resources if resource.type == "Filesystem"):
+            if is_bind(resource.value("fstype"), resource.value("options")) and is_guest_path(resource.value("device")):
+                installation.run_before_start(resource, f"mkdir -p {resource.value('device')}")
+            if is_guest_path(resource.value("directory")):
+                installation.run(f"mkdir -p {resource.value('directory')}")
+        for path, target in self.links.items():
+            if path != target and path.startswith("/"):
+                folder = shlex.quote(path.rpartition("/")[0] or "/")
+                installation.run(f"mkdir -p {folder}; ln -sfn {target} {shlex.quote(path)}")
+        for mountpoint, files in self.pages.items():
+            if commands := "; ".join(file_commands(mountpoint, files)):
+                wait = f"until grep -q ' {mountpoint} ' /proc/mounts; do sleep 1; done"
+                installation.run(f"({wait}; {commands}) </dev/null >/dev/null 2>&1 &")
+
+    def parameters_of(self, resource: Primitive, topology: Topology) -> dict[str, str]:
+        """Return the entry of ``parameters`` for ``resource``, with the devices of ``topology`` filled in."""
+
+        def filled(match: re.Match[str]) -> str:
+            device = mount_of(topology, Filesystem.model_validate(self.mounts[match[2]])).device
+            return device if match[1] == "device" else device.split("/")[-2 if match[1] == "group" else -1]
+
+        values = self.parameters.get(resource.id, {})
+        return {name: re.sub(r"^@(device|group|volume) (\S+)@$", filled, text) for name, text in values.items()}
 
     def _export(self, resource: Primitive, device: str, mountpoint: str) -> str:
         """Add an export in place of the NFS share ``device``, and return its name."""

@@ -9,7 +9,6 @@ from __future__ import annotations
 import re
 from collections import Counter
 from collections.abc import Collection, Iterator
-from dataclasses import dataclass
 
 from fenceline.config.formats.cib.builder import CibBuilder, Word, add_element, add_operation, add_pairs
 from fenceline.config.formats.cib.fencing import CONNECTION_PARAMETERS, MANUAL_AGENTS
@@ -85,27 +84,16 @@ _UNCHECKED_ELEMENTS = (
 )
 
 
-@dataclass(frozen=True, slots=True)
-class TranslatedService:
-    """A ``<service>`` or ``<vm>``, its CIB ``group``, and the rgmanager definition of each primitive, by id."""
-
-    source: Element
-    group: Element
-    definitions: dict[str, Element]
-
-
 class CibTranslation:
-    """The CIB for the cluster.conf ``root``. Fence devices that use one of ``skipped_agents`` are left out.
+    """The CIB for the cluster.conf ``root``. Fence devices that need an operator are left out.
 
     Attributes:
         configuration: The CIB's ``configuration`` element.
-        services: The services that have at least one resource, in file order.
     """
 
-    def __init__(self, root: Element, skipped_agents: Collection[str] = MANUAL_AGENTS) -> None:
+    def __init__(self, root: Element) -> None:
         self._builder = CibBuilder()
         self.configuration = self._builder.root
-        self.services: list[TranslatedService] = []
         self._members = by_name(root, "clusternodes", "clusternode")
         for name, node in self._members.items():
             add_element(self._builder.section("nodes"), "node", node.line, id=node.get("nodeid"), uname=name)
@@ -125,7 +113,7 @@ class CibTranslation:
         devices = {
             device.get("name"): device
             for device in section_items(root, "fencedevices", "fencedevice")
-            if device.get("agent") not in skipped_agents
+            if device.get("agent") not in MANUAL_AGENTS
         }
         methods = {name: section_items(node, "fence", "method") for name, node in self._members.items()}
         self._add_fencing_levels(methods, devices)
@@ -206,13 +194,10 @@ class CibTranslation:
         """Add a group for the service, and the constraints for its domain and its dependency."""
         group_id = _cib_id(service.get("name") or "service")
         resources = service_resources(service, self._shared) if service.tag == "service" else [(service, service)]
-        definitions = {
-            self._add_primitive(service, group_id, element, definition): definition for element, definition in resources
-        }
-        group = self._builder.wrap(list(definitions), "group", group_id, service.line)
+        names = [self._add_primitive(service, group_id, element, definition) for element, definition in resources]
+        group = self._builder.wrap(names, "group", group_id, service.line)
         if group is None:
             return
-        self.services.append(TranslatedService(service, group, definitions))
         add_pairs(group, "meta_attributes", _meta_attributes(service, domain), service.line)
         if domain is not None:
             self._add_locations(group_id, domain)

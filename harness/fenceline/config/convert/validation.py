@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Callable
 from typing import Any
 
 from fenceline.core.errors import FencelineError
@@ -11,11 +10,11 @@ from fenceline.model.load import TopologyError, parse_topology
 from fenceline.model.topology import Topology
 
 
-def validate_topology(raw: dict[str, Any], origin: str, note: Callable[[str], None] = lambda text: None) -> Topology:
-    """Validate and return the topology ``raw``, which was converted from the files ``origin``.
+def validate_topology(raw: dict[str, Any], origin: str) -> Topology:
+    """Validate and return the topology ``raw``, which describes the files ``origin``.
 
     Known misconfigurations that validation normally rejects belong to the user's cluster and must be kept. They are
-    added to ``raw["mistakes"]`` and reported through ``note``.
+    added to ``raw["mistakes"]``.
 
     Raises:
         FencelineError: If the topology is invalid for any other reason.
@@ -32,8 +31,6 @@ def validate_topology(raw: dict[str, Any], origin: str, note: Callable[[str], No
         if not mistakes or "mistakes" in raw:
             break
         raw["mistakes"] = mistakes
-        for mistake in mistakes:
-            note(f"the configuration has a mistake that a topology normally rejects; it is kept: {mistake}")
     raise FencelineError(
         f"{origin}: this configuration cannot be run as a topology", "\n".join(message.splitlines()[1:])
     )

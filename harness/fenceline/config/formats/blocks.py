@@ -7,7 +7,7 @@ This covers keepalived.conf (one directive per line), drbd.conf (directives end 
 from __future__ import annotations
 
 import re
-from collections.abc import Collection, Iterator
+from collections.abc import Iterator
 from dataclasses import dataclass, field
 
 from fenceline.config.formats.limits import MAX_DEPTH, InputLimitError
@@ -74,10 +74,6 @@ class Directive:
     def flat(self) -> tuple[str, ...]:
         """Return the words of this directive and of all its descendants."""
         return self.words + tuple(word for child in self.body or () for word in child.flat())
-
-    def all_except(self, known: Collection[str]) -> Iterator[Directive]:
-        """Return the child directives whose names are not in ``known``."""
-        return (child for child in self.body or () if child.name not in known)
 
     def last(self, *names: str) -> Directive | None:
         """Return the last child that has one of ``names``, since later directives override earlier ones."""

@@ -4,12 +4,11 @@ from __future__ import annotations
 
 import ipaddress
 import re
-from collections.abc import Collection, Sequence
+from collections.abc import Sequence
 from itertools import combinations
 
 from fenceline.config.formats.blocks import Directive, parse_blocks
 from fenceline.config.formats.names import is_address
-from fenceline.config.formats.notes import NoteCollector
 from fenceline.config.formats.source import Source
 
 
@@ -109,44 +108,6 @@ def shared_link_network(nodes: Sequence[Directive]) -> tuple[str, bool]:
     return f"the links of a node are in one network{unless}", not unless
 
 
-def count_links(notes: NoteCollector, source: Source, root: Directive, nodes: Sequence[Directive]) -> int:
-    """Return the number of links between ``nodes``, and note problems with them.
-
-    Each ``ringX_addr`` is a link. With ``rrp_mode``, Corosync 2 also takes links from the ``interface`` blocks.
-    """
-    node_addresses = [ring_addresses(node) for node in nodes]
-    links = {name for addresses in node_addresses for name in addresses}
-    modes = [value_of(totem, "rrp_mode") for totem in root.all("totem")]
-    by_interfaces = any(mode in ("active", "passive") for mode in modes)
-    for node, addresses in zip(nodes, node_addresses, strict=True):
-        if addresses and (missing := sorted(links - addresses.keys())) and not by_interfaces:
-            notes.note(
-                source.at(node.line),
-                f"{' '.join(addresses.values())} has no {' and no '.join(missing)}: Corosync refuses to start: in "
-                "the topology, each node is on every link",
-            )
-    if one_network := shared_link_network(nodes)[0]:
-        notes.note(
-            source.at(nodes[0].line),
-            f"{one_network}: one switch failure breaks all of them: in the topology, each link has its own network",
-        )
-    rings = [
-        _count_rings(totem)
-        for totem, mode in zip(root.all("totem"), modes, strict=True)
-        if mode != "none" and (by_interfaces or not nodes)
-    ]
-    return max(len(links), *rings, 1) if rings else max(len(links), 1)
-
-
-def _count_rings(totem: Directive) -> int:
-    return len(
-        {
-            value_of(interface, "bindnetaddr") or value_of(interface, "ringnumber") or value_of(interface, "linknumber")
-            for interface in totem.all("interface")
-        }
-    )
-
-
 def value_of(block: Directive, key: str) -> str:
     """Return the last value of ``key`` in ``block``, with or without a colon, or "" if there is none."""
     directive = block.last(key, f"{key}:")
@@ -156,10 +117,3 @@ def value_of(block: Directive, key: str) -> str:
 def values_of(block: Directive) -> dict[str, Directive]:
     """Return {key without its colon: its last directive} for ``block``."""
     return {directive.name.rstrip(":"): directive for directive in block.body or ()}
-
-
-def note_unknown_options(notes: NoteCollector, source: Source, block: Directive, known: Collection[str]) -> None:
-    """Note each option in ``block`` that is not in ``known`` as "not expressed": a topology has no equivalent."""
-    for directive in block.body or ():
-        if directive.name.rstrip(":") not in known:
-            notes.note(source.at(directive.line), f"{block.name}: {' '.join(directive.words)}: not expressed")

@@ -2,12 +2,15 @@
 
 from __future__ import annotations
 
+import re
 from dataclasses import dataclass
 
 from fenceline.config.formats.blocks import Directive
 from fenceline.config.formats.notes import NoteCollector
-from fenceline.config.formats.source import Source
+from fenceline.config.formats.source import Location, Source
+from fenceline.core.errors import FencelineError
 from fenceline.model import booleans
+from fenceline.model.units import parse_duration
 
 #: Directives that do not affect how the cluster reacts to failures.
 IRRELEVANT_DIRECTIVES = frozenset(
@@ -31,6 +34,7 @@ IRRELEVANT_DIRECTIVES = frozenset(
 )
 MEDIA = ("ucast", "mcast", "bcast")
 _ALIASES = {"udp": "bcast"}  # obsolete name: current name
+_UNITS_S = {"us": 1e-6, "ms": 1e-3, "se": 1.0, "m": 60.0, "hr": 3600.0}
 TIMES = ("keepalive", "warntime", "deadtime", "initdead", "deadping")
 
 
@@ -39,7 +43,17 @@ class HaCfLine:
     """The arguments of a directive, and its location."""
 
     text: str
-    location: str
+    location: Location
+
+    @property
+    def seconds(self) -> float:
+        """The argument as a duration, which may have one of Heartbeat's units. Raises FencelineError if it is none."""
+        if match := re.fullmatch(r"(\d{1,12})\s*([mu]s(?:ec)?|sec|m|hr)", self.text.lower()):
+            return int(match[1]) * _UNITS_S[match[2][:2]]
+        try:
+            return parse_duration(self.text)
+        except ValueError as error:
+            raise FencelineError(f"{self.location}: {error}") from error
 
 
 def parse_ha_cf(source: Source) -> dict[str, list[HaCfLine]]:
@@ -56,7 +70,7 @@ def parse_ha_cf(source: Source) -> dict[str, list[HaCfLine]]:
 def as_corosync_conf(notes: NoteCollector, source: Source) -> Directive:
     """Return the corosync.conf equivalent of ha.cf with ``crm respawn``: the members, links and failure timeout.
 
-    Other directives that matter get a note that they are "not expressed": the result has no equivalent.
+    Other directives that matter get a note.
 
     Raises:
         FencelineError: If a duration is invalid.
@@ -64,15 +78,13 @@ def as_corosync_conf(notes: NoteCollector, source: Source) -> Directive:
     settings = parse_ha_cf(source)
 
     def directive(name: str, value: str, line: HaCfLine) -> Directive:
-        return Directive((name, value), int(line.location.rpartition(":")[2]))
+        return Directive((name, value), line.location.line)
 
     totem = [Directive(("version", "2"), 1), Directive(("token_coefficient", "0"), 1)]
     for line in settings.get("deadtime", ())[-1:]:
-        totem.append(directive("token", str(round(1000 * notes.parse_seconds(line.text, line.location))), line))
-        notes.note(line.location, f"deadtime {line.text}: replaced by Corosync's token")
+        totem.append(directive("token", str(round(1000 * line.seconds)), line))
     if "deadtime" not in settings:
         totem.append(Directive(("token", "30000"), 1))
-        notes.note(source.name, "deadtime is not set: heartbeat's default is 30s: replaced by Corosync's token")
     links = len(
         {
             device
@@ -85,7 +97,7 @@ def as_corosync_conf(notes: NoteCollector, source: Source) -> Directive:
     members = [
         Directive(
             ("node",),
-            int(line.location.rpartition(":")[2]),
+            line.location.line,
             [
                 directive("name", name, line),
                 *(directive(f"ring{number}_addr", name, line) for number in range(max(1, links))),
@@ -98,7 +110,7 @@ def as_corosync_conf(notes: NoteCollector, source: Source) -> Directive:
     for key, lines in settings.items():
         if key not in ("node", "deadtime", "crm", "pacemaker", *MEDIA, *IRRELEVANT_DIRECTIVES):
             for line in lines:
-                notes.note(line.location, f"{key} {line.text}: specific to heartbeat: not expressed")
+                notes.note(line.location, f"{key} {line.text}: only Heartbeat has this setting")
     body = [Directive(("totem",), 1, totem), Directive(("quorum",), 1, quorum)]
     return Directive((), 1, [*body, *([Directive(("nodelist",), 1, members)] if members else [])])
 

@@ -24,6 +24,26 @@ _TYPOGRAPHIC_DASH = re.compile(r"(?<=\s)[–—](?=(\w\s)|[a-z])")
 _INVALID_BYTE = re.compile("[\udc80-\udcff]")
 
 
+class Location(str):
+    """A ``line`` of the input ``file``, or the whole file if that is 0. Messages show it as ``file:line``."""
+
+    file: str
+    line: int
+
+    def __new__(cls, file: str, line: int = 0) -> Location:
+        location = super().__new__(cls, f"{file}:{line}" if line else file)
+        location.file, location.line = file, line
+        return location
+
+    def __getnewargs__(self) -> tuple[str, int]:  # type: ignore[override]
+        return self.file, self.line
+
+    @classmethod
+    def of(cls, place: str) -> Location:
+        """Return ``place`` if it is a location, or else the location of the whole file of that name."""
+        return place if isinstance(place, Location) else cls(place)
+
+
 @dataclass(frozen=True, slots=True)
 class Source:
     """The text of one file, with the ``name`` that messages use for it."""
@@ -31,9 +51,9 @@ class Source:
     name: str
     text: str
 
-    def at(self, line: int) -> str:
-        """Return the location of ``line`` as ``name:line``."""
-        return f"{self.name}:{line}"
+    def at(self, line: int) -> Location:
+        """Return the location of ``line``."""
+        return Location(self.name, line)
 
     def line_of(self, offset: int) -> int:
         """Return the number (from 1) of the line that contains the character at ``offset``."""
@@ -46,14 +66,14 @@ class JoinedSource(Source):
 
     parts: tuple[Source, ...]
 
-    def at(self, line: int) -> str:
+    def at(self, line: int) -> Location:
         """Return the location of ``line`` in the part that it came from."""
         for part in self.parts:
             count = len(part.text.splitlines())
             if line <= count or part is self.parts[-1]:
                 return part.at(line)
             line -= count
-        return self.name
+        return Location(self.name)
 
 
 @dataclass(frozen=True, slots=True)
@@ -69,9 +89,9 @@ class SplicedSource(Source):
     locations: tuple[str, ...]
     unknown: tuple[tuple[int, str], ...] = field(default=(), kw_only=True)
 
-    def at(self, line: int) -> str:
+    def at(self, line: int) -> Location:
         """Return the original location of ``line``."""
-        return self.locations[line - 1] if 0 < line <= len(self.locations) else self.name
+        return Location.of(self.locations[line - 1] if 0 < line <= len(self.locations) else self.name)
 
 
 @dataclass(frozen=True, slots=True)

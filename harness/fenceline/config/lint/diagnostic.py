@@ -19,6 +19,7 @@ from collections.abc import Callable, Collection, Iterable, Iterator
 from dataclasses import asdict, dataclass, replace
 from typing import Literal, cast
 
+from fenceline.config.formats.source import Location
 from fenceline.config.lint.changes import Change
 from fenceline.config.source.source_config import CibConfig, SourceConfig
 from fenceline.core.aliases import LINT_RULES
@@ -55,7 +56,7 @@ class Diagnostic:
     """A problem that a rule found in the configuration.
 
     Attributes:
-        locations: The lines that cause the problem, each as ``file:line``, the most relevant first.
+        locations: The lines that cause the problem, each a ``Location`` or a file name, the most relevant first.
         message: The problem and its consequence.
         rule: The rule's id. A merged diagnostic has several ids, separated by commas.
         reference: The manual or source code on which the rule is based.
@@ -201,12 +202,6 @@ def cib_rule(
     )
 
 
-def split_location(location: str) -> tuple[str, int]:
-    """Return the file name and line number of a ``file:line`` location. The number is 0 if there is none."""
-    name, _, line = location.rpartition(":")
-    return (name, int(line)) if line.isdecimal() else (location, 0)
-
-
 def run_rules(config: SourceConfig, budget: float, ignore: Collection[str] = ()) -> list[Diagnostic]:
     """Run all rules and return their diagnostics, sorted by input file and line.
 
@@ -228,8 +223,8 @@ def run_rules(config: SourceConfig, budget: float, ignore: Collection[str] = ())
     names = [file.name for file in config.files]
 
     def position(diagnostic: Diagnostic) -> tuple[int, int]:
-        name, line = split_location(diagnostic.location)
-        return names.index(name) if name in names else len(names), line
+        location = Location.of(diagnostic.location)
+        return names.index(location.file) if location.file in names else len(names), location.line
 
     return sorted(diagnostics, key=position)
 
@@ -241,7 +236,7 @@ def _rules_in_run_order() -> list[Rule]:
 
 
 def _file_names(diagnostic: Diagnostic) -> set[str]:
-    return {location.rpartition(":")[0] for location in diagnostic.locations}
+    return {Location.of(location).file for location in diagnostic.locations}
 
 
 def _merge_across_files(diagnostics: Iterable[Diagnostic]) -> list[Diagnostic]:
@@ -312,11 +307,10 @@ def _extend_to_copies(config: SourceConfig, diagnostics: Iterable[Diagnostic]) -
 def _locations_in_copies(config: SourceConfig, diagnostic: Diagnostic) -> Iterator[str]:
     """Yield the diagnostic's lines in every node's file that is identical to the file at fault."""
     files = {file.name: file for file in config.files if file.node}
-    for location in diagnostic.locations:
-        name, _, line = location.rpartition(":")
-        if (file := files.get(name)) is not None:
+    for location in map(Location.of, diagnostic.locations):
+        if (file := files.get(location.file)) is not None:
             yield from (
-                f"{other.name}:{line}"
+                Location(other.name, location.line)
                 for other in files.values()
                 if other.kind == file.kind and other.source.text == file.source.text
             )

@@ -12,7 +12,8 @@ from collections.abc import Callable, Sequence
 from importlib.metadata import version
 from urllib.parse import quote
 
-from fenceline.config.lint.diagnostic import RULES, SEVERITIES, Diagnostic, Rule, ranked_groups, split_location
+from fenceline.config.formats.source import Location
+from fenceline.config.lint.diagnostic import RULES, SEVERITIES, Diagnostic, Rule, ranked_groups
 from fenceline.core.distribution import DISTRIBUTION
 
 _SARIF_SCHEMA = "https://docs.oasis-open.org/sarif/sarif/v2.1.0/errata01/os/schemas/sarif-schema-2.1.0.json"
@@ -46,7 +47,7 @@ def format_json(diagnostics: Sequence[Diagnostic], warnings: Sequence[str]) -> s
             "rules": diagnostic.rule_ids,
             "severity": diagnostic.severity,
             "message": diagnostic.message,
-            "locations": [{"file": name, "line": line} for name, line in map(split_location, diagnostic.locations)],
+            "locations": [{"file": place.file, "line": place.line} for place in map(Location.of, diagnostic.locations)],
             "reference": diagnostic.reference,
             "shown_by": diagnostic.shown_by,
         }
@@ -102,7 +103,7 @@ def _sarif_message(text: str) -> dict[str, str]:
 
 
 def _sarif_location(location: str) -> dict[str, object]:
-    name, line = split_location(location)
+    name, line = Location.of(location).file, Location.of(location).line
     uri = f"file://{quote(name)}" if name.startswith("/") else quote(name)
     region = {"region": {"startLine": line}} if line else {}
     return {"physicalLocation": {"artifactLocation": {"uri": uri}, **region}}

@@ -42,17 +42,20 @@ def with_haresources_cib(config: SourceConfig) -> SourceConfig:
     return replace(config, cib=Cib(config.haresources[0].source, builder.root))
 
 
+def haresources_parameters(token: str) -> tuple[str, dict[str, str]]:
+    """Return the script of an entry of haresources, and the parameters of its OCF agent if it has one."""
+    agent, *arguments = token.split("::")
+    if match := _ADDRESS.match(token):
+        return "IPaddr2", dict(zip(("ip", "cidr_netmask", "nic"), match.groups(""), strict=True))
+    if agent == "Filesystem":
+        return agent, dict(zip(("device", "directory", "fstype", "options"), arguments, strict=False))
+    return agent, {"volgrpname": "".join(arguments[:1])} if agent == "LVM" else {}
+
+
 def _add_resource(builder: CibBuilder, file: LineFile, line: int, token: str, name: str) -> str:
     """Add the primitive ``name`` for one haresources ``token``, and return ``name``."""
-    token_line = int(file.at_word(line, token).rpartition(":")[2])
-    agent, *arguments = token.split("::")
-    pairs: dict[str, str] = {}
-    if match := _ADDRESS.match(token):
-        agent, pairs = "IPaddr2", dict(zip(("ip", "cidr_netmask", "nic"), match.groups(""), strict=True))
-    elif agent == "Filesystem":
-        pairs = dict(zip(("device", "directory", "fstype", "options"), arguments, strict=False))
-    elif agent == "LVM":
-        pairs = {"volgrpname": "".join(arguments[:1])}
+    token_line = file.at_word(line, token).line
+    agent, pairs = haresources_parameters(token)
     agent_class = {"class": "ocf", "provider": "heartbeat"} if pairs else {"class": "lsb"}
     primitive = add_element(builder.section("resources"), "primitive", token_line, id=name, **agent_class, type=agent)
     add_pairs(primitive, "instance_attributes", [(key, value) for key, value in pairs.items() if value], token_line)

@@ -6,10 +6,12 @@ import math
 import re
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass, replace
+from typing import Any
 
 from fenceline.config.formats.cib.fencing import configured_delays, is_sbd
 from fenceline.config.formats.cib.values import parse_seconds
 from fenceline.config.formats.cib.view import Primitive
+from fenceline.config.formats.patroni import parse_patroni, patroni_timeout_s
 from fenceline.config.formats.xml_tree import Element
 from fenceline.config.source.agent_catalog import NFS_SERVERS, STORAGE_AGENTS, typical_start_s
 from fenceline.config.source.fence_devices import (
@@ -48,6 +50,7 @@ _DEFAULT_DEADTIME_S = 30.0
 _DEFAULT_CMAN_TOKEN_S = 10.0
 #: VRRP's skew time, (256 - priority) / 256 s, at the default priority of 100 (RFC 3768).
 _VRRP_SKEW_S = 0.6
+_PROMOTION_S = 6.0
 #: The assumed time to start one resource.
 _RGMANAGER_START_S = 5.0
 
@@ -218,6 +221,8 @@ def _slowest_restart(config: SourceConfig, durations: Durations) -> BudgetTerm:
 def _terms(config: SourceConfig, durations: Durations) -> tuple[BudgetTerm, ...]:
     if config.keepalived:
         terms = _vrrp_terms(config)
+    elif config.patroni:
+        terms = _patroni_terms(parse_patroni(config.patroni[0].source))
     elif config.ha_cf:
         terms = _heartbeat_terms(config, durations)
     elif has_cib(config):
@@ -407,19 +412,33 @@ def _heartbeat_terms(config: SourceConfig, durations: Durations) -> list[BudgetT
 def _vrrp_terms(config: SourceConfig) -> list[BudgetTerm]:
     blocks = [block for file in config.keepalived for block in file.root.all("vrrp_instance") if block.body]
     adverts_s = [parse_seconds(interval.value) or 1.0 for block in blocks if (interval := block.last("advert_int"))]
-    checks_s = [
-        (parse_seconds(interval.value) or 1.0)
-        * (int(fall.value) if (fall := script.last("fall")) and fall.value.isdecimal() else 1)
-        for file in config.keepalived
-        for script in file.root.all("vrrp_script")
-        if (interval := script.last("interval"))
-    ]
     return [
         BudgetTerm("three adverts", 3 * max(adverts_s, default=1.0)),
         BudgetTerm("skew", _VRRP_SKEW_S),
         BudgetTerm(
-            "the slowest check, times its fall count", min(_MAX_CHECK_TIME_S, max(checks_s, default=0.0)), "", True
+            "the slowest check, times its fall count", min(_MAX_CHECK_TIME_S, slowest_check_s(config)), "", True
         ),
+    ]
+
+
+def slowest_check_s(config: SourceConfig) -> float:
+    """Return the longest time that one of keepalived's scripts takes to notice a failure."""
+    return max(
+        (
+            (parse_seconds(interval.value if (interval := script.last("interval")) else "") or 1.0)
+            * (int(fall.value) if (fall := script.last("fall")) and fall.value.isdecimal() else 1)
+            for file in config.keepalived
+            for script in file.root.all("vrrp_script")
+        ),
+        default=0.0,
+    )
+
+
+def _patroni_terms(document: dict[str, Any]) -> list[BudgetTerm]:
+    return [
+        BudgetTerm("ttl", patroni_timeout_s(document, "ttl")),
+        BudgetTerm("loop_wait, twice", 2 * patroni_timeout_s(document, "loop_wait"), is_assumed=True),
+        BudgetTerm("the promotion, and moving the address", _PROMOTION_S, is_assumed=True),
     ]
 
 

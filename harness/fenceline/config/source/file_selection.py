@@ -6,12 +6,12 @@ import re
 from collections.abc import Sequence
 from dataclasses import replace
 
-from fenceline.config.convert.file_kinds import is_script
-from fenceline.config.convert.inputs.sourced_files import inline_sourced_files
-from fenceline.config.convert.inputs.written_files import CIB_KINDS
 from fenceline.config.formats.keepalived.preprocessor import expand_includes
 from fenceline.config.formats.source import join_sources
 from fenceline.config.formats.xml_tree import parse_xml
+from fenceline.config.source.extraction.sourced_files import inline_sourced_files
+from fenceline.config.source.extraction.written_files import CIB_KINDS
+from fenceline.config.source.file_kinds import is_script
 from fenceline.config.source.input_files import SERVICE_FILE, InputFile
 
 

@@ -8,11 +8,11 @@ from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass, replace
 from pathlib import PurePosixPath
 
-from fenceline.config.convert.file_kinds import UnrecognisedError, detect_kind, file_kinds, is_cluster_file
-from fenceline.config.convert.inputs.documents import extract_code_blocks
-from fenceline.config.convert.inputs.written_files import CIB_KINDS, add_written_files
 from fenceline.config.formats.source import Source, SplicedSource
 from fenceline.config.source.archives import NoText, read_sources
+from fenceline.config.source.extraction.documents import extract_code_blocks
+from fenceline.config.source.extraction.written_files import CIB_KINDS, add_written_files
+from fenceline.config.source.file_kinds import FILE_KINDS, UnrecognisedError, detect_kind, is_cluster_file
 from fenceline.core.errors import FencelineError
 
 _SBD_DUMP = re.compile(r"^==\s*Dumping header on disk ", re.MULTILINE)
@@ -38,7 +38,7 @@ class InputFile:
 
     Attributes:
         source: Its name and text.
-        kind: The name of a registered file kind, SBD_DUMP, SBD_SETTINGS, NO_TEXT, or SERVICE_FILE (an application's
+        kind: The name of a file kind, SBD_DUMP, SBD_SETTINGS, NO_TEXT, or SERVICE_FILE (an application's
             configuration, or a script).
         node: The node that it came from, judging by its folder. Set only if several files have the same name.
     """
@@ -93,7 +93,7 @@ def missing_services_message(names: Sequence[str]) -> str:
     listed = ", ".join(names[:5]) + (f" and {len(names) - 5} more" if len(names) > 5 else "")
     return (
         f"the input has only {listed}: the definition of the cluster's services is missing. Give {HOW_TO_GET_CIB}; "
-        "or ha.cf and haresources; or each director's keepalived.conf; or cluster.conf"
+        "or ha.cf and haresources; or each director's keepalived.conf; or patroni.yml; or cluster.conf"
     )
 
 
@@ -123,8 +123,7 @@ def classify_sources(sources: Sequence[Source]) -> list[InputFile]:
                 raise
             first_error = first_error or error
         classified.append((source, kind))
-    cluster_kinds = {kind.name for kind in file_kinds()}
-    if not any(kind in cluster_kinds for _, kind in classified):
+    if not any(kind in FILE_KINDS for _, kind in classified):
         names = [source.name for source, _ in classified]
         are_service_files = (
             first_error is not None

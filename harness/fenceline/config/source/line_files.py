@@ -7,7 +7,7 @@ import re
 from dataclasses import dataclass, field
 
 from fenceline.config.formats.cib.builder import logical_lines
-from fenceline.config.formats.source import Source
+from fenceline.config.formats.source import Location, Source
 from fenceline.config.source.input_files import InputFile
 
 
@@ -37,7 +37,7 @@ class LineFile:
         """Return the location of ``line``."""
         return self.source.at(line)
 
-    def at_word(self, line: int, word: str) -> str:
+    def at_word(self, line: int, word: str) -> Location:
         """Return the location of ``word`` in the statement that starts at ``line`` and may continue after it."""
         return self.source.at(_line_of(self.source, line, re.escape(word)))
 

@@ -4,13 +4,11 @@ from __future__ import annotations
 
 import re
 from collections.abc import Sequence
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from typing import TypeGuard
 
-from fenceline.config.convert.file_kinds import tool_that_printed
-from fenceline.config.convert.inputs.written_files import CIB_KINDS
-from fenceline.config.convert.pacemaker.cib import infer_members
 from fenceline.config.formats.blocks import Directive, parse_blocks
+from fenceline.config.formats.cib.builder import logical_lines
 from fenceline.config.formats.cib.upgrade import upgrade_cib
 from fenceline.config.formats.cib.view import Cib
 from fenceline.config.formats.cluster_conf import cman_as_corosync_conf, has_services
@@ -20,14 +18,17 @@ from fenceline.config.formats.crm.statements import extract_statements
 from fenceline.config.formats.crm.truncation import is_truncated
 from fenceline.config.formats.ha_cf import as_corosync_conf, runs_pacemaker
 from fenceline.config.formats.keepalived.preprocessor import INCLUDES, split_by_director
-from fenceline.config.formats.notes import NoteCollector
+from fenceline.config.formats.notes import Note, NoteCollector
 from fenceline.config.formats.pcs.config_output import parse_pcs_config
 from fenceline.config.formats.pcs.script import parse_pcs, pcs_calls
-from fenceline.config.formats.source import Source
+from fenceline.config.formats.source import Location, Source
 from fenceline.config.formats.xml_tree import Element, parse_xml
 from fenceline.config.source.allow_lists import check_names
 from fenceline.config.source.archives import NoText
+from fenceline.config.source.extraction.written_files import CIB_KINDS
+from fenceline.config.source.file_kinds import FILE_KINDS, tool_that_printed
 from fenceline.config.source.file_selection import select_files
+from fenceline.config.source.inferred_members import infer_members
 from fenceline.config.source.input_files import (
     HOW_TO_GET_CIB,
     NO_TEXT,
@@ -89,8 +90,8 @@ class SourceConfig:
     cib: Cib | None = None
     #: (file name, reason) for each file that is not read, for example because another file supersedes it.
     skipped_files: list[tuple[str, str]] = field(default_factory=list)
-    #: A "location: message" text for each crm statement or pcs command that could not be read.
-    unread: list[str] = field(default_factory=list)
+    #: A note for each crm statement or pcs command that could not be read.
+    unread: list[Note] = field(default_factory=list)
     #: (location, message) for statements that crmsh complained about but accepted.
     tool_warnings: list[tuple[str, str]] = field(default_factory=list)
     #: (location, message) for commands that only an older pcs accepts. They are read as that release read them.
@@ -104,6 +105,7 @@ class SourceConfig:
     other_corosync: list[BlockFile] = field(default_factory=list)
     drbd: list[BlockFile] = field(default_factory=list)
     keepalived: list[BlockFile] = field(default_factory=list)
+    patroni: list[InputFile] = field(default_factory=list)
     ha_cf: list[LineFile] = field(default_factory=list)
     haresources: list[LineFile] = field(default_factory=list)
     authkeys: list[LineFile] = field(default_factory=list)
@@ -135,6 +137,8 @@ class SourceConfig:
             return [element.get("name") for element in self.cluster_conf[1].walk() if element.tag == "clusternode"]
         if self.ha_cf:
             return [name for _, names in self.ha_cf[0].all("node") for name in names]
+        if self.patroni:
+            return [file.node or file.name for file in self.patroni]
         return [
             file.node or file.source.name
             for file in self.keepalived
@@ -152,6 +156,12 @@ class SourceConfig:
     def node_files(self) -> list[tuple[str, InputFile]]:
         """(node name, file) for each of ``service_files`` that belongs to a particular node."""
         return [(file.node, file) for file in self.service_files if file.node]
+
+    @property
+    def unread_statements(self) -> dict[str, str]:
+        """{location: the input's text} for the crm statements and pcs commands in ``unread``."""
+        statements = _statements(self.cib.source) if self.cib is not None and self.unread else {}
+        return {note.location: statements[note.location] for note in self.unread if note.location in statements}
 
     def option(self, name: str) -> LocatedValue | None:
         """Return a cluster property of the CIB, or None if it is not set."""
@@ -208,6 +218,17 @@ def interfaces_of(corosync: BlockFile) -> list[Directive]:
     return [interface for block in corosync.root.all("totem") for interface in block.all("interface")]
 
 
+def _statements(source: Source) -> dict[str, str]:
+    """Return {location of a line: the statement that it belongs to}. A statement may be continued over lines."""
+    starts = dict(logical_lines(source))
+    statements: dict[str, str] = {}
+    text = ""
+    for number in range(1, len(source.text.splitlines()) + 1):
+        text = starts.get(number, text)
+        statements[source.at(number)] = text
+    return statements
+
+
 def _node_name(node: Directive) -> str:
     values = {directive.name.rstrip(":"): directive.value for directive in node.body or ()}
     return values.get("name") or values.get("ring0_addr", "")
@@ -232,7 +253,10 @@ def read_source_config(files: Sequence[InputFile], tools: Tools | None = None) -
         kinds.discard("ha.cf")
         if not any(has_services(parse_xml(file.source)) for file in files if file.kind == "cluster.conf"):
             kinds.discard("cluster.conf")  # So does a cluster.conf without services.
-    clusters = [kind for kind in ("ha.cf", "keepalived.conf", *CIB_KINDS, "cluster.conf") if kind in kinds]
+    if "patroni.yml" in kinds:  # Then keepalived is only the way to the database.
+        files = [replace(file, kind=SERVICE_FILE) if file.kind == "keepalived.conf" else file for file in files]
+        kinds.discard("keepalived.conf")
+    clusters = [kind for kind in FILE_KINDS if FILE_KINDS[kind].defines_cluster and kind in kinds]
     if len(clusters) > 1:
         names = [next(file.name for file in files if file.kind == kind) for kind in clusters]
         raise FencelineError(
@@ -287,6 +311,8 @@ def _read_file(config: SourceConfig, file: InputFile, tools: Tools | None, is_on
         ]
     elif file.kind in ("ha.cf", "haresources", "authkeys"):
         getattr(config, file.kind.replace(".", "_")).append(read_line_file(file, file.kind == "haresources"))
+    elif file.kind == "patroni.yml":
+        config.patroni.append(file)
     elif file.kind == "cluster.conf":
         if config.cluster_conf is not None:
             raise FencelineError(
@@ -307,7 +333,7 @@ def _use_heartbeat_membership(config: SourceConfig) -> None:
     ha_cf = config.ha_cf[0]
     if config.corosync is None:
         config.corosync = BlockFile(ha_cf.source, as_corosync_conf(collector, ha_cf.source), ha_cf.node)
-        config.unread += [note for note in collector.notes if "not expressed" in note]
+        config.unread += collector.notes
     config.skipped_files += [
         (file.source.name, "Heartbeat ignores this file when ha.cf enables crm") for file in config.haresources
     ]
@@ -342,7 +368,8 @@ def _read_cib(config: SourceConfig, file: InputFile, tools: Tools | None) -> Cib
         if setup_corosync is not None and config.corosync is None:
             config.corosync = BlockFile(file.source, setup_corosync)
     # `pcs stonith sbd enable` is read separately, as SBD's sysconfig settings.
-    notes = [note for note in collector.notes if "pcs stonith sbd enable" not in note]
+    statements = _statements(file.source)
+    notes = [note for note in collector.notes if not re.search(r"\bsbd\s+enable\b", statements.get(note.location, ""))]
     check_names(file.source, root)
     tool = "crmsh" if file.kind == "crm" else "pcs"
     if tools is None:
@@ -360,8 +387,8 @@ def _read_cib(config: SourceConfig, file: InputFile, tools: Tools | None) -> Cib
 
 
 def _read_with_tool(
-    config: SourceConfig, file: InputFile, tools: Tools, builtin_root: Element, notes: list[str]
-) -> tuple[Element, list[str]]:
+    config: SourceConfig, file: InputFile, tools: Tools, builtin_root: Element, notes: list[Note]
+) -> tuple[Element, list[Note]]:
     """Read ``file`` with crmsh or pcs.
 
     Args:
@@ -372,7 +399,7 @@ def _read_with_tool(
         notes: What the built-in parser could not read.
 
     Returns:
-        The ``configuration`` element, and a "location: message" text for each statement that was left out.
+        The ``configuration`` element, and a note for each statement that was left out.
 
     Raises:
         ToolsError: If the tool could not be run, or could not be given the whole configuration.
@@ -390,7 +417,7 @@ def _read_with_tool(
             config.members or [node.get("uname") for block in builtin_root.all("nodes") for node in block.all("node")],
             builtin_root,
         )
-    unread = {note.partition(": ")[0] for note in notes}
+    unread = {note.location for note in notes}
     for location, message in reading.withheld:
         if location not in unread:  # The built-in parser understood it, so the tool's CIB would be incomplete.
             raise ToolsError(f"{location}: {message}")
@@ -402,8 +429,8 @@ def _read_with_tool(
         # An older release accepted these commands, and so does the built-in parser.
         config.outdated += [refusal for refusal in reading.refused if refusal not in unreadable]
         return builtin_root, notes
-    kept = [note for note in notes if not any(note.startswith(f"{file.source.at(line)}: ") for line in submitted_lines)]
-    return reading.root, [*kept, *(f"{location}: {message}" for location, message in (*unreadable, *reading.withheld))]
+    kept = [note for note in notes if note.location not in map(file.source.at, submitted_lines)]
+    return reading.root, [*kept, *(Note(Location.of(place), text) for place, text in (*unreadable, *reading.withheld))]
 
 
 def _count_unnamed_members(config: SourceConfig) -> int:
@@ -444,7 +471,7 @@ def _check_complete(config: SourceConfig) -> None:
             f"{config.ha_cf[0].source.name} leaves the resources to Pacemaker (crm), so they are in the CIB and "
             f"haresources is not read. Give {HOW_TO_GET_CIB}, together with ha.cf"
         )
-    if config.ha_cf and config.haresources:
+    if config.patroni or (config.ha_cf and config.haresources):
         return
     if config.ha_cf or config.haresources or config.authkeys:
         for file in config.files if config.ha_cf else ():
@@ -463,7 +490,7 @@ def _check_cib_complete(config: SourceConfig, cib: Cib) -> None:
     """Check that the CIB has resources and members. Infer the members if no file names them."""
     if not cib.primitives:
         message = f"{cib.source.name} defines no resources. Give {HOW_TO_GET_CIB}"
-        raise FencelineError("\n  - ".join((message, *config.unread)))
+        raise FencelineError("\n  - ".join((message, *map(str, config.unread))))
     unnamed_count = _count_unnamed_members(config)
     if not config.members or unnamed_count:
         hosts = [
@@ -481,7 +508,7 @@ def _check_cib_complete(config: SourceConfig, cib: Cib) -> None:
             f"{cib.source.name} names no node, and neither does any other file: add a corosync.conf with a nodelist, "
             "or give the CIB of a running cluster"
         )
-        raise FencelineError("\n  - ".join((message, *config.unread)))
+        raise FencelineError("\n  - ".join((message, *map(str, config.unread))))
 
 
 def _describe_tool_output(config: SourceConfig) -> str:

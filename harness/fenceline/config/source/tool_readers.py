@@ -9,7 +9,7 @@ import json
 import re
 import shlex
 from collections.abc import Collection, Iterable, Mapping, Sequence
-from dataclasses import dataclass, field
+from dataclasses import dataclass
 
 from fenceline.config.formats.crm.statements import add_node_statements, extract_statements, merge_statements
 from fenceline.config.formats.pcs.script import PcsCall
@@ -100,9 +100,9 @@ class ToolReading:
     """
 
     root: Element
-    refused: list[tuple[str, str]] = field(default_factory=list)
-    warnings: list[tuple[str, str]] = field(default_factory=list)
-    withheld: list[tuple[str, str]] = field(default_factory=list)
+    refused: Sequence[tuple[str, str]] = ()
+    warnings: Sequence[tuple[str, str]] = ()
+    withheld: Sequence[tuple[str, str]] = ()
 
 
 def read_with_crmsh(tools: Tools, source: Source, builtin_root: Element, members: Sequence[str] = ()) -> ToolReading:
@@ -320,8 +320,8 @@ def _copy_line_numbers(root: Element, builtin_root: Element, known_by_id: Collec
             set_lines(child, section.line, known)
 
 
-#: The command that checks each generated file. Corosync and DRBD must find this host among the nodes, Corosync needs
-#: a key, and keepalived must not look for its interfaces and its notify script.
+#: The command that checks each generated file. Corosync and DRBD must find this host among the nodes, and Corosync
+#: needs a key.
 _CHECKERS = {
     "cib.xml": 'xmllint --noout --relaxng "/usr/share/pacemaker/$(cat schema).rng" cib.xml',
     "corosync.conf": (
@@ -329,14 +329,11 @@ _CHECKERS = {
         "head -c 256 /dev/zero >key; sed -i '/^totem/a keyfile: /mnt/key' corosync.conf; "
         "corosync -t -c /mnt/corosync.conf"
     ),
-    "keepalived.conf": (
-        "sed -i '/notify_fifo/d; /track_interface/,+2d; s/enable_script_security/dynamic_interfaces/' keepalived.conf; "
-        "keepalived -t -f /mnt/keepalived.conf"
-    ),
     "drbd.conf": (
-        "first=$(sed -nE 's/^\\s*on (\\S+).*/\\1/p' drbd.conf | head -1); "
-        'sed -i "s/on $first /on $(uname -n) /" drbd.conf; '
-        "sed -i '1i global { disable-ip-verification; }' drbd.conf; "
+        "first=$(grep -oP '^[^#]*?\\bon\\s+\\K[\\w.-]+' drbd.conf | head -1); "
+        'sed -i -E "s/\\bon\\s+$first\\b/on $(uname -n)/" drbd.conf; '
+        "grep -qE '^\\s*global' drbd.conf || sed -i '1i global {}' drbd.conf; "
+        "sed -i -zE 's/global\\s*\\{/& disable-ip-verification;/' drbd.conf; "
         "/usr/lib/drbd/drbdadm-84 -c /mnt/drbd.conf dump"  # drbdadm would ask the host's kernel for the version
     ),
 }
@@ -418,7 +415,7 @@ def refusals(tools: Tools, files: Mapping[str, str]) -> dict[str, str]:
 
     Args:
         tools: The tools of the guest image.
-        files: The text of any of cib.xml, corosync.conf, keepalived.conf and drbd.conf, by that name.
+        files: The text of any of cib.xml, corosync.conf and drbd.conf, by that name.
 
     Raises:
         ToolsError: If the tools could not be run.

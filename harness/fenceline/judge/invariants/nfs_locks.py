@@ -39,7 +39,7 @@ def nfs_locks_survive(history: History) -> CheckResult:
     """Check that no NFS client lost its lock, except by letting its lease expire (RFC 8881, section 8.4.3)."""
     tally, notes = Tally("NFS locks survive", manual_changes(history)), []
     for name, service in history.topology.services.items():
-        client = service.client.node if service.client else None
+        client = service.nfs_client.node if service.nfs_client else None
         tests = [test for test in history.of(LockTest, client) if test.service == name]
         losses = [_judge_loss(history, tally, tests, index) for index, test in enumerate(tests) if test.state == "lost"]
         notes += losses or ([f"{client} kept its lock on {name}"] if tests else [])

@@ -99,9 +99,8 @@ class Virtual:
 def missing_kernel_feature(topology: Topology, options: frozenset[str]) -> str:
     """Return a kernel feature that ``topology`` needs and ``options`` (CONFIG_...) lack, or an empty string."""
     nfs = topology.storage.nfs
-    # ``service.client`` is a machine that mounts the service's NFS export.
     needs_nfs_4_2 = (nfs is not None and nfs.version == "4.2") or any(
-        service.client for service in topology.services.values()
+        service.nfs_client for service in topology.services.values()
     )
     if needs_nfs_4_2 and "CONFIG_NFS_V4_2" not in options:
         return "NFS 4.2 (CONFIG_NFS_V4_2)"

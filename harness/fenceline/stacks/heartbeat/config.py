@@ -17,7 +17,7 @@ from fenceline.storage.mounting import mount_of
 
 LOG, DEBUG_LOG = "/var/log/ha-log", "/var/log/ha-debug"
 OCF_CONF = "/etc/ha.d/conf/OCF/{agent}/{instance}"
-_IPFAIL = "/usr/libexec/heartbeat/ipfail"
+IPFAIL = "/usr/libexec/heartbeat/ipfail"
 
 
 def ha_cf(topology: Topology, node: str, bmc_password: str) -> str:
@@ -55,7 +55,7 @@ def ha_cf(topology: Topology, node: str, bmc_password: str) -> str:
         for group, names in stack.ping_group.items()
     ]
     if stack.ipfail:
-        lines += [f"respawn hacluster {_IPFAIL}", "apiauth ipfail gid=haclient uid=hacluster"]
+        lines += [f"respawn hacluster {IPFAIL}", "apiauth ipfail gid=haclient uid=hacluster"]
     if IPMI in topology.fencing.devices:
         # Give each node only its peer's BMC. Of several devices Heartbeat uses the last, even if it is the wrong BMC.
         lines += [

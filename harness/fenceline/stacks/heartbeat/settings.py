@@ -11,7 +11,7 @@ from pydantic import Field
 
 from fenceline.model.declared_daemons import OptionValue
 from fenceline.model.log_format import LogFormat
-from fenceline.model.stack import NO_QUORUM, Quorum, StackModel
+from fenceline.model.stack import NO_QUORUM, OwnFiles, Quorum, StackModel
 from fenceline.model.strict import Name
 from fenceline.model.topology_view import TopologyView
 from fenceline.model.units import Duration
@@ -64,6 +64,7 @@ class HeartbeatSettings(StackModel):
         default_factory=dict,
         description="additional ha.cf directives, passed through unchanged; several values give several lines",
     )
+    config: OwnFiles = None
 
     @property
     def packets_port(self) -> int:

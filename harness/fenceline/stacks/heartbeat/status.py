@@ -91,6 +91,8 @@ def cluster_state(
     resource_states = []
     for name, service in topology.services.items():
         for resource, agent in zip(service.group, resource_specs(topology, name, service), strict=True):
+            if resource.kind == "resource" and resource.port is None:
+                continue  # nothing shows where it runs
             nodes = tuple(node for node, status in statuses.items() if _is_running(status, resource))
             resource_states.append(
                 ResourceState(

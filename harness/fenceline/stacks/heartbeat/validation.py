@@ -39,6 +39,8 @@ def problems(topology: Topology) -> list[str]:
         messages.append(
             f"nodes: heartbeat's haresources are for two cluster nodes, there are {len(topology.cluster_nodes)}"
         )
+    if stack.runs_own_configuration:  # whatever is wrong with it, the run shows
+        return messages
     messages += _timing_problems(stack)
     messages += [
         f"stack.extra.{directive}: is already set by {_RESERVED_DIRECTIVES[directive]}"

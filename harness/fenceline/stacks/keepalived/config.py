@@ -13,6 +13,7 @@ from fenceline.stacks.keepalived.settings import settings_of
 
 RUN_DIRECTORY = "/run/fenceline"
 NOTIFY_SCRIPT_PATH = "/usr/lib/fenceline/notify-vrrp"
+LOAD_IPVS = "modprobe -a ip_vs ip_vs_rr ip_vs_wrr ip_vs_lc ip_vs_wlc ip_vs_sh ip_vs_dh"
 LOGS = ("/var/log/keepalived.log",)
 #: keepalived starts this script with the path of its FIFO, and writes `INSTANCE "NAME" STATE PRIORITY` lines to the
 #: FIFO. A notify script would be one process per state change, and two quick changes could finish out of order. Each

@@ -35,9 +35,11 @@ class Keepalived(KeepalivedSettings):
         bmc_password: str,
         is_reachable: Callable[[str], bool],
     ) -> Any:
+        from fenceline.stacks.keepalived.own import OwnKeepalived
         from fenceline.stacks.keepalived.stack import KeepalivedStack
 
-        return KeepalivedStack(cast("Topology", topology), sessions, is_reachable)
+        kind = OwnKeepalived if self.runs_own_configuration else KeepalivedStack
+        return kind(cast("Topology", topology), sessions, is_reachable)
 
     def attach(
         self, topology: TopologyView, sessions: Mapping[str, Any], is_reachable: Callable[[str], bool], site: Any

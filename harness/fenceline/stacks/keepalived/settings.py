@@ -5,13 +5,13 @@
 
 from collections.abc import Mapping
 from pathlib import Path
-from typing import ClassVar, Literal, cast
+from typing import Any, ClassVar, Literal, cast
 
 from pydantic import Field
 
 from fenceline.model.declared_daemons import Options
 from fenceline.model.log_format import LogFormat
-from fenceline.model.stack import NO_QUORUM, Quorum, StackModel
+from fenceline.model.stack import NO_QUORUM, OwnFiles, Quorum, StackModel
 from fenceline.model.strict import Name, Strict
 from fenceline.model.topology_view import TopologyView
 from fenceline.model.units import Duration
@@ -111,6 +111,7 @@ class KeepalivedSettings(StackModel):
     )
     extra: Extra = Extra()
     router_id_first: int = Field(51, ge=1, le=255, description="virtual router id of the first service")
+    config: OwnFiles = None
 
     @property
     def handover_s(self) -> float:
@@ -122,6 +123,8 @@ class KeepalivedSettings(StackModel):
 
     @property
     def failback_s(self) -> float | None:
+        if self.runs_own_configuration:
+            return self.preempt_delay or None
         # With custom priorities, states or keywords, the time of a failback cannot be predicted.
         return None if self.priorities or self.states or self.extra != Extra() else self.preempt_delay
 
@@ -144,6 +147,10 @@ class KeepalivedSettings(StackModel):
     def detection_s(self) -> float:
         """Three missed adverts plus one check of the proxy, in seconds. Custom track scripts are not counted."""
         return 3 * self.advert_interval + self.check_interval
+
+    def membership_settings(self, topology: TopologyView) -> dict[str, Any]:
+        # Only a generated keepalived.conf has the script that records the states.
+        return {"instances": [] if self.runs_own_configuration or topology.attached else list(topology.services)}
 
     def heartbeat_networks(self, topology: TopologyView) -> tuple[str, ...]:
         return topology.networks_with(self.adverts_on)[:1]

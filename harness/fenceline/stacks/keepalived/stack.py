@@ -26,6 +26,7 @@ class KeepalivedStack(SessionStack):
 
     name = "keepalived"
     logs = config.LOGS
+    _status_command = status.COMMAND
 
     def __init__(
         self,
@@ -50,7 +51,7 @@ class KeepalivedStack(SessionStack):
         seed.add(config.NOTIFY_SCRIPT_PATH, config.NOTIFY_SCRIPT, 0o755)
         seed.setup += [
             f"mkdir -p {config.RUN_DIRECTORY}",
-            "modprobe -a ip_vs ip_vs_rr ip_vs_wrr ip_vs_lc ip_vs_wlc ip_vs_sh ip_vs_dh",
+            config.LOAD_IPVS,
         ]
         if any(
             service.virtual_server and service.virtual_server.forwarding == "nat"
@@ -91,7 +92,7 @@ class KeepalivedStack(SessionStack):
         return status.cluster_state(self.topology, statuses, seen_by)
 
     def _status(self, node: str, within: float = 10.0) -> status.DirectorStatus:
-        return status.parse(node, self._sessions[node].run(status.COMMAND, within=within).out)
+        return status.parse(node, self._sessions[node].run(self._status_command, within=within).out)
 
     def redundancy_problems(self) -> list[str]:
         """Return the directors of a new cluster that may not have checked every real server yet.
@@ -102,17 +103,19 @@ class KeepalivedStack(SessionStack):
         Raises:
             FencelineError: If a director does not answer.
         """
-        services = self.topology.services.values()
-        intervals_s = [service.virtual_server.interval for service in services if service.virtual_server]
-        if self._is_warmed_up or not intervals_s:
+        if self._is_warmed_up or not (interval_s := self._warm_up_s()):
             return []
         problems = []
         for node in self.topology.cluster_nodes:
             age_s = self._sessions[node].run(_AGE_COMMAND, within=10).out.strip()
-            if not age_s.isdecimal() or float(age_s) <= max(intervals_s):
-                problems.append(f"{node} has not run for one interval of its health checks ({max(intervals_s):g} s)")
+            if not age_s.isdecimal() or float(age_s) <= interval_s:
+                problems.append(f"{node} has not run for one interval of its health checks ({interval_s:g} s)")
         self._is_warmed_up = not problems
         return problems
+
+    def _warm_up_s(self) -> float:
+        services = self.topology.services.values()
+        return max((service.virtual_server.interval for service in services if service.virtual_server), default=0.0)
 
     def failover_obstacles(self, state: ClusterState) -> dict[str, str]:
         """Return the services whose proxy listens on no backup director. ``state`` shows directors in FAULT."""

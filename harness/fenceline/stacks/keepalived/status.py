@@ -19,14 +19,21 @@ from fenceline.stacks.status_sections import (
     split_sections,
 )
 
-#: Prints "running" or "stopped", "untracked" if keepalived gets no process events, a line "vrrp INSTANCE STATE" for
-#: each instance, and then the sections with addresses, IPVS and sockets.
-COMMAND = (
-    "pgrep -x keepalived >/dev/null && echo running || echo stopped; "
-    f"grep -q 'does not support proc events' {LOGS[0]} && echo untracked; cd {RUN_DIRECTORY} && "
-    "for f in vrrp-*; do [ -e $f ] && echo vrrp ${f#vrrp-} $(cat $f); done; "
-    f"{ADDRESSES_COMMAND}; echo -- ipvs; cat /proc/net/ip_vs 2>/dev/null; {SOCKETS_COMMAND}"
-)
+
+def command(states: str) -> str:
+    """Return the command that queries a director. ``states`` prints lines "vrrp INSTANCE STATE"; the last counts.
+
+    It prints "running" or "stopped", "untracked" if keepalived gets no process events, those lines, and then the
+    sections with addresses, IPVS and sockets.
+    """
+    return (
+        "pgrep -x keepalived >/dev/null && echo running || echo stopped; "
+        f"grep -q 'does not support proc events' {LOGS[0]} && echo untracked; {states}; "
+        f"{ADDRESSES_COMMAND}; echo -- ipvs; cat /proc/net/ip_vs 2>/dev/null; {SOCKETS_COMMAND}"
+    )
+
+
+COMMAND = command(f"cd {RUN_DIRECTORY} && for f in vrrp-*; do [ -e $f ] && echo vrrp ${{f#vrrp-}} $(cat $f); done")
 
 
 @dataclass(frozen=True, slots=True)

@@ -33,6 +33,11 @@ def problems(topology: Topology) -> list[str]:
             for index, resource in enumerate(service.group)
             if resource.kind == "filesystem"
         ]
+        messages += [
+            f"services.{name}.group.{index}.agent: with keepalived, an application is a systemd unit"
+            for index, resource in enumerate(service.group)
+            if resource.kind == "resource" and not resource.agent.startswith("systemd:")
+        ]
         if service.domain.restricted and len(service.domain.nodes) < len(topology.cluster_nodes):
             messages.append(
                 f"services.{name}.domain.restricted: is not supported, because every keepalived node can hold every "

@@ -194,6 +194,11 @@ class PacemakerSettings(StackModel):
             "standby; the cluster is healthy without them"
         ),
     )
+    links: tuple[Name, ...] = Field(
+        (),
+        exclude_if=lambda links: not links,
+        description="with provision: the networks of Corosync's links; default: those with the role heartbeat",
+    )
     dlm: Dlm = Field(Dlm(), description="used if the topology has a cluster file system")
 
     @property
@@ -217,9 +222,8 @@ class PacemakerSettings(StackModel):
         ping = self.ping
         return 0.0 if ping is None else max(0.0, ping.dampen - ping.monitor - ping.attempts * ping.timeout)
 
-    @property
-    def runs_own_configuration(self) -> bool:
-        return self.config is not None
+    def heartbeat_networks(self, topology: TopologyView) -> tuple[str, ...]:
+        return self.links or super().heartbeat_networks(topology)
 
     def monitor_s(self, topology: TopologyView, service: str) -> float:
         def interval_and_timeout_s(resource: Any) -> float:

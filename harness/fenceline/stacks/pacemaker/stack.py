@@ -15,8 +15,9 @@ from fenceline.guest.ssh import Session
 from fenceline.model.fencing import SBD
 from fenceline.model.storage import scsi_storage_kind
 from fenceline.model.topology import Topology
+from fenceline.stacks import own_files
 from fenceline.stacks.base import SessionStack
-from fenceline.stacks.pacemaker import crm_mon, custom_config, dlm, redundancy, sbd, simulation
+from fenceline.stacks.pacemaker import crm_mon, dlm, redundancy, sbd, service_names, simulation
 from fenceline.stacks.pacemaker.cib import cib_xml
 from fenceline.stacks.pacemaker.corosync import AUTHKEY_BYTES, corosync_conf
 from fenceline.stacks.pacemaker.logs import COROSYNC_LOG, PACEMAKER_LOG
@@ -77,8 +78,10 @@ class PacemakerStack(SessionStack):
 
     def seed_member(self, node: str, seed: SeedDisk) -> None:
         """Add to ``seed`` what makes ``node`` a cluster member that starts the stack at every boot."""
+        if self.topology.stack.provisioned:
+            return
         custom_conf = (
-            custom_config.read_file(self.topology, custom_config.COROSYNC, self._bmc_password)
+            own_files.read_file(self.topology, own_files.COROSYNC, self._bmc_password)
             if settings_of(self.topology).config
             else None
         )
@@ -94,8 +97,6 @@ class PacemakerStack(SessionStack):
             ]
         if self.topology.cluster_mountpoints:
             dlm.seed_lock_manager(self.topology, seed)
-        if settings_of(self.topology).config:
-            custom_config.seed_files(self.topology, seed, self._bmc_password)
         # Install the CIB only if there is none, so that a rebooted node keeps the cluster's later changes.
         seed.setup += [
             "mkdir -p /var/log/corosync /var/log/pacemaker /var/lib/nginx /var/log/nginx",
@@ -129,12 +130,12 @@ class PacemakerStack(SessionStack):
         Raises:
             FencelineError: If ``stack.config`` has no cib.xml.
         """
-        if not settings_of(self.topology).config:
+        if not self.topology.stack.runs_own_configuration:
             return cib_xml(self.topology, self._bmc_password)
-        xml = custom_config.read_file(self.topology, custom_config.CIB, self._bmc_password)
+        xml = own_files.read_file(self.topology, own_files.CIB, self._bmc_password)
         if xml is None:
             raise FencelineError(
-                f"there is no {custom_config.CIB} in {settings_of(self.topology).config}, which stack.config names: "
+                f"there is no {own_files.CIB} in {settings_of(self.topology).config}, which stack.config names: "
                 "copy the folder from the original project, because git ignores adopted/"
             )
         return xml
@@ -142,6 +143,8 @@ class PacemakerStack(SessionStack):
     def seed_helper(self, node: str, seed: SeedDisk) -> None:
         """Set up ``node`` for its role: a remote node, the quorum device server, or the host of the SBD disks."""
         topology = self.topology
+        if topology.stack.provisioned:
+            return
         if SBD in topology.fencing.devices and node == scsi_storage_kind().host(topology):
             sbd.seed_storage(topology, seed)
         if topology.nodes[node].role == "remote":
@@ -179,7 +182,7 @@ class PacemakerStack(SessionStack):
         raise self._no_answer_error("no member reports the cluster's state", failed)
 
     def _parse_state(self, node: str, output: str) -> ClusterState:
-        return custom_config.with_service_names(self.topology, crm_mon.parse(node, output))
+        return service_names.with_service_names(self.topology, crm_mon.parse(node, output))
 
     def _member_name(self, node: str) -> str:
         """Return the name that Pacemaker has for ``node``."""
@@ -269,7 +272,7 @@ class PacemakerStack(SessionStack):
         """Run ``repair.sh`` from ``stack.config`` on every member. It prints something if it repaired anything."""
         if not self.topology.stack.runs_own_configuration:
             return False
-        script = custom_config.read_file(self.topology, custom_config.REPAIR, self._bmc_password)
+        script = own_files.read_file(self.topology, own_files.REPAIR, self._bmc_password)
         if not script:
             return False
         outputs = [self._run_with_timeout(node, ["sh", "-c", script], 90.0) for node in self.topology.cluster_nodes]
@@ -338,7 +341,7 @@ class PacemakerStack(SessionStack):
         return 1_000_000 if out == "INFINITY" else int(out)
 
     def _id(self, service: str) -> str:
-        return custom_config.resource_id(self.topology, service)
+        return service_names.resource_id(self.topology, service)
 
     def _moved_id(self, service: str) -> str:
         """Return the resource that an administrator moves: the promotable clone, if the service follows one."""

@@ -43,6 +43,8 @@ def etcd_environment(topology: Topology, node: str) -> str:
         # Otherwise a member that returns from a partition deposes etcd's leader.
         "PRE_VOTE": "true",
     }
+    if cast(PatroniSettings, topology.stack).etcd_api == 2:
+        settings["ENABLE_V2"] = "true"
     return "".join(f"ETCD_{name}={value}\n" for name, value in settings.items())
 
 

@@ -19,9 +19,11 @@ GRACE_S = 4.0
 _PREFIX = f"{NAMESPACE}{SCOPE}/members/"
 
 
-def members(text):
+def members(text, prefix=_PREFIX):
     """Return the names in etcd's reply to a range request for the members' keys."""
-    return sorted(base64.b64decode(entry["key"]).decode()[len(_PREFIX) :] for entry in json.loads(text).get("kvs", []))
+    if "node" in (reply := json.loads(text)):  # version 2 of the API
+        return sorted(entry["key"][len(prefix) :] for entry in reply["node"].get("nodes", []))
+    return sorted(base64.b64decode(entry["key"]).decode()[len(prefix) :] for entry in reply.get("kvs", []))
 
 
 class EtcdWatch(threading.Thread):
@@ -30,6 +32,7 @@ class EtcdWatch(threading.Thread):
     def __init__(self, config, report):
         super().__init__(daemon=True)
         self._report, self._nodes = report, config["nodes"]
+        self._prefix, self._api = config.get("prefix") or _PREFIX, config.get("api", 3)
         self._servers = sorted(self._nodes, key=lambda node: node != config["self"])
         self._connection, self._answered_at, self._members = None, None, []
 
@@ -41,7 +44,7 @@ class EtcdWatch(threading.Thread):
     def look(self):
         """Query etcd, and report the result."""
         try:
-            self._members = members(self._read_keys())
+            self._members = members(self._read_keys(), self._prefix)
             self._answered_at = time.monotonic()
         except (OSError, ValueError, http.client.HTTPException):
             if self._connection is not None:
@@ -55,9 +58,12 @@ class EtcdWatch(threading.Thread):
     def _read_keys(self):
         if self._connection is None:
             self._connection = http.client.HTTPConnection(self._servers[0], ETCD_CLIENT_PORT, timeout=_TIMEOUT_S)
-        bounds = {"key": _PREFIX, "range_end": _PREFIX[:-1] + "0"}  # "0" follows "/"
-        request = {name: base64.b64encode(key.encode()).decode() for name, key in bounds.items()}
-        self._connection.request("POST", "/v3/kv/range", json.dumps({**request, "keys_only": True}).encode())
+        if self._api == 2:
+            self._connection.request("GET", f"/v2/keys{self._prefix}?quorum=true")
+        else:
+            bounds = {"key": self._prefix, "range_end": self._prefix[:-1] + "0"}  # "0" follows "/"
+            request = {name: base64.b64encode(key.encode()).decode() for name, key in bounds.items()}
+            self._connection.request("POST", "/v3/kv/range", json.dumps({**request, "keys_only": True}).encode())
         response = self._connection.getresponse()
         if response.status != 200:
             raise ValueError(f"status {response.status}")

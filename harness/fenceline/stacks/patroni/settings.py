@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 from pathlib import Path
-from typing import ClassVar, Literal
+from typing import Annotated, Any, ClassVar, Literal
 
 from pydantic import Field
 
@@ -12,7 +12,7 @@ from fenceline.model.declared_daemons import Options
 from fenceline.model.log_format import LogFormat
 from fenceline.model.mistakes import Mistake
 from fenceline.model.replicating_stack import ReplicatingStackModel
-from fenceline.model.stack import Quorum
+from fenceline.model.stack import OwnFiles, Quorum
 from fenceline.model.topology_view import TopologyView
 from fenceline.model.units import Duration
 
@@ -53,6 +53,18 @@ class PatroniSettings(ReplicatingStackModel):
     failsafe_mode: bool = Field(False, description="the primary stays without etcd while it reaches all other members")
     maximum_lag_on_failover: int = Field(2**20, ge=0, description="bytes by which a replica may lag and be promoted")
     parameters: Options = Field(default_factory=dict, description="settings of PostgreSQL, passed through unchanged")
+    config: OwnFiles = None
+    members_key: Annotated[str, Field(pattern=r"^(/[\w.-]+)+/members/$")] | None = Field(
+        None,
+        exclude_if=lambda key: key is None,
+        description="with config: the folder of the members' keys in etcd, /NAMESPACE/SCOPE/members/",
+    )
+    etcd_api: Literal[2, 3] = Field(
+        3, exclude_if=lambda version: version == 3, description="with config: the version of the API that Patroni uses"
+    )
+
+    def membership_settings(self, topology: TopologyView) -> dict[str, Any]:
+        return {"prefix": self.members_key, "api": self.etcd_api}
 
     @property
     def quorum(self) -> Quorum:
@@ -69,6 +81,8 @@ class PatroniSettings(ReplicatingStackModel):
 
     def problems(self, topology: TopologyView) -> list[str]:
         problems = super().problems(topology)
+        if self.runs_own_configuration:  # whatever is wrong with it, the run shows
+            return problems
         if (minimum_s := self.loop_wait + 2 * self.retry_timeout) > self.ttl:
             text = f"stack.ttl: is less than loop_wait + 2 x retry_timeout, {minimum_s:g} s: a primary may lose its key"
             problems.append(Mistake("lease-too-short", text))

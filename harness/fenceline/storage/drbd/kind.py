@@ -77,6 +77,8 @@ class DrbdKind(StorageKind):
                 for node in topology.cluster_nodes
                 if network not in topology.networks_of(node)
             ]
+        if topology.stack.runs_own_configuration:  # whatever is wrong with it, the run shows
+            return messages
         messages += [
             f"{path}.{name}: {getattr(drbd, name):g} s is not longer than timeout, {drbd.timeout:g} s"
             for name in ("connect_int", "ping_int")
@@ -156,7 +158,9 @@ class DrbdKind(StorageKind):
     def agent_settings(self, topology: Topology, node: str) -> dict[str, Any]:
         if node not in topology.cluster_nodes:
             return {}
-        return {"drbd": {drbd.name: number for number, drbd in enumerate(self.settings(topology))}}
+        from fenceline.storage.drbd.resources import minor
+
+        return {"drbd": {drbd.name: minor(topology, drbd.name) for drbd in self.settings(topology)}}
 
     def boot_commands(self, topology: Topology) -> list[str]:
         from fenceline.storage.drbd import resources

@@ -62,6 +62,13 @@ class Drbd(Strict):
         5.0, description="monitor interval of the unpromoted role; that of the promoted role is one second shorter"
     )
 
+    minor: int | None = Field(
+        None, ge=0, lt=2**20, exclude_if=lambda minor: minor is None, description="default: its position in the list"
+    )
+    port: int | None = Field(
+        None, ge=1, le=65535, exclude_if=lambda port: port is None, description="default: 7788 plus its position"
+    )
+
     def max_resync_s(self, size: int) -> float:
         """Return the longest time that a resync of ``size`` bytes takes, in seconds."""
         return size / (self.resync_rate or _DEFAULT_MIN_RATE)

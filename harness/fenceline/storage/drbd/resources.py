@@ -36,9 +36,14 @@ def resource_of(topology: Topology, service: str) -> Drbd | None:
     )
 
 
-def minor(topology: Topology, name: str) -> int:
-    """Return the minor number of the resource ``name``, which is its index in the topology."""
+def _position(topology: Topology, name: str) -> int:
     return [drbd.name for drbd in topology.storage.drbd].index(name)
+
+
+def minor(topology: Topology, name: str) -> int:
+    """Return the minor number of the resource ``name``."""
+    number = resource(topology, name).minor
+    return _position(topology, name) if number is None else number
 
 
 def device(topology: Topology, name: str) -> str:
@@ -48,7 +53,7 @@ def device(topology: Topology, name: str) -> str:
 
 def port(topology: Topology, name: str) -> int:
     """Return the TCP port for the replication of the resource ``name``."""
-    return FIRST_PORT + minor(topology, name)
+    return resource(topology, name).port or FIRST_PORT + _position(topology, name)
 
 
 def network(topology: Topology, name: str) -> str:
@@ -85,7 +90,7 @@ def read_disk_command(name: str) -> str:
 
 def _swap_target_command(topology: Topology, name: str, target: str) -> str:
     swap_table = device_mapper.swap_table_command(_mapped_name(name), f"0 $(blockdev --getsz $D) {target}")
-    return f"{device_mapper.find_disk(minor(topology, name))}; {swap_table}"
+    return f"{device_mapper.find_disk(_position(topology, name))}; {swap_table}"
 
 
 def make_disks(topology: Topology, node: str, folder: Path) -> tuple[Path, ...]:
@@ -101,7 +106,7 @@ def make_disks(topology: Topology, node: str, folder: Path) -> tuple[Path, ...]:
             make_disk(
                 template,
                 drbd.size - _metadata_size(drbd.size),
-                None if drbd.filesystem in CLUSTER_FILESYSTEMS else drbd.filesystem,
+                None if drbd.filesystem in CLUSTER_FILESYSTEMS or topology.provision else drbd.filesystem,
                 drbd.name,
                 initial_content(topology, drbd.name, folder),
             )
@@ -161,15 +166,20 @@ def resource_file(topology: Topology, name: str, secret: str) -> str:
 
 def seed_node(topology: Topology, node: str, seed: SeedDisk, secret: str) -> None:
     """Add the resources and their metadata to ``seed``, ready for ``drbdadm up``."""
-    seed.add("/etc/drbd.d/global_common.conf", "global { usage-count no; }\ncommon { }\n")
+    if topology.provision is None:
+        seed.add("/etc/drbd.d/global_common.conf", "global { usage-count no; }\ncommon { }\n")
     seed.setup.append("modprobe drbd")
     for index, drbd in enumerate(topology.storage.drbd):
-        seed.add(f"/etc/drbd.d/{drbd.name}.res", resource_file(topology, drbd.name, secret), 0o600)
         disk, mapped = backing_disk(drbd.name), _mapped_name(drbd.name)
-        meta = f"drbdmeta --force {index} v08 {disk} internal"
         seed.setup += [
             *device_mapper.mapping_lines(index, mapped),
             f"mkdir -p /dev/fenceline; ln -sfn {device_mapper.device(mapped)} {disk}",
+        ]
+        if topology.provision is not None:  # the user sets up the resource on this disk
+            continue
+        seed.add(f"/etc/drbd.d/{drbd.name}.res", resource_file(topology, drbd.name, secret), 0o600)
+        meta = f"drbdmeta --force {minor(topology, drbd.name)} v08 {disk} internal"
+        seed.setup += [
             # Never replace existing metadata, or a node that was off would claim to be up to date. Record the full size
             # as the last agreed size, because DRBD marks a device that has grown as entirely out of sync.
             f"if {meta} dump-md 2>&1 | grep -q 'No valid meta'; then {meta} create-md; {meta} dump-md > /run/drbd.md; "

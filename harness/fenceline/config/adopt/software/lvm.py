@@ -96,5 +96,4 @@ def recipe(group: VolumeGroup, all_groups: Collection[VolumeGroup]) -> Recipe:
         files={"/etc/lvm/lvmlocal.conf": settings},
         setup=("modprobe dm-mod",),
         before_start="\n".join([*lines, f"vgchange -q -an {name}"]),
-        ignored_files=r"lvm.*\.conf",
     )

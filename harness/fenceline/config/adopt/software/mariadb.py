@@ -3,12 +3,30 @@
 from __future__ import annotations
 
 import re
+from dataclasses import replace
 
-from fenceline.config.adopt.software.recipe import ASYNCHRONOUS_RPO, LOCAL_DATA, Recipe, Site, removed, set_aside
+from fenceline.config.adopt.software.recipe import (
+    ASYNCHRONOUS_RPO,
+    LOCAL_DATA,
+    SITE_SETTING,
+    Recipe,
+    Site,
+    removed,
+    set_aside,
+)
+from fenceline.config.adopt.supplied import Edit, Supplied, disabled
+from fenceline.config.formats.names import identifier
 from fenceline.model.declared_daemons import DAEMONS, fill_markers
 
 _CONFIG, _SOCKET = "/etc/mysql/my.cnf", "/run/mysqld/mysqld.sock"
-_IGNORED_FILES = r"\.cnf$"
+#: The settings that cannot apply to the test cluster, or that only Oracle's MySQL has. Both _ and - separate words.
+_SITE_SETTINGS = (
+    r"(base|data|tmp|plugin.|lc.messages.)dir|socket|pid.file|user|password|log.error|\S*log.file|(log.bin|relay.log)(.index)?|"
+    r"(log.bin|relay.log)\S*(?=\s*=\s*/)|innodb\S*(dir|path|buffer.pool\S*|log.(file|buffer).size|files.in.group)|"
+    r"key.buffer\S*|query.cache.size|max.connections|server.id|ssl\S*|init.file|plugin.load\S*|secure.file.priv|"
+    r"gtid.mode|enforce.gtid.consistency|mysqlx\S*|default.authentication.plugin|\S+.info.repository|"
+    r"wsrep.(provider|cluster.address|node.\S+|sst.(auth|method|receive.address)|notify.cmd)"
+).replace(r"\S", r"[\w-]")
 #: Parameters that describe the installation, or name the real site's accounts and certificates.
 _SITE_PARAMETERS = (
     *("user", "group", "additional_parameters", "enable_creation", "test_user", "test_passwd", "test_table"),
@@ -26,20 +44,23 @@ def galera(site: Site) -> Recipe:
         "mountpoint": f"{LOCAL_DATA}/mysql",
         "address": site.primary_address or "127.0.0.1",
         "port": "3306",
-        "nodes": ",".join(site.members),
+        "nodes": ",".join(site.layout.members.machines),
         "service": "adopted",
     }
     parameters = {name: fill_markers(text, values) for name, text in declared["parameters"].items()}
     if "wsrep_cluster_address" in site.resource.parameters and "cluster_host_map" not in site.resource.parameters:
         del parameters["wsrep_cluster_address"]  # a member that it lacks is a mistake that the scenarios must show
+    supplied = _supplied(site)
+    files = {path: fill_markers(text, values) for path, text in declared["files"].items()}
     return Recipe(
         {key: declared[key] for key in ("port", "process", "probe", "probe_interval")},
         start_s=20.0,
         parameters=removed(*_SITE_PARAMETERS) | parameters,
-        files={path: fill_markers(text, values) for path, text in declared["files"].items()},
+        files=files | {_CONFIG: files[_CONFIG] + _includes(supplied)},
         setup=(f"mkdir -p {values['mountpoint']}", *(fill_markers(line, values) for line in declared["setup"])),
         guarantees={"single_primary": False},
-        ignored_files=_IGNORED_FILES,
+        supplied=supplied,
+        not_tested=_not_tested(site, supplied),
     )
 
 
@@ -58,12 +79,13 @@ def mysql(site: Site) -> Recipe:
     if site.is_promotable:
         parameters |= dict.fromkeys(("replication_user", "replication_passwd"), _REPLICATION_USER)
     generate = site.generated_data(template, data, "mysql")
+    supplied = _supplied(site, disabled(r"wsrep[\w-]*", "this resource is not Galera"))
     guarantees = {"rpo": ASYNCHRONOUS_RPO if site.is_promotable else "0s"}
     return Recipe(
         {key: declared[key] for key in ("port", "process", "probe", "probe_interval")},
         start_s=8.0,
         parameters=parameters if is_ocf else {},
-        files=_settings(site, data) | ({} if is_ocf else site.unit("/usr/sbin/mariadbd", "mysql")),
+        files=_settings(site, data, supplied) | ({} if is_ocf else site.unit("/usr/sbin/mariadbd", "mysql")),
         setup=(
             "install -d -o mysql -g mysql /run/mysqld /var/log/mysql",
             "printf '[mysqld]\\nserver_id=%s\\n' $(cksum </etc/hostname | cut -c1-9) >/etc/mysql/node.cnf",
@@ -73,12 +95,13 @@ def mysql(site: Site) -> Recipe:
         ),
         before_start=generate,
         guarantees=guarantees if site.is_promotable or site.mountpoint_of(data) else None,
-        ignored_files=_IGNORED_FILES,
+        supplied=supplied,
+        not_tested=_not_tested(site, supplied),
         assumption=("How much may a failover lose?", f"an RPO of {ASYNCHRONOUS_RPO}") if site.is_promotable else None,
     )
 
 
-def _settings(site: Site, data: str) -> dict[str, str]:
+def _settings(site: Site, data: str, supplied: tuple[Supplied, ...]) -> dict[str, str]:
     """Return the configuration files: those of the shipped Galera topology, without Galera."""
     files = DAEMONS.find("galera")["files"]
     config = re.sub(r"(?m)^(wsrep|#|!include).*\n", "", fill_markers(files[_CONFIG], {"port": "3306"}))
@@ -90,4 +113,31 @@ def _settings(site: Site, data: str) -> dict[str, str]:
             f"GRANT ALL ON *.* TO {_REPLICATION_USER}@'{host}' IDENTIFIED BY '{_REPLICATION_USER}';\n"
             for host in ("%", "localhost")
         )
-    return {_CONFIG: f"{config}!include /etc/mysql/node.cnf\n", "/etc/mysql/fenceline.sql": statements}
+    config += f"!include /etc/mysql/node.cnf\n{_includes(supplied)}"
+    return {_CONFIG: config, "/etc/mysql/fenceline.sql": statements}
+
+
+def _supplied(site: Site, *more: Edit) -> tuple[Supplied, ...]:
+    edits = disabled(_SITE_SETTINGS, SITE_SETTING), site.listening_edit("bind.address"), *more
+    files = [
+        file for file in site.files(r"\.cnf$") if re.search(r"(?m)^\[(mysqld|server|maria|galera)", file.source.text)
+    ]
+    return tuple(
+        Supplied(
+            replace(file.source, text=re.sub("(?m)^!include", "#include", file.source.text)),
+            f"/etc/mysql/supplied/{identifier(file.basename, 'file')}.cnf",
+            edits,
+            file.node,
+        )
+        for file in files
+    )
+
+
+def _includes(supplied: tuple[Supplied, ...]) -> str:
+    return "".join(f"!include {path}\n" for path in dict.fromkeys(file.path for file in supplied))
+
+
+def _not_tested(site: Site, supplied: tuple[Supplied, ...]) -> tuple[str, ...]:
+    return site.default_settings(supplied) or (
+        f"the accounts of {site.resource.id}, and the settings that its files omit",
+    )

@@ -3,10 +3,12 @@
 from __future__ import annotations
 
 import ipaddress
+import zlib
 from collections.abc import Sequence
 from pathlib import PurePosixPath
 
 from fenceline.config.adopt.software.recipe import Recipe, Site, removed
+from fenceline.config.adopt.supplied import Supplied
 from fenceline.config.formats.cib.values import is_true
 from fenceline.config.formats.cib.view import Primitive
 from fenceline.config.lint import changes
@@ -18,14 +20,18 @@ _UNIT = "systemd:nfs-server"
 
 def server(site: Site) -> Recipe:
     """Return the recipe for the NFS server. It offers only NFSv4, like the shipped topology."""
+    edits = (site.listening_edit("host"),)
+    supplied = tuple(
+        Supplied(file.source, "/etc/nfs.conf", edits, file.node) for file in site.files(r"(^|/)nfs\.conf$")
+    )
     if site.resource.kind != "ocf":
-        return Recipe(start_s=3.0, agent=_UNIT, ignored_files=r"nfs\.conf")
+        return Recipe(start_s=3.0, agent=_UNIT, supplied=supplied)
     state = site.path("nfs_shared_infodir", "")
     return Recipe(
         start_s=5.0,
         parameters=removed("nfs_init_script", "nfs_ip", "rpcpipefs_dir") | {"nfsv4_only": "1", "nfs_no_notify": "1"},
         before_start=site.if_mounted(state, f"mkdir -p {state}") if state else "",
-        ignored_files=r"nfs\.conf",
+        supplied=supplied,
         limitation=None if "nfs_server_scope" in site.resource.parameters else _scope_limitation(site.resource),
     )
 
@@ -36,9 +42,13 @@ def export(site: Site) -> Recipe | None:
     if not directory:
         return None
     waits = is_true(site.resource.parameters, "wait_for_leasetime_on_stop", False)
+    has_fsid = site.resource.value("fsid") or "fsid=" in site.resource.value("options")
+    fsid = {} if has_fsid else {"fsid": str(1 + zlib.crc32(directory.encode()) % 2**30)}
+    too_old = f"{site.resource.id} without an fsid: the guest's exportfs agent is too old for that, so one was added"
     return Recipe(
+        not_tested=(too_old,) if fsid else (),
         stop_s=nfs_grace_s(site.config) + 2 if waits else 0.0,
-        parameters={"clientspec": _test_clients(site)},
+        parameters={"clientspec": _test_clients(site)} | fsid,
         # Clients write as nobody unless the export has no_root_squash.
         before_start=site.if_mounted(directory, f"mkdir -p {directory} && chmod a+rwx {directory}"),
     )

@@ -5,7 +5,17 @@ from __future__ import annotations
 import re
 from typing import Any
 
-from fenceline.config.adopt.software.recipe import ASYNCHRONOUS_RPO, LOCAL_DATA, Recipe, Site, removed, set_aside
+from fenceline.config.adopt.software.recipe import (
+    ASYNCHRONOUS_RPO,
+    LOCAL_DATA,
+    SITE_SETTING,
+    Recipe,
+    Site,
+    removed,
+    set_aside,
+)
+from fenceline.config.adopt.supplied import Supplied, disabled
+from fenceline.config.formats.names import identifier
 from fenceline.config.lint.diagnostic import SHOWN_BY_REJOIN, Diagnostic
 from fenceline.config.source.placement import units_on_replicas
 from fenceline.core.errors import FencelineError
@@ -14,7 +24,13 @@ from fenceline.model.declared_daemons import DAEMONS, fill_markers
 #: PG-REX ships a variant of the agent pgsql. Debian's takes its place.
 PG_REX_AGENT = "ocf:linuxhajp:pgsql"
 _BIN = "/usr/lib/postgresql/15/bin"
-_IGNORED_FILES = r"postgresql.*\.conf|pg_hba\.conf|recovery\.conf"
+#: The settings of postgresql.conf that cannot apply to the test cluster, or that PostgreSQL 15 no longer has.
+SITE_SETTINGS = (
+    r"data_directory|\w+_file|unix_socket_\w+|ssl\w*|include\w*|lc_\w+|log_(directory|filename|destination)|"
+    r"logging_collector|cluster_name|(archive|restore)_\w+|primary_conninfo|primary_slot_name|\w+_preload_libraries|"
+    r"shared_buffers|huge_pages|dynamic_shared_memory_type|max_connections|m(in|ax)_wal_size|wal_buffers|"
+    r"wal_keep_(size|segments)|checkpoint_segments|stats_temp_directory|replication_timeout|password_encryption"
+)
 _SETTINGS = "/etc/fenceline/postgresql.conf"
 #: Parameters of the agent pgsql that describe the installation, or need the real site's archive and accounts.
 _SITE_PARAMETERS = (
@@ -33,12 +49,12 @@ def paf(site: Site) -> Recipe | None:
     """Return the recipe for PAF, or None without an address on the primary, from which the replicas could stream."""
     if not site.primary_address:
         return None
-    declared, port = DAEMONS.find("postgresql-paf"), site.port("pgport", 5432)
+    declared, port = DAEMONS.find("postgresql-paf"), _port(site)
     values = {"mountpoint": f"{LOCAL_DATA}/pgsql", "address": site.primary_address, "port": str(port)}
     files = {path: fill_markers(text, values) for path, text in declared["files"].items()}
+    supplied = _supplied(site)
     is_synchronous = any(
-        re.search(r"^\s*synchronous_standby_names\s*=\s*'[^']", file.source.text, re.MULTILINE)
-        for file in site.config.service_files
+        re.search(r"(?m)^\s*synchronous_standby_names\s*=\s*'[^']", each.source.text) for each in supplied
     )
     replication = "synchronous" if is_synchronous else f"asynchronous, with an RPO of {ASYNCHRONOUS_RPO}"
     return Recipe(
@@ -46,10 +62,11 @@ def paf(site: Site) -> Recipe | None:
         start_s=14.0,
         parameters=removed("datadir", "start_opts", "recovery_template", "system_user")
         | {name: fill_markers(text, values) for name, text in declared["parameters"].items()},
-        files=files if is_synchronous else files | {"/etc/fenceline/replication.conf": ""},
+        files=files | _includes(supplied),
         setup=tuple(fill_markers(line, values) for line in declared["setup"]),
         guarantees={"write_quorum": 2} if is_synchronous else {"rpo": ASYNCHRONOUS_RPO},
-        ignored_files=_IGNORED_FILES,
+        supplied=supplied,
+        not_tested=_not_tested(site, supplied),
         assumption=(
             "Is the replication synchronous, and how does a failed node rejoin?",
             f"{replication}; the node copies the primary's data before its cluster software starts, which PAF leaves "
@@ -64,9 +81,9 @@ def pgsql(site: Site) -> Recipe | None:
     Raises:
         FencelineError: If the replicas would stream from an address that runs on a replica.
     """
-    resource, port = site.resource, site.port("pgport", 5432)
+    resource, port = site.resource, _port(site)
     mode = resource.value("rep_mode", "none")
-    primary = site.addresses.get(resource.value("master_ip"), site.primary_address)
+    primary = site.layout.new_addresses.get(resource.value("master_ip"), site.primary_address)
     if mode != "none" and not (primary and site.is_promotable):
         return None
     if mode != "none":
@@ -74,8 +91,10 @@ def pgsql(site: Site) -> Recipe | None:
     is_ocf = resource.kind == "ocf"
     data = site.path("pgdata", "/var/lib/pgsql/data") if is_ocf else site.data_folder("postgresql")
     template, move_template = set_aside("/var/lib/postgresql/15/main", "postgresql")
-    timeout = _wal_sender_timeout(site)
-    files = _settings(port, timeout) | ({} if is_ocf else site.unit(f"{_BIN}/postgres -D {data}", "postgres"))
+    supplied = _supplied(site)
+    files = (
+        _settings(port) | _includes(supplied) | ({} if is_ocf else site.unit(f"{_BIN}/postgres -D {data}", "postgres"))
+    )
     parameters = removed(*_SITE_PARAMETERS) | {
         "pgctl": f"{_BIN}/pg_ctl",
         "psql": f"{_BIN}/psql",
@@ -106,11 +125,9 @@ def pgsql(site: Site) -> Recipe | None:
         before_start=generate,
         repair="" if mode == "none" else _rebuild_script(data, primary, port),
         guarantees=guarantees if mode != "none" or site.mountpoint_of(data) else None,
-        ignored_files=_IGNORED_FILES,
-        assumption={
-            "async": ("How much may a failover lose?", f"an RPO of {ASYNCHRONOUS_RPO}"),
-            "sync": ("How long do commits wait for a lost replica (wal_sender_timeout)?", timeout),
-        }.get(mode),
+        supplied=supplied,
+        not_tested=_not_tested(site, supplied),
+        assumption=("How much may a failover lose?", f"an RPO of {ASYNCHRONOUS_RPO}") if mode == "async" else None,
         limitation=None if mode == "none" else _lock_file_limitation(site),
     )
 
@@ -132,18 +149,44 @@ def _entry(port: int) -> dict[str, Any]:
     return {"port": port} | {key: declared[key] for key in ("process", "packages", "probe", "probe_interval")}
 
 
-def _wal_sender_timeout(site: Site) -> str:
-    """Return the setting from the user's files, or PostgreSQL's default."""
-    texts = "\n".join(file.source.text for file in site.config.service_files)
-    return ["60s", *re.findall(r"^\s*wal_sender_timeout\s*=\s*'?(\d+(?:ms|s|min)?)\b", texts, re.MULTILINE)][-1]
+def _supplied(site: Site) -> tuple[Supplied, ...]:
+    edits = disabled(SITE_SETTINGS, SITE_SETTING), site.listening_edit("listen_addresses")
+    files = site.files(r"postgres(ql)?(?!.*(pg_\w+|recovery|start|environment)\.conf).*\.conf$")
+    # The main file comes first, because it includes the others at its end.
+    files.sort(key=lambda file: file.basename != "postgresql.conf")
+    return tuple(
+        Supplied(file.source, f"/etc/postgresql/supplied/{identifier(file.basename, 'file')}", edits, file.node)
+        for file in files
+    )
 
 
-def _settings(port: int, wal_sender_timeout: str) -> dict[str, str]:
+def _includes(supplied: tuple[Supplied, ...]) -> dict[str, str]:
+    """Return the file that PostgreSQL reads last, so that the input's settings override Fenceline's."""
+    paths = dict.fromkeys(file.path for file in supplied)
+    return {"/etc/fenceline/replication.conf": "".join(f"include '{path}'\n" for path in paths)}
+
+
+def _port(site: Site) -> int:
+    """Return the port on which the agent expects the server. For a unit, that is the one in its settings."""
+    ports = [
+        port
+        for file in _supplied(site)
+        for port in re.findall(r"(?m)^\s*port\s*=\s*([1-9]\d{1,3})\b", file.source.text)
+    ]
+    return site.port("pgport", 5432) if site.resource.kind == "ocf" else int([5432, *ports][-1])
+
+
+def _not_tested(site: Site, supplied: tuple[Supplied, ...]) -> tuple[str, ...]:
+    return site.default_settings(supplied) or (
+        f"the access rules of {site.resource.id}, and the settings that its files omit",
+    )
+
+
+def _settings(port: int) -> dict[str, str]:
     """Return the configuration files. The agent manages synchronous_standby_names itself."""
     settings = fill_markers(DAEMONS.find("postgresql-paf")["files"][_SETTINGS], {"port": str(port)})
     return {
         _SETTINGS: settings,
-        "/etc/fenceline/replication.conf": f"wal_sender_timeout = '{wal_sender_timeout}'\n",
         "/etc/fenceline/pg_hba.conf": "local all all trust\nhost all all all trust\nhost replication all all trust\n",
     }
 

@@ -2,18 +2,24 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+import re
+from collections.abc import Mapping, Sized
 from dataclasses import dataclass, field
 from pathlib import PurePosixPath
 from typing import Any
 
-from fenceline.config.adopt.project_paths import is_guest_path
+from fenceline.config.adopt.network_layout import Layout
+from fenceline.config.adopt.project_paths import installed_path, is_guest_path
+from fenceline.config.adopt.supplied import Edit, Supplied, disabled
 from fenceline.config.formats.cib.view import Primitive
 from fenceline.config.lint.diagnostic import Diagnostic
+from fenceline.config.source.input_files import InputFile
 from fenceline.config.source.source_config import SourceConfig
 
 #: Each member's own disk has the data that is on no shared disk, and the empty databases that others are copied from.
 LOCAL_DATA = "/var/lib/fenceline"
+#: Why a setting of a supplied file is disabled.
+SITE_SETTING = "it describes the real site's paths, accounts or hardware"
 #: The input does not say how much an asynchronous replica may lag.
 ASYNCHRONOUS_RPO = "5s"
 
@@ -34,7 +40,9 @@ class Recipe:
         before_start: A shell script that runs before each start, and generates the data if there is none.
         repair: A shell script with an administrator's manual steps after a failover. It prints what it did.
         guarantees: The service's ``guarantees``, if clients read and write it.
-        ignored_files: A pattern for the names of the input files that its generated configuration replaces.
+        supplied: The input's files that it runs.
+        reads: The start of the paths of further input files that it reads as they are.
+        not_tested: What is replaced or cannot be observed. Every verdict names it.
         assumption: (question, assumed answer) about something that the input does not say.
         limitation: A behaviour by design that makes a scenario fail.
     """
@@ -49,7 +57,9 @@ class Recipe:
     before_start: str = ""
     repair: str = ""
     guarantees: Mapping[str, Any] | None = None
-    ignored_files: str = ""
+    supplied: tuple[Supplied, ...] = ()
+    reads: tuple[str, ...] = ()
+    not_tested: tuple[str, ...] = ()
     assumption: tuple[str, str] | None = None
     limitation: Diagnostic | None = None
 
@@ -59,16 +69,39 @@ class Site:
     """A resource in its cluster.
 
     Attributes:
-        members: The names of the members' machines.
-        addresses: The test cluster's address for each floating address of the input.
+        vips: The addresses at which its clients may arrive.
         primary_address: The address that follows the promoted instance of the resource, or "".
+        is_only_application: Whether no other resource listens on a port.
     """
 
     resource: Primitive
     config: SourceConfig
-    members: tuple[str, ...]
-    addresses: Mapping[str, str]
-    primary_address: str
+    layout: Layout
+    vips: tuple[str, ...]
+    primary_address: str = ""
+    is_only_application: bool = True
+
+    @property
+    def runs_on_standby(self) -> bool:
+        """Whether it also runs on the nodes that lack its service's address."""
+        return self.resource.clone is not None or bool(self.config.keepalived)
+
+    def files(self, pattern: str) -> list[InputFile]:
+        """Return the input's files whose path matches ``pattern``, other than scripts and units."""
+        return [
+            file
+            for file in self.config.service_files
+            if re.search(pattern, installed_path(file) or file.name) and not file.source.text.startswith("#!")
+        ]
+
+    def default_settings(self, files: Sized) -> tuple[str, ...]:
+        """Return the entry for ``Recipe.not_tested`` if the input has no ``files`` for the application."""
+        return () if len(files) else (f"the settings of {self.resource.id}, which are not in the input",)
+
+    def listening_edit(self, keyword: str) -> Edit:
+        """Return the edit that disables the setting ``keyword`` if it names a fixed address of the real node."""
+        kept = "|".join([r"127\.", r"0\.0\.0\.0", *map(re.escape, self.layout.new_addresses)])
+        return disabled(rf"{keyword}(?=\W.*(?<![\d.])(?!{kept})\d+(\.\d+){{3}})", "the machine has another address")
 
     @property
     def is_promotable(self) -> bool:

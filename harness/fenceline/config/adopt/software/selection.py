@@ -6,7 +6,8 @@ import re
 from collections import Counter
 from collections.abc import Callable, Collection, Iterable, Mapping
 
-from fenceline.config.adopt.software import mariadb, nfs, packaged, postgresql, redis, web
+from fenceline.config.adopt.software import iscsi, mariadb, nfs, packaged, postgresql, redis, web
+from fenceline.config.adopt.software.own_programs import own_program
 from fenceline.config.adopt.software.recipe import Recipe, Site
 from fenceline.config.formats.cib.view import Primitive
 from fenceline.config.source.agent_catalog import ADDRESS_AGENTS, CLOUD_ADDRESS_AGENTS, KNOWN_PORTS, NFS_SERVERS
@@ -24,6 +25,8 @@ _RECIPES: tuple[tuple[str, str, Callable[[Site], Recipe | None]], ...] = (
     ("redis", "redis(-server)?", redis.redis),
     ("nfsserver", "|".join(NFS_SERVERS), nfs.server),
     ("exportfs", "", nfs.export),
+    ("iSCSITarget|iSCSILogicalUnit", "", iscsi.target),
+    ("portblock", "", iscsi.portblock),
     ("", packaged.UNIT_NAMES, packaged.server),
 )
 #: Agents that run unchanged and start no application.
@@ -80,6 +83,16 @@ def runs_unchanged(resource: Primitive) -> bool:
     return resource.agent in _UNCHANGED_AGENTS
 
 
+def may_listen(resource: Primitive) -> bool:
+    """Return whether ``resource`` may be an application."""
+    return not runs_unchanged(resource) and resource.type not in _PORTLESS_AGENTS
+
+
+def is_known_unit(name: str) -> bool:
+    """Return whether there is a recipe for the unit or init script ``name``."""
+    return bool(name) and any(re.fullmatch(unit, name) for _, unit, _ in _RECIPES)
+
+
 def real_software(sites: Iterable[Site], forced_stubs: Collection[str]) -> dict[str, Recipe]:
     """Return the recipe of each resource that runs for real, by resource id.
 
@@ -103,9 +116,9 @@ def _recipe(site: Site) -> Recipe | None:
     resource = site.resource
     is_ocf, name = resource.kind == "ocf", resource.type.removesuffix(".service")
     if is_ocf and resource.provider != "heartbeat" and name != "haproxy" and resource.agent != postgresql.PG_REX_AGENT:
-        return None
+        return own_program(site)
     builders = (build for agent, unit, build in _RECIPES if name and re.fullmatch(agent if is_ocf else unit, name))
-    return next((build(site) for build in builders), None)
+    return next((build(site) for build in builders), None) or own_program(site)
 
 
 def _known_port(type_: str) -> int:
@@ -132,7 +145,7 @@ def assign_ports(config: SourceConfig, real: Mapping[str, Recipe]) -> dict[str, 
     for resource in config.cib.resources if config.cib else ():
         if resource.id in real:
             continue
-        if runs_unchanged(resource) or resource.type in _PORTLESS_AGENTS:
+        if not may_listen(resource):
             ports[resource.id] = 0
             continue
         port = _known_port(resource.type)

@@ -1,21 +1,58 @@
-"""Recipes for Apache httpd, nginx and HAProxy. Each adds the header X-Node, which names the node that answered."""
+"""Recipes for Apache httpd, nginx and HAProxy. The header X-Node names the node that answered."""
 
 from __future__ import annotations
 
 import re
+from collections.abc import Sequence
 
+from fenceline.config.adopt.project_paths import installed_path, is_guest_path, why_not_installable
+from fenceline.config.adopt.software import back_ends
+from fenceline.config.adopt.software.back_ends import BackEnds
 from fenceline.config.adopt.software.recipe import Recipe, Site, removed
+from fenceline.config.adopt.supplied import Edit, Supplied, disabled
+from fenceline.config.lint.haproxy.proxies import Section, sections
+from fenceline.config.source.input_files import InputFile
 
 _HOSTNAME = '"$(cat /etc/hostname)"'
+#: ``with_throwaway_keys`` fills it in.
+_CERTIFICATE = "".join(f"-----BEGIN {part}-----\n-----END {part}-----\n" for part in ("CERTIFICATE", "PRIVATE KEY"))
+_HAPROXY_CFG = "/etc/haproxy/haproxy.cfg"
+_DEFAULT_HAPROXY_CFG = """\
+defaults
+    mode http
+    timeout client 5s
+    timeout connect 5s
+    timeout server 5s
+listen clients
+    bind :80
+    server test 192.0.2.80:80
+"""
+_PLAIN_HTTP = "the test back ends speak only HTTP"
+_HAPROXY_EDITS = (
+    disabled(r"nbproc|cpu-map|bind-process|lua-load|ssl-dh-param-file", "it depends on the real host"),
+    disabled(r"option\s+(mysql|pgsql|redis|ldap|tcp|external|ssl-hello)-ch(ec)?k|option\s+smtpchk", _PLAIN_HTTP),
+    disabled(r"tcp-check|external-check|http-check\s+expect(?!\s+status\s+200\b)", _PLAIN_HTTP),
+    Edit(
+        r"^\s*(default-)?server\s.*",
+        lambda line: re.sub(
+            r"\s(ssl|check-ssl|agent-check|(verify|verifyhost|ca-file|crt|sni|alpn|resolvers)\s+\S+)(?!\S)", "", line[0]
+        ),
+        _PLAIN_HTTP,
+    ),
+    Edit(r"^(\s*maxconn\s+)\d{5,}", r"\g<1>4096", "the machine has little memory"),
+)
 
 
 def apache(site: Site) -> Recipe:
     """Return the recipe for Apache httpd, with Debian's layout and the input's sites."""
-    port = _configured_port(site, "apache", 80)
-    is_ocf = site.resource.kind == "ocf"
-    parameters = removed("httpd", "envfiles", "client", "options", "testurl", "testconffile", "testregex", "port")
-    parameters |= {
-        "configfile": _supplied_path(site, "/etc/apache2/apache2.conf"),
+    files = [file for file in site.config.service_files if (installed_path(file) or "").startswith("/etc/apache2/")]
+    ports = [
+        port for file in files for port in re.findall(r"(?im)^\s*listen\s+(?:[\d.*]*:)?(\d{2,5})$", file.source.text)
+    ]
+    port, is_ocf = int(next(iter(ports), 80)), site.resource.kind == "ocf"
+    own_file = site.resource.value("configfile")
+    parameters = removed("httpd", "envfiles", "client", "options", "testurl", "testconffile", "testregex", "port") | {
+        "configfile": own_file if own_file in map(installed_path, files) else "/etc/apache2/apache2.conf",
         "statusurl": f"http://127.0.0.1:{port}/server-status",
     }
     return Recipe(
@@ -23,6 +60,7 @@ def apache(site: Site) -> Recipe:
         start_s=2.5,
         agent="" if is_ocf else "systemd:apache2",
         parameters=parameters if is_ocf else {},
+        reads=("/etc/apache2/",),
         setup=(
             "mkdir -p /var/log/apache2 /run/apache2 /etc/apache2/conf-enabled /etc/apache2/mods-enabled",
             "ln -sf ../mods-available/headers.load /etc/apache2/mods-enabled/headers.load",
@@ -32,60 +70,176 @@ def apache(site: Site) -> Recipe:
             "rm -f ../sites-enabled/000-default.conf;; esac; done; cd /",
             *_document_root(site),
         ),
+        not_tested=site.default_settings(files),
     )
 
 
 def nginx(site: Site) -> Recipe:
-    """Return the recipe for nginx, with Debian's layout and the input's sites."""
-    has_sites = any("nginx" in (file.path_on_node or "") for file in site.config.service_files)
-    is_ocf = site.resource.kind == "ocf"
-    parameters = removed("httpd", "port") | {"configfile": _supplied_path(site, "/etc/nginx/nginx.conf")}
+    """Return the recipe for nginx, with the input's files in Debian's layout."""
+    files, servers = nginx_files(site.config.service_files), BackEnds(site)
+    text = "\n".join(re.sub("#.*", "", file.source.text) for file in files)
+    upstreams = re.findall(r"\bupstream\s+([\w.-]+)", text)
+    supplied = []
+    for file in files:
+        servers.edits = []
+        for number, line in enumerate(file.source.text.splitlines(), 1):
+            pattern = r"\b(?:server\s+|proxy_pass\s+(?:https?://)?)([\w.-]+)(?::(\d{1,5}))?[\s;/]"
+            for host, port in re.findall(pattern, line.partition("#")[0]):
+                if host not in upstreams:
+                    servers.add(host, [int(port or 80)], number)
+        edits = (
+            disabled("load_module", "Debian loads its own modules"),
+            Edit(r"(proxy_pass\s+)https:", r"\1http:", _PLAIN_HTTP),
+            *servers.edits,
+        )
+        supplied.append(Supplied(file.source, _nginx_path(file), edits, file.node))
+    listens = re.findall(r"\blisten\s+(?:[\d.*]*:)?(\d{2,5})(?![\d.])([^;]*);", text)
+    plain = [int(port) for port, options in listens if "ssl" not in options and "udp" not in options]
+    is_plain = (plain or not listens) and not re.search(r"\b(return\s+30\d|rewrite\s.*https://)", text)
+    roots = [root for root in re.findall(r"\broot\s+(/[\w./-]+)", text) if is_guest_path(root)]
+    has_sites = re.search(r"\bserver\s*\{", text)
+    is_ocf, own_file = site.resource.kind == "ocf", site.resource.value("configfile")
+    main_file = own_file if own_file in (file.path for file in supplied) else "/etc/nginx/nginx.conf"
     return Recipe(
-        {"port": _configured_port(site, "nginx", 80), "process": "nginx", "probe": {"http": "/"}},
+        _entry("nginx", [*plain, *(int(port) for port, _ in listens), 80][0], bool(is_plain)),
         start_s=2.5,
         agent="" if is_ocf else "systemd:nginx",
-        parameters=parameters if is_ocf else {},
+        parameters=removed("httpd", "port") | {"configfile": main_file} if is_ocf else {},
+        supplied=tuple(supplied),
+        files={back_ends.PATH: back_ends.PROGRAM}
+        | _certificates(site, re.findall(r"\bssl_(?:\w+_)?certificate(?:_key)?\s+\"?(/[^\s;\"]+)", text)),
         setup=(
             "mkdir -p /var/lib/nginx /var/log/nginx /etc/nginx/conf.d",
             "printf 'add_header X-Node $hostname always;\\n' > /etc/nginx/conf.d/fenceline.conf",
+            *(f"id {user} || useradd -rU {user}" for user in re.findall(r"(?m)^\s*user\s+([a-z][\w-]*)", text)),
             *(["rm -f /etc/nginx/sites-enabled/default"] if has_sites else _document_root(site)),
+            *(f"mkdir -p {root}; echo adopted >>{root}/index.html" for root in roots if not site.mountpoint_of(root)),
+            *servers.setup,
+            *_bind_to_vips(site, text),
         ),
+        not_tested=(*servers.not_tested, *site.default_settings(files)),
     )
+
+
+def nginx_files(files: Sequence[InputFile]) -> list[InputFile]:
+    """Return those of ``files`` that configure nginx."""
+    block = re.compile(r"^\s*(http|server|stream|upstream\s+\S+)\s*\{", re.MULTILINE)
+    return [file for file in files if block.search(file.source.text) and not file.source.text.startswith("#!")]
+
+
+def _nginx_path(file: InputFile) -> str:
+    if re.search(r"^\s*events\s*\{", file.source.text, re.MULTILINE):
+        return "/etc/nginx/nginx.conf"
+    path = (installed_path(file) or "").replace("/sites-available/", "/sites-enabled/")
+    is_usable = path.startswith("/etc/nginx/") and not why_not_installable(path)
+    return path if is_usable else f"/etc/nginx/conf.d/site-{re.sub(r'[^A-Za-z0-9-]', '-', file.basename)}.conf"
 
 
 def haproxy(site: Site) -> Recipe:
-    """Return the recipe for HAProxy. It answers by itself, because the test cluster lacks the input's back ends."""
-    port = _configured_port(site, "haproxy", 80)
-    config = (
-        "defaults\\n  mode http\\n  timeout client 5s\\n  timeout connect 5s\\n  timeout server 5s\\n"
-        f"frontend clients\\n  bind :{port}\\n"
-        "  http-request return status 200 content-type text/plain string ok hdr X-Node %s\\n"
-    )
+    """Return the recipe for HAProxy, before test back ends."""
+    servers, supplied = BackEnds(site), []
+    parsed = [file for file in sections(site.config) if file]
+    for file in parsed:
+        servers.edits = []
+        for section in file:
+            _add_servers(section, file, servers)
+        node = next(each.node for each in site.config.service_files if each.source is file[0].source)
+        supplied.append(Supplied(file[0].source, _HAPROXY_CFG, (*_HAPROXY_EDITS, *servers.edits), node))
+    files = {back_ends.PATH: back_ends.PROGRAM}
+    if not parsed:
+        servers.add("192.0.2.80", [80], 0)
+        files[_HAPROXY_CFG] = _DEFAULT_HAPROXY_CFG
+    text = "\n".join(re.sub("#.*", "", file.source.text) for file in supplied)
+    files |= _certificates(site, re.findall(r"(?m)^\s*bind\s.*?\bcrt\s+(/\S+)", text))
+    files |= {
+        path: "HTTP/1.0 503 Service Unavailable\r\n\r\n"
+        for path in re.findall(r"\berrorfile\s+\d+\s+(\S+)", text)
+        if not path.startswith("/etc/haproxy/errors/") and not why_not_installable(path)
+    }
+    # Debian's unit would restart the proxy at once, and hide what the cluster does about its failure.
+    files["/etc/systemd/system/haproxy.service.d/00-fenceline.conf"] = "[Service]\nRestart=no\n"
+    folders = re.findall(r"(?m)^\s*(?:chroot\s+(/\S+)|(?:stats\s+socket|pidfile)\s+(/\S+)/)", text)
     return Recipe(
-        {"port": port, "process": "haproxy", "probe": {"http": "/"}},
+        _entry("haproxy", *_front_end(site, parsed[0] if parsed else [])),
         start_s=2.5,
         agent="systemd:haproxy",
         parameters=removed(*site.resource.parameters),
-        setup=(f"printf '{config}' {_HOSTNAME} >/etc/haproxy/haproxy.cfg", "mkdir -p /var/lib/haproxy/dev"),
-        ignored_files="haproxy",
+        supplied=tuple(supplied),
+        files=files,
+        reads=("/etc/systemd/system/haproxy.service",),
+        setup=(
+            "mkdir -p /var/lib/haproxy/dev /run/haproxy",
+            *(f"mkdir -p {path}" for pair in folders for path in pair if is_guest_path(path)),
+            *servers.setup,
+            *_bind_to_vips(site, text),
+        ),
+        not_tested=(*servers.not_tested, *site.default_settings(supplied)),
+        assumption=("Does systemd restart HAProxy when it dies?", "no, unless the input has its unit"),
     )
 
 
-def _configured_port(site: Site, keyword: str, default: int) -> int:
-    """Return the port in the application's configuration file, whose path contains ``keyword``."""
-    for file in site.config.service_files:
-        if keyword in (file.path_on_node or file.name):
-            pattern = r"^\s*(?:listen|bind)\s+(?:[\d.*]*:)?(\d{2,5})\b(?!\.)"
-            if match := re.search(pattern, file.source.text, re.MULTILINE | re.IGNORECASE):
-                return int(match[1])
-    return default
+def _binds(section: Section) -> list[tuple[str, int, bool]]:
+    """Return (address or "", port, whether it expects TLS) for each IPv4 socket of ``section``."""
+    lines = [tokens for _, tokens in section.all("bind")]
+    return [
+        (match[1].strip("*:").removesuffix("0.0.0.0"), int(match[2]), "ssl" in tokens)
+        for tokens in lines
+        for word in tokens[1].split(",")
+        if (match := re.fullmatch(r"([\w.*-]*|::):(\d{1,5})(?:-\d+)?", word)) and 0 < int(match[2]) < 2**16
+    ]
 
 
-def _supplied_path(site: Site, debian_path: str) -> str:
-    """Return the resource's ``configfile`` if the input has that file in Debian's folder, or else ``debian_path``."""
-    path = site.resource.value("configfile")
-    is_supplied = any(file.path_on_node == path for file in site.config.service_files)
-    return path if is_supplied and path.startswith(debian_path.rpartition("/")[0]) else debian_path
+def _add_servers(section: Section, file: Sequence[Section], servers: BackEnds) -> None:
+    # A server without a port gets the one to which the client connected.
+    front_ports = [port for other in file for _, port, _ in _binds(other)]
+    for number, tokens in section.lines:
+        if tokens[0] == "server" and len(tokens) > 2:
+            host, _, port = tokens[2].partition(":")
+            options = " ".join(
+                [*(word for _, line in section.all_or_defaults("default-server") for word in line), *tokens]
+            )
+            checked = [int(word) for word in re.findall(r"\bport (\d{1,5})\b", options)]
+            servers.add(host, [*([int(port)] if re.fullmatch(r"\d{1,5}", port) else front_ports), *checked], number)
+
+
+def _front_end(site: Site, file: Sequence[Section]) -> tuple[int, bool]:
+    """Return the port that clients probe, and whether a plain request for / should reach a server from there."""
+    candidates = [
+        (not is_reachable, not forwards, not is_plain, index, port)
+        for index, section in enumerate(file)
+        for forwards in [bool(section.all("server") or section.all("default_backend") or section.all("use_backend"))]
+        for address, port, is_tls in _binds(section)
+        for is_reachable in [not address or site.layout.new_addresses.get(address) in site.vips]
+        for is_plain in [not is_tls and _forwards_all(section)]
+    ]
+    *_, is_special, _, port = min(candidates, default=(False, 0, 80))
+    return port, not is_special
+
+
+def _forwards_all(section: Section) -> bool:
+    has_default = section.all("server") or section.all_or_defaults("default_backend")
+    rules = (" ".join(tokens) for _, tokens in section.lines)
+    return bool(has_default) and not any(re.match(r"(http-request )?(redirect|auth)\b", rule) for rule in rules)
+
+
+def _entry(process: str, port: int, is_plain_http: bool) -> dict[str, object]:
+    return {"port": port, "process": process, "probe": {"http": "/"} if is_plain_http else {"tcp": ""}}
+
+
+def _certificates(site: Site, paths: Sequence[str]) -> dict[str, str]:
+    """Return a self-signed certificate with its key for each of ``paths``, unless the input has that file."""
+    names = {file.basename for file in site.config.service_files}
+    files = (f"{path}site.pem" if path.endswith("/") else path for path in paths)
+    return {
+        path: _CERTIFICATE for path in files if not why_not_installable(path) and path.rpartition("/")[2] not in names
+    }
+
+
+def _bind_to_vips(site: Site, text: str) -> list[str]:
+    """Return the command that lets a standby listen on a floating address, unless the input decides that."""
+    is_decided = any("ip_nonlocal_bind" in file.source.text for file in site.config.service_files)
+    binds = any(re.search(rf"\b(bind|listen)\s.*\b{re.escape(vip)}:", text) for vip in site.layout.new_addresses)
+    return ["echo 1 >/proc/sys/net/ipv4/ip_nonlocal_bind"] if binds and site.runs_on_standby and not is_decided else []
 
 
 def _document_root(site: Site) -> list[str]:

@@ -1,1 +1,1 @@
-"""Convert a Pacemaker configuration to a topology."""
+"""The constraints and fencing levels of a Pacemaker configuration."""

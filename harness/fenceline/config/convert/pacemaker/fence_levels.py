@@ -5,7 +5,7 @@ from __future__ import annotations
 import re
 from typing import Any
 
-from fenceline.config.convert.draft import Draft
+from fenceline.config.convert.members import Members
 from fenceline.config.formats.cib.fencing import PDU_AGENTS, fence_targets, is_sbd, level_devices
 from fenceline.config.formats.cib.view import Cib, Primitive
 from fenceline.config.formats.names import identifier
@@ -22,30 +22,25 @@ class FenceLevels:
     A topology has the same levels for all nodes, and each level must be able to fence every node. If the CIB does not
     fit that, or has no PDU, the result is empty and the PDUs are treated as any other fence device.
 
-    Args:
-        draft: A topology that has the cluster's nodes.
-        cib: The source configuration.
-        keeps_sbd: Whether an SBD device stays one. Otherwise a BMC replaces it, like every device that is not a PDU.
-
     Attributes:
         pdu_of: The PDU that each fence device switches, by device id.
     """
 
-    def __init__(self, draft: Draft, cib: Cib, keeps_sbd: bool) -> None:
-        self._cib, self._keeps_sbd = cib, keeps_sbd
+    def __init__(self, members: Members, cib: Cib) -> None:
+        self._cib = cib
         self.pdu_of: dict[str, str] = {}
         #: {PDU: {outlet: node}}
         self._outlets: dict[str, dict[int, str]] = {}
         by_address: dict[str, str] = {}
         for device in cib.devices:
-            outlets = {outlet: node for host, outlet in _plugs(device) if (node := draft.known_node(host))}
+            outlets = {outlet: node for host, outlet in _plugs(device) if (node := members.machine(host))}
             if device.type in PDU_AGENTS and outlets:
                 address = device.value("ip") or device.value("ipaddr") or device.id
                 pdu = self.pdu_of[device.id] = by_address.setdefault(address, identifier(device.id, "pdu"))
                 self._outlets.setdefault(pdu, {}).update(outlets)
         self._levels = self._read_levels()
         unused = self._outlets.keys() - {name for level in self._levels for name in level}
-        if unused or not all(self._fences_all(level, set(draft.cluster_nodes)) for level in self._levels):
+        if unused or not all(self._fences_all(level, set(members.machines)) for level in self._levels):
             self.pdu_of, self._outlets = {}, {}
 
     def settings(self) -> dict[str, Any]:
@@ -54,16 +49,6 @@ class FenceLevels:
             return {}
         pdus = {pdu: {"outlets": outlets} for pdu, outlets in self._outlets.items()}
         return {"method": "levels", "levels": self._levels, "pdus": pdus}
-
-    def matches_source(self) -> bool:
-        """Return whether the converted levels are exactly those that the CIB gives to each of its targets."""
-        by_target: dict[str, dict[int, set[str]]] = {}
-        for target, index, devices in self._configured_levels():
-            by_target.setdefault(target, {}).setdefault(index, set()).update(devices)
-        converted = [set(level) for level in self._levels]
-        return bool(self._outlets) and all(
-            [levels[index] for index in sorted(levels)] == converted for levels in by_target.values()
-        )
 
     def _configured_levels(self) -> list[tuple[str, int, list[str]]]:
         """Return (target, index, the topology's devices) for each ``<fencing-level>``."""
@@ -92,7 +77,7 @@ class FenceLevels:
         return nodes <= {node for pdu in level for node in self._outlets[pdu].values()}
 
     def _topology_device(self, device: Primitive) -> str:
-        return self.pdu_of.get(device.id) or (SBD if self._keeps_sbd and is_sbd(device) else IPMI)
+        return self.pdu_of.get(device.id) or (SBD if is_sbd(device) else IPMI)
 
 
 def _plugs(device: Primitive) -> list[tuple[str, int]]:

@@ -15,7 +15,6 @@ from fenceline.config.formats.source import Source
 from fenceline.config.formats.xml_tree import Element
 from fenceline.core.masking import is_secret
 from fenceline.model import booleans
-from fenceline.model.units import format_duration
 
 INFINITY = 1_000_000
 #: The names of the roles of a promotable clone, in lower case, before and since Pacemaker 2.1.
@@ -163,28 +162,6 @@ def parse_seconds(text: str) -> float | None:
         days, hours, minutes, rest = (int(part or 0) for part in iso.groups())
         return float(((days * 24 + hours) * 60 + minutes) * 60 + rest)
     return None
-
-
-def convert_duration(notes: NoteCollector, text: str, location: str) -> str:
-    """Convert a Pacemaker duration to a topology duration. An invalid one becomes 20s, with a note."""
-    seconds = parse_seconds(text)
-    if seconds is not None and not re.fullmatch(r"[\d.]+\s*d", text.strip().lower()):
-        return format_duration(seconds)
-    notes.note(location, f"{text!r} is not a valid duration: replaced by 20s")
-    return "20s"
-
-
-def parse_score(notes: NoteCollector, text: str, location: str) -> int:
-    """Parse a score, with INFINITY as one million.
-
-    Raises:
-        FencelineError: If ``text`` is not a score.
-    """
-    normalised = text.strip().upper()
-    if normalised.lstrip("+-") in ("INF", "INFINITY"):
-        return -INFINITY if normalised.startswith("-") else INFINITY
-    magnitude = min(notes.parse_number(text.strip().lstrip("+-") or "0", location), INFINITY)
-    return -magnitude if normalised.startswith("-") else magnitude
 
 
 def merged_section(configuration: Element, tag: str) -> Element:

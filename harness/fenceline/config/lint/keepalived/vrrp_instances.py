@@ -12,7 +12,6 @@ from dataclasses import dataclass
 from itertools import permutations
 from pathlib import PurePosixPath
 
-from fenceline.config.convert.keepalived.track_scripts import is_web_check
 from fenceline.config.formats.blocks import Directive
 from fenceline.config.formats.keepalived.preprocessor import INCLUDES
 from fenceline.config.formats.keepalived.vrrp import ADDRESS_BLOCKS, OWNER_PRIORITY, VrrpInstance, advert_mismatches
@@ -154,23 +153,6 @@ def _weighted_checks(config: SourceConfig, instance: Instance) -> Iterator[tuple
                 weight, location = defined_weight.value, definition[0].at(defined_weight)
             if re.fullmatch(r"[+-]?\d+", weight) and int(weight):
                 yield tracked.name, int(weight), location
-
-
-def proxy_weight(config: SourceConfig) -> int:
-    """Return the weight of the proxy or web server check on the director with the highest priority.
-
-    Return 0 if there is no such check with a weight. A check without a weight causes FAULT when it fails.
-    """
-    for peers in instances(config).values():
-        best = max(peers, key=lambda instance: instance.priority)
-        for name, check_weight, _ in _weighted_checks(config, best):
-            script = find_definition(config, best.file, "vrrp_script", name)
-            command = script[1].last("script") if script else None
-            if command is not None and is_web_check(name, command.value):
-                # A sync group may ignore the weight. -1 stands for that: a weight that is too small to cause a
-                # failover.
-                return -1 if _ignores_weights(best.sync_group) else check_weight
-    return 0
 
 
 @rule("master-nopreempt", "keepalived.conf(5), nopreempt: the initial state must be BACKUP", SHOWN_BY_REJOIN)

@@ -6,8 +6,7 @@ import re
 from collections.abc import Iterator
 from datetime import datetime
 
-from fenceline.config.convert.pacemaker.cib import transient_node_states
-from fenceline.config.formats.cib.values import INFINITY, UNPROMOTED_ROLES, is_true, score_or_zero
+from fenceline.config.formats.cib.values import INFINITY, NODE_STATES, UNPROMOTED_ROLES, is_true, score_or_zero
 from fenceline.config.formats.xml_tree import Element, parse_xml
 from fenceline.config.lint import changes
 from fenceline.config.lint.diagnostic import (
@@ -88,7 +87,7 @@ def check_standby_nodes(config: CibConfig, _budget: float) -> Iterator[Diagnosti
             if is_true(attributes, mode, False):
                 yield diagnostic_at(attributes[mode][1], message=f"{name} is in {mode}: it {effect}")
     source = config.cib.source
-    for name, mode, _, line in transient_node_states(parse_xml(source)) if source.text.lstrip()[:1] == "<" else ():
+    for name, mode, _, line in _transient_node_states(parse_xml(source)) if source.text.lstrip()[:1] == "<" else ():
         yield diagnostic_at(source.at(line), message=f"{name} is in {mode} until it restarts: it takes over nothing")
 
 
@@ -216,3 +215,15 @@ def check_stopped_resources(config: SourceConfig, _budget: float) -> Iterator[Di
             locations.setdefault(resource.meta["maintenance"][1], []).append(f"{resource.id} is in maintenance")
     for location, problems in locations.items():
         yield diagnostic_at(location, message=f"{', '.join(problems)}: the cluster does not recover it")
+
+
+def _transient_node_states(root: Element) -> Iterator[tuple[str, str, str, int]]:
+    """Yield (node, "standby" or "maintenance", value, line) for the transient node states in the status section."""
+    for state in (state for block in root.all("status") for state in block.all("node_state")):
+        for element in state.walk():
+            if (
+                element.tag == "nvpair"
+                and element.get("name") in NODE_STATES
+                and is_true({"it": (element.get("value"), "")}, "it", False)
+            ):
+                yield state.get("uname"), element.get("name"), element.get("value"), element.line

@@ -41,10 +41,7 @@ def check_constraint_references(config: CibConfig, _budget: float) -> Iterator[D
         for element in block.walk()
         if element.get("id")
     }
-    lines = cib.source.text.splitlines()
-    # A line that the parser did not understand may define the resource.
-    note_matches = (re.match(r"[^:]+:(\d+): ", note) for note in config.unread)
-    unread = [lines[int(match[1]) - 1] for match in note_matches if match and int(match[1]) <= len(lines)]
+    unread = config.unread_statements.values()  # such a statement may define the resource
     constraints_by_resource: dict[str, list[Element]] = {}
     for constraint in (constraint for block in cib.as_written.all("constraints") for constraint in block.children):
         names = [constraint.get(attribute) for attribute in ("rsc", "with-rsc", "first", "then")]
@@ -147,6 +144,4 @@ def check_required_parameters(config: CibConfig, _budget: float) -> Iterator[Dia
 
 def _is_set_by_variable(config: SourceConfig, resource: Primitive, name: str) -> bool:
     """Return whether a script sets the parameter ``name`` from a shell variable whose value is unknown."""
-    return any(
-        note.startswith(f"{resource.location}: ") and re.search(rf" {name}=[^ ]*\$", note) for note in config.unread
-    )
+    return bool(re.search(rf"\b{name}=\S*\$", config.unread_statements.get(resource.location, "")))

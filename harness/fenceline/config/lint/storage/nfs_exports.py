@@ -174,10 +174,9 @@ def check_nfs_state_directory(config: CibConfig, _budget: float) -> Iterator[Dia
     for resource in config.cib.resources:
         if resource.type != "nfsserver" or resource.clone is not None:
             continue
-        has_disk = any(
-            other.type == "Filesystem" and other.top_level_id == resource.top_level_id for other in config.cib.resources
-        )
-        if has_disk and not resource.value("nfs_shared_infodir"):
+        siblings = config.cib.primitives_in[resource.top_level_id]
+        mounts = [other.value("directory").rstrip("/") for other in siblings if other.type == "Filesystem"]
+        if mounts and "/var/lib/nfs" not in mounts and not resource.value("nfs_shared_infodir"):
             yield diagnostic_at(
                 resource.location,
                 message=(

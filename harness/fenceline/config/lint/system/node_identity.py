@@ -5,6 +5,7 @@ from __future__ import annotations
 import re
 from collections.abc import Iterator
 
+from fenceline.config.formats.source import Location
 from fenceline.config.lint.addresses import node_addresses
 from fenceline.config.lint.diagnostic import Diagnostic, diagnostic_at, rule
 from fenceline.config.source.input_files import numbered_lines
@@ -41,7 +42,7 @@ def check_duplicate_node_identity(config: SourceConfig, _budget: float) -> Itera
         for index, (pattern, consequence) in enumerate(_UNIQUE_SETTINGS):
             match = pattern.match(line)
             first = seen.setdefault((index, match[1]), source.at(number)) if match else ""
-            if first and first.rpartition(":")[0] != source.name:
+            if first and Location.of(first).file != source.name:
                 yield diagnostic_at(
                     source.at(number), first, message=f"{' '.join(line.split())} on two nodes: {consequence}"
                 )

@@ -6,6 +6,7 @@ import re
 from collections.abc import Iterator
 from itertools import combinations
 
+from fenceline.config.formats.source import Location
 from fenceline.config.lint.diagnostic import (
     SHOWN_BY_MOVE,
     SHOWN_BY_POWER_LOSS,
@@ -67,7 +68,7 @@ def check_port_conflicts(config: CibConfig, _budget: float) -> Iterator[Diagnost
             continue
         if first is second:
             # The virtual hosts of a web server share a port, and each node has its own copy of a file.
-            is_same_file = first_location.rpartition(":")[0] == second_location.rpartition(":")[0]
+            is_same_file = Location.of(first_location).file == Location.of(second_location).file
             is_conflict = first.type.startswith("tomcat") and is_same_file
         else:
             is_conflict = may_share_node(config.cib, first, second)

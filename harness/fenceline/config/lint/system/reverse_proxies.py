@@ -6,6 +6,7 @@ import re
 from collections.abc import Iterator
 
 from fenceline.config.formats.cib.view import Primitive
+from fenceline.config.formats.source import Location
 from fenceline.config.formats.typos import intended_name
 from fenceline.config.lint.addresses import colocated_units, node_addresses
 from fenceline.config.lint.diagnostic import (
@@ -121,7 +122,7 @@ def check_proxy_backend_port(config: CibConfig, _budget: float) -> Iterator[Diag
         return  # the intended backend is ambiguous
     ((port, location),) = unserved_ports.items()
     name = backends[0].type.removesuffix(".service")
-    proxy_files = {proxy_location.rpartition(":")[0] for proxy_location in proxied_ports.values()}
+    proxy_files = {Location.of(proxy_location).file for proxy_location in proxied_ports.values()}
     application = re.sub(r"[\d.]+$", "", name)  # Without its version: tomcat9 is tomcat.
 
     def belongs_to_backend(file_name: str) -> bool:

@@ -62,7 +62,7 @@ def check_fencing_enabled(config: CibConfig, _budget: float) -> Iterator[Diagnos
     elif (
         not config.cib.devices
         and not config.cib.has_watchdog
-        and not any(" stonith create " in note for note in config.unread)
+        and not any(re.search(r"\bstonith\s+create\b", text) for text in config.unread_statements.values())
     ):
         yield diagnostic_at(
             config.cib.source.at(1),

@@ -9,6 +9,7 @@ from difflib import get_close_matches
 from fenceline.config.formats.cib.values import INFINITY, score_or_zero
 from fenceline.config.formats.cib.view import Cib, Primitive
 from fenceline.config.formats.lvm_paths import parse_lvm_path
+from fenceline.config.formats.source import Location
 from fenceline.config.lint.addresses import DATABASES, address_resources, colocated_units, listen_addresses
 from fenceline.config.lint.diagnostic import SHOWN_BY_POWER_LOSS, Diagnostic, cib_rule, diagnostic_at
 from fenceline.config.lint.pacemaker.constraints.prerequisites import (
@@ -255,7 +256,7 @@ def check_listen_address_of_other_service(config: CibConfig, budget: float) -> I
         resource for resource in cib.resources if resource.type == "Filesystem" and len(resource.value("directory")) > 1
     ]
     reported_files = {
-        location.rpartition(":")[0]
+        Location.of(location).file
         for rule in (check_document_root, check_data_on_local_disk)
         for diagnostic in rule(config, budget)
         for location in diagnostic.locations

@@ -11,11 +11,11 @@ from collections.abc import Iterator, Sequence
 from dataclasses import replace
 from pathlib import PurePosixPath
 
-from fenceline.config.convert.file_kinds import FileKind, detect_kind, is_cluster_file, is_document
-from fenceline.config.convert.inputs.document_alternatives import AlternativeDetector, find_headings
-from fenceline.config.convert.inputs.written_files import files_written_by
 from fenceline.config.formats.shell.transcripts import Block, strip_session
 from fenceline.config.formats.source import DocumentExcerpt, Source, UnusableDocument
+from fenceline.config.source.extraction.document_alternatives import AlternativeDetector, find_headings
+from fenceline.config.source.extraction.written_files import files_written_by
+from fenceline.config.source.file_kinds import FileKind, detect_kind, is_cluster_file, is_document
 from fenceline.core.errors import FencelineError
 
 _LIST_ITEM = re.compile(r"\s*(?:[-*+]|\d+[.)])\s+")
@@ -46,7 +46,7 @@ def extract_code_blocks(sources: Sequence[Source]) -> list[Source]:
     pages = [source for source in sources if is_document(source)]
     others = [source for source in sources if source not in pages]
     given = [kind for source in others if (kind := _cluster_file_kind(source)) is not None]
-    if not pages or any(kind.read for kind in given):  # only a kind that defines a cluster has a ``read`` function
+    if not pages or any(kind.defines_cluster for kind in given):
         return list(sources)
     return [
         expanded
@@ -77,8 +77,8 @@ def _cluster_excerpts(page: Source, given: Sequence[FileKind]) -> list[Source]:
         for excerpt in _block_excerpts(page, block)
     ]
     kinds = {kind for _, kind in blocks if kind}
-    clusters = {candidate for candidate in kinds if candidate.read} or {
-        candidate for candidate in kinds if candidate.read_alone
+    clusters = {candidate for candidate in kinds if candidate.defines_cluster} or {
+        candidate for candidate in kinds if candidate.name == "drbd.conf"
     }
     clusters = {
         candidate for candidate in clusters if not any(candidate.name in other.companions for other in clusters)

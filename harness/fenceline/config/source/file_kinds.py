@@ -1,24 +1,15 @@
-"""The registry of configuration file kinds, and the detection of a file's kind from its content.
-
-Each converter registers its ``FileKind``, whose functions fill a ``Draft`` (the topology under construction).
-Converters are found through the entry point group ``fenceline.importers``.
-"""
+"""The kinds of configuration file, and the detection of a file's kind from its content."""
 
 from __future__ import annotations
 
 import re
-from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass
 from pathlib import PurePosixPath
 
-from fenceline.config.convert.draft import Draft
+from fenceline.config.formats.shell.transcripts import HISTORY_PREFIX
 from fenceline.config.formats.source import DocumentExcerpt, Source, UnusableDocument
 from fenceline.config.formats.xml_tree import parse_xml
 from fenceline.core.errors import FencelineError
-from fenceline.core.registry import Registry
-
-#: The files of one cluster, by the name of their kind.
-Files = Mapping[str, Sequence[Source]]
 
 #: Jinja and ERB placeholders.
 _TEMPLATE_MARK = re.compile(r"\{\{.*?\}\}|\{%.*?%\}|<%.*?%>")
@@ -79,8 +70,6 @@ class FileKind:
     """A kind of configuration file, recognised by a ``pattern`` in its text or by the root ``tags`` of its XML."""
 
     name: str
-    #: Its position in lists of all kinds.
-    order: int
     pattern: re.Pattern[str] | None = None
     tags: tuple[str, ...] = ()
     #: Decides between kinds that match the same text. A positive precedence wins, the highest first. A negative one
@@ -88,34 +77,122 @@ class FileKind:
     precedence: int = 0
     #: How messages describe it, if its name is not clear enough.
     label: str = ""
-    #: Whether several files of this kind are allowed, and whether they are concatenated.
-    allows_several: bool = False
-    concatenates: bool = False
-    #: Converts a whole cluster from a file of this kind and files of the ``companions`` kinds. The kinds in ``needs``
-    #: are required. Raises FencelineError, with a location, on bad input. None if this kind does not define a cluster.
-    read: Callable[[Draft, Files], object] | None = None
+    #: Whether it defines a cluster's services. ``companions`` are the kinds that may then belong to that cluster.
+    defines_cluster: bool = False
     companions: frozenset[str] = frozenset()
-    needs: frozenset[str] = frozenset()
-    #: Names the files to give together, for the error when one is missing. It may depend on the file's content.
-    required_files: str | Callable[[Source], str] = ""
-    #: Converts companion files before the cluster's main file. The function that it returns is called afterwards.
-    read_before: Callable[[Draft, Sequence[Source]], Callable[[Draft], None]] | None = None
-    #: Converts files of this kind when no other file is given.
-    read_alone: Callable[[Draft, Sequence[Source]], object] | None = None
 
 
+_PACEMAKER_COMPANIONS = frozenset({"corosync.conf", "drbd.conf", "ha.cf", "authkeys", "cluster.conf"})
+_KINDS = (
+    FileKind(
+        name="ha.cf",
+        defines_cluster=True,
+        companions=frozenset({"haresources", "authkeys", "drbd.conf"}),
+        pattern=re.compile(
+            r"^\s*(node|keepalive|deadtime|warntime|initdead|deadping|udpport|ucast|mcast|bcast|auto_failback|"
+            r"ping|ping_group|respawn|stonith|stonith_host|use_logd|logfacility|debugfile|logfile|"
+            r"crm(?=[ \t]+(?:on|off|yes|no|y|n|true|false|0|1|respawn|manual)\b)|"
+            r"baud|serial|autojoin|watchdog)(?![\w.-])",
+            re.MULTILINE,
+        ),
+    ),
+    FileKind(
+        name="haresources",
+        precedence=-1,  # other files easily match this pattern
+        pattern=re.compile(r"^\s*(?:\$\(?)?[A-Za-z0-9][\w.)-]*[ \t].*(::|\d+\.\d+\.\d+\.\d+)", re.MULTILINE),
+    ),
+    FileKind(
+        name="authkeys",
+        pattern=re.compile(r"^\s*auth[ \t]+\d+[ \t]*(#.*)?$", re.MULTILINE),
+    ),
+    FileKind(
+        name="keepalived.conf",
+        defines_cluster=True,
+        pattern=re.compile(
+            r"^\s*(@\^?\w+\s+)?(global_defs|bfd_instance|garp_group|"
+            r"(vrrp|virtual|static|track)_\w+|real_server)\b(?!\s*=|:)",
+            re.MULTILINE,
+        ),
+    ),
+    FileKind(
+        name="drbd.conf",
+        label="drbd.conf (or *.res)",
+        # Exclude lvm.conf, which has such blocks but with equals signs, and nginx, which includes *.conf.
+        pattern=re.compile(
+            r'^\s*((resource[ \t]+"?[\w.@:-]+"?|common|global)[ \t]*(#[^\n]*)?\s*\{(?!\s*[\w./]+\s*=)|'
+            r'include\s+"?[^;\n]*(\.res|(drbd|global_common)[^;\n/]*\.conf)"?\s*;)',
+            re.MULTILINE,
+        ),
+    ),
+    FileKind(
+        name="cib",
+        label="a CIB (cibadmin --query)",
+        tags=("cib", "configuration"),
+        defines_cluster=True,
+        companions=_PACEMAKER_COMPANIONS,
+    ),
+    FileKind(
+        name="crm",
+        label="crm shell text (crm configure show)",
+        precedence=1,
+        defines_cluster=True,
+        companions=_PACEMAKER_COMPANIONS,
+        # A primitive, template or property statement: on its own, or after `crm configure` in a script or transcript.
+        pattern=re.compile(
+            rf"^\s*({HISTORY_PREFIX}(?=(sudo\s+)?crm\s)|"
+            r"[^\n#]*?(\b(do|then|else)\s|[;{(&|])\s*(?=(sudo\s+)?(/\S*/)?crm\s))?"
+            r"(crm\([^)\n]*\)\w*#\s*)?(sudo\s+)?((/\S*/)?crm\s+(-F\s+)?conf?\w*\s+)?"
+            r"((?<=configure )[\"']?\$[@*{]|(prim(itive)?|rsc_template)\s+\S+\s+\S+|"
+            r"property\s+(\$id=\S+\s+)?(cib-bootstrap-options:|\w+-[\w-]+=))",
+            re.MULTILINE,
+        ),
+    ),
+    FileKind(
+        name="pcs",
+        label="a script of pcs commands",
+        precedence=2,
+        defines_cluster=True,
+        companions=_PACEMAKER_COMPANIONS,
+        # A pcs command, perhaps after a history number, a prompt, a wrapper such as ssh, or other shell syntax.
+        pattern=re.compile(
+            rf"^\s*({HISTORY_PREFIX}|"
+            r"\[[^\]\n]*\][#$]\s*|[\w.@~:/-]*[#$]\s+|(ssh|docker|timeout)\s[^\n#]*?[\s'\"]|"
+            r"[^\n#]*?(\b(do|then|else)\s|[;{(&|])\s*)?(sudo\s+)?(/\S*/)?pcs\s+(-\S+\s+)?(\S+\s+)?"
+            r"((cluster|resource|stonith|property|constraint|quorum|node)\b|[\"']?\$[@*{])",
+            re.MULTILINE,
+        ),
+    ),
+    FileKind(
+        name="pcs config",
+        label="the output of pcs config",
+        precedence=3,
+        defines_cluster=True,
+        companions=_PACEMAKER_COMPANIONS,
+        pattern=re.compile(r"^[ \t]*Pacemaker Nodes:\s*$", re.MULTILINE),
+    ),
+    FileKind(
+        name="corosync.conf",
+        pattern=re.compile(
+            r"^\s*((totem|nodelist|quorum|logging|interface|aisexec|service|amf|uidgid|system|resources|"
+            r"nozzle|event)\s*\{|compatibility:)",
+            re.MULTILINE,
+        ),
+    ),
+    FileKind(
+        name="cluster.conf",
+        tags=("cluster",),
+        companions=frozenset({"drbd.conf"}),
+        defines_cluster=True,
+    ),
+    FileKind(
+        name="patroni.yml",
+        defines_cluster=True,
+        precedence=4,  # it may quote settings of PostgreSQL and commands
+        pattern=re.compile(r"\A(?=(?s:.*?)^scope:)(?=(?s:.*?)^(restapi|bootstrap|postgresql):)", re.MULTILINE),
+    ),
+)
 #: All file kinds, by name.
-IMPORTERS: Registry[FileKind] = Registry("importer")
-
-
-def register_file_kind(kind: FileKind) -> FileKind:
-    """Register ``kind`` and return it."""
-    return IMPORTERS.register(kind.name, kind)
-
-
-def file_kinds() -> tuple[FileKind, ...]:
-    """Return all file kinds, sorted by ``order``."""
-    return tuple(sorted(IMPORTERS.values(), key=lambda kind: (kind.order, kind.name)))
+FILE_KINDS = {kind.name: kind for kind in _KINDS}
 
 
 def detect_kind(source: Source) -> FileKind:
@@ -147,27 +224,27 @@ def detect_kind(source: Source) -> FileKind:
     joined = text.replace("\\\n", "  ")  # keeps the offsets
     matches = [
         (kind, match.start())
-        for kind in file_kinds()
+        for kind in _KINDS
         if kind.pattern and (match := kind.pattern.search(joined)) and _matches_enough_lines(kind, source, joined)
     ]
     if source.text.startswith("#!") and not any(kind.name in ("crm", "pcs") for kind, _ in matches):
         # The command may be an argument of a wrapper function: run pcs resource create ...
-        matches = [(IMPORTERS[match[1]], match.start()) for match in _TOOL_CALL.finditer(joined)][:1] or matches
+        matches = [(FILE_KINDS[match[1]], match.start()) for match in _TOOL_CALL.finditer(joined)][:1] or matches
     if matches:
         kind = min(matches, key=lambda entry: _match_rank(*entry))[0]
         if kind.name == "pcs" and not _PCS_CHANGE.search(joined) and (tool := tool_that_printed(source.text)):
             raise _tool_output_error(source, tool)
         return kind
-    kind_by_name = IMPORTERS.get(PurePosixPath(source.name).name) if text.strip() else None
+    kind_by_name = FILE_KINDS.get(PurePosixPath(source.name).name) if text.strip() else None
     if kind_by_name is not None and kind_by_name.pattern:
         return kind_by_name  # go by the file name, as a file like haresources may contain any words
     if not text.strip():
         raise FencelineError(
-            f"{source.name} has only comments: it names no service and no node, nothing that could be imported"
+            f"{source.name} has only comments: it names no service and no node, nothing that could be tested"
         )
     if tool := tool_that_printed(source.text):
         raise _tool_output_error(source, tool)
-    known = ", ".join(kind.label or kind.name for kind in file_kinds())
+    known = ", ".join(kind.label or kind.name for kind in _KINDS)
     raise UnrecognisedError(source.name, "not recognised", f"; the supported formats are: {known}")
 
 
@@ -232,7 +309,7 @@ def tool_that_printed(text: str) -> str:
 
 
 def _detect_xml_kind(source: Source) -> FileKind:
-    xml_kinds = [kind for kind in file_kinds() if kind.tags]
+    xml_kinds = [kind for kind in _KINDS if kind.tags]
     try:
         root = parse_xml(source).tag
     except FencelineError:

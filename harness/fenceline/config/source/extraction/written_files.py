@@ -7,11 +7,11 @@ from collections.abc import Iterator, Sequence
 from dataclasses import replace
 from pathlib import PurePosixPath
 
-from fenceline.config.convert.file_kinds import detect_kind, is_cluster_file, is_document, is_script
 from fenceline.config.formats.limits import InputLimitError
 from fenceline.config.formats.shell.interpreter import interpret_script, show_unknown
 from fenceline.config.formats.shell.variables import UNKNOWN, Status
 from fenceline.config.formats.source import DocumentExcerpt, Source, SplicedSource
+from fenceline.config.source.file_kinds import detect_kind, is_cluster_file, is_document, is_script
 from fenceline.core.errors import FencelineError
 
 #: File kinds that hold a Pacemaker configuration. Writing one has no effect until a command loads it.

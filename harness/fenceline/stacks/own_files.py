@@ -1,8 +1,8 @@
-"""Support for running a cluster's own configuration unchanged.
+"""The user's own configuration files, in the folder ``stack.config``.
 
-The folder ``stack.config`` holds ``cib.xml``, ``corosync.conf``, ``files/`` (copied onto every member), ``setup.sh``
-(run on every member at boot, before any service) and ``repair.sh`` (an administrator's manual steps, run on every
-member when a scenario has ended).
+``files/`` is copied onto every member, and ``setup.sh`` runs on every member at boot, before any service.
+``nodes/NAME/`` has the same two for one machine. ``repair.sh`` has an administrator's manual steps, and runs on every
+member when a scenario has ended. Pacemaker also takes ``cib.xml`` and ``corosync.conf`` from the folder.
 
 Placeholders stand for values that are known only at run time: ``@bmc-user@``, ``@bmc-password@``, ``@bmc NODE@`` (the
 address of that node's BMC), ``@pdu UNIT@`` and ``@management NODE@``.
@@ -10,7 +10,6 @@ address of that node's BMC), ``@pdu UNIT@`` and ``@management NODE@``.
 
 from __future__ import annotations
 
-import dataclasses
 import re
 from pathlib import Path
 
@@ -21,17 +20,16 @@ from fenceline.model.addressing import bmc_address, management_address, pdu_addr
 from fenceline.model.documents import regular_file
 from fenceline.model.fencing import BMC_USER
 from fenceline.model.topology import Topology
-from fenceline.stacks.pacemaker.settings import settings_of
-from fenceline.stacks.state import ClusterState
 
 CIB, COROSYNC, FILES, SETUP, REPAIR = "cib.xml", "corosync.conf", "files", "setup.sh", "repair.sh"
 _PLACEHOLDER = re.compile(r"@(bmc-user|bmc-password|(?:bmc|management|pdu) [A-Za-z0-9-]+)@")
 
 
 def _folder(topology: Topology) -> Path:
-    folder = settings_of(topology).config
-    assert folder is not None, "stack.config is not set"
-    return Path(folder)
+    if topology.provision is not None:
+        return topology.provision.folder
+    assert topology.stack.config_folder is not None, "stack.config is not set"
+    return Path(topology.stack.config_folder)
 
 
 def read_file(topology: Topology, name: str, bmc_password: str) -> str | None:
@@ -49,19 +47,18 @@ def read_file(topology: Topology, name: str, bmc_password: str) -> str | None:
         raise FencelineError(f"{path} is not UTF-8 text: convert it, or remove it from stack.config") from error
 
 
-def seed_files(topology: Topology, seed: SeedDisk, bmc_password: str) -> None:
-    """Add the contents of ``files/`` to ``seed``, and run ``setup.sh`` at boot."""
-    root = confined(_folder(topology), FILES)
-    for path in sorted(root.rglob("*")) if root.is_dir() else ():
-        if path.is_file():
-            name = path.relative_to(root)
-            text = read_file(topology, f"{FILES}/{name}", bmc_password)
+def seed_files(topology: Topology, node: str, seed: SeedDisk, bmc_password: str) -> None:
+    """Add the files of ``node`` to ``seed``, in place of generated ones, and run its ``setup.sh`` at boot."""
+    prefixes = {"own-setup": ""} if node in topology.cluster_nodes else {}
+    for name, prefix in (prefixes | {"own-node-setup": f"nodes/{node}/"}).items():
+        root = confined(_folder(topology), f"{prefix}{FILES}")
+        for path in filter(Path.is_file, sorted(root.rglob("*"))) if root.is_dir() else ():
+            text = read_file(topology, f"{prefix}{FILES}/{path.relative_to(root)}", bmc_password)
             assert text is not None
-            seed.add(f"/{name}", text, path.stat().st_mode & 0o777)
-    script = read_file(topology, SETUP, bmc_password)
-    if script is not None:
-        seed.add("/etc/fenceline/own-setup.sh", script, 0o755)
-        seed.setup.append("sh -x /etc/fenceline/own-setup.sh")
+            seed.add(f"/{path.relative_to(root)}", text, path.stat().st_mode & 0o777)
+        if (script := read_file(topology, f"{prefix}{SETUP}", bmc_password)) is not None:
+            seed.add(f"/etc/fenceline/{name}.sh", script, 0o755)
+            seed.setup.append(f"sh -x /etc/fenceline/{name}.sh")
 
 
 def _fill_placeholders(topology: Topology, template: str, bmc_password: str) -> str:
@@ -78,26 +75,3 @@ def _fill_placeholders(topology: Topology, template: str, bmc_password: str) -> 
         return str(bmc_address(topology, node) if kind == "bmc" else management_address(topology, node))
 
     return _PLACEHOLDER.sub(fill, template)
-
-
-def resource_id(topology: Topology, service: str) -> str:
-    """Return the CIB id of ``service``."""
-    return settings_of(topology).resource_ids.get(service, service)
-
-
-def with_service_names(topology: Topology, state: ClusterState) -> ClusterState:
-    """Return ``state`` with the CIB ids replaced by the topology's service names."""
-    names = {cib_id: service for service, cib_id in settings_of(topology).resource_ids.items()}
-    if not names:
-        return state
-    return dataclasses.replace(
-        state,
-        resources=tuple(
-            dataclasses.replace(
-                resource,
-                group=None if resource.group is None else names.get(resource.group, resource.group),
-                name=names.get(resource.name, resource.name) if resource.group is None else resource.name,
-            )
-            for resource in state.resources
-        ),
-    )

@@ -1,0 +1,143 @@
+"""Adoption of a Pacemaker cluster, or of one with cman and rgmanager. Pacemaker runs the input's CIB."""
+
+from __future__ import annotations
+
+import re
+import shlex
+from collections.abc import Iterator
+from dataclasses import replace
+
+from fenceline.config.adopt.adoption import Adoption
+from fenceline.config.adopt.cib_topology import CibTopology, check_unique_ids
+from fenceline.config.adopt.cib_writer import CibWriter
+from fenceline.config.adopt.corosync_writer import corosync_text
+from fenceline.config.adopt.dispositions import Dispositions
+from fenceline.config.adopt.running_state import as_running
+from fenceline.config.adopt.saved_state import without_saved_state
+from fenceline.config.convert.cluster_conf_cib import untranslated_attributes
+from fenceline.config.formats.cluster_conf import differing_fence_actions
+from fenceline.config.lint.booth.tickets import booth_files
+from fenceline.config.lint.diagnostic import Diagnostic
+from fenceline.config.source.allow_lists import check_names
+from fenceline.config.source.equivalent_cib import with_cluster_conf_cib
+from fenceline.config.source.input_files import SBD_DUMP, SBD_SETTINGS
+from fenceline.config.source.source_config import SourceConfig
+from fenceline.core.errors import FencelineError
+from fenceline.model.topology import Topology
+from fenceline.stacks.state import ClusterState
+
+#: The signs of Pacemaker 3 in a CIB or in crm text. Debian 13 has it.
+_PACEMAKER_3 = re.compile(r'validate-with="pacemaker-4|dc-version\W+(value\W+)?3\.')
+
+
+def adopt_pacemaker(
+    config: SourceConfig,
+    name: str,
+    budget: str | None,
+    dispositions: Dispositions,
+    forced_stubs: frozenset[str],
+    diagnostics: list[Diagnostic],
+    state: ClusterState | None,
+) -> Adoption:
+    """Adopt the cluster of ``config``. See ``make_project`` for the arguments.
+
+    Raises:
+        FencelineError: If the CIB is invalid, or has nothing that could be observed.
+    """
+    config = _translate_cluster_conf(config, dispositions) if config.cluster_conf is not None else config
+    cib = config.require_cib
+    check_names(cib.source, cib.as_written)
+    check_unique_ids(cib)
+    known = {resource.id for resource in cib.resources}
+    if forced_stubs - known:
+        raise FencelineError(
+            f"--stub {', '.join(sorted(forced_stubs - known))}: no such resource; there are {', '.join(sorted(known))}"
+        )
+    config = without_saved_state(as_running(config, state, dispositions) if state else config, dispositions)
+    suspects = _suspect_resources(config, diagnostics)
+    described = CibTopology(config, name, budget, dispositions, forced_stubs, suspects, state)
+    is_too_old = _choose_release(described)
+    topology, installation = described.install()
+    installation.not_tested += ["Pacemaker 3: the guests have Pacemaker 2.1, which may be too old"] * is_too_old
+    files = {"adopted/cib.xml": (CibWriter(described, topology, installation).text, 0o600)}
+    if config.corosync is not None:
+        files["adopted/corosync.conf"] = corosync_text(config.corosync, described.layout, topology, dispositions), 0o644
+    else:
+        assumed = f"{topology.stack.quorum.policy}, token {topology.stack.token:g} s, one link"
+        question = "Which token timeout, votes and links does corosync.conf set?"
+        described.questions.append((cib.source.name, question, f"{assumed}; add corosync.conf to the input"))
+        installation.not_tested.append("corosync.conf, which is not in the input")
+    if config.members_inferred_from:
+        assumed = f"{', '.join(config.members)}, inferred from {config.members_inferred_from}"
+        described.questions.append((cib.source.name, "Which nodes are the members? No file lists them.", assumed))
+    installation.run(*_locks_setup(config, topology), *dict.fromkeys(_tickets_setup(config, dispositions)))
+    _record_other_files(config, dispositions)
+    return replace(described.adoption(installation), files=files, machines=described.layout.names)
+
+
+def _choose_release(described: CibTopology) -> bool:
+    """Choose the guest that fits the input's version of Pacemaker. Return whether it must be an older one."""
+    if not _PACEMAKER_3.search(described.cib.source.text):
+        return False
+    packages = [package for recipe in described.real.values() for package in recipe.entry.get("packages", ())]
+    if "postgresql-15" in packages:  # only Debian 12 has it
+        return True
+    described.raw["guest"] = {"release": "trixie"}
+    return False
+
+
+def _translate_cluster_conf(config: SourceConfig, dispositions: Dispositions) -> SourceConfig:
+    """Return ``config`` with the CIB for its cluster.conf, and record what the translation drops."""
+    assert config.cluster_conf is not None
+    source, root = config.cluster_conf
+    same = "failover domains, recovery, votes, fence devices and start order"
+    dispositions.record(source.name, "translated", f"Pacemaker replaces cman and rgmanager, with the same {same}")
+    for element, pairs in untranslated_attributes(root):
+        dispositions.record(source.at(element.line), "left out", f"<{element.tag}> {', '.join(pairs)}")
+    for node, message in differing_fence_actions(root):
+        dispositions.record(source.at(node.line), "left out", message)
+    return with_cluster_conf_cib(config)
+
+
+def _suspect_resources(config: SourceConfig, diagnostics: list[Diagnostic]) -> frozenset[str]:
+    """Return the ids of the resources whose failure would not be detected or recovered. Scenarios kill these."""
+    return frozenset(
+        resource.id
+        for resource in config.require_cib.resources
+        for diagnostic in diagnostics
+        if not diagnostic.is_note
+        and "is killed" in diagnostic.shown_by
+        and re.match(rf"{re.escape(resource.id)}[: ]", diagnostic.message)
+    )
+
+
+def _record_other_files(config: SourceConfig, dispositions: Dispositions) -> None:
+    for file in config.files:
+        if file.kind in (SBD_DUMP, SBD_SETTINGS):
+            dispositions.record(file.name, "translated", "converted to fencing.sbd, which sets the disk headers")
+        elif file.kind in ("ha.cf", "authkeys", "cluster.conf"):
+            dispositions.record(file.name, "translated", "Corosync replaces this membership layer")
+    for other in config.other_corosync:
+        dispositions.record(other.source.name, "ignored", "every member runs the first corosync.conf")
+    for booth, _, _ in booth_files(config):
+        dispositions.record(booth.name, "left out", "booth is not run: there is only one site, and it has all tickets")
+
+
+def _locks_setup(config: SourceConfig, topology: Topology) -> Iterator[str]:
+    """Yield the shell command that starts the lock manager, if one is needed and Pacemaker does not start it."""
+    if topology.cluster_mountpoints and all(resource.type != "controld" for resource in config.require_cib.resources):
+        yield "(until corosync-quorumtool -s; do sleep 1; done; systemctl start dlm) </dev/null >/dev/null 2>&1 &"
+
+
+def _tickets_setup(config: SourceConfig, dispositions: Dispositions) -> Iterator[str]:
+    """Yield shell commands that grant all tickets to this site, which is the only one."""
+    for constraint in config.require_cib.constraints("rsc_ticket"):
+        name = constraint.get("ticket")
+        dispositions.record(
+            config.require_cib.at(constraint),
+            "stood in",
+            f"{constraint.get('id')}: the ticket {name} is granted at every start, because there is only one site "
+            "and no booth",
+        )
+        command = f"crm_ticket --ticket {shlex.quote(name)} --grant --force"
+        yield f"(until {command}; do sleep 1; done) </dev/null >/dev/null 2>&1 &"

@@ -1,0 +1,157 @@
+"""Adoption of a Patroni cluster. Patroni runs the input's file; see its manual, "YAML Configuration Settings"."""
+
+from __future__ import annotations
+
+import copy
+import re
+from collections.abc import Iterator
+from typing import Any
+
+import yaml
+
+from fenceline.config.adopt.adoption import CONFIG, Adoption
+from fenceline.config.adopt.dispositions import Dispositions
+from fenceline.config.adopt.installation import Installation
+from fenceline.config.adopt.network_layout import FALLBACK_NETWORK
+from fenceline.config.adopt.software.postgresql import SITE_SETTINGS
+from fenceline.config.adopt.software.recipe import ASYNCHRONOUS_RPO, SITE_SETTING
+from fenceline.config.convert.members import Members
+from fenceline.config.convert.validation import validate_topology
+from fenceline.config.formats.names import identifier
+from fenceline.config.formats.patroni import dynamic_settings, parse_patroni, patroni_timeout_s, section
+from fenceline.config.source.agent_catalog import BOOT_TIME_S
+from fenceline.config.source.failover_budget import failover_budget
+from fenceline.config.source.input_files import InputFile
+from fenceline.config.source.source_config import SourceConfig
+from fenceline.model.topology import Topology
+from fenceline.model.units import format_duration
+from fenceline.stacks.patroni.config import WATCHDOG, patroni_yml
+
+_Path = tuple[str, ...]
+_MIN_MEMBERS = 3  # each runs etcd
+_OTHER_STORES = ("consul", "zookeeper", "exhibitor", "kubernetes", "raft")
+#: The settings that come from the test cluster. The input's values for them describe the real site.
+_FROM_TEST_CLUSTER: tuple[_Path, ...] = (
+    *(("name",), ("log",), ("restapi",)),
+    *(("postgresql", key) for key in ("listen", "connect_address", "data_dir", "bin_dir", "pgpass", "pg_hba")),
+    ("postgresql", "authentication"),
+)
+#: The settings of a ``postgresql`` section that name programs, files or services of the real site.
+_SITE_KEYS = ("config_dir", "custom_conf", "callbacks", "create_replica_methods", "recovery_conf", "pre_promote")
+
+
+def adopt_patroni(
+    config: SourceConfig, name: str, budget: str | None, dispositions: Dispositions, _forced_stubs: frozenset[str]
+) -> Adoption:
+    """Adopt the cluster of ``config``. etcd runs on the members, and keepalived holds an address on the primary.
+
+    Raises:
+        FencelineError: If a file is not a YAML mapping.
+    """
+    documents = [parse_patroni(file.source) for file in config.patroni]
+    names = list(dict.fromkeys(identifier(str(document.get("name")).split(".")[0], "db") for document in documents))
+    spare = (name for number in range(len(names) + 1, 9) if (name := f"member-{number}") not in names)
+    machines = [*names, *(next(spare) for _ in range(_MIN_MEMBERS - len(names)))]
+    limits, dynamic = failover_budget(config, budget), dynamic_settings(documents[0])
+    stack = _stack(documents[0])
+    guarantees = {"off": {"rpo": ASYNCHRONOUS_RPO}, "on": {"rpo": "0s"}, "strict": {"write_quorum": 2}}
+    raw = {
+        "name": identifier(name, "adopted"),
+        "description": "adopted from " + ", ".join(file.name for file in config.files)[:200],
+        "boot_time": format_duration(BOOT_TIME_S),
+        "form_deadline": format_duration(180 + 2 * limits.total),
+        "nodes": {machine: {} for machine in machines},
+        "networks": {
+            "service": {"role": "service", "subnet": str(FALLBACK_NETWORK)},
+            "management": {"role": "management", "subnet": "10.90.4.0/24"},
+        },
+        "stack": stack,
+        "fencing": {"method": "none"},
+        "services": {
+            "pgsql": {
+                "group": [
+                    {"kind": "resource", "daemon": "postgresql-patroni"},
+                    {"kind": "vip", "address": str(FALLBACK_NETWORK[200])},
+                ],
+                "domain": {"ordered": False},
+                "failover_budget": format_duration(limits.total),
+                "guarantees": guarantees[stack["synchronous_mode"]],
+            }
+        },
+    }
+    topology = validate_topology(raw, config.patroni[0].name)
+    installation = Installation(config, Members({machine: machine for machine in machines}), {}, dispositions)
+    for index, machine in enumerate(machines):
+        own = index if index < len(names) else 0
+        document = _adapted(documents[own], topology, machine, is_own=own == index)
+        installation.add("/etc/patroni/config.yml", yaml.safe_dump(document, sort_keys=False), machine=machine)
+        if own == index:
+            _record_changes(config.patroni[own], documents[own], document, dispositions)
+    installation.not_tested.append("etcd's own settings, and the way by which clients find the primary")
+    if len(names) < len(machines):
+        installation.not_tested.append(f"the files of {', '.join(machines[len(names) :])}, which are not in the input")
+    is_async = not dynamic.get("synchronous_mode")
+    questions = [(config.patroni[0].name, "How much may a failover lose?", f"an RPO of {ASYNCHRONOUS_RPO}")] * is_async
+    return Adoption(raw, installation, limits, questions)
+
+
+def _stack(document: dict[str, Any]) -> dict[str, Any]:
+    dynamic, watchdog = dynamic_settings(document), section(document, "watchdog")
+    mode = "strict" if dynamic.get("synchronous_mode_strict") else "on"
+    folder = "/".join(filter(None, (str(document.get("namespace", "service")).strip("/"), str(document.get("scope")))))
+    return {
+        "kind": "patroni",
+        "config": CONFIG,
+        **{key: format_duration(patroni_timeout_s(document, key)) for key in ("ttl", "loop_wait", "retry_timeout")},
+        "watchdog": watchdog["mode"] if watchdog.get("mode") in ("required", "automatic") else "off",
+        "synchronous_mode": mode if dynamic.get("synchronous_mode") else "off",
+        "failsafe_mode": bool(dynamic.get("failsafe_mode")),
+        "members_key": f"/{folder}/members/",
+        "etcd_api": 2 if "etcd" in document and "etcd3" not in document else 3,
+    }
+
+
+def _adapted(original: dict[str, Any], topology: Topology, machine: str, is_own: bool) -> dict[str, Any]:
+    """Return the file of ``machine``. Unless it ``is_own``, it is a copy of another member's."""
+    document, generated = copy.deepcopy(original), yaml.safe_load(patroni_yml(topology, machine))
+    store = "etcd" if "etcd" in document and "etcd3" not in document else "etcd3"
+    for key in ("etcd", "etcd3", *_OTHER_STORES, *(() if is_own else ("tags",))):
+        document.pop(key, None)
+    document[store] = generated["etcd3"]
+    postgresql = document["postgresql"] = section(document, "postgresql")
+    for *parents, key in _FROM_TEST_CLUSTER:
+        (postgresql if parents else document)[key] = (generated["postgresql"] if parents else generated)[key]
+    for settings in (postgresql, section(dynamic_settings(document), "postgresql")):
+        for key in _SITE_KEYS:
+            settings.pop(key, None)
+        parameters = section(settings, "parameters")
+        for key in [key for key in parameters if re.fullmatch(SITE_SETTINGS, str(key))]:
+            del parameters[key]
+    needed = generated["bootstrap"]["dcs"]["postgresql"]["parameters"]
+    postgresql["parameters"] = section(postgresql, "parameters") | generated["postgresql"]["parameters"]
+    postgresql["parameters"] |= {key: value for key, value in needed.items() if re.fullmatch(SITE_SETTINGS, key)}
+    if section(document, "watchdog"):
+        document["watchdog"]["device"] = WATCHDOG
+    # The members start from a copy of an empty database, so Patroni does not bootstrap one.
+    document["bootstrap"] = {"dcs": dynamic_settings(document)}
+    return document
+
+
+def _record_changes(file: InputFile, original: dict[str, Any], running: Any, dispositions: Dispositions) -> None:
+    """Record each line of ``file`` with a value that is not in the document ``running``."""
+    dispositions.record(file.name, "kept", "runs as /etc/patroni/config.yml")
+    for path, lines in _leaves(yaml.compose(file.source.text, yaml.SafeLoader), ()):
+        old, new = (section(document, *path[:-1]).get(path[-1]) for document in (original, running))
+        for line in lines if old != new else ():
+            outcome = "is left out" if new is None else f"is {new}"
+            dispositions.record(file.source.at(line), "stood in", f"{'.'.join(path)} {outcome}: {SITE_SETTING}")
+
+
+def _leaves(node: Any, path: _Path) -> Iterator[tuple[_Path, range]]:
+    """Yield the keys of each value that is not a mapping, with its lines."""
+    for key, value in node.value:
+        if isinstance(value, yaml.MappingNode):
+            yield from _leaves(value, (*path, str(key.value)))
+        else:
+            last = value.end_mark.line + bool(value.end_mark.column and not isinstance(value, yaml.SequenceNode))
+            yield (*path, str(key.value)), range(key.start_mark.line + 1, max(last, key.start_mark.line + 1) + 1)

@@ -1,1 +1,0 @@
-"""Prepare input files for conversion: extract them from scripts and documents, and mask their secrets."""

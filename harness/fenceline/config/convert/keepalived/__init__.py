@@ -1,1 +1,0 @@
-"""Convert a keepalived configuration to a topology."""

@@ -1,0 +1,50 @@
+"""Parse Patroni's configuration file; see its manual, "YAML Configuration Settings"."""
+
+from __future__ import annotations
+
+from typing import Any
+
+import yaml
+
+from fenceline.config.formats.source import Source
+from fenceline.core.errors import FencelineError
+from fenceline.model.documents import parse_yaml
+
+#: {setting: (Patroni's default, the least that a topology can describe)} in seconds
+_TIMEOUTS_S = {"ttl": (30, 5), "loop_wait": (10, 1), "retry_timeout": (10, 1)}
+_MAX_TIMEOUT_S = 86400
+
+
+def parse_patroni(source: Source) -> dict[str, Any]:
+    """Return the settings in ``source``.
+
+    Raises:
+        FencelineError: If it is not a YAML mapping.
+    """
+    try:
+        document = parse_yaml(source.text)
+    except (yaml.YAMLError, ValueError) as error:
+        mark = getattr(error, "problem_mark", None)
+        location = source.at(mark.line + 1 if mark else 0)
+        raise FencelineError(f"{location}: {getattr(error, 'problem', error)}: correct the YAML") from error
+    if not isinstance(document, dict):
+        raise FencelineError(f"{source.name} is not a YAML mapping: give Patroni's file as it is on a node")
+    return document
+
+
+def section(document: Any, *keys: str) -> dict[str, Any]:
+    """Return the mapping at ``keys``, or an empty one if there is none."""
+    for key in keys:
+        document = document.get(key) if isinstance(document, dict) else None
+    return document if isinstance(document, dict) else {}
+
+
+def dynamic_settings(document: dict[str, Any]) -> dict[str, Any]:
+    """Return the settings that the first member writes to the distributed configuration store."""
+    return section(document, "bootstrap", "dcs")
+
+
+def patroni_timeout_s(document: dict[str, Any], key: str) -> float:
+    """Return ``ttl``, ``loop_wait`` or ``retry_timeout``."""
+    (default, least), value = _TIMEOUTS_S[key], dynamic_settings(document).get(key)
+    return float(min(max(value, least), _MAX_TIMEOUT_S) if isinstance(value, int) else default)
