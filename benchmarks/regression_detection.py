@@ -12,7 +12,8 @@ from __future__ import annotations
 import argparse
 import json
 import random
-from collections.abc import Callable, Container, Iterator
+from collections.abc import Callable, Container, Iterator, Sequence
+from itertools import product
 from pathlib import Path
 from statistics import fmean, stdev
 
@@ -48,34 +49,38 @@ def noises() -> Iterator[tuple[str, Noise]]:
 
 
 def simulate(
-    noise: Noise, rng: random.Random, repeats: int, factors: list[float], changed: Container[int]
+    noise: Noise, rng: random.Random, day: Sequence[int], factors: list[float], changed: Container[int]
 ) -> list[Point]:
-    """Return one night for each of ``factors``. The nights in ``changed``, counted from 0, record a change."""
+    """Return a day for each of ``factors``, whose builds have the numbers of runs in ``day``. The last is the night.
+
+    The days in ``changed``, counted from 0, begin with a recorded change.
+    """
     points = []
-    for night, factor in enumerate(factors):
+    for (night, factor), (build, repeats) in product(enumerate(factors), enumerate(day)):
         runs = tuple(
             history.Figures(
                 _SERIES, "", "", "PASS", "", factor * seconds, error_s, (), "", {}, Duration(factor * seconds)
             )
             for seconds, error_s in noise(rng, repeats)
         )
-        points.append(Point(Build(f"{night:03d}", ""), runs, _UPDATE if night in changed else ()))
+        points.append(Point(Build(f"{night:03d}-{build}", ""), runs, _UPDATE if night in changed and not build else ()))
     return points
 
 
-def rates(noise: Noise, repeats: int, trials: int, seed: int) -> list[float]:
+def rates(noise: Noise, day: Sequence[int], trials: int, seed: int) -> list[float]:
     """Return the shares of: steps found with a recorded change and without, flagged nights, flagged histories."""
     rng, shares = random.Random(seed), []
     for changed in ({NIGHTS_BEFORE}, set()):
-        histories = (simulate(noise, rng, repeats, [1.0] * NIGHTS_BEFORE + [STEP] * 3, changed) for _ in range(trials))
-        shares.append(fmean(any(_flags(points, NIGHTS_BEFORE)) for points in histories))
-    quiet = (simulate(noise, rng, repeats, [1.0] * QUIET_NIGHTS, range(7, QUIET_NIGHTS, 7)) for _ in range(trials))
-    flags = [list(_flags(points, 1)) for points in quiet]
+        histories = (simulate(noise, rng, day, [1.0] * NIGHTS_BEFORE + [STEP] * 3, changed) for _ in range(trials))
+        shares.append(fmean(any(_flags(points, NIGHTS_BEFORE, len(day))) for points in histories))
+    quiet = (simulate(noise, rng, day, [1.0] * QUIET_NIGHTS, range(7, QUIET_NIGHTS, 7)) for _ in range(trials))
+    flags = [list(_flags(points, 1, len(day))) for points in quiet]
     return [*shares, fmean(map(fmean, flags)), fmean(map(any, flags))]
 
 
-def _flags(points: list[Point], first: int) -> Iterator[bool]:
-    return (find_regression(points[: night + 1]) is not None for night in range(first, len(points)))
+def _flags(points: list[Point], first: int, builds_a_day: int) -> Iterator[bool]:
+    ends = range((first + 1) * builds_a_day, len(points) + 1, builds_a_day)
+    return (find_regression(points[:end]) is not None for end in ends)
 
 
 def record(folder: Path) -> None:
@@ -99,9 +104,10 @@ def main() -> None:
     print("| Noise | Runs a night | Found, with a recorded change | Found, without | False flags | Months with one |")
     print("|---|---|---|---|---|---|")
     for name, noise in noises():
-        for repeats in (1, 12) if name.startswith("Synthetic") else (1, 5, 12):
-            cells = (f"{100 * share:.1f} %" for share in rates(noise, repeats, args.trials, args.seed))
-            print(f"| {name if repeats == 1 else ''} | {repeats} | {' | '.join(cells)} |", flush=True)
+        for day in ([1], [12]) if name.startswith("Synthetic") else ([1], [5], [12], [1, 1, 1, 12]):
+            cells = (f"{100 * share:.1f} %" for share in rates(noise, day, args.trials, args.seed))
+            runs = f"{day[-1]}, after {len(day) - 1} pushes" if day[1:] else day[-1]
+            print(f"| {name if day == [1] else ''} | {runs} | {' | '.join(cells)} |", flush=True)
 
 
 if __name__ == "__main__":

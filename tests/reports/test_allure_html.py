@@ -22,6 +22,7 @@ NODE = """#!/bin/sh
 echo "node $*" >> "$CALLS"
 [ -z "$LOOK" ] || cat "$3"/* > "$LOOK"
 [ -z "$BROKEN" ] || { echo "first" >&2; echo "Error: no" >&2; exit 3; }
+echo '{"uuid": "new"}' >> history.jsonl
 [ -n "$SILENT" ] || { mkdir -p report && echo "<html>" > report/index.html; }
 """
 
@@ -56,7 +57,6 @@ def test_the_pinned_version_is_installed_once_and_run(tools, tmp_path):
     npm, *node = calls(tmp_path)
     assert npm.startswith("npm install") and npm.endswith(f"allure@{VERSION}") and "--ignore-scripts" in npm
     assert len(node) == 2 and "awesome" in node[0] and "--single-file" in node[0]
-    assert f"--history-path {tmp_path}/allure.history.jsonl" in node[0]
     assert os.listdir(tmp_path / "cache") == [f"allure-{VERSION}"]
 
 
@@ -75,6 +75,14 @@ def test_a_failure_of_allure_is_reported_in_one_line(tools, tmp_path, monkeypatc
     with pytest.raises(NoAllure, match=message) as caught:
         allure_html(tmp_path / "allure-results", tmp_path / "allure.html")
     assert "\n" not in caught.value.message and not (tmp_path / "allure.html").exists()
+
+
+def test_the_history_has_each_build_once_and_no_damaged_line(tools, tmp_path):
+    history = tmp_path / "allure.history.jsonl"
+    history.write_text('{"uuid": "old"}\n{"uuid": "cut sh')
+    for _ in range(2):
+        allure_html(tmp_path / "allure-results", tmp_path / "allure.html")
+    assert [json.loads(line)["uuid"] for line in history.read_text().splitlines()] == ["old", "new"]
 
 
 def test_a_hanging_allure_times_out(tools, tmp_path, monkeypatch):

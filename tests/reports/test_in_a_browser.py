@@ -105,12 +105,13 @@ def test_the_first_screen_of_the_trend_has_the_figures_of_the_verdicts(tmp_path)
         verdicts = [json.loads((folder / "verdict.json").read_text()) for folder in folders]
         seconds = [sum(incident["seconds"] for incident in verdict["incidents"]) for verdict in verdicts]
         service, *_ = load_run_topology(folders[-1]).services.values()
+        current = seconds[-3:] if scenario is nights.REGRESSED else seconds
         expected[f"{scenario.title} {scenario.topology}"] = [
             pytest.approx(seconds[-1], abs=0.0051),
             service.failover_budget,
             round(100 * seconds[-1] / service.failover_budget),
             seconds[-2] and round(100 * (seconds[-1] / seconds[-2] - 1)),
-            pytest.approx(statistics.quantiles(seconds, n=20, method="inclusive")[-1], abs=0.0051),
+            pytest.approx(statistics.quantiles(current, n=20, method="inclusive")[-1], abs=0.0051),
         ]
     path = tmp_path / "history.html"
     path.write_text(history_page(history.load(tmp_path / "runs"), tmp_path) + READ_TREND)

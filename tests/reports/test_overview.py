@@ -83,6 +83,46 @@ def test_repeats_reveal_a_step_within_the_error_bound_or_the_noise(values, error
     assert bool(overview(runs).regressions) == is_flagged
 
 
+def builds(values, updates=()):
+    """Return the runs of one build for each list of downtimes in ``values``."""
+    return [
+        replace(run, folder=f"{run.folder}-{index}")
+        for night, seconds in enumerate(values, 1)
+        for index, each in enumerate(seconds)
+        for run in [figures(night, each, versions={"sbd": sum(night >= update for update in updates)})]
+    ]
+
+
+def test_noisy_single_runs_do_not_hide_a_step_in_the_nights():
+    days = [[[7 * factor], [13 * factor], [7 * factor, 13 * factor] * 6] for factor in [1] * 11 + [1.2] * 3]
+    assert overview(builds([build for day in days for build in day])).regressions
+
+
+def test_the_loss_of_a_recent_improvement_is_a_regression():
+    (row,) = overview(builds([USUAL * 3] * 9 + [[5, 5.1, 4.9] * 4] * 2 + [USUAL * 3], [10, 12])).regressions
+    assert row.regression.since.number == "12"
+
+
+def test_the_p95_starts_again_at_a_regression():
+    (row,) = overview(builds([USUAL] * 29 + [[60] * 5], [30])).rows
+    assert row.cells["p95"] == "60.00 s"
+
+
+def test_the_change_is_not_measured_against_a_broken_run():
+    (row,) = overview([figures(1, 10), figures(2, 90, "BROKEN"), figures(3, 11)]).rows
+    assert row.cells["Change"] == "+10 %"
+
+
+@pytest.mark.parametrize(("origin", "kind"), [("a.feature::test", RunKind.SCENARIO), ("chaos", RunKind.CHAOS)])
+def test_a_title_does_not_make_a_scenario_chaos(tmp_path, origin, kind):
+    assert make_runs(tmp_path, [4], scenario="chaos: cut", origin=origin)[0].kind is kind
+
+
+@pytest.mark.xfail(strict=True, raises=AssertionError, reason="only the mean of a build is tested")
+def test_one_run_in_twelve_that_doubles_is_a_regression():
+    assert overview(builds([[10] * 12] * 14 + [[10] * 11 + [20]] * 10, [15])).regressions
+
+
 def test_one_earlier_build_is_enough_with_repeats():
     runs = [figures(night, seconds + 4.7 * night, versions={"sbd": night}) for night in (0, 1) for seconds in USUAL]
     (row,) = overview(runs).regressions
@@ -281,4 +321,4 @@ def test_the_t_test_gives_the_value_for_students_sleep_data():
 
 def test_the_benchmark_finds_a_step_in_moderate_noise():
     noise = dict(regression_detection.noises())["Synthetic: normal, ± 5 %"]
-    assert regression_detection.rates(noise, repeats=5, trials=10, seed=1) == [1, 1, 0, 0]
+    assert regression_detection.rates(noise, day=[5], trials=10, seed=1) == [1, 1, 0, 0]

@@ -222,7 +222,6 @@ def test_a_run_whose_service_is_down_has_not_settled():
     assert not closing_text(Judgement(Verdict.FAIL, (), (Incident("web", 0, None, 2.0, 0.1),), {"settled_s": 0.0}))
 
 
-@pytest.mark.xfail(strict=True, raises=AssertionError, reason="the log of an INVALID run ends before its healing")
 def test_a_run_that_ended_at_an_unconfirmed_fault_does_not_deny_an_outage():
     """Such a fault may still take effect: a half-replaced resource agent got its node fenced after the verdict."""
     unconfirmed = CheckResult("evidence", Verdict.INVALID, "the fault was never confirmed")

@@ -55,6 +55,7 @@ def test_a_gate_decides_the_session(tmp_path, tags, options, status, text):
         assert "percentile gate" in (tmp_path / "junit.xml").read_text()
         results = [json.loads(path.read_text()) for path in (tmp_path / "allure").glob("*-result.json")]
         assert [result["status"] for result in results if "p50" in result["name"]] == ["failed"]
+        assert "1 of 1 scenario did not pass" in done.output and "percentile gate not met" in done.output
 
 
 @pytest.mark.parametrize(("test_id", "expected"), [("f::x[12]", "f::x"), ("f::x[web-iscsi-3-2]", "f::x[web-iscsi-3]")])

@@ -4,6 +4,7 @@ import subprocess
 
 import pytest
 
+from fenceline.core.errors import ClusterError
 from fenceline.daemons.nginx import seed_real_server
 from fenceline.guest.seed import SeedDisk
 from fenceline.model.load import TopologyError, load_topology, merged, parse_topology
@@ -275,6 +276,21 @@ def test_moving_back_clears_the_first_directors_fault():
         stack.move("web", target)
         weights = {node: session.commands[-1].split()[1] for node, session in sessions.items()}
         assert weights == {node: "0" if node == target else str(config.FAULT_WEIGHT) for node in sessions}
+
+
+def test_an_application_that_nothing_would_start_is_refused():
+    group = [{"kind": "vip", "address": "192.168.81.200"}, {"kind": "daemon", "name": "nginx", "document_root": "/srv"}]
+    raw = {
+        "name": "duo",
+        "nodes": {"a": {}, "b": {}},
+        "networks": load_topology("haproxy-keepalived").model_dump(mode="json")["networks"],
+        "stack": {"kind": "keepalived"},
+        "fencing": {"method": "none"},
+        "services": {"web": {"group": group, "domain": {"nodes": ["a", "b"]}, "failover_budget": "5s"}},
+    }
+    raw["networks"]["service"]["subnet"] = "192.168.81.0/24"
+    with pytest.raises(ClusterError, match="starts no nginx"):
+        KeepalivedStack(parse_topology(raw, "a test"), {}, lambda node: True).seed_member("a", SeedDisk())
 
 
 def test_the_proxy_survives_a_failure_of_the_boot_script():

@@ -5,6 +5,7 @@ A pinned version of the package is installed once, in Fenceline's cache outside 
 
 from __future__ import annotations
 
+import hashlib
 import json
 import os
 import re
@@ -14,6 +15,7 @@ import tempfile
 from collections.abc import Sequence
 from contextlib import suppress
 from pathlib import Path
+from typing import Any
 from urllib.parse import quote, unquote, urlsplit
 
 from fenceline.core.errors import FencelineError
@@ -34,6 +36,8 @@ _TREND_LINK = (
 #: Allure's program comes before its data in the page, and waits for the data only if this variable exists. Without it,
 #: the page stays empty whenever the browser pauses between the two.
 _AWAIT_DATA = "<script>window.allureReportData = {}</script>"
+#: The key that we add to an entry of the history, so that a second report of the same results replaces the first.
+_DIGEST = "fencelineResults"
 RESULTS = "allure-results"  # the conventional name of pytest's --alluredir
 
 
@@ -72,6 +76,9 @@ def allure_html(results: Path, target: Path, trend: Path | None = None) -> Path:
     program = _installed_program()
     with tempfile.TemporaryDirectory(prefix="fl-allure-") as scratch:
         linked = _copy_with_relative_links(results, Path(scratch) / RESULTS, target.absolute().parent)
+        digest = hashlib.sha256(" ".join(sorted(os.listdir(linked))).encode()).hexdigest()
+        working_history = Path(scratch) / "history.jsonl"
+        _write_history(working_history, [entry for entry in _read_history(history) if entry.get(_DIGEST) != digest])
         # Allure 3 reads categories from its configuration, and not from the results.
         (Path(scratch) / "allurerc.json").write_text(json.dumps({"categories": categories()}))
         _run(
@@ -86,7 +93,7 @@ def allure_html(results: Path, target: Path, trend: Path | None = None) -> Path:
                 "--report-name",
                 "Fenceline",
                 "--history-path",
-                str(history),
+                str(working_history),
             ],
             scratch,
             GENERATE_TIMEOUT_S,
@@ -99,7 +106,23 @@ def allure_html(results: Path, target: Path, trend: Path | None = None) -> Path:
             link = _TREND_LINK.format(quote(os.path.relpath(trend, target.parent)))
             text = re.sub("<body[^>]*>", lambda body: body[0] + link, text, count=1)
         replace_file(target, text)
+        entries = _read_history(working_history)
+        _write_history(history, [*entries[:-1], *(entry | {_DIGEST: digest} for entry in entries[-1:])])
     return target
+
+
+def _read_history(path: Path) -> list[dict[str, Any]]:
+    """Return the entries of Allure's history. A line that an interrupted job cut short would stop Allure."""
+    entries = []
+    for line in path.read_bytes().splitlines() if path.exists() else ():
+        with suppress(ValueError):
+            if isinstance(entry := json.loads(line), dict):
+                entries.append(entry)
+    return entries
+
+
+def _write_history(path: Path, entries: list[dict[str, Any]]) -> None:
+    replace_file(path, "".join(f"{json.dumps(entry)}\n" for entry in entries))
 
 
 def _copy_with_relative_links(results: Path, copy: Path, base: Path) -> Path:

@@ -43,8 +43,8 @@ class Point:
 
     @property
     def verdict(self) -> Verdict:
-        """The worst verdict of the runs."""
-        verdicts = {run.verdict for run in self.runs}
+        """The worst verdict of the runs and of their percentile gates."""
+        verdicts = {verdict for run in self.runs for verdict in (run.verdict, run.gate_verdict)}
         return next((verdict for verdict in _WORST_FIRST if verdict in verdicts), Verdict.BROKEN)
 
     @property

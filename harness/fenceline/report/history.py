@@ -1,8 +1,8 @@
 """The figures of all runs in one SQLite file, so that runs can be compared over time.
 
-Runs are grouped by topology, scenario, driver, versions and host. All data but the accepted regressions comes from run
-folders, so a lost file can be rebuilt. A run is identified by its original name, start time and host, wherever its
-folder is now. The table ``outage`` has one row for each incident.
+Runs are grouped by topology, scenario, driver, versions and host. All data but the accepted regressions and the
+percentile gates comes from run folders, so a lost file can be rebuilt. A run is identified by its original name, start
+time and host, wherever its folder is now. The table ``outage`` has one row for each incident.
 """
 
 from __future__ import annotations
@@ -59,6 +59,7 @@ CREATE TABLE IF NOT EXISTS build (
     is_seeded INTEGER NOT NULL);
 CREATE TABLE IF NOT EXISTS settings (topology_key TEXT PRIMARY KEY, settings TEXT NOT NULL);
 CREATE TABLE IF NOT EXISTS accepted (name TEXT, begun TEXT, host TEXT, PRIMARY KEY (name, begun, host));
+CREATE TABLE IF NOT EXISTS gate (name TEXT, begun TEXT, host TEXT, verdict TEXT, PRIMARY KEY (name, begun, host));
 CREATE INDEX IF NOT EXISTS run_key ON run (topology, scenario, driver, begun);
 """
 
@@ -142,7 +143,7 @@ class Figures:
     incident's service, in seconds, if it was recorded. ``incidents`` are sorted shortest first.
     ``build`` and ``build_number`` are from ``build_facts``, and ``settings`` from ``flat_settings``; older histories
     lack them. ``is_accepted`` marks the first run of a regression that the user has accepted. ``feature`` is the
-    file of the scenario, if it has one.
+    file of the scenario, if it has one. ``gate_verdict`` is that of a percentile gate whose last run this is.
     """
 
     series: Series
@@ -164,6 +165,7 @@ class Figures:
     settings: Mapping[str, str] = field(default_factory=dict)
     is_accepted: bool = False
     feature: str = ""
+    gate_verdict: str = Verdict.PASS
 
     def of_service(self, service: str) -> Figures:
         """Return the figures of ``service`` alone."""
@@ -410,6 +412,12 @@ def accept(db: sqlite3.Connection, folder: str) -> None:
     db.execute("INSERT INTO accepted SELECT name, begun, host FROM run WHERE folder = ?", (folder,))
 
 
+def record_failed_gate(db: sqlite3.Connection, folder: Path, verdict: Verdict) -> None:
+    """Record the ``verdict`` of a percentile gate that did not pass, with the recorded run in ``folder``."""
+    query = "INSERT OR IGNORE INTO gate SELECT name, begun, host, ? FROM run WHERE folder = ?"
+    db.execute(query, (str(verdict), str(folder.resolve())))
+
+
 def run_count(db: sqlite3.Connection) -> int:
     """Return the number of recorded runs."""
     return int(db.execute("SELECT count(*) FROM run").fetchone()[0])
@@ -431,7 +439,11 @@ def _runs(db: sqlite3.Connection) -> list[Figures]:
     incidents = defaultdict(list)
     rows = db.execute("SELECT run, service, seconds, finished, plus_minus, phases FROM outage ORDER BY run, seconds")
     for run, service, downtime_s, finished, plus_minus, raw in rows:
-        phases = tuple((name, seconds) for name, seconds, _ in json.loads(raw))
+        try:
+            phases = tuple((name, seconds) for name, seconds, _ in json.loads(raw))
+        except (ValueError, TypeError) as error:
+            folder = db.execute("SELECT folder FROM run WHERE id = ?", (run,)).fetchone()[0]
+            raise ValueError(f"the phases of {folder} (row {run} of the table run): {error}") from error
         incidents[run].append(IncidentFigures(service, Duration(downtime_s, bool(finished)), plus_minus, phases))
     settings = {
         key: {name: str(text) for name, text in json.loads(raw).items()}
@@ -439,7 +451,8 @@ def _runs(db: sqlite3.Connection) -> list[Figures]:
     }
     names = _SoftwareNames()
     cursor = db.execute(
-        "SELECT run.*, build, build_number, is_seeded, budget.seconds AS budget, accepted.rowid AS accepted FROM run "
+        "SELECT run.*, build, build_number, is_seeded, budget.seconds AS budget, accepted.rowid AS accepted, "
+        "gate.verdict AS gate FROM run LEFT JOIN gate USING (name, begun, host) "
         "LEFT JOIN accepted USING (name, begun, host) LEFT JOIN build ON build.run = id "
         "LEFT JOIN budget ON budget.run = id ORDER BY begun, folder"
     )
@@ -451,7 +464,8 @@ def _figures(
     row: sqlite3.Row, incidents: list[IncidentFigures], settings: Mapping[str, str], names: _SoftwareNames
 ) -> Figures:
     versions = json.loads(row["versions"])
-    kind = RunKind.SEEDED_DEFECT if row["is_seeded"] else RunKind.SCENARIO
+    kind, feature = RunKind.SEEDED_DEFECT if row["is_seeded"] else RunKind.SCENARIO, _feature_of(row["origin"])
+    is_chaos = row["scenario"].startswith("chaos:") and not feature  # older histories have only this mark
     return Figures(
         series=Series(
             row["topology"],
@@ -475,10 +489,11 @@ def _figures(
         incidents=tuple(incidents),
         build=row["build"] or "",
         build_number=row["build_number"] or "",
-        kind=RunKind.CHAOS if row["scenario"].startswith("chaos:") else kind,  # older histories have only this mark
+        kind=RunKind.CHAOS if is_chaos else kind,
         settings=settings,
         is_accepted=row["accepted"] is not None,
-        feature=_feature_of(row["origin"]),
+        feature=feature,
+        gate_verdict=row["gate"] or Verdict.PASS,
     )
 
 

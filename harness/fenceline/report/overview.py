@@ -59,6 +59,11 @@ class Row:
         return self.latest.verdict
 
     @property
+    def has_failed_gate(self) -> bool:
+        """Whether a percentile gate did not pass in the latest build."""
+        return any(run.gate_verdict != Verdict.PASS for run in self.latest.runs)
+
+    @property
     def downtime(self) -> Duration | None:
         """The longest failover time in the latest build, or None if none was measured."""
         return self.latest.downtime
@@ -75,8 +80,9 @@ class Row:
 
     @property
     def previous(self) -> Duration | None:
-        """The downtime in the last earlier build that measured one."""
-        return next((point.downtime for point in reversed(self.points[:-1]) if point.downtime), None)
+        """The downtime in the last earlier build that measured one, and was neither BROKEN nor INVALID."""
+        judged = (point for point in self.points[:-1] if point.verdict not in (Verdict.BROKEN, Verdict.INVALID))
+        return next(filter(None, reversed([point.downtime for point in judged])), None)
 
     @property
     def change_s(self) -> float | None:
@@ -89,9 +95,12 @@ class Row:
 
     @property
     def p95(self) -> Duration | None:
-        """The 95th percentile of all runs in ``points``, or None if they are too few."""
-        times = failover_times(run for point in self.points for run in point.runs)
-        return duration_percentile(times, 0.95) if len(times) >= _MIN_P95_RUNS else None
+        """The 95th percentile of the runs in ``points`` since the last regression. None if ``points`` has few."""
+        starts = [point.build for point in self.points if any(run.is_accepted for run in point.runs)]
+        since = max([self.points[0].build, *starts, *([self.regression.since] if self.regression else [])])
+        times = failover_times(run for point in self.points if point.build >= since for run in point.runs)
+        is_enough = len(failover_times(run for point in self.points for run in point.runs)) >= _MIN_P95_RUNS
+        return duration_percentile(times, 0.95) if times and is_enough else None
 
     @property
     def context(self) -> str:
@@ -102,6 +111,7 @@ class Row:
             self.service and f"service {self.service}",
             "seeded defect" if self.kind is RunKind.SEEDED_DEFECT else "",
             f"longest of {count} runs" if count > 1 else "",
+            "percentile gate not met" if self.has_failed_gate else "",
             f"{other.service} was down {other.cells['Downtime']} of {other.cells['Budget']}" if other else "",
             "" if self.is_current else f"last ran {self.latest.build.begun[:10]}",
         )
@@ -198,6 +208,7 @@ class Overview:
             f"**{_markdown(self.sentence)}**",
             *(f"- {_markdown(line)}" for line in self._regression_lines()),
             "\n".join(f"| {' | '.join(cells)} |" for cells in table),
+            f"Change is since the previous build. p95 covers up to {RECENT_BUILDS} builds, since the last regression.",
         ]
         return "\n\n".join(paragraphs) + "\n"
 
@@ -264,6 +275,7 @@ def _row(series: Series, where: str, runs: list[Figures], builds: dict[str, Buil
         points = points_of(own, builds)
         regression = find_regression(points) if runs[-1].kind is RunKind.SCENARIO else None
         rows.append(Row(series, where, service, points[-RECENT_BUILDS:], regression))
+    rows.sort(key=lambda row: row.p95.seconds if row.p95 else 0.0, reverse=True)  # decides if no service was down
     shown, closest = max(rows, key=_severity), max(rows, key=_budget_use)
     return replace(shown, closer_to_budget=closest) if _budget_use(closest) > _budget_use(shown) else shown
 

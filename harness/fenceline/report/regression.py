@@ -82,8 +82,15 @@ class _Sample(NamedTuple):
 
 
 def find_regression(points: Sequence[Point]) -> Regression | None:
-    """Return the regression that lasts until the last of ``points``. Of several, return the most certain."""
-    samples = _samples(points)
+    """Return the regression that lasts until the last of ``points``. Of several, return the most certain.
+
+    A CI job runs a scenario once for a push, and many times at night. The noise of the single runs would hide a step
+    that the nights show, so the builds with repeats are also tested alone.
+    """
+    return _find(_samples(points)) or _find(_samples(points, min_runs=2))
+
+
+def _find(samples: list[_Sample]) -> Regression | None:
     steps = [
         (p_value / _alpha(samples[start]), start, before)
         for start in range(1, len(samples))
@@ -107,7 +114,7 @@ def find_regression(points: Sequence[Point]) -> Regression | None:
     )
 
 
-def _samples(points: Sequence[Point]) -> list[_Sample]:
+def _samples(points: Sequence[Point], min_runs: int = 1) -> list[_Sample]:
     """Return the builds that measured a downtime, from the last accepted regression on."""
     samples: list[_Sample] = []
     changes: tuple[Change, ...] = ()
@@ -116,7 +123,7 @@ def _samples(points: Sequence[Point]) -> list[_Sample]:
         usual_s = _level_s(samples[-CONFIRMING_BUILDS:]) if samples else 0.0
         if any(run.is_accepted for run in point.runs):
             samples = []
-        if runs := [run for run in point.runs if _counts(run, usual_s)]:
+        if len(point.runs) >= min_runs and (runs := [run for run in point.runs if _counts(run, usual_s)]):
             samples.append(_Sample(point.build, runs, fmean([run.downtime_s for run in runs]), changes))
             changes = ()
     return samples
@@ -140,7 +147,12 @@ def _baselines(earlier: list[_Sample]) -> Iterator[list[_Sample]]:
     old_s, new_s = means_s[:last_change], means_s[last_change:]
     # Without a clear drop, a few builds that were fast by chance would make the usual ones look slow.
     is_faster = old_s and len(new_s) >= CONFIRMING_BUILDS and fmean(new_s) < fmean(old_s)
-    if is_faster and t_test(new_s, old_s) < ALPHA_AFTER_CHANGE:
+    is_far_faster = (
+        len(old_s) >= _ENOUGH_BUILDS
+        and len(_runs(finished[last_change:])) >= _ENOUGH_RUNS
+        and min(old_s) > (1 + MIN_RISE) * max(new_s)
+    )
+    if is_far_faster or (is_faster and t_test(new_s, old_s) < ALPHA_AFTER_CHANGE):
         yield finished[last_change:]
     for drop in range(CONFIRMING_BUILDS, len(finished) - _RECOVERED_BUILDS + 1):
         if min(means_s[:drop]) > (1 + MIN_RISE) * max(means_s[drop:]):

@@ -122,6 +122,8 @@ def headline(judgement: Judgement, has_client: bool = True) -> str:
     Pass ``has_client=False`` if no client probed, because "no outage" would then be misleading.
     """
     worst = worst_failover(judgement)
+    if worst is None and judgement.verdict in (Verdict.INVALID, Verdict.BROKEN):
+        return "no downtime was measured"  # the log may end before a fault took effect
     if worst is None:
         return "no outage was seen by the client" if has_client else "no client probed: outages are unknown"
     more = len(judgement.failovers) - 1

@@ -11,6 +11,7 @@ import re
 from collections import defaultdict
 from collections.abc import Generator, Iterable
 from dataclasses import dataclass
+from pathlib import Path
 from typing import Literal
 
 import pytest
@@ -19,7 +20,8 @@ from fenceline.model.verdict import Verdict
 from fenceline.report.stats import Duration, duration_percentile, run_failover_time
 from fenceline.scenario.names import GATE
 from fenceline.scenario.options import option
-from fenceline.scenario.result_output import reported_failover_times
+from fenceline.scenario.result_output import history_file, reported_failover_times
+from fenceline.scenario.session_summary import RUN_FOLDER
 
 _TAG, _OPTION = r"p([1-9]\d?)\((\d+(?:\.\d+)?)s\)", r"p([1-9]\d?)=(\d+(?:\.\d+)?)s?"
 
@@ -87,6 +89,7 @@ class GateChecker:
         self._times: dict[tuple[str, Gate], list[Duration]] = defaultdict(list)
         self._unmeasured: dict[tuple[str, Gate], int] = defaultdict(int)
         self._lines: list[str] = []
+        self._last_runs: dict[str, Path] = {}
 
     @staticmethod
     def announce(items: Iterable[pytest.Item]) -> None:
@@ -97,10 +100,14 @@ class GateChecker:
     def pytest_runtest_logreport(self, report: pytest.TestReport) -> None:
         """Record the failover time of a run."""
         gates = list(filter(None, map(Gate.parse, report.keywords)))
-        if not gates or report.skipped or not (report.when == "call" or (report.when == "setup" and report.failed)):
+        if not gates:
             return
         from fenceline.model.run_folder import without_repetition
 
+        if folder := getattr(report, RUN_FOLDER, None):
+            self._last_runs[without_repetition(report.nodeid)] = Path(folder)
+        if report.skipped or not (report.when == "call" or (report.when == "setup" and report.failed)):
+            return
         time = run_failover_time([time for _, time in reported_failover_times(report)], report.passed)
         for gate in gates:
             key = without_repetition(report.nodeid), gate
@@ -115,8 +122,23 @@ class GateChecker:
             verdict, text = gate.check(times, self._unmeasured[test, gate])
             if verdict is Verdict.PASS:  # pytest reports the others as failures
                 self._lines.append(f"{test}: {text}")
+            elif test in self._last_runs:
+                self._record(session.config, self._last_runs[test], verdict)
+            session.testscollected += 1  # for pytest's progress
             _report(session.config, f"{test} p{gate.percent} at most {gate.limit_s:g} s", verdict, text)
         return result
+
+    def _record(self, config: pytest.Config, folder: Path, verdict: Verdict) -> None:
+        """Without this, the trend and the job summary would say that the scenario passed."""
+        import sqlite3
+
+        from fenceline.report import history
+
+        try:
+            with history.opened(history_file(config, folder.parent)) as db:
+                history.record_failed_gate(db, folder, verdict)
+        except (sqlite3.Error, OSError) as error:
+            self._lines.append(f"a gate that was not met could not be recorded in the history: {error}")
 
     def pytest_terminal_summary(self, terminalreporter: pytest.TerminalReporter) -> None:
         """Print the result of each gate that was met."""

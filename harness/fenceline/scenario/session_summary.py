@@ -54,6 +54,7 @@ class SessionSummary:
         lines = [table.text()] if runs else []
         if (unrecorded := len(self.folders) - len(runs)) > 0:
             lines.append(f"Runs that are missing from the history, and so from this table: {unrecorded}.")
-        if (others := self._failures - sum(run.verdict != Verdict.PASS for run in runs)) > 0:
+        shown = sum(run.verdict != Verdict.PASS for run in runs) + sum(row.has_failed_gate for row in table.rows)
+        if (others := self._failures - shown) > 0:
             lines.append(f"Failures that this table does not show: {others}. See above.")
         return "\n".join(lines)

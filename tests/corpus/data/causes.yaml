@@ -93,3 +93,6 @@ stopped-third-node:
 outdated-replica:
   names: ["replication link"]
   xfail: "the opening names DRBD's constraint, but not that it protects against stale data"
+no-backup-running:
+  names: ["no backup was running"]
+  omits: ["advert"]

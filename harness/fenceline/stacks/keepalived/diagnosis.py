@@ -50,7 +50,11 @@ class KeepalivedDiagnosis(Diagnosis):
         has_vip = times_of(self.history.while_running(self.history.held(vip, owner)))
         has_left = first(event for event in failure.decisions("vrrp.state", since) if event.node == owner)
         for span in has_vip.complement() & [until_takeover]:
-            if has_left or owner not in self.running_nodes((span & since).scaled(0.5).end_ns):
+            running = set(self.running_nodes((span & since).scaled(0.5).end_ns)) & set(self.topology.cluster_nodes)
+            if running <= {owner}:
+                if has_left or not running:
+                    yield Wait(span, Cause("no backup was running"), is_obstacle=True)
+            elif has_left or owner not in running:
                 settings = self._instance("advert_int", "down_timer_adverts")
                 yield Wait(span, Cause(f"the backup waited for the advertisements of {owner} to time out", settings))
         check = first(self._failed_scripts(owner, since))
