@@ -21,6 +21,7 @@ nav:
       - how-to/examine-a-run.md
       - how-to/troubleshooting.md
       - how-to/downtime.md
+      - how-to/own-application.md
       - how-to/lint.md
       - how-to/adopt.md
       - how-to/attach.md

@@ -16,6 +16,7 @@ topologies:
 - mysql-drbd
 - mysql-drbd-heartbeat
 - mysql-iscsi
+- orders-drbd
 - pgsql-iscsi
 - pgsql-paf
 - pgsql-patroni

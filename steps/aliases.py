@@ -35,6 +35,8 @@ class AliasingParser(parsers.re):
     """A regular expression parser that also accepts other wordings of its step."""
 
     def _matching_text(self, text: str) -> str:
+        if " %" in self.regex.pattern:  # in other steps, "10%" may be part of a command or a pattern
+            text = re.sub(r"(?<=\d) ?(?:%|percent\b|per cent\b)", " %", text)
         # The other wording comes first, because a placeholder for a node matches almost any words.
         current = current_text(text)
         return current if super().is_matching(current) else text

@@ -6,7 +6,7 @@ from fenceline.core.clock import paced
 from fenceline.model.event import Event
 from fenceline.model.verdict import Harm
 from fenceline.scenario.context import ScenarioContext
-from fenceline.scenario.step_requirements import detects
+from fenceline.scenario.step_requirements import detects, needs
 from fenceline.steps.assertions import assert_invariant
 from fenceline.steps.patterns import phrase, then, when
 
@@ -26,12 +26,14 @@ def _acknowledged(service: str, count: int):
 
 
 @when(phrase(r"(?P<count>\d+) records have been acknowledged by <service> within <seconds>"))
+@needs("records {service}")
 def records_acknowledged(context: ScenarioContext, count: str, service: str, seconds: str) -> None:
     timeout_s = paced(float(seconds), context.clock)  # with a time scale, the client writes less often
     context.await_event(_acknowledged(service, int(count)), timeout_s, f"{count} acknowledged records of {service}")
 
 
 @then(phrase(r"(?P<count>\d+) more records are acknowledged by <service> within <seconds>"))
+@needs("records {service}")
 @detects(Harm.DOWNTIME)
 def more_records_acknowledged(context: ScenarioContext, count: str, service: str, seconds: str) -> None:
     since_ns, has_enough = context.clock.now_ns(), _acknowledged(service, int(count))
@@ -44,6 +46,7 @@ def more_records_acknowledged(context: ScenarioContext, count: str, service: str
 
 
 @then(phrase(r"no acknowledged record of <service> is lost"))
+@needs("records {service}")
 @detects(Harm.DATA_LOSS)
 def nothing_lost(context: ScenarioContext, service: str) -> None:
     # The invariant covers the records of all services.
@@ -53,6 +56,7 @@ def nothing_lost(context: ScenarioContext, service: str) -> None:
 
 
 @then(phrase(r"acknowledged records of <service> are lost"))
+@needs("records {service}")
 def something_lost(context: ScenarioContext, service: str) -> None:
     context.cluster.append_client.read_back(service)
     assert context.judge.is_violated(_INVARIANT), f"{_INVARIANT}: {context.judge.check(_INVARIANT).reason}"

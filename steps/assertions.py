@@ -195,13 +195,22 @@ def _responders(context: ScenarioContext, service: str) -> Callable[[Event], str
 @then(phrase(r"<service> answers within <seconds>"))
 @detects(Harm.DOWNTIME)
 def answers(context: ScenarioContext, service: str, seconds: str) -> None:
-    """Assert that a request sent after the fault became active is answered by a node that the fault did not take
-    out."""
+    """Assert that a node which the fault did not take out answers, and that any outage is over by the deadline.
+
+    The fault need not cause an outage, and may cause one only after some good replies.
+    """
     is_good_reply, responder = good_reply(service, context.moments.fault_injected_ns), _responders(context, service)
-    context.since_fault.expect_event(
+    since_fault = context.since_fault
+    reply = since_fault.expect_event(
         lambda event: is_good_reply(event) and not context.faults.is_lost(event.data["from"] or responder(event)),
         float(seconds),
         f"{service} answering",
+    )
+    context.wait_for_interruptions(float(seconds))
+    since_fault.expect_in_time(
+        lambda due_ns: context.judge.last_return_ns(service, reply.t_ns, due_ns),
+        float(seconds),
+        f"{service} answering, with steady reads and writes",
     )
 
 

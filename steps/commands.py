@@ -41,7 +41,7 @@ def _outcome(result: Result) -> str:
     return f"it exited with status {result.status} and printed {f'`{output}`' if output else 'nothing'}"
 
 
-def _expect(context: ScenarioContext, seconds: str | None, what: str, problem: Callable[[], str]) -> None:
+def expect_no_problem(context: ScenarioContext, seconds: str | None, what: str, problem: Callable[[], str]) -> None:
     """Assert that ``problem`` returns "" now, or within ``seconds`` of the last fault.
 
     Raises:
@@ -94,7 +94,7 @@ def exits_with(
         result = _run(context, name, command)
         return "" if result.status == int(status) else _outcome(result)
 
-    _expect(context, seconds, f"`{command}` to exit with status {status} on {name}", problem)
+    expect_no_problem(context, seconds, f"`{command}` to exit with status {status} on {name}", problem)
 
 
 @then_now_or_within(f"the output of {COMMAND} on <node> (?P<verb>contains|does not contain) {PATTERN}")
@@ -110,7 +110,7 @@ def output_contains(
         return "" if result.status == 0 and is_there == is_wanted else _outcome(result)
 
     what = f'`{command}` to succeed on {name} {"with" if is_wanted else "without"} "{pattern}" in its output'
-    _expect(context, seconds, what, problem)
+    expect_no_problem(context, seconds, what, problem)
 
 
 def _matching_line(context: ScenarioContext, node: str | None, pattern: str) -> Event | None:
@@ -167,7 +167,9 @@ def log_contains(context: ScenarioContext, pattern: str, node: str | None = None
     if seconds is None:
         _wait_for_lines(context, name)
     try:
-        _expect(context, seconds, what, lambda: "" if _matching_line(context, name, pattern) else "there is none")
+        expect_no_problem(
+            context, seconds, what, lambda: "" if _matching_line(context, name, pattern) else "there is none"
+        )
     except DeadlineMissed:
         _require_all_lines(context, name)
         raise
@@ -208,4 +210,4 @@ def fail_count(
         is_met = {"exactly": actual == int(count), "at least": actual >= int(count), "at most": actual <= int(count)}
         return "" if is_met[relation] else f"it is {actual}"
 
-    _expect(context, seconds, f"the fail count of {primitive} on {name} to be {relation} {count}", problem)
+    expect_no_problem(context, seconds, f"the fail count of {primitive} on {name} to be {relation} {count}", problem)

@@ -22,7 +22,8 @@ from fenceline.steps.aliases import AliasingParser, AliasingString
 
 #: A node, by role or name: "the active node", "the DC", "the node that serves \"web\" now", "node rs-01".
 NODE = (
-    r"(?P<node>the DC|the [a-z][A-Za-z0-9 ]*?(?<! second)(?<! seconds)|the node that serves \"[^\"]+\" now"
+    r"(?P<node>the DC|the (?!cluster |surviving partition )[a-z][A-Za-z0-9 ]*?(?<! second)(?<! seconds)"
+    r"(?<! only)(?<! no longer)|the node that serves \"[^\"]+\" now"
     r"|(?:the member with the connection to )?(?:the )?node \"?[A-Za-z0-9-]+\"?)"
 )
 NUMBER = r"\d+(?:\.\d+)?"

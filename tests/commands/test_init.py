@@ -85,6 +85,13 @@ def commands(text: str) -> list[list[str]]:
 # -- the files --- ----------------------------------------------------------------------------------------------
 
 
+@pytest.mark.parametrize("ci", CI)
+def test_no_file_has_a_path_of_this_host(tmp_path, ci):
+    assert main(["init", str(tmp_path), "--ci", ci]) == 0
+    texts = [path.read_text() for path in tmp_path.rglob("*") if path.is_file()]
+    assert not any(str(path) in text for text in texts for path in (CHECKOUT, tmp_path, "@DOCS@"))
+
+
 def test_a_project(new_project):
     assert files(new_project()) == ALWAYS
 

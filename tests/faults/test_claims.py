@@ -35,6 +35,7 @@ EXAMPLES: dict[str, tuple[str, dict, dict | None]] = {
     "config-change": ("web-iscsi", {}, {"value": "99s"}),
     "configuration-lost": ("web-iscsi", {"node": "rs-01"}, None),
     "configuration-spoilt": ("web-iscsi", {"node": "rs-01", "service": "web"}, None),
+    "cpu-load": ("web-iscsi", {"node": "rs-01"}, {"node": "rs-01", "percent": 50}),
     "cpu-overload": ("web-iscsi", {"node": "rs-01"}, {"node": "rs-01", "seconds": 5}),
     "cut-one-by-one": (
         "web-iscsi",

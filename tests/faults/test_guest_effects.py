@@ -89,6 +89,13 @@ CASES = [
     # fault, parameters, text in the command, answer of a healthy guest, answer of a faulty guest
     ("memory-pressure", {"percent": 50}, MEMINFO, {"out": "500000\n0\n1000\n"}, {"out": "500000\n0\n200\n240000\n"}),
     ("memory-pressure", {"percent": 90}, MEMINFO, {"out": "500000\n0\n"}, {"out": "500000\n1\n"}),
+    (
+        "cpu-load",
+        {"percent": 80},
+        "/proc/stat",
+        {"out": "cpu 0 0 0 0 0 0 0 0\ncpu 20 0 0 80 0 0 0 0\n2\n"},
+        {"out": "cpu 0 0 0 0 0 0 0 0\ncpu 75 0 5 20 0 0 0 0\n2\n"},
+    ),
     ("io-load", {}, "/proc/diskstats", {"out": "1000\n1200\n"}, {"out": "1000\n90000\n"}),
     ("disk-full", {"disk": "logs"}, "-probe", {}, {"status": 1, "err": "write error: No space left on device"}),
     (

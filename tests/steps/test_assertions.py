@@ -50,7 +50,6 @@ def test_answers(context, reply):
     green(assertions.answers, context, "web", "5")
 
 
-@pytest.mark.xfail(strict=True, raises=pytest.fail.Exception, reason="a reply from before the outage began counts")
 def test_a_service_that_went_down_after_the_fault_does_not_answer(context, reply):
     """As when Patroni loses etcd: the primary answers for a few seconds more, and then demotes itself."""
     reply("rs-01")
@@ -59,6 +58,21 @@ def test_a_service_that_went_down_after_the_fault_does_not_answer(context, reply
         reply(None, ok=False)
         context.clock.sleep(1)
     red(assertions.answers, context, "web", "5")
+
+
+@pytest.mark.parametrize(("down_s", "within", "colour"), [(0, "5", green), (4, "10", green), (20, "10", red)])
+def test_answers_waits_for_an_outage_that_has_yet_to_begin(context, reply, down_s, within, colour):
+    begin = {"id": 1, "fault": "load", "targets": ["rs-01"], "params": {}, "cost": {"victims": ["rs-01"]}}
+    context.run.log.record("fault", None, "fault.begin", begin)
+    context.run.log.record("fault", None, "fault.injected", {"id": 1})
+    start_s = context.clock.now()
+
+    def probe():
+        is_up = not 2 < context.clock.now() - start_s < 2 + down_s
+        reply("rs-01" if is_up else None, ok=is_up)
+
+    with context.clock.every(0.1, probe):
+        colour(assertions.answers, context, "web", within)
 
 
 def test_answers_by_a_node_that_is_lost_do_not_count(context, reply):

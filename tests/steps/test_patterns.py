@@ -185,6 +185,11 @@ EXPECTED_FAULTS = {
         "packet-drop",
         {"network": "heartbeat", "percent": 12.5},
     ),
+    "the CPU of the active node is 80 % busy for 60 seconds": (
+        "inject",
+        "cpu-load",
+        {"node": "rs-01", "percent": 80.0, "seconds": 60.0},
+    ),
     "the CPU of the active node is overloaded for 60 seconds": (
         "inject",
         "cpu-overload",

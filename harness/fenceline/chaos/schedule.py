@@ -147,6 +147,9 @@ def topology_key(topology: Topology) -> str:
     resources = [resource for service in raw["services"].values() for resource in service["group"]]
     for resource in resources:
         resource.pop("writable", None)  # it changes the clients, and not the cluster
+        for content in resource.get("files", {}).values():
+            if isinstance(content, dict):
+                del content["source"]  # the hash stands for the files, wherever the project is checked out
     newer_fields: list[tuple[Iterable[dict[str, Any]], dict[str, Any]]] = [
         ([raw], {"side_by_side": None, "attached": False}),
         ([raw["stack"]], {"corosync": {}, "promoted_clones": {}, "avoids": {}, "cloned_ports": []}),

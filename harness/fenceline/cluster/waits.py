@@ -3,9 +3,9 @@
 from __future__ import annotations
 
 import contextlib
-from collections import Counter
 from typing import Any
 
+from fenceline.cluster.failed_starts import FailedStart, failed_start, start_error
 from fenceline.cluster.health import is_quorate_and_complete
 from fenceline.core.clock import paced
 from fenceline.core.errors import ClusterError, Timeout
@@ -20,8 +20,6 @@ from fenceline.model.event import is_event
 #: Seconds within which an NFS client tests its lock once the server's grace period is over. It retries with a backoff
 #: of up to 15 s (Linux's NFS4_POLL_RETRY_MAX).
 _LOCK_TEST_TIMEOUT_S = 20.0
-#: A resource whose monitor fails this often during the first start is restarted in a loop.
-_MAX_FAILED_MONITORS = 5
 
 
 class Waits:
@@ -124,14 +122,21 @@ class Waits:
                 machines that boot at the same time can be too slow for a resource agent's timeout.
 
         Raises:
+            StartFailed: With ``may_clean_up``, as soon as it is clear that a resource does not start.
             ClusterError: If problems remain after ``within`` seconds. The error lists them, with the tail of a console.
         """
         cluster = self._cluster
         deadline = Deadline(cluster.clock, within)
         last_shown_problem, is_cleanup_allowed = "", may_clean_up
+        cleaned_events = 0  # the number of events before the cleanup, after which the cluster tries again
+
+        def find_failed_start() -> FailedStart | None:
+            if not may_clean_up:
+                return None
+            return failed_start(cluster.topology, cluster.log.events()[cleaned_events:], deadline.has_passed)
 
         def is_hopeless() -> bool:
-            return deadline.has_passed or self._machine_stays_off() or (may_clean_up and self._never_starts())
+            return deadline.has_passed or self._machine_stays_off() or find_failed_start() is not None
 
         # First wait for replies to the client's probes: unlike status queries, that adds no load to a busy guest.
         for service in cluster.client.services:
@@ -151,30 +156,24 @@ class Waits:
             if is_cleanup_allowed and all(isinstance(problem, FailedAction) for problem in problems):
                 is_cleanup_allowed = not try_cleanup(cluster)
                 if not is_cleanup_allowed:
+                    cleaned_events = len(cluster.log.events())
                     cluster.progress("cleaned up actions that failed while the machines booted")
-            if is_hopeless():
+            failed = find_failed_start()  # only once, because the cluster may begin another start at any time
+            if failed or deadline.has_passed or self._machine_stays_off():
+                overload_hint = self._host_overload_hint(deadline)
+                # On an overloaded host a timeout says nothing about the resource.
+                if failed and not (overload_hint and failed.has_timed_out):
+                    raise start_error(cluster, failed)
                 suspect = next(
                     (node for node in cluster.topology.nodes if any(node in text for text in problems)),
                     cluster.topology.cluster_nodes[0],
                 )
                 raise ClusterError(
                     f"{cluster.topology.name} was not healthy after {deadline.elapsed_s:.1f} s: {'; '.join(problems)}"
-                    + self._host_overload_hint(deadline),
+                    + overload_hint,
                     last_lines(cluster.consoles / f"{suspect}.log", "console"),
                 )
             cluster.clock.sleep(paced(0.2, cluster.clock))
-
-    def _never_starts(self) -> bool:
-        """Return whether a resource of the user's configuration has failed on every member, or again and again."""
-        topology = self._cluster.topology
-        failures = Counter(
-            (event.data["resource"], event.data["action"])
-            for event in (self._cluster.log.events() if topology.stack.runs_own_configuration else ())
-            if event.kind == "operation.end" and event.data["action"] in ("start", "monitor")
-            if event.data["result"] not in ("ok", "promoted")
-        )
-        limits = {"start": len(topology.cluster_nodes), "monitor": _MAX_FAILED_MONITORS}
-        return any(count >= limits[action] for (_, action), count in failures.items())
 
     def _machine_stays_off(self) -> bool:
         """Return whether a machine is off and stays off. A BMC that reboots it would power it on within seconds."""

@@ -47,6 +47,14 @@ class CommandFailed(ClusterError):
         self.returncode = returncode
 
 
+class StartFailed(ClusterError):
+    """The cluster formed, but ``resource`` does not start on any node. The verdict is INVALID."""
+
+    def __init__(self, message: str, resource: str) -> None:
+        super().__init__(message)
+        self.resource = resource
+
+
 class FailoverUnknown(ClusterError):
     """The stack's tool could not work out whether the services could fail over."""
 

@@ -40,20 +40,20 @@ class SeedDisk:
     """The files of one node, and the commands that its boot runs.
 
     Attributes:
-        files: (text, mode) by absolute path.
+        files: (content, mode) by absolute path.
         setup: Shell lines that run at each boot before any service, for addresses and modules.
         late: Shell lines that run in the background after the units were requested. They may wait for other machines.
         units: The systemd units to start.
     """
 
-    files: dict[str, tuple[str, int]] = field(default_factory=dict)
+    files: dict[str, tuple[str | bytes, int]] = field(default_factory=dict)
     setup: list[str] = field(default_factory=list)
     late: list[str] = field(default_factory=list)
     units: list[str] = field(default_factory=list)
 
-    def add(self, path: str, text: str, mode: int = 0o644) -> None:
-        """Add a file with ``text`` at the absolute ``path``."""
-        self.files[path] = (text, mode)
+    def add(self, path: str, content: str | bytes, mode: int = 0o644) -> None:
+        """Add a file with ``content`` at the absolute ``path``."""
+        self.files[path] = (content, mode)
 
     def write(self, path: Path) -> None:
         """Write the archive to ``path``, padded to whole blocks so that it can be a disk."""
@@ -64,21 +64,18 @@ class SeedDisk:
         files["/etc/systemd/system/fenceline-late.service"] = (_LATE_UNIT, 0o644)
         units = [*self.units, "fenceline-late.service"] if self.late else self.units
         files["/etc/fenceline/units"] = ("\n".join(units) + "\n", 0o644)
-        packed = {name: (text.encode(), mode) for name, (text, mode) in files.items()}
-        packed[_FIRST_BOOT_ARCHIVE] = (
-            _tar({name: (text.encode(), mode) for name, (text, mode) in first_boot_files.items()}),
-            0o600,
-        )
+        files[_FIRST_BOOT_ARCHIVE] = (_tar(first_boot_files), 0o600)
         with path.open("wb") as file:
-            file.write(_tar(packed))
+            file.write(_tar(files))
             file.truncate(file.tell() + -file.tell() % _BLOCK_BYTES)
 
 
-def _tar(files: Mapping[str, tuple[bytes, int]]) -> bytes:
+def _tar(files: Mapping[str, tuple[str | bytes, int]]) -> bytes:
     """Return a reproducible archive of ``files`` ({absolute path: (content, mode)})."""
     buffer = io.BytesIO()
     with tarfile.open(fileobj=buffer, mode="w", format=tarfile.GNU_FORMAT) as tar:
-        for name, (data, mode) in sorted(files.items()):
+        for name, (content, mode) in sorted(files.items()):
+            data = content.encode() if isinstance(content, str) else content
             info = tarfile.TarInfo(name.lstrip("/"))
             info.size, info.mode = len(data), mode
             tar.addfile(info, io.BytesIO(data))

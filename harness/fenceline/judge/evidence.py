@@ -20,6 +20,7 @@ from fenceline.judge.timeline.events import (
     EpisodeBegin,
     Expectation,
     FailedBootCommand,
+    FailedFirstStart,
     HarnessFailure,
     PowerOff,
     Ready,
@@ -74,6 +75,9 @@ def check_evidence(history: History) -> CheckResult:
     if not history.has("scenario.end"):
         reason = "the log is incomplete: the harness was killed or could no longer write to it"
         tally.add(Verdict.BROKEN, history.log_end_ns, reason)
+    if start := first(history.of(FailedFirstStart)):
+        tally.add(Verdict.INVALID, history.start_ns, start.reason, start)
+        return tally.result("")  # all other gaps in the log follow from this
     if not history.is_ready and not is_fencing_loop:
         tally.add(Verdict.INVALID, history.start_ns, "the cluster was never ready")
     for judge in (_judge_subject, _judge_faults, _judge_chaos, _judge_expectations, _judge_clients, _judge_guests):

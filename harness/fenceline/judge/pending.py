@@ -114,6 +114,16 @@ def pending_effects(history: History, now_ns: int) -> list[PendingItem]:
     return [item for item in items if item.due_ns > now_ns]
 
 
+def pending_interruptions(history: History, now_ns: int, until_ns: int) -> list[PendingItem]:
+    """Return ``pending_effects``, and the faults that may still interrupt a service that answers at ``now_ns``.
+
+    A fault that ends by itself counts until ``until_ns`` at most, because it may last for minutes.
+    """
+    timed = (replace(item, due_ns=min(item.due_ns, until_ns)) for item in _timed_faults(history))
+    items = (*timed, *_unnoticed_faults(history))
+    return [*pending_effects(history, now_ns), *(item for item in items if item.due_ns > now_ns)]
+
+
 def may_change_pending(event: Event, items: Collection[PendingItem]) -> bool:
     """Return whether ``event`` may have closed one of ``items`` or opened another."""
     if event.kind not in (DIRECT, ROUTED, WRITES):

@@ -71,6 +71,8 @@ def _agent_problems(topology: TopologyFields, path: str, service: Service, resou
         problems.append(f"{path}.probe: not allowed, because this service is probed through {service.client.node}")
     if resource.parameters and not resource.agent.startswith("ocf:"):
         problems.append(f"{path}.parameters: only OCF agents take parameters; configure {resource.agent} with files")
+    if resource.records is not None:
+        problems += _records_problems(f"{path}.records", service, resource)
     if resource.unknown_markers:
         problems.append(
             f"{path}: there is no @{resource.unknown_markers[0]}@; there are @address@, @mountpoint@, @nodes@, "
@@ -87,6 +89,18 @@ def _agent_problems(topology: TopologyFields, path: str, service: Service, resou
     ):
         problems.append(f"{path}: uses @mountpoint@, so it must come after the file system in the group")
     return problems
+
+
+def _records_problems(path: str, service: Service, resource: AgentResource) -> list[str]:
+    reasons = {
+        "must be in the resource that clients probe: the first with a port and a probe": resource is not service.daemon,
+        "needs a vip in the group": service.vip is None,
+        "excludes active: all": service.active == "all",
+        "excludes writable, guarantees and client, which write their own records": bool(
+            resource.writable or service.guarantees or service.client
+        ),
+    }
+    return [f"{path}: {reason}" for reason, applies in reasons.items() if applies]
 
 
 def _replication_problems(topology: TopologyFields, name: str, service: Service) -> Iterator[str]:
@@ -134,9 +148,7 @@ def _promotable_problems(
 
 def _mentions(resource: AgentResource, marker: str) -> bool:
     """Return whether ``resource`` uses a placeholder: the ``marker`` "port" stands for ``@port@``."""
-    texts = [*resource.parameters.values(), *resource.files.values(), *resource.setup]
-    if resource.prepare is not None:
-        texts += [resource.prepare.creates, resource.prepare.run]
+    texts = [*resource.settings_texts, *resource.file_texts]
     return any(fill_markers(text, {marker: ""}) != text for text in texts)
 
 

@@ -12,13 +12,15 @@ from collections.abc import Mapping
 from pathlib import Path
 from typing import Annotated, Any, ClassVar, Literal
 
-from pydantic import BeforeValidator, Field, model_validator
+from pydantic import BeforeValidator, Discriminator, Field, Tag, model_validator
 
 from fenceline.core.aliases import TOPOLOGY_KEYS, with_current_keys
 from fenceline.core.errors import FencelineError
 from fenceline.core.registry import Registry
+from fenceline.core.spelling import similar_words
 from fenceline.model.documents import read_mapping
-from fenceline.model.strict import AbsoluteGuestPath, GuestPath, Mountpoint, Name, Strict
+from fenceline.model.project_files import ProjectFiles, with_sources
+from fenceline.model.strict import AbsoluteGuestPath, GuestPath, Mountpoint, Name, SingleLine, Strict
 from fenceline.model.units import Duration, Size
 
 #: The raw YAML mapping of each declared application, by name.
@@ -27,6 +29,8 @@ DAEMONS: Registry[dict[str, Any]] = Registry("daemon")
 #: Placeholders for the group's values in parameters, files and shell commands: @mountpoint@, ...
 MARKERS = ("address", "mountpoint", "nodes", "port", "service")
 _MARKER = re.compile(r"@([a-z]+)@")
+#: The placeholder for the record in ``Records.write``.
+RECORD_MARKER = "@record@"
 
 
 def _option_value(value: object) -> object:
@@ -58,6 +62,54 @@ class Prepare(Strict):
 
     creates: GuestPath = Field(description="a path that exists once the initialisation is done")
     run: str = Field(description="a shell command")
+
+
+class RecordRequest(Strict):
+    """An HTTP request to the service's VIP, or a shell command on the node that has the VIP."""
+
+    http: Annotated[str, Field(pattern=r"^([A-Z]+ )?/[!-~]*$", max_length=2000)] | None = Field(
+        None, description="METHOD /PATH; default method: POST to write, GET to read; any status 2xx is success"
+    )
+    body: str = Field("", max_length=4000, description="the body of the HTTP request")
+    headers: dict[Annotated[str, Field(pattern=r"^[A-Za-z0-9-]+$")], SingleLine] = Field(
+        default_factory=dict, description="headers of the HTTP request, such as Content-Type"
+    )
+    command: str | None = Field(None, min_length=1, description="a shell command; exit status 0 is success")
+
+    @model_validator(mode="after")
+    def _check_one_way(self) -> RecordRequest:
+        if (self.http is None) == (self.command is None):
+            raise ValueError("set either http or command")
+        if self.command and (self.body or self.headers):
+            raise ValueError("body and headers are for http")
+        return self
+
+    @property
+    def texts(self) -> list[str]:
+        """Its texts, which may have placeholders."""
+        return [self.http or self.command or "", self.body, *self.headers.values()]
+
+
+class Records(Strict):
+    """How a client stores a record in the application, and reads all records back."""
+
+    write: RecordRequest = Field(description="stores @record@, which is a new word each time, such as record00000017")
+    read: RecordRequest = Field(description="returns a text that has each stored word once, in any order and format")
+
+    @model_validator(mode="after")
+    def _check_record_marker(self) -> Records:
+        if not any(RECORD_MARKER in text for text in self.write.texts):
+            raise ValueError(f"write must contain {RECORD_MARKER}, the word to store")
+        if any(RECORD_MARKER in text for text in self.read.texts):
+            raise ValueError(f"read must return all records, and so cannot use {RECORD_MARKER}")
+        return self
+
+
+#: The content of a file on the nodes. With the discriminator, an error is reported for one alternative only.
+FileContent = Annotated[
+    Annotated[str, Tag("text")] | Annotated[ProjectFiles, Tag("project")],
+    Discriminator(lambda value: "project" if isinstance(value, dict | ProjectFiles) else "text"),
+]
 
 
 class LocalDisk(Strict):
@@ -127,10 +179,21 @@ class AgentResource(Strict):
             "which must survive; the service's guarantees imply it"
         ),
     )
+    records: Records | None = Field(
+        None,
+        exclude_if=lambda value: value is None,
+        description="a client also writes records, whose failures count as downtime and which must survive",
+    )
     packages: tuple[Annotated[str, Field(pattern=r"^[a-z0-9][a-z0-9.+-]+$")], ...] = Field(
         (), description="additional Debian packages for the guest image"
     )
-    files: dict[AbsoluteGuestPath, str] = Field(default_factory=dict, description="files that every node gets")
+    files: dict[AbsoluteGuestPath, FileContent] = Field(
+        default_factory=dict,
+        description=(
+            "files that every node gets: a text, which is executable if it begins with #!, or {source: PATH} for a "
+            "file or folder of the project"
+        ),
+    )
     setup: tuple[str, ...] = Field((), description="shell commands that every node runs at boot, before any service")
     prepare: Prepare | None = None
     monitor: Duration = 5.0
@@ -165,12 +228,30 @@ class AgentResource(Strict):
         return self.process or self.agent.rpartition(":")[2][:15]
 
     @property
-    def unknown_markers(self) -> tuple[str, ...]:
-        """The ``@name@`` placeholders in its texts that are not in ``MARKERS``."""
-        texts = [*self.parameters.values(), *self.files.values(), *self.setup]
+    def settings_texts(self) -> list[str]:
+        """Its parameters, commands and requests, which may have placeholders."""
+        texts = [*self.parameters.values(), *self.setup]
         if self.prepare is not None:
             texts += [self.prepare.creates, self.prepare.run]
-        return tuple(sorted({marker for text in texts for marker in _MARKER.findall(text)} - set(MARKERS)))
+        if self.records is not None:
+            texts += [text.replace(RECORD_MARKER, "") for text in self.records.write.texts] + self.records.read.texts
+        return texts
+
+    @property
+    def file_texts(self) -> list[str]:
+        """The contents of the files that are written into the topology itself."""
+        return [content for content in self.files.values() if isinstance(content, str)]
+
+    @property
+    def unknown_markers(self) -> tuple[str, ...]:
+        """The ``@name@`` placeholders that are not in ``MARKERS``.
+
+        In a file only misspelt ones count, because a program may use that form for its own purposes.
+        """
+        names = [name for text in self.settings_texts for name in _MARKER.findall(text)]
+        in_files = (name for text in self.file_texts for name in _MARKER.findall(text))
+        names += [name for name in in_files if similar_words(name, MARKERS, 0.85)]
+        return tuple(sorted(set(names) - set(MARKERS)))
 
 
 def fill_markers(text: str, values: Mapping[str, str]) -> str:
@@ -188,7 +269,7 @@ def declare(path: Path) -> None:
     if "agent" not in raw:
         raise FencelineError(f"{path}: a daemon is a mapping with agent, port, probe, ...")
     try:
-        DAEMONS.register(path.stem, raw)
+        DAEMONS.register(path.stem, with_sources(raw, lambda source: {"source": str(path.absolute().parent / source)}))
     except TypeError as error:
         raise FencelineError(f"{path}: {error}: give the file another name") from error
 

@@ -96,7 +96,7 @@ fault.confirmed    fault     {id, evidence: {...}}
 fault.unconfirmed  fault     {id, reason}; {undone: true} if it was a command that the cluster did not carry out
 fault.healed       fault     {id, seconds}: ``seconds`` is how long the healing and its confirmation took
 fault.unhealed     fault     {id, reason}
-scenario.begin     scenario  {name, feature, tags, seed}
+scenario.begin     scenario  {name, feature, tags, seed}; {files}: the hashes of the project's files on the nodes
 ready              scenario  {service, roles, time_scale}: the precondition held: the cluster is healthy, answers and
                              acknowledges writes. Each second of the log lasted ``time_scale`` seconds
 step               scenario  {text, status: begin | passed | failed | undecided | error, error, seconds}; {harm}
@@ -119,6 +119,7 @@ chaos.skipped      scenario  {number, fault, reason}: the action was not injecte
 chaos.end          scenario  {course: [state, ...]}: all actions of the schedule have been injected and healed.
                              ``course`` lists the states that the cluster went through, such as "taking over"
 scenario.end       scenario  {hashed: true}: run.json has the hashes of this log and of the topology
+start.failed       scenario  {resource, reason}: the cluster did not come up, because ``resource`` does not start
 broken             scenario  {reason}: the harness or its host failed
 =================  ========  ===============================================================================
 

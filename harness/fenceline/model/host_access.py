@@ -17,6 +17,7 @@ from fenceline.core.trust import ALLOW_PATH
 from fenceline.model.apt_source import source_paths
 from fenceline.model.declared_daemons import AgentResource
 from fenceline.model.guest import Guest
+from fenceline.model.project_files import ProjectFiles
 from fenceline.model.topology_fields import TopologyFields
 
 
@@ -57,9 +58,19 @@ def image_paths(topology: TopologyFields) -> Iterator[tuple[str, str]]:
             yield f"{field}.image", guest.image
 
 
+def project_files(topology: TopologyFields) -> Iterator[tuple[str, ProjectFiles]]:
+    """Yield (field, files) for each file or folder of the project that a resource puts on the nodes."""
+    for name, service in topology.services.items():
+        for index, resource in enumerate(service.group):
+            for path, content in resource.files.items() if isinstance(resource, AgentResource) else ():
+                if isinstance(content, ProjectFiles):
+                    yield f"services.{name}.group.{index}.files.{path}", content
+
+
 def host_paths(topology: TopologyFields) -> Iterator[tuple[str, str]]:
     """Yield (field, path) for each host file or folder that ``topology`` names."""
     yield from image_paths(topology)
+    yield from ((field, files.source) for field, files in project_files(topology))
     if config := getattr(topology.stack, "config", None):
         yield "stack.config", config
 

@@ -19,7 +19,15 @@ from fenceline.core.trust import ALLOW_EXECUTABLE, ALLOW_PATH, NAMED_TOPOLOGIES
 from fenceline.model.declared_daemons import declare_folder
 from fenceline.model.documents import read_mapping
 from fenceline.model.guest import resolve_guest_paths
-from fenceline.model.host_access import executable_fields, host_paths, is_inside, named_folders, path_problem
+from fenceline.model.host_access import (
+    executable_fields,
+    host_paths,
+    is_inside,
+    named_folders,
+    path_problem,
+    project_files,
+)
+from fenceline.model.project_files import with_all_sources
 from fenceline.model.run_folder import run_file
 from fenceline.model.topology import Topology
 from fenceline.model.topology_errors import topology_errors_text
@@ -232,7 +240,7 @@ def _resolve_paths(raw: dict[str, Any], folder: Path) -> dict[str, Any]:
                 for name, node in nodes.items()
             },
         }
-    return raw
+    return with_all_sources(raw, lambda source: {"source": source and resolve(source)})
 
 
 def parse_topology(
@@ -297,8 +305,23 @@ def load_with_overrides(
         raise TopologyError(f"{origin}: attached: only Fenceline sets this field: remove it")
     for key in (key for key, service in topology.services.items() if service.is_probed is not None):
         raise TopologyError(f"{origin}: services.{key}.is_probed: only Fenceline sets this field: remove it")
-    check_paths(host_paths(topology), folders, origin)
-    return topology
+    check_paths(host_paths(topology), [*folders, TOPOLOGY_DIR] if path.parent == TOPOLOGY_DIR else folders, origin)
+    return _with_file_hashes(topology, origin)
+
+
+def _with_file_hashes(topology: Topology, origin: str) -> Topology:
+    """Return ``topology`` with the current hash of each of its project files, whose paths have been checked."""
+    hashes, problems = {}, []
+    for field, files in project_files(topology):
+        try:
+            hashes[files.source] = files.current_hash()
+        except FencelineError as error:
+            problems.append(f"{field}: {error}")
+    _refuse(origin, problems)
+    if not hashes:
+        return topology
+    raw = json.loads(topology.model_dump_json())
+    return parse_topology(with_all_sources(raw, lambda source: {"sha256": hashes[source]}), origin)
 
 
 def dump_topology(topology: Topology) -> str:

@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING, Annotated, Literal
 from pydantic import AfterValidator, Field, IPvAnyAddress, model_validator
 
 from fenceline.model.daemon import DAEMON_KINDS, DaemonKind, default_daemon
-from fenceline.model.declared_daemons import AgentResource, Extra, LocalDisk, Options, ProbeInterval
+from fenceline.model.declared_daemons import AgentResource, Extra, LocalDisk, Options, ProbeInterval, Records
 from fenceline.model.guarantees import DATABASE_PROTOCOLS, Guarantees
 from fenceline.model.storage import storage_kinds, with_disk_fields
 from fenceline.model.strict import GuestPath, Mountpoint, Name, Strict
@@ -369,13 +369,18 @@ class Service(Strict):
         return self.daemon.probe_interval if self.daemon else None
 
     @property
+    def records(self) -> Records | None:
+        """How clients write and read records, if its application declares that."""
+        return self.daemon.records if isinstance(self.daemon, AgentResource) else None
+
+    @property
     def supports_appends(self) -> bool:
         """Whether it supports the append workload: clients commit numbered records and read them back."""
         if isinstance(self.daemon, Daemon) and self.daemon.daemon_kind.supports_appends:
             return True
         if isinstance(self.daemon, AgentResource) and self.daemon.writable and self.protocol in DATABASE_PROTOCOLS:
             return True
-        return self.client is not None or self.guarantees is not None
+        return self.client is not None or self.guarantees is not None or self.records is not None
 
     @property
     def real_servers(self) -> tuple[str, ...]:

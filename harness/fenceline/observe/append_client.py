@@ -1,13 +1,15 @@
 """The append workload: write numbered records through a service, one after the other, and read them back.
 
 A record number is never reused. An append without a reply may or may not have happened, and only acknowledged records
-must survive. The service is a database, or the ledger: Fenceline's small HTTP server that appends to a file.
+must survive. The service is a database, an application that declares its ``records``, or the ledger: Fenceline's small
+HTTP server that appends to a file.
 """
 
 from __future__ import annotations
 
 import itertools
 from collections.abc import Iterator
+from functools import partial
 from typing import Any, Protocol
 
 from fenceline.core.errors import Timeout
@@ -18,6 +20,7 @@ from fenceline.model.topology import Topology
 from fenceline.observe.appends import AppendRecorder
 from fenceline.observe.database_client import Database, DatabaseWriter
 from fenceline.observe.database_sessions import SESSIONS
+from fenceline.observe.declared_records import DeclaredWriter, Nodes, vip_owner
 from fenceline.observe.http_writer import HttpWriter
 from fenceline.observe.log import EventLog
 from fenceline.observe.loop import ObserverLoop
@@ -48,11 +51,17 @@ class AppendClient:
     """Appends to every service that supports it, and records an ``append`` event for each record.
 
     A service that is active on all nodes is written to on each concurrently, and the event's ``to`` names the node.
-    Each service's records are numbered from ``first_record``.
+    Each service's records are numbered from ``first_record``. Only a service with ``records`` needs the ``cluster``.
     """
 
     def __init__(
-        self, fabric: Sockets, topology: Topology, log: EventLog, loop: ObserverLoop, first_record: int = 1
+        self,
+        fabric: Sockets,
+        topology: Topology,
+        log: EventLog,
+        loop: ObserverLoop,
+        first_record: int = 1,
+        cluster: Nodes | None = None,
     ) -> None:
         self._numbers: dict[str, Iterator[int]] = {}
         self._log = log
@@ -65,6 +74,12 @@ class AppendClient:
             numbers = self._numbers[name] = itertools.count(first_record)
             self._writers[name] = {}
             for target in targets:
+                if service.records is not None:
+                    assert cluster is not None
+                    owner = partial(vip_owner, cluster, target.address)
+                    appends = AppendRecorder(target, numbers, log, self._nodes, owner)
+                    self._writers[name][target] = DeclaredWriter(target, appends, cluster, fabric, log, loop)
+                    continue
                 appends = AppendRecorder(target, numbers, log, self._nodes)
                 self._writers[name][target] = (
                     DatabaseWriter(Database(service.protocol, target.endpoint, fabric, log.clock), appends)

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Set
+from collections.abc import Callable, Iterator, Set
 
 from fenceline.observe.log import EventLog
 from fenceline.observe.targets import Target, target_fields
@@ -14,14 +14,24 @@ APPEND_TIMEOUT_S = 2.0  # the time that a reply may take
 class AppendRecorder:
     """Numbers and records the appends to ``target``. All targets of a service share the iterator ``numbers``.
 
-    An event names the node that answered (``from``) only if it is one of ``nodes``.
+    An event names the node that answered (``from``) only if it is one of ``nodes``. If an acknowledgement names
+    no such node, ``owner`` may return the one that has the service's VIP.
     """
 
-    def __init__(self, target: Target, numbers: Iterator[int], log: EventLog, nodes: Set[str]) -> None:
+    def __init__(
+        self,
+        target: Target,
+        numbers: Iterator[int],
+        log: EventLog,
+        nodes: Set[str],
+        owner: Callable[[], str | None] = lambda: None,
+    ) -> None:
         self._target, self._numbers, self._log, self._nodes = target, numbers, log, nodes
+        self._owner, self._owner_when_sent = owner, owner()
 
     def next_number(self) -> int:
         """Return an unused record number."""
+        self._owner_when_sent = self._owner()  # the node may lose power before its acknowledgement arrives
         return next(self._numbers)
 
     def record_result(
@@ -29,6 +39,8 @@ class AppendRecorder:
     ) -> None:
         """Log that record ``number``, sent at ``sent_ns``, was acknowledged by ``node`` or failed with ``error``."""
         known_node = node if node in self._nodes else None
+        if ok and known_node is None:
+            known_node = self._owner() or self._owner_when_sent
         self._log.record(
             "client",
             known_node,

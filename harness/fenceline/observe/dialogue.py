@@ -45,9 +45,13 @@ class Dialogue(Protocol):
 
 
 class HttpResponse:
-    """An incremental parser for an HTTP response. It waits for at most ``max_bytes`` of the body."""
+    """An incremental parser for an HTTP response. It waits for at most ``max_bytes`` of the body.
 
-    def __init__(self, max_bytes: int = _MAX_BYTES) -> None:
+    A response without Content-Length is complete after its headers, unless the caller ``needs_body``.
+    """
+
+    def __init__(self, max_bytes: int = _MAX_BYTES, needs_body: bool = False) -> None:
+        self._needs_body = needs_body
         self.body = bytearray()
         self._max_bytes = max_bytes
         self._length: int | None = None
@@ -88,7 +92,7 @@ class HttpResponse:
                 headers[b"x-node"].decode("latin-1") if b"x-node" in headers else None,
             )
             self._length = int(headers[b"content-length"]) if b"content-length" in headers else None
-            return self._length is None
+            return self._length is None and not self._needs_body
         if isinstance(event, h11.Data):
             self.body += event.data
             return len(self.body) >= self._max_bytes

@@ -1,4 +1,4 @@
-"""Append numbered records to the ledger, Fenceline's small HTTP server (``fenceline.guest.ledger``)."""
+"""Append numbered records over HTTP, by default to the ledger: Fenceline's small server in ``guest.ledger``."""
 
 from __future__ import annotations
 
@@ -17,6 +17,7 @@ from fenceline.observe.loop import READ, WRITE, ObserverLoop
 from fenceline.observe.timed import TimedObserver
 
 _MAX_BYTES = 64 << 20  # the largest ledger that is read back
+_SUCCESS = range(200, 300)
 
 
 class _Append:
@@ -25,8 +26,15 @@ class _Append:
         self.reply = HttpResponse()
 
 
+def _ledger_request(number: int) -> bytes:
+    return f"POST /append HTTP/1.0\r\nContent-Length: {len(str(number))}\r\n\r\n{number}".encode()
+
+
 class HttpWriter(TimedObserver):
-    """Appends to the ledger application at ``target``, with sockets from ``make_socket``."""
+    """Appends to the application at ``target``, with sockets from ``make_socket``.
+
+    ``request`` returns the HTTP request that appends the record with a given number.
+    """
 
     def __init__(
         self,
@@ -35,8 +43,10 @@ class HttpWriter(TimedObserver):
         make_socket: Callable[[], socket.socket],
         log: EventLog,
         loop: ObserverLoop,
+        request: Callable[[int], bytes] = _ledger_request,
     ) -> None:
         super().__init__(log, loop)
+        self._request = request
         self.interval = paced(APPEND_INTERVAL_S, log.clock)
         self._target, self._appends, self._make_socket = target, appends, make_socket
         self._pending: _Append | None = None
@@ -68,9 +78,8 @@ class HttpWriter(TimedObserver):
         if code:
             self._finish(append, error=os.strerror(code))
             return
-        body = str(append.number)
         try:
-            append.socket.send(f"POST /append HTTP/1.0\r\nContent-Length: {len(body)}\r\n\r\n{body}".encode())
+            append.socket.send(self._request(append.number))
         except OSError as error:
             self._finish(append, error=error.strerror)
             return
@@ -86,7 +95,7 @@ class HttpWriter(TimedObserver):
             return
         if answer is not None:
             status, node = answer
-            self._finish(append, status == 200, node, None if status == 200 else f"status {status}")
+            self._finish(append, status in _SUCCESS, node, None if status in _SUCCESS else f"status {status}")
 
     def _finish(self, append: _Append, ok: bool = False, node: str | None = None, error: str | None = None) -> None:
         self._pending = None
@@ -100,18 +109,31 @@ class HttpWriter(TimedObserver):
         Raises:
             OSError, ValueError: If they cannot be read.
         """
-        with self._make_socket() as sock:
-            sock.settimeout(within * self._log.clock.time_scale)
-            sock.connect(self._target)
-            sock.sendall(b"GET /ledger HTTP/1.0\r\n\r\n")
-            reply = HttpResponse(_MAX_BYTES)
-            while (answer := reply.feed(sock.recv(1 << 16))) is None:
-                pass
-        if len(reply.body) >= _MAX_BYTES:
-            raise ValueError(f"the ledger is larger than {_MAX_BYTES} bytes")
-        if answer[0] != 200:
-            raise ValueError(f"reading the ledger failed with status {answer[0]}")
-        return answer[1], parse_records(reply.body.decode("ascii", errors="replace"))
+        request = b"GET /ledger HTTP/1.0\r\n\r\n"
+        node, body = fetch(self._make_socket, self._target, request, within * self._log.clock.time_scale)
+        return node, parse_records(body)
+
+
+def fetch(
+    make_socket: Callable[[], socket.socket], target: tuple[str, int], request: bytes, timeout_s: float
+) -> tuple[str | None, str]:
+    """Send the ``request`` for all records to ``target``, and return the answering node and the response's body.
+
+    Raises:
+        OSError, ValueError: If there is no complete and successful response.
+    """
+    with make_socket() as sock:
+        sock.settimeout(timeout_s)
+        sock.connect(target)
+        sock.sendall(request)
+        reply = HttpResponse(_MAX_BYTES, needs_body=True)
+        while (answer := reply.feed(sock.recv(1 << 16))) is None:
+            pass
+    if len(reply.body) >= _MAX_BYTES:
+        raise ValueError(f"the ledger is larger than {_MAX_BYTES} bytes")
+    if answer[0] not in _SUCCESS:
+        raise ValueError(f"reading the ledger failed with status {answer[0]}")
+    return answer[1], reply.body.decode("ascii", errors="replace")
 
 
 def parse_records(ledger: str) -> list[list[Any]]:

@@ -198,7 +198,7 @@ class ProvisionedCluster(Cluster):
         self.capture = Capture(self.fabric, topology)
         self._undo.callback(self._stop_capture)
         first_record = self._saved.next_record if self._saved else 1
-        self.append_client = AppendClient(self.fabric, topology, self.log, self.loop, first_record)
+        self.append_client = AppendClient(self.fabric, topology, self.log, self.loop, first_record, self)
         self.register_clients = RegisterClients(self.fabric, topology, self.log)
         host = HostObserver(lambda: {node: machine.processes() for node, machine in self.machines.items()}, self.log)
         for observer in (

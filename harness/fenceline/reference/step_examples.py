@@ -75,6 +75,7 @@ _SPECIAL_VALUES = {
     "nodes at a time": {"count": "2", "seconds": "120"},
     "has recovered": {"seconds": "120"},
     "and runs for": {"seconds": "1"},
+    "% busy": {"percent": "80"},
     "of the memory": {"percent": "80"},
     "seconds passes": {"seconds": "1"},
 }

@@ -53,6 +53,7 @@ _FAULT_TOPICS = {
     "fencing": "Fence device faults",
     "admin": "Administration",
 }
+_STATE = "Owners, mounts and quorum"
 #: The topic of the steps in each module of ``fenceline.steps``.
 _MODULE_TOPICS = {
     "preconditions": _SETUP,
@@ -71,6 +72,7 @@ _MODULE_TOPICS = {
     "cluster_fs": _CLUSTER_FS,
     "remote_nodes": _REMOTE,
     "failover": _SERVICES,
+    "ownership": _STATE,
     "commands": _COMMANDS,
 }
 #: Step functions whose topic is not that of their module.
@@ -90,7 +92,9 @@ _TOPICS = {
     "removes a setting: `fencing: {delay: {}}`. `may also be violated` allows a violation without requiring it, for "
     "a seeded defect that causes it only in some runs.",
     **dict.fromkeys(_FAULT_TOPICS.values(), ""),
-    _FAULT_TOPICS["process"]: "`is left alone` ends `dies again and again`: the daemon is no longer killed.",
+    _FAULT_TOPICS["process"]: "`is left alone` ends `dies again and again`: the daemon is no longer killed. "
+    "`PERCENT % busy` is an ordinary load, which the cluster must tolerate. `is overloaded` is a real-time load that "
+    "starves Corosync, so the node is fenced if it lasts longer than the token timeout.",
     _FAULT_TOPICS["network"]: "`every node hears a majority of its own` means that each node sees a "
     "different, overlapping majority of the cluster. `as the cluster tolerates` is the highest loss rate at which, "
     "by calculation, Corosync has at most a 0.5 % chance of splitting within 15 seconds.",
@@ -104,12 +108,19 @@ _TOPICS = {
     "faults with a duration have ended.",
     _SERVICES: "`saw no more than a pause` needs a client machine that mounts the service, as in the topology "
     "`ha-nfs`. It checks that, since the scenario began, the client got no error and no pause above N seconds. "
-    "`the service` is the one in the first `Given` step. A step without a deadline allows its `failover_budget`.",
+    "`the service` is the one in the first `Given` step. A step without a deadline allows its `failover_budget`. "
+    "`answers within` waits until the faults have had their effects, and requires that any outage has ended by the "
+    "deadline.",
     _CLUSTER: "",
+    _STATE: "These steps look at the nodes after the cluster has reacted to the faults so far. Without a deadline they "
+    "first wait for a failover and for the end of timed faults. `has the VIP` also requires that no other node has it. "
+    "A node that hangs still holds its VIP and mounts, and one that is off holds nothing. The cluster has quorum if "
+    "a running member has.",
     _INVARIANTS: "All [invariants](invariants.md) are checked in every scenario. These steps check one of them at a "
     "particular point. `where it belongs` is about placement and ordering constraints, `a history of its own` is a "
     "DRBD split brain, and `announced itself` means gratuitous ARP.",
-    _DATA: "These steps need a service to which a client writes numbered records, as in the topology `ledger-iscsi`.",
+    _DATA: "These steps need a service to which a client writes numbered records, as in the topology `ledger-iscsi`, "
+    "or [your own application](../how-to/own-application.md) with `records`.",
     _DRBD: "`DRBD has fenced the peer` waits until DRBD's `fence-peer` handler has "
     "succeeded. In `blocks behind`, a block is 4 KiB.",
     _CLUSTER_FS: "A client appends numbered records to one file through every node. A service is *frozen* "
@@ -169,7 +180,7 @@ def _placeholders() -> list[tuple[str, str]]:
         ("COMMAND, PATTERN", "A shell command, and a Python regular expression. Both may contain quotes."),
         ("PRIMITIVE", "The name of a service, or the cluster's name of one resource."),
         ("STEP_TEXT", "The text of any `When` step."),
-        ("N, PERCENT, COUNT, ...", "A number, such as `20` or `0.5`."),
+        ("N, PERCENT, COUNT, ...", "A number, such as `20` or `0.5`. `10 %`, `10%` and `10 percent` are the same."),
     ]
 
 

@@ -16,8 +16,8 @@ from fenceline.core.project import Project, ini_words
 from fenceline.core.trust import ALLOW_EXECUTABLE
 from fenceline.machines.drivers import DRIVERS, is_repeatable, repeatable_driver
 from fenceline.machines.image.guest_image import ensure_image
-from fenceline.model.host_access import image_paths, is_inside, named_folders
-from fenceline.model.load import check_executable, check_paths, load_run_topology
+from fenceline.model.host_access import image_paths, is_inside, named_folders, path_problem, project_files
+from fenceline.model.load import TOPOLOGY_DIR, check_executable, check_paths, load_run_topology
 from fenceline.model.run_folder import (
     MAX_EVENT_LOG_BYTES,
     AlteredRunError,
@@ -96,7 +96,7 @@ def check_trust(saved: SavedRun, project: Project) -> None:
     project.check_outside(saved.folder)
     topology, file = load_run_topology(saved.folder), saved.folder / "topology.yaml"
     check_executable(topology, file, project.topologies, str(file))
-    # stack.config is not checked: a replay always takes it from the project's topology.
+    # stack.config and the resources' files are not checked: a replay always takes them from the project's topology.
     check_paths(image_paths(topology), named_folders(saved.folder, project.topologies), str(file))
 
 
@@ -131,6 +131,21 @@ def differences(saved: SavedRun, topology: Topology, progress: Callable[[str], N
             if then.get(name) != here.get(name)
         )
         lines.append(f"packages: {changes}: import the other host's cache into an empty FENCELINE_CACHE")
+    return lines
+
+
+def changed_files(saved: SavedRun, project: Project) -> list[str]:
+    """Return a line for each file of ``project`` that the run put on its nodes, and that has changed since.
+
+    A run from another checkout names paths that may not be read here. Its replay diverges at ``scenario.begin``.
+    """
+    lines, folders = [], [*named_folders(None, project.topologies), TOPOLOGY_DIR]
+    for _, files in project_files(load_run_topology(saved.folder)):
+        try:
+            if path_problem(files.source, folders) is None and files.current_hash() != files.sha256:
+                lines.append(f"the content or modes of {files.source}: check out the version that made the run")
+        except FencelineError as error:
+            lines.append(f"the application's files: {error}")
     return lines
 
 

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import contextlib
 from collections.abc import Callable, Sequence
+from functools import partial
 from pathlib import Path
 from typing import Any, cast
 
@@ -11,6 +12,7 @@ from fenceline.cluster.cluster import Cluster
 from fenceline.core.clock import Clock
 from fenceline.core.errors import ClusterError, ClusterSilent, FaultError, FencelineError, Timeout, Undecided
 from fenceline.judge.invariants.cluster_answers import status_timeout_s
+from fenceline.judge.pending import pending_interruptions
 from fenceline.model.event import Event
 from fenceline.model.load import load_with_overrides, stable_name
 from fenceline.model.topology import Topology
@@ -333,3 +335,11 @@ class ScenarioContext:
     def wait_for_fault_effects(self) -> None:
         """Wait until the faults so far have had their effects. Call this before a step that asserts an outcome."""
         wait_for_fault_effects(self.run.log, self.cluster.topology, self.progress)
+
+    def wait_for_interruptions(self, within: float) -> None:
+        """Like ``wait_for_fault_effects``, but also wait for the cluster's monitors to notice the faults.
+
+        Faults that end by themselves are waited for until ``within`` seconds after the last fault.
+        """
+        find_pending = partial(pending_interruptions, until_ns=self.moments.last_fault_ns + round(within * 1e9))
+        wait_for_fault_effects(self.run.log, self.cluster.topology, self.progress, find_pending)

@@ -127,15 +127,20 @@ def settle(
     return seconds
 
 
-def wait_for_fault_effects(log: EventLog, topology: Topology, progress: Callable[[str], Any]) -> None:
-    """Wait until the faults so far have had their effects.
+def wait_for_fault_effects(
+    log: EventLog,
+    topology: Topology,
+    progress: Callable[[str], Any],
+    find_pending: Callable[[History, int], list[PendingItem]] = pending_effects,
+) -> None:
+    """Wait until the faults so far have had the effects that ``find_pending`` returns for a log and a time.
 
     An assertion made earlier would see the cluster as it was before the faults: no fencing and no outage.
     """
     waited_for: set[str] = set()
     while True:
         scan_start_s = log.clock.now()
-        pending = pending_effects(History(log.complete_events(), topology), log.clock.now_ns())
+        pending = find_pending(History(log.complete_events(), topology), log.clock.now_ns())
         if not pending:
             return
         for what in sorted({item.description for item in pending} - waited_for):

@@ -18,7 +18,7 @@ from fenceline.judge.timeline.outages import service_outages
 from fenceline.judge.timeline.requests import DIRECT, SLOW_NS, WRITES
 from fenceline.judge.timeline.resources import serves_clients
 from fenceline.model.event import Event
-from fenceline.model.verdict import CheckResult, Incident, Verdict
+from fenceline.model.verdict import CheckResult, Incident, Outage, Verdict
 from fenceline.observe.appends import APPEND_TIMEOUT_S
 from fenceline.scenario.timed_assertions import DeadlineMissed
 
@@ -119,12 +119,25 @@ class InterimJudge:
             if asked_ns > due_ns or (end_ns is not None and end_ns <= asked_ns):
                 return end_ns
 
+    def last_return_ns(self, service: str, reply_ns: int, due_ns: int) -> int | None:
+        """Like ``steady_since_ns``, but for the latest outage if one began after the good reply at ``reply_ns``."""
+        history = self._history(service, self._context.clock.now_ns())
+        starts_ns = (outage.start_ns for outage in _notable_outages(history, service))
+        return self.steady_since_ns(service, max([reply_ns, *starts_ns]), due_ns)
+
+
+def _notable_outages(history: History, service: str) -> list[Outage]:
+    return [
+        outage
+        for outage in service_outages(history, service)
+        if outage.failed_share >= UNSTEADY_SHARE and not may_be_degraded_by_fault(history, outage)
+    ]
+
 
 def _steady_since_ns(history: History, service: str, since_ns: int) -> int | None:
     """Return the end of the series of outages and degraded periods around ``since_ns``, or None if it goes on."""
-    for outage in service_outages(history, service):
-        is_notable = outage.failed_share >= UNSTEADY_SHARE and not may_be_degraded_by_fault(history, outage)
-        if is_notable and outage.start_ns < since_ns + STEADY_NS:
+    for outage in _notable_outages(history, service):
+        if outage.start_ns < since_ns + STEADY_NS:
             if outage.end_ns is None:
                 return None
             since_ns = max(since_ns, outage.end_ns)

@@ -9,7 +9,7 @@ from pathlib import Path
 from typing import cast
 
 from fenceline.cluster.cluster import Cluster
-from fenceline.core.errors import FencelineError, HostError, MachineError
+from fenceline.core.errors import FencelineError, HostError, MachineError, StartFailed
 from fenceline.core.interrupts import uninterrupted
 from fenceline.core.progress import Progress
 from fenceline.machines.drivers import make_clock, snapshot_settings
@@ -47,6 +47,7 @@ class ClusterPool:
         self._unpublished: tuple[Snapshot, Snapshot] | None = None
         self.log = EventLog()
         self._is_healthy = False
+        self._failed_starts: dict[str, StartFailed] = {}  # by the topology's YAML
         self.built = 0
         self.reused = 0
 
@@ -98,6 +99,9 @@ class ClusterPool:
         self.close()
         self._is_healthy = False
         self.log.clock = make_clock(self.options.driver, self.options.uri, seed, self.options.time_scale)
+        if failed := self._failed_starts.get(dump_topology(topology)):
+            begin()
+            raise StartFailed(f"not started again, because in an earlier run {failed.message}", failed.resource)
         snapshot = self._snapshot_of(topology)
         if snapshot and snapshot.exists and (restored := self._restore(topology, snapshot, consoles)):
             begin()
@@ -116,7 +120,9 @@ class ClusterPool:
                 reset_placement(cluster)
             if snapshot:
                 self._save(cluster, snapshot)
-        except BaseException:
+        except BaseException as error:
+            if isinstance(error, StartFailed):
+                self._failed_starts[dump_topology(topology)] = error
             self._cluster = None
             cluster.down()
             raise

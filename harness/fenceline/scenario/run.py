@@ -19,7 +19,7 @@ from typing import Any
 from fenceline.core.build import build_facts
 from fenceline.core.code_hash import code_key
 from fenceline.core.disk_space import DiskFullError, is_caused_by_full_disk, is_full
-from fenceline.core.errors import ClusterError, FencelineError, RunStopped, Timeout
+from fenceline.core.errors import ClusterError, FencelineError, RunStopped, StartFailed, Timeout
 from fenceline.core.interrupts import uninterrupted
 from fenceline.core.paths import replace_file
 from fenceline.judge.verdict import judge, judgement_to_json
@@ -27,6 +27,7 @@ from fenceline.machines.drivers import DRIVERS
 from fenceline.machines.image.guest_image import find_any_image, find_image, required_key
 from fenceline.machines.kinds import CompilesKernel
 from fenceline.model.event import trace_hash
+from fenceline.model.host_access import project_files
 from fenceline.model.load import dump_topology
 from fenceline.model.run_folder import HASHED, record_name, run_hashes
 from fenceline.model.topology import Topology
@@ -168,6 +169,8 @@ class Run:
                 "feature": self.info.origin,
                 "tags": list(self.info.tags),
                 "seed": self.info.seed,
+                # A replay compares events, and a changed file need not change any other event.
+                **({"files": hashes} if (hashes := [files.sha256 for _, files in project_files(topology)]) else {}),
             },
         )
 
@@ -207,7 +210,11 @@ class Run:
 
         The event has the key ``awaited`` if the error is a timeout or a ``ClusterError``, which the cluster may have
         caused. The judge ignores such an event if the cluster was in a fencing loop, which explains it.
+        A resource that does not start is no failure of the harness. It has its own event, and the verdict INVALID.
         """
+        if isinstance(error, StartFailed):
+            self.log.record("scenario", None, "start.failed", {"resource": error.resource, "reason": error.message})
+            return
         if is_caused_by_full_disk(error):
             error, self.hit_full_disk = DiskFullError(self.folder), True
         if isinstance(error, RunStopped):

@@ -6,6 +6,9 @@ import re
 
 _NODE = r'((?:the |node )[\w" -]+?)'
 _AT_MOST = "(?:is|was) (?:less than|under|below|at most|no more than)"
+_OF, _WITHIN = r'((?: of "[^"]+")?)', r"((?: within .+)?)"
+_VIP = "the (?:VIP|virtual IP|floating IP)(?: address)?"
+_FILE_SYSTEM = "the (?:shared )?file ?system"
 #: {a synonym for display: (its pattern, the step's own wording)}. Both mean exactly the same.
 SYNONYMS = {
     "When NODE crashes, dies, loses power": (
@@ -15,6 +18,16 @@ SYNONYMS = {
     "When NODE is powered on": (rf"{_NODE} is powered on", r"\1 is switched on"),
     "When NODE reboots": (rf"{_NODE} reboots", r"\1 is rebooted"),
     "When NODE freezes": (rf"{_NODE} freezes( for .+)?", r"\1 hangs\2"),
+    "When the CPU of NODE is loaded to PERCENT % for N seconds": (
+        r"the CPU (?:load )?(?:of|on) (.+) is (?:(?:over)?loaded (?:to|at|with|by) |at )?(\S+ %)(?: load(?:ed)?)?"
+        r"( for .+)",
+        r"the CPU of \1 is \2 busy\3",
+    ),
+    "When there is PERCENT % packet loss on the NETWORK": (
+        r"(?:there is )?(\S+ %) (?:packet loss on the (.+ network|network \S+)"
+        r"|of (?:the )?packets on the (.+) are (?:lost|dropped))",
+        r"\1 of the packets on the \2\3 are dropped",
+    ),
     'When I run "COMMAND" on NODE': (r'I run (".+") on (.+)', r"the command \1 is run on \2"),
     "Then no node is STONITHed": (r"no node is (?:fenced|(?i:STONITHed))( for .+)?", r"nobody is fenced\1"),
     "Then NODE is STONITHed within N seconds": (
@@ -28,6 +41,48 @@ SYNONYMS = {
     'Then the downtime of "SERVICE" is less than N seconds': (
         rf'the (?:downtime|outage|failover time) of ("[^"]+") {_AT_MOST} (.+)',
         r"the outage of \1 was at most \2",
+    ),
+    "Then NODE owns, holds the VIP": (
+        rf"(?:only )?{_NODE}(?<! no longer) (?:still |now )?(?:has|owns|holds) {_VIP}{_OF}{_WITHIN}",
+        r"\1 has the VIP\2\3",
+    ),
+    "Then the VIP is on NODE": (
+        rf"{_VIP}{_OF} (?:is|runs) (?:still |now )?(?:only )?(?:on|owned by|held by) {_NODE}(?: only)?{_WITHIN}",
+        r"\2 has the VIP\1\3",
+    ),
+    "Then NODE does not own, hold the VIP": (
+        rf"{_NODE} (?:does not (?:have|own|hold)|no longer (?:has|owns|holds)) {_VIP}{_OF}{_WITHIN}",
+        r"\1 does not have the VIP\2\3",
+    ),
+    "Then the VIP is not on NODE": (rf"{_VIP}{_OF} is not on {_NODE}{_WITHIN}", r"\2 does not have the VIP\1\3"),
+    "Then the file system is mounted on NODE only": (
+        rf"{_FILE_SYSTEM}{_OF} is (?:still )?(?:mounted on {_NODE} only|(?:only mounted|mounted only) on {_NODE})"
+        + _WITHIN,
+        r"the file system\1 is mounted only on \2\3\4",
+    ),
+    "Then the filesystem is mounted on NODE": (
+        rf"{_FILE_SYSTEM}{_OF} is (?:still )?((?:not )?mounted on .+)",
+        r"the file system\1 is \2",
+    ),
+    "Then only NODE has the file system mounted": (
+        rf"only {_NODE} has (?:{_FILE_SYSTEM} mounted|mounted {_FILE_SYSTEM}){_WITHIN}",
+        r"the file system is mounted only on \1\2",
+    ),
+    "Then NODE has the file system mounted": (
+        rf"{_NODE} has (?:{_FILE_SYSTEM} mounted|mounted {_FILE_SYSTEM}){_WITHIN}",
+        r"the file system is mounted on \1\2",
+    ),
+    'Then "SERVICE" is running on NODE': (
+        r'("[^"]+") (?:is (?:still )?running|still runs|is active) on (.+)',
+        r"\1 runs on \2",
+    ),
+    "Then the cluster is quorate": (
+        rf"{_NODE} (?:is (?:still )?quorate|still has quorum){_WITHIN}",
+        r"\1 has quorum\2",
+    ),
+    "Then the cluster is not quorate": (
+        rf"{_NODE} (?:is not quorate|is inquorate|does not have quorum){_WITHIN}",
+        r"\1 has no quorum\2",
     ),
     "Then there was no split-brain": (
         r"there was no split[ -]brain|there is no split-brain",
@@ -72,10 +127,42 @@ _PARAPHRASES = tuple(
         (r"the (constraint|move|failures?|ban)( of X)? (is|are) (cleared|cleaned up|removed)", "all faults are healed"),
         (r"(exactly |only |at most |no more than )?one X fenced( within X)?", "somebody is fenced within X"),
         (r"no data (is|was) lost|no records? of X (is|are|was|were) lost", "no acknowledged record of X is lost"),
-        (r"X (has|keeps) quorum|X is quorate", "the surviving partition has quorum"),
+        (r"X (keeps|retains) quorum", "X has quorum"),
+        (r"the cluster (keeps|retains|never loses) quorum|quorum is (kept|retained)", "the cluster has quorum"),
         (r"X is (shot|reset|stonithed)( within X)?", "X is fenced within X"),
     )
 )
+#: {a term of the field: a pattern for the steps that are about it}, for terms that those steps do not contain.
+_TERMS = {
+    "failover|fail over|takeover|take over|migrate|migration|switchover": (
+        "fails over|relocates|is moved|switchover|taken over|is promoted|downtime"
+    ),
+    "failback|fail back": "is moved|rejoins|where it belongs",
+    "packet loss|packet drop|drop packets|lossy": "packets .*are (dropped|lost)",
+    "latency|delay|lag|jitter": "ms late|lags|are held",
+    "power off|power cut|power loss|power failure|power outage|power down": "power of .* is cut|loses power",
+    "power on|boot": "switched on|powered on",
+    "shutdown": "is shut down",
+    "crash": "crashes|panics|is killed",
+    "split brain": "split[ -]brain|two (owners|nodes|writers|primaries)|splits|hear each other",
+    "partition|network partition|netsplit|isolate": "splits|hear|falls apart|network.* (is|are) cut|partition",
+    "stonith|fence|fencing": "fenc|stonith",
+    "link down|unplug|cable": "network.* (is|are) (cut|down)|interface|cables",
+    "virtual ip|floating ip|address": "VIP",
+    "filesystem|mount": "file system|mount",
+    "rto|failover time|outage|downtime": "downtime|outage|interrupted",
+    "rpo|data loss|durability|lost writes": "record|RPO",
+    "cpu load|load|stress": "CPU|memory of|kept busy",
+    "freeze|pause|hang": "hangs|freezes",
+}
+
+
+def is_about(step_text: str, query: str) -> bool:
+    """Return whether a step has all words of ``query``, or is about the term that ``query`` names."""
+    letters = re.sub(r"[\s_-]", "", query.lower())
+    patterns = (pattern for terms, pattern in _TERMS.items() if letters in terms.replace(" ", "").split("|"))
+    has_words = all(word in step_text.lower() for word in query.lower().split())
+    return has_words or any(re.search(pattern, step_text, re.IGNORECASE) for pattern in patterns)
 
 
 def standard_wording(text: str) -> str:

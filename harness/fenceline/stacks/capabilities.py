@@ -27,6 +27,7 @@ starts.
 - ``agent SERVICE``: an agent script starts and stops that process.
 - ``mount SERVICE``: the service has a file system.
 - ``address SERVICE``: the cluster adds the service's VIP to an interface of a node.
+- ``records SERVICE``: a client writes records to the service, and reads them back.
 - ``guarantees``: concurrent clients read and write a database.
 - ``replicas``, ``replicas SERVICE``: that database has a copy on every member.
 - ``local disk``: each member has its own disk for a service's data.
@@ -142,6 +143,8 @@ def _service_capabilities(topology: Topology, name: str, service: Service) -> se
         names.add("local disk")
     if service.vip is not None and not is_virtual_machine(service):
         names.add(f"address {name}")
+    if service.supports_appends:
+        names.add(f"records {name}")
     if service.guarantees is not None:
         names.add("guarantees")
         if topology.is_replicated(name):

@@ -55,7 +55,13 @@ def add_export(commands: Commands) -> None:
 
 def add_steps(commands: Commands) -> None:
     steps = commands.add("steps", lazy("steps", "steps"), "list the steps that scenarios can use")
-    steps.add_argument("words", metavar="WORD", nargs="*", default=[], help="list only the steps that contain this")
+    steps.add_argument(
+        "words",
+        metavar="WORD",
+        nargs="*",
+        default=[],
+        help="list only the steps that contain these words, or are about this term",
+    )
     add_json(steps)
 
 

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import argparse
-import re
 import tomllib
 from importlib.metadata import version
 from pathlib import Path
@@ -68,7 +67,8 @@ def init(args: argparse.Namespace) -> int:
         + (f"  {_WHEEL}   # commit this wheel: CI installs it\n" if args.ci != "none" else "")
         + "  fenceline doctor          # check this host\n"
         "  fenceline image build     # once, about five minutes\n"
-        "  pytest                    # run features/first.feature"
+        "  pytest                    # run features/first.feature\n"
+        f"documentation: {documentation('index.md')}"
     )
     return 0
 
@@ -76,7 +76,6 @@ def init(args: argparse.Namespace) -> int:
 def _fill_in(text: str) -> str:
     from fenceline.host.packages import host_packages
 
-    text = re.sub(r"@DOCS@/(\S+)", lambda match: str(documentation(match[1])), text)
     return text.replace("@VERSION@", version(DISTRIBUTION)).replace("@PACKAGES@", " ".join(host_packages()))
 
 

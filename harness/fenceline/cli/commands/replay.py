@@ -19,13 +19,20 @@ def replay(args: argparse.Namespace) -> int:
     from fenceline.model.load import load_run_topology
     from fenceline.replay.debugger import Debugger, QuitReplay, parse_breakpoint
     from fenceline.replay.prompt import Prompt
-    from fenceline.replay.saved_run import NotReplayableError, check_trust, differences, load_saved, run_again
+    from fenceline.replay.saved_run import (
+        NotReplayableError,
+        changed_files,
+        check_trust,
+        differences,
+        load_saved,
+        run_again,
+    )
 
     moment = parse_breakpoint(args.until)
     saved = load_saved(run_folder(args.run_folder, runs_dir(args.runs_dir)).absolute())
     project = current_project()
     check_trust(saved, project)
-    differing = differences(saved, load_run_topology(saved.folder), log_progress)
+    differing = differences(saved, load_run_topology(saved.folder), log_progress) + changed_files(saved, project)
     if differing and not args.force:
         raise NotReplayableError(
             f"{saved.folder}: this installation differs in "

@@ -9,9 +9,9 @@ from fenceline.core.errors import FencelineError
 
 
 def steps(args: argparse.Namespace) -> int:
-    """Print the steps whose text contains ``args.words``, including synonyms and the steps of plug-ins."""
+    """Print the steps that contain or are about ``args.words``, including synonyms and the steps of plug-ins."""
     from fenceline.scenario.feature_checks import choices, display_text, is_fenceline_step, step_definitions
-    from fenceline.scenario.step_synonyms import SYNONYMS
+    from fenceline.scenario.step_synonyms import SYNONYMS, is_about
 
     keywords, words = ["Given", "When", "Then"], " ".join(args.words)
     known = {(text.partition(" ")[0], text.partition(" ")[2]) for text in SYNONYMS}
@@ -21,7 +21,7 @@ def steps(args: argparse.Namespace) -> int:
             text = text.replace(name, f"({'|'.join(values)})")
         known |= {(keyword, text) for keyword in keywords if definition.type in (None, keyword.lower())}
     chosen = sorted(
-        (step for step in known if words.lower() in " ".join(step).lower()),
+        (step for step in known if is_about(" ".join(step), words)),
         key=lambda step: (keywords.index(step[0]), step[1]),
     )
     if not chosen:

@@ -15,8 +15,9 @@ from fenceline.faults.node import (
     recheck_script,
     wait_until_reachable,
 )
-from fenceline.faults.parameters import Choice, Daemon, Seconds, Service
+from fenceline.faults.parameters import Choice, Daemon, Number, Seconds, Service
 from fenceline.faults.process.hang import daemon_process, process_ages, service_daemon, signal_service
+from fenceline.faults.provisioned.loads import BusyCpu
 from fenceline.faults.step_text import StepText, serving_node
 from fenceline.model import common_impacts
 from fenceline.model.impact import Impact
@@ -39,7 +40,8 @@ class CpuOverload(Load):
     heartbeats.
 
     The load runs at SCHED_FIFO 99, which Corosync's SCHED_RR 99 cannot preempt, and the kernel's 5 % reserve for other
-    tasks is disabled. It must end by itself, because no command can reach the node meanwhile.
+    tasks is disabled. It must end by itself, because no command can reach the node meanwhile. For a load of ordinary
+    priority, use ``cpu-load``.
     """
 
     seconds: Annotated[float, Seconds(1, 600), "duration of the load"] = 20.0
@@ -52,6 +54,30 @@ class CpuOverload(Load):
 
     def effect(self, cluster: ClusterHandle) -> Effect:
         return cluster.backend.loads.cpu(self.node, self.seconds)
+
+
+@fault
+@dataclass(frozen=True)
+class CpuLoad(Load):
+    """Keeps each CPU of ``node`` busy for ``percent`` of the time, for ``seconds``, with processes of ordinary
+    priority.
+
+    The load competes with the application, as a batch job does. It does not delay Corosync, which has real-time
+    priority, so the cluster must tolerate it. ``cpu-overload`` is the fault that starves Corosync.
+    """
+
+    percent: Annotated[float, Number(10, 100, "%"), "share of the time in which each CPU is busy"] = 100.0
+    seconds: Annotated[float, Seconds(3, 600), "duration of the load"] = 20.0
+    name: ClassVar[str] = "cpu-load"
+    # Excluded from chaos: it costs the host a CPU while it lasts, and gives the cluster nothing to react to.
+    chaos_samples: ClassVar[tuple[str, ...]] = ()
+    inject_steps: ClassVar[tuple[StepText, ...]] = (StepText("the CPU of <node> is <percent> % busy for <seconds>"),)
+
+    def impact(self, topology: Topology) -> Impact:
+        return Impact()
+
+    def effect(self, cluster: ClusterHandle) -> Effect:
+        return BusyCpu(self.node, self.seconds, self.percent)
 
 
 @fault

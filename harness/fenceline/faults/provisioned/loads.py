@@ -15,6 +15,7 @@ from fenceline.machines.protocol import Power
 RT_LIMIT = "/proc/sys/kernel/sched_rt_runtime_us"
 _SECTOR_BYTES = 512
 _MIN_LOAD_BYTES_PER_S = 2**20  # a lower write rate does not count as an I/O load
+_MIN_LOAD_SHARE = 0.7  # of the wanted CPU load; a sample of one second has only 100 ticks
 
 
 @dataclass(frozen=True)
@@ -122,6 +123,38 @@ class _Disk(_StressLoad):
         if written_bytes < _MIN_LOAD_BYTES_PER_S:
             raise FaultError(f"not confirmed: {self.node} wrote {written_bytes} bytes in 1 s only")
         return {"written_bytes_s": written_bytes}
+
+
+@dataclass(frozen=True)
+class BusyCpu(_StressLoad):
+    """A load of ordinary priority that keeps each CPU busy for ``percent`` of the time."""
+
+    percent: float
+    name = "cpu-load"
+
+    def inject(self, cluster: ClusterHandle) -> None:
+        # At 100 % stress-ng never pauses. Virtual time then advances in long steps, which starve the application.
+        percent = min(self.percent, 99)
+        self._start(
+            cluster,
+            f"--cpu $(nproc) --cpu-method loop --cpu-load {percent:.0f} --cpu-load-slice 10 "
+            f"--timeout {self.seconds:.0f}s",
+        )
+
+    def confirm(self, cluster: ClusterHandle, since_ns: int) -> dict[str, Any]:
+        # Read the CPUs' times twice, 1 s apart. The fourth and fifth are idle and iowait (proc_stat(5)).
+        output = self._run(
+            cluster, "sleep 0.5; head -n 1 /proc/stat; sleep 1; head -n 1 /proc/stat; pgrep -c stress-ng || true"
+        )
+        before, after, (workers,) = ([int(n) for n in line.removeprefix("cpu").split()] for line in output.splitlines())
+        ticks = [later - earlier for earlier, later in zip(before[:8], after[:8], strict=True)]
+        busy_percent = 100 * (sum(ticks) - ticks[3] - ticks[4]) / max(sum(ticks), 1)
+        if not workers or busy_percent < _MIN_LOAD_SHARE * self.percent:
+            raise FaultError(
+                f"not confirmed: the CPU of {self.node} is {busy_percent:.0f} % busy with {workers} processes of "
+                f"stress-ng, {self.percent:g} % wanted"
+            )
+        return {"busy_percent": round(busy_percent)}
 
 
 @dataclass(frozen=True)

@@ -42,8 +42,9 @@ _REPLICATED_NS = SECOND
     evidence=(Evidence.CLIENT_WRITES,),
     applies_widely=True,
     violated_when=(
-        "A write that the database or the ledger service (Fenceline's test application, which appends numbered records "
-        "to a file) had acknowledged was missing, duplicated or out of order when the data was read back. A "
+        "A write that the database, an application with `records`, or the ledger service (Fenceline's test "
+        "application, which appends numbered records to a file) had acknowledged was missing, duplicated or out of "
+        "order when the data was read back. The order of `records` is not checked. A "
         "database whose `guarantees` have an `rpo` may lose the last writes of that time when another node is "
         "promoted. Data from before the run must always survive."
     ),
@@ -126,7 +127,7 @@ class _Read:
         self._judge_inherited()
         self._judge_order()
         for number, node in self._written:
-            if number in self._sent:
+            if number in self._sent and node is not None:
                 self._judge_author(self._sent[number], node)
 
     def _fail(self, kind: str, when: int | Span, reason: str, *events: Event | None) -> None:

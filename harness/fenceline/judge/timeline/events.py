@@ -530,6 +530,14 @@ class EpisodeBegin(Event):
     actions: int = 0
 
 
+@event_type("start.failed")
+class FailedFirstStart(Event):
+    """The cluster did not come up, because ``resource`` does not start."""
+
+    resource: str
+    reason: str
+
+
 @event_type("broken")
 class HarnessFailure(Event):
     """The harness or its host failed. ``awaited`` marks a wait for the cluster that timed out."""

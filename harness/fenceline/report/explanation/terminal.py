@@ -19,11 +19,16 @@ def failure_text(run: RunRecord) -> str:
     """Return the verdict, why it came about, the checks that did not pass, the downtime, and what to run next."""
     judgement, account = run.judgement, explain(run)
     opening = "\n".join(map(unwrapped, opening_of(run, account)))
+    # The other checks of a cluster that never started only repeat that, as an outage and as moves without a fault.
+    has_details = judgement.verdict is not Verdict.INVALID or not run.history.has("start.failed")
+    details = [
+        results_table_text(_without_repetitions(judgement, opening)),
+        "\n".join(filter(None, (downtime_text(judgement), exemptions_text(judgement)))),
+    ]
     parts = [
         f"{judgement.verdict}: {opening}",
         account_text(run, account) if judgement.verdict is Verdict.FAIL else "",
-        results_table_text(_without_repetitions(judgement, opening)),
-        "\n".join(filter(None, (downtime_text(judgement), exemptions_text(judgement)))),
+        *(details if has_details else ()),
         "\n".join(unwrapped(f"{purpose}: {command}") for purpose, command in next_commands(run).items()),
     ]
     return "\n\n".join(filter(None, parts))

@@ -1,4 +1,4 @@
 # The findings of the nightly campaign that you have examined and accepted. Commit this file.
 # The campaign prints the command that adds an entry:
 #   fenceline chaos accept FINDING --reason 'why it is acceptable' [--until YYYY-MM-DD]
-# See @DOCS@/reference/chaos-files.md
+# See reference/chaos-files.md in Fenceline's documentation.

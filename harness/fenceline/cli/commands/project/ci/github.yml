@@ -1,4 +1,4 @@
-# Runs the features on every push and pull request, and a longer job each night. See @DOCS@/how-to/ci.md
+# Runs the features on every push and pull request, and a longer job each night. See how-to/ci.md in Fenceline's documentation.
 name: fenceline
 on:
   push:

@@ -1,4 +1,4 @@
-# Runs the features on every push, and longer jobs in scheduled pipelines. See @DOCS@/how-to/ci.md
+# Runs the features on every push, and longer jobs in scheduled pipelines. See how-to/ci.md in Fenceline's documentation.
 variables:
   FENCELINE: vendor/pytest_fenceline-@VERSION@-py3-none-any.whl  # any pip requirement: a wheel, git+https://...
   FENCELINE_CACHE: $CI_PROJECT_DIR/.fenceline

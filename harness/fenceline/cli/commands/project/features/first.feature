@@ -1,6 +1,6 @@
 Feature: The web site survives the loss of its active node
 
-  # All steps are listed in @DOCS@/reference/steps.md
+  # `fenceline steps [WORD]` lists the steps.
   # Every invariant is checked over the whole run, even those that this scenario does not mention.
 
   @smoke

@@ -1,0 +1,158 @@
+"""The append workload for an application that declares how to write and read records (``records`` in a topology).
+
+A record is a word such as ``record00000017``, which can be found in any listing: plain text, JSON or a table. The order
+of a listing is the application's choice, so it is not checked.
+"""
+
+from __future__ import annotations
+
+import re
+import shlex
+import textwrap
+from collections.abc import Callable
+from functools import partial
+from typing import Any, Protocol
+
+from fenceline.core.clock import Clock, Flag, Task, paced
+from fenceline.core.errors import FencelineError
+from fenceline.daemons.declared import placeholder_values
+from fenceline.machines.network.frame_layout import address_family
+from fenceline.machines.network.protocols import Sockets
+from fenceline.model.declared_daemons import AgentResource, RecordRequest, fill_markers
+from fenceline.model.topology import Topology
+from fenceline.observe.appends import APPEND_TIMEOUT_S, AppendRecorder
+from fenceline.observe.http_writer import HttpWriter, fetch
+from fenceline.observe.log import EventLog
+from fenceline.observe.loop import ObserverLoop
+from fenceline.observe.targets import Target
+
+_RECORD = re.compile(r"record(\d{8})")
+#: Seconds between two commands. Each starts several processes on the node, so they are rarer than HTTP requests.
+_COMMAND_INTERVAL_S = 0.25
+#: The exit status of ``timeout --signal=KILL`` when the time is up.
+_KILLED = 137
+
+
+class Nodes(Protocol):
+    """The part of ``fenceline.cluster.cluster.Cluster`` that this module uses."""
+
+    topology: Topology
+    agents: Any
+
+    def is_running(self, node: str) -> bool: ...
+    def session(self, node: str) -> Any: ...
+
+
+def vip_owner(nodes: Nodes, address: str) -> str | None:
+    """Return a running node that reports the VIP ``address``, or None."""
+    candidates = (
+        node for node in nodes.topology.service_nodes if f"address {address}" in nodes.agents.holdings_of(node)
+    )
+    return next(filter(nodes.is_running, candidates), None)
+
+
+def find_records(listing: str) -> list[list[Any]]:
+    """Return the records in ``listing`` as ``Writer.read`` does, sorted, and without a writing node or a sequence."""
+    return [[number, None, None] for number in sorted(map(int, _RECORD.findall(listing)))]
+
+
+class DeclaredWriter:
+    """Writes and reads the records of the service at ``target`` in the way that its application declares."""
+
+    def __init__(
+        self, target: Target, appends: AppendRecorder, nodes: Nodes, fabric: Sockets, log: EventLog, loop: ObserverLoop
+    ) -> None:
+        resource = nodes.topology.services[target.service].daemon
+        assert isinstance(resource, AgentResource) and resource.records is not None
+        self._target, self._appends, self._nodes, self._clock = target, appends, nodes, log.clock
+        self._write, self._read = resource.records.write, resource.records.read
+        self._placeholders = placeholder_values(nodes.topology, target.service, resource)
+        self._make_socket = partial(fabric.tcp_socket, address_family(target.address))
+        request = partial(self._http_request, self._write, "POST")
+        self._writer = (
+            HttpWriter(target.endpoint, appends, self._make_socket, log, loop, request)
+            if self._write.http
+            else _Repeater(log.clock, self._write_by_command)
+        )
+
+    def start(self) -> None:
+        """Start writing. Idempotent."""
+        self._writer.start()
+
+    def stop(self) -> None:
+        """Stop writing. An append in progress gets no event. Idempotent."""
+        self._writer.stop()
+
+    def read(self, within: float) -> tuple[str | None, list[list[Any]]]:
+        """Return the answering node and all records.
+
+        Raises:
+            OSError, ValueError: If they cannot be read.
+        """
+        if self._read.http:
+            request = self._http_request(self._read, "GET")
+            node, listing = fetch(self._make_socket, self._target.endpoint, request, within * self._clock.time_scale)
+        else:
+            node, listing = self._run(self._filled(self._read.command), within)
+        return node, find_records(listing)
+
+    def _filled(self, text: str | None, number: int = 0) -> str:
+        return fill_markers(text or "", self._placeholders | {"record": f"record{number:08d}"})
+
+    def _http_request(self, request: RecordRequest, default_method: str, number: int = 0) -> bytes:
+        method, _, path = self._filled(request.http, number).rpartition(" ")
+        body = self._filled(request.body, number).encode()
+        declared = {name.title(): self._filled(value, number) for name, value in request.headers.items()}
+        headers = {"Host": self._target.service, "User-Agent": "fenceline", **declared, "Content-Length": len(body)}
+        lines = [f"{method or default_method} {path} HTTP/1.0", *(f"{name}: {text}" for name, text in headers.items())]
+        return "\r\n".join([*lines, "", ""]).encode() + body
+
+    def _run(self, command: str, within: float) -> tuple[str, str]:
+        """Run ``command`` on the node with the VIP. Return that node and the output, or raise OSError."""
+        node = vip_owner(self._nodes, self._target.address)
+        if node is None:
+            raise OSError(f"no node has {self._target.address}")
+        # Without a limit in the guest, the commands of a stalled application would pile up there.
+        limited = f"timeout --signal=KILL {within:g} sh -c {shlex.quote(command)}"
+        try:
+            result = self._nodes.session(node).run(limited, within=within + 1, check=False)
+        except FencelineError as error:
+            raise OSError(error.message) from error
+        if result.status == _KILLED:
+            raise OSError(f"no answer within {within:g} s")
+        if result.status:
+            output = textwrap.shorten(f"{result.err} {result.out}"[:2000], 200)
+            raise OSError(f"the command exited with status {result.status} on {node}: {output}")
+        return node, result.out
+
+    def _write_by_command(self, stopping: Flag) -> None:
+        number, sent_ns, node, error = self._appends.next_number(), self._clock.now_ns(), None, None
+        try:
+            node, _ = self._run(self._filled(self._write.command, number), APPEND_TIMEOUT_S)
+        except Exception as caught:  # any error becomes the result of this append
+            error = str(caught)
+        if not stopping.is_set():
+            self._appends.record_result(number, sent_ns, error is None, node, error)
+
+
+class _Repeater:
+    """Calls ``act`` again and again in a thread. Its argument is set once the thread is to end."""
+
+    def __init__(self, clock: Clock, act: Callable[[Flag], None]) -> None:
+        self._clock, self._act = clock, act
+        self._running: tuple[Flag, Task] | None = None
+
+    def start(self) -> None:
+        if self._running is None:
+            stopping = Flag(self._clock)
+            self._running = stopping, Task(self._clock, partial(self._repeat, stopping), "fenceline-records")
+
+    def stop(self) -> None:
+        if self._running is not None:
+            (stopping, task), self._running = self._running, None
+            stopping.set()
+            task.join(2 * APPEND_TIMEOUT_S)
+
+    def _repeat(self, stopping: Flag) -> None:
+        while not stopping.wait(paced(_COMMAND_INTERVAL_S, self._clock)):
+            self._act(stopping)

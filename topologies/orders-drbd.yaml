@@ -1,0 +1,50 @@
+# yaml-language-server: $schema=topology.schema.json
+# An application of your own: its program and its systemd unit are in the folder orders/. See
+# docs/how-to/own-application.md.
+name: orders-drbd
+description: Two nodes; a program and a systemd unit from files, on ext4 on DRBD, VIP; Pacemaker, fence_ipmilan
+
+nodes:
+  node1: {}
+  node2: {}
+
+networks:
+  heartbeat:  {role: heartbeat,  subnet: 10.76.1.0/24}
+  service:    {role: service,    subnet: 192.168.76.0/24}
+  storage:    {role: storage,    subnet: 10.76.3.0/24}
+  management: {role: management, subnet: 10.76.4.0/24}
+
+storage:
+  drbd:
+    - {name: r0, size: 64M, protocol: C, fencing: resource-and-stonith, resync_rate: 10M,
+       timeout: 2s, connect_int: 3s, ping_int: 3s}
+
+# shipped-topologies.md in the reference explains failure-timeout, ping and nic.
+stack:
+  kind: pacemaker
+  token: 3s
+  quorum: {policy: two_node}
+  resource_defaults: {failure-timeout: 30s}
+  ping: {hosts: [client], rule: relocate, attempts: 1, monitor: 5s, dampen: 8s}
+
+fencing:
+  method: ipmi
+  delay: {node2: 4s}
+
+services:
+  orders:
+    domain: {nodes: [node1, node2], ordered: true, failback: false}
+    failover_budget: 45s
+    group:
+      - {kind: filesystem, drbd: r0, mountpoint: /srv/orders}
+      - {kind: vip, address: 192.168.76.244, extra: {parameters: {nic: eth1}}}
+      - kind: resource
+        agent: systemd:orders
+        port: 8080
+        probe: {http: /health}
+        files:
+          /usr/local/bin/orders: {source: orders/orders}
+          /etc/systemd/system/orders.service: {source: orders/orders.service}
+        records:
+          write: {http: POST /orders, body: "@record@"}
+          read: {http: GET /orders}
