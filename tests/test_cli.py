@@ -52,7 +52,6 @@ ALL_COMMANDS = sorted(subcommands(make_parser()))
 def test_the_set_of_commands():
     assert set(ALL_COMMANDS) == {
         ("doctor",),
-        ("import",),
         ("lint",),
         ("adopt",),
         ("accept",),
@@ -218,7 +217,6 @@ def test_every_command_leads_to_a_function(arguments):
         "inject": ["f"],
         "check": ["f"],
         "compare": ["a", "b"],
-        "import": ["a", "b"],
         "cache import": ["f"],
         "cache export": ["f"],
         "run": ["t"],

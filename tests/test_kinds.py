@@ -176,35 +176,6 @@ def test_every_file_allowed_to_name_a_driver_still_does():
         assert any(driver_references((ROOT / name).read_text(), kind) for kind in DRIVERS), name
 
 
-IMPORTER_PLUGIN = """
-import re
-from fenceline.config.source.file_kinds import FileKind, register_file_kind
-
-def read(draft, files):
-    source = files["coffee.conf"][0]
-    for number, line in enumerate(source.text.splitlines(), 1):
-        draft.node(line.split()[1], source.at(number))
-    draft.raw["stack"] = {"kind": "keepalived"}
-    draft.service("cup", source.at(1), [{"kind": "vip", "address": "192.168.1.200"}], {})
-    draft.finish()
-
-register_file_kind(FileKind(name="coffee.conf", order=500, pattern=re.compile("^drinker", re.M), read=read))
-"""
-IMPORTER_CHECK = """
-import json
-from fenceline.config.convert.combine import import_sources
-from fenceline.config.formats.source import Source
-print(json.dumps(sorted(import_sources([Source("x", "drinker anna\\ndrinker bert\\n")], "coffee").raw["nodes"])))
-"""
-
-
-def test_a_plugin_can_add_an_importer(tmp_path):
-    assert run_with_plugin(tmp_path, "fenceline.importers", "coffee_files", IMPORTER_PLUGIN, IMPORTER_CHECK) == [
-        "anna",
-        "bert",
-    ]
-
-
 #: The files that may name a kind of storage, with the reason. Do not add to this list.
 STORAGE_ALLOWED = {
     "harness/fenceline/config/adopt/acceptance_feature.py": "the acceptance suite has scenarios for DRBD",

@@ -13,7 +13,8 @@ from fenceline.config.formats.source import Source, read_source
 from fenceline.config.source.input_files import classify_sources
 from fenceline.core.errors import FencelineError
 from tests.accept.clusters import CASES, CLEAN
-from tests.importers.fuzz import corrupt, main
+from tests.formats.files import DATA
+from tests.formats.fuzz import corrupt
 
 
 def examples() -> list[dict[str, str]]:
@@ -24,7 +25,9 @@ def examples() -> list[dict[str, str]]:
             for path in sorted(case.rglob("*"))
             if path.is_file() and path.name != "expected.yaml"
         }
-        for case in (*sorted(CASES.iterdir()), *sorted((CASES.parent / "field").iterdir()))
+        for case in sorted(
+            path for folder in (CASES, CASES.parent / "field", DATA.parent / "cases") for path in folder.iterdir()
+        )
     ]
     return cases + [dict(files) for files in CLEAN.values()]
 
@@ -51,5 +54,13 @@ def failures(files: dict[str, str], times: int, seed: int) -> Iterator[str]:
             yield f"{name}:\n{text}\n{traceback.format_exc()}"
 
 
+def main(times: int, seed: int = 0) -> int:
+    """Fuzz all examples in turn, about ``times`` times in all. Return 1 if anything failed."""
+    each = -(-times // len(all_files := examples()))
+    reports = [text for index, files in enumerate(all_files) for text in failures(files, each, seed * 1000 + index)]
+    print(*reports, f"{each * len(all_files)} adoptions, {len(reports)} with a traceback", sep="\n")
+    return bool(reports)
+
+
 if __name__ == "__main__":
-    sys.exit(main(sys.argv[1:], examples(), failures, "adoptions"))
+    sys.exit(main(*map(int, sys.argv[1:])))

@@ -108,7 +108,7 @@ def row(verdict, outage=None, name="The node hangs", expected=False):
 def adoption(errors=0, **changes):
     diagnostics = [[{"severity": "error"}] * errors, [{"severity": "warning"}]]
     defaults = {"topology": "pair", "budget": 45.0, "is_budget_explicit": False, "diagnostics": diagnostics}
-    return defaults | {"stubs": [], "address_only": [], "unprobed": []} | changes
+    return defaults | {"not_tested": []} | changes
 
 
 @pytest.mark.parametrize(
@@ -134,9 +134,7 @@ def adoption(errors=0, **changes):
         ([row(Verdict.PASS, 50), replace(row(Verdict.FAIL, 9), is_over=False)], 2, adoption(), "pair stayed down."),
         ([row(Verdict.PASS), row(Verdict.INVALID)], 2, adoption(), "1 of 2 scenarios passed, and 1 were not decided"),
         ([row(Verdict.PASS)], 3, adoption(), "not accepted yet: 1 of 3 scenarios passed, and 2 were not run"),
-        ([row(Verdict.PASS)], 1, adoption(stubs=["db (SAPHana)"]), "Stubs replaced db (SAPHana)"),
-        ([row(Verdict.PASS)], 1, adoption(address_only=["vip"]), "Of vip, clients tested only the address."),
-        ([row(Verdict.PASS)], 1, adoption(unprobed=["spool"]), "No client could reach spool."),
+        ([row(Verdict.PASS)], 1, adoption(not_tested=["a", "b"]), "Not tested: a; b."),
     ],
 )
 def test_the_summary_has_the_downtime_the_verdict_and_what_was_not_tested(rows, planned, facts, expected):
@@ -202,7 +200,7 @@ def test_accept_needs_an_adopted_project(tmp_path, monkeypatch, capsys):
     with pytest.raises(FencelineError, match="adopt the cluster again"):
         acceptance.read_adoption(tmp_path)
     (tmp_path / "adoption.json").write_text("{}")
-    with pytest.raises(FencelineError, match="lacks the keys address_only, budget"):
+    with pytest.raises(FencelineError, match="lacks the keys budget"):
         acceptance.read_adoption(tmp_path)
 
 
@@ -273,7 +271,7 @@ def test_a_pdf_needs_a_browser_that_prints(project, monkeypatch, tmp_path):
 
 def test_masking_leaves_generated_text_intact(project):
     text = (project / "config/.fenceline/adoption.md").read_text()
-    assert "with the test cluster's user and password" in text
+    assert "with its login" in text
 
 
 @pytest.mark.parametrize(

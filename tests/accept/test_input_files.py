@@ -7,9 +7,7 @@ import zipfile
 
 import pytest
 
-from fenceline.cli import main
 from fenceline.config.adopt.project_builder import make_project
-from fenceline.config.convert.combine import import_sources
 from fenceline.config.formats.source import Source
 from fenceline.config.source.input_files import classify_sources, read_input_files
 from fenceline.core.errors import FencelineError
@@ -69,8 +67,7 @@ def test_binary_file_is_reported_as_left_out(tmp_path):
 
 def test_supportconfig_file_is_split(tmp_path, capsys):
     (tmp_path / "ha.txt").write_text(SUPPORTCONFIG)
-    assert main(["import", str(tmp_path / "ha.txt")]) == 0
-    assert "10.1.4.208" in capsys.readouterr().out
+    assert "10.1.4.208" in make_project(read_input_files([str(tmp_path / "ha.txt")])).real_addresses
     assert _kinds(tmp_path / "ha.txt") == {"etc/corosync/corosync.conf": "corosync.conf", "cib.xml": "cib"}
 
 
@@ -103,19 +100,8 @@ def test_a_folder_can_be_imported_as_well(tmp_path, capsys):
         (tmp_path / name).mkdir()
         (tmp_path / name / "corosync.conf").write_text(COROSYNC)
         (tmp_path / name / "cib.xml").write_text(CIB.replace("3", "4" if name == "two" else "3"))
-    assert main(["import", str(tmp_path)]) == 0
-    output = capsys.readouterr()
-    assert "10.1.4.208" in output.out
-    assert "two/corosync.conf" not in output.err  # The two copies are identical.
-    assert "one/cib.xml: superseded by two/cib.xml, which is newer" in output.err
-
-
-def test_import_uses_the_files_of_the_first_node(tmp_path, capsys):
-    for name, text in CLEAN["heartbeat"].items():
-        (tmp_path / name).parent.mkdir(exist_ok=True)
-        (tmp_path / name).write_text(text)
-    assert main(["import", str(tmp_path)]) == 0
-    assert "two/ha.cf: another node's version of one/ha.cf: the file is not read" in capsys.readouterr().err
+    project = make_project(read_input_files([str(tmp_path)]))
+    assert project.dispositions.all("left out") == [("one/cib.xml", "superseded by two/cib.xml, which is newer")]
 
 
 @pytest.mark.parametrize(
@@ -221,7 +207,6 @@ def test_corosync_1_service_file_is_not_a_second_corosync_conf():
     assert [
         diagnostic for diagnostic in make_project(classify_sources(sources)).diagnostics if not diagnostic.is_note
     ] == []
-    assert import_sources(sources, "x").cluster_nodes == ["one", "two"]
 
 
 @pytest.mark.parametrize(

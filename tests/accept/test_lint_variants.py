@@ -10,7 +10,7 @@ from fenceline.config.formats.source import Source
 from fenceline.config.source.input_files import classify_sources
 from tests.accept.clusters import CMAN, COROSYNC, CRM, DRBD, DRBD_CRM, KEEPALIVED, parse_config
 from tests.accept.test_lint_rules import THIRD_NODE, diagnose, with_changes
-from tests.importers.files import DATA
+from tests.formats.files import DATA
 
 #: (rule id, correct cluster, {file: [(old text, new text)]})
 DEFECT_VARIANTS = [
@@ -1028,6 +1028,6 @@ def test_a_colocation_without_a_score_is_reported():
 
 def test_a_crm_command_without_arguments_is_listed_as_unread():
     script = "#!/bin/sh\ncrm configure primitive ip IPaddr2 params ip=10.1.4.80\ncrm resource stop ''\n"
-    assert (
-        "a.sh:3: crm resource: the name is missing" in parse_config({"a.sh": script, "corosync.conf": COROSYNC}).unread
-    )
+    assert ("a.sh:3", "crm resource: the name is missing") in parse_config(
+        {"a.sh": script, "corosync.conf": COROSYNC}
+    ).unread

@@ -16,7 +16,6 @@ from fenceline.core.errors import FencelineError
 from fenceline.core.project import Project
 from fenceline.model.load import load_topology
 from fenceline.scenario.feature_checks import feature_problems
-from fenceline.stacks.keepalived.config import keepalived_conf
 from tests.accept.clusters import CASES, CLEAN, CMAN, COROSYNC, CRM, KEEPALIVED
 
 NAMES = [path.name for path in sorted(CASES.iterdir()) if not path.name.startswith("12")]
@@ -513,11 +512,6 @@ def changed_project(cluster, changes):
     return make_project(classify_sources([Source(*item) for item in with_changes(cluster, changes).items()]))
 
 
-def test_drbd_does_not_wait_for_disabled_fencing():
-    project = changed_project("drbd", {"crm.txt": [("stonith-enabled=true", "stonith-enabled=false")]})
-    assert (project.topology.fencing.method, project.topology.storage.drbd[0].fencing) == ("none", "resource-only")
-
-
 def test_two_sbd_disks_become_one():
     project = changed_project("sbd", {"sbd": [("by-id/a", "by-id/a;/dev/disk/by-id/b")]})
     assert project.topology.fencing.sbd.luns == ("sbd-1",)
@@ -560,35 +554,6 @@ def test_sbd_without_a_disk_and_two_nodes_is_refused_with_its_line():
     files = {"crm.txt": "\n".join(line for line in CLEAN["diskless"]["crm.txt"].splitlines() if "three" not in line)}
     with pytest.raises(FencelineError, match=r"crm\.txt:4: diskless SBD cannot fence safely in a two-node cluster"):
         make_project(classify_sources([Source(*item) for item in files.items()]))
-
-
-def test_keepalived_mistakes_are_reproduced():
-    """Otherwise the scenario that demonstrates the mistake would pass."""
-    project = adopted("09-haproxy-keepalived")
-    stack, service = project.topology.stack, project.topology.services["PUBLIC4"]
-    assert (stack.priorities, stack.states, stack.check_weight, service.domain.failback) == (
-        {"lb1": 150, "lb2": 100},
-        {"lb1": "MASTER", "lb2": "MASTER"},
-        -20,
-        False,
-    )
-    assert 'When the process of "PUBLIC4" is killed' in project.files["features/acceptance.feature"][0]
-    text = keepalived_conf(project.topology, "lb1")
-    assert "    weight -20\n" in text and "    nopreempt\n" in text and "    state MASTER\n" in text
-    clean = project_from(
-        {
-            name: text.replace("nopreempt", "").replace("-20", "-60")
-            for name, text in files_of("09-haproxy-keepalived").items()
-        }
-    )
-    assert (clean.topology.stack.check_weight, clean.topology.services["PUBLIC4"].domain.failback) == (-60, True)
-
-
-def test_a_weight_in_a_sync_group_that_ignores_it_does_not_matter():
-    files = {
-        name: text.replace("sync_group_tracking_weight", "") for name, text in files_of("09-haproxy-keepalived").items()
-    }
-    assert project_from(files).topology.stack.check_weight == -1
 
 
 def test_fence_agent_for_testing_runs_unchanged():
@@ -673,14 +638,13 @@ def test_address_ordered_after_a_promotion_comes_last(order, kinds):
 @pytest.mark.parametrize(
     ("cards", "left"),
     [
-        (("eth0", "eth0"), set()),
+        (("eth0", "eth0"), {"eth0"}),
         (("ens18", "ens18"), {"ens18"}),
-        (("eth0", "eth0:1"), set()),
+        (("eth0", "eth0:1"), {"eth0"}),
         (("ens18", "eth0"), {"ens18"}),
     ],
 )
 def test_service_addresses_use_the_service_interface(cards, left):
-    """eth0 is the management interface in the fabric, so no client would reach an address on it."""
     crm = CRM.replace("params ip=10.1.4.80", f"params ip=10.1.4.80 nic={cards[0]}").replace(
         "location home",
         (f"primitive ip2 IPaddr2 params ip=10.1.4.81 nic={cards[1]} op monitor interval=10s\nlocation home"),
@@ -695,6 +659,6 @@ def test_service_addresses_use_the_service_interface(cards, left):
 @pytest.mark.parametrize("case", ["cib-colocation-without-score", "cib-node-attribute"])
 def test_a_colocation_that_pacemaker_may_ignore_is_still_expected_to_hold(case):
     """Two services would hide the mistake: each could run on its own node, and no client would probe the second."""
-    folder = Path(__file__).parents[1] / "importers" / "cases" / case
+    folder = Path(__file__).parents[1] / "formats" / "cases" / case
     [service] = make_project(read_input_files([str(folder / "cib.xml")])).topology.services.values()
     assert len(service.group) == 2

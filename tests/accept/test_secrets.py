@@ -165,7 +165,6 @@ def adopt(tmp_path, files):
 def test_no_secret_is_in_any_output_or_in_a_file_outside_config(kind, tmp_path, capsys, recorder):
     source, project = write_input(tmp_path / "in", INPUTS[kind]), tmp_path / "out"
     assert main(["adopt", source, "--into", str(project)]) == (kind == "refused")
-    main(["import", source])
     if kind != "refused":
         run_folder(project / "reports", "The active node loses power")
         write_report(project, project / "reports")
@@ -347,12 +346,6 @@ def test_an_unrecognised_secret_is_neither_committed_nor_readable_by_others(kind
     ] == []
     assert subprocess.run(["git", "grep", "--untracked", MARK], cwd=project, capture_output=True).stdout == b""
     assert MARK in (project / "config/.fenceline/adoption.md").read_text()
-
-
-def test_an_imported_topology_quotes_no_input(tmp_path, capsys):
-    assert main(["import", write_input(tmp_path, UNRECOGNISED["keepalived"])]) == 0
-    output = capsys.readouterr()
-    assert MARK in output.err and MARK not in output.out
 
 
 def test_config_can_be_adopted_again_and_a_report_needs_no_config(tmp_path):

@@ -96,9 +96,12 @@ def test_rejected_crm_statement_is_reported_and_the_rest_is_read():
     config = read_source_config(input_files(crm_txt=text, corosync_conf=COROSYNC), TOOLS)
     lines = len(text.splitlines())
     assert any(
-        note.startswith(f"crm.txt:{lines - 1}: not passed to crmsh") and "frobnicate" in note for note in config.unread
+        str(note).startswith(f"crm.txt:{lines - 1}: not passed to crmsh") and "frobnicate" in note.text
+        for note in config.unread
     ), config.unread
-    assert any(note.startswith(f"crm.txt:{lines}: crmsh refuses it") and "nobody" in note for note in config.unread)
+    assert any(
+        str(note).startswith(f"crm.txt:{lines}: crmsh refuses it") and "nobody" in note.text for note in config.unread
+    )
     assert len(config.cib.resources) == 4
 
 

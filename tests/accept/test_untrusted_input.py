@@ -93,13 +93,6 @@ def test_a_device_is_one_word_in_the_setup_script():
     assert "ln -sfn /dev/fenceline/x-id '/dev/x;id'" in project.files["adopted/setup.sh"][0]
 
 
-def test_a_line_break_in_a_value_cannot_add_a_field_to_an_imported_topology(capsys):
-    value = "&#10;guest: {run: [id]}&#10;#"
-    pair = f'<nvpair id="x" name="a" value="{value}"/></instance_attributes>'
-    assert main(["import", write_input(Path("in"), {"cib.xml": CIB.replace("</instance_attributes>", pair)})]) == 0
-    assert "guest" not in yaml.safe_load(capsys.readouterr().out)
-
-
 def test_no_file_from_input_is_one_that_pytest_or_git_acts_on():
     names = ["conftest.py", "test_x.py", "x_test.py", "test.txt", "pytest.ini", "x.feature", ".git/config"]
     assert adopt({"crm.txt": CRM, **{name: f"# /opt/{name}\nimport os\n" for name in names}}) == 0
@@ -189,15 +182,14 @@ def test_crmsh_gets_only_what_defines_the_cib(line):
 # Links and special files
 
 
-@pytest.mark.parametrize("command", [["adopt", "--into", "a/b/out"], ["import"]])
-def test_links_and_fifos_in_a_folder_are_reported_and_not_read(command, capsys):
+def test_links_and_fifos_in_a_folder_are_reported_and_not_read(capsys):
     write_input(Path("host"), {"marker": f"# {HOST_TEXT}\nprimitive {HOST_TEXT} Dummy\n"})
     write_input(Path("in"), {"crm.txt": CRM})
     Path("in/file.conf").symlink_to("../host/marker")
     Path("in/folder").symlink_to(Path("host").absolute())
     Path("in/loop").symlink_to("loop")
     os.mkfifo("in/fifo")
-    assert main([*command, "in"]) == 0
+    assert main(["adopt", "--into", "a/b/out", "in"]) == 0
     output = "".join(capsys.readouterr())
     assert HOST_TEXT not in output + project_text()
     assert all(f"{name}: " in output for name in ("file.conf", "folder", "fifo"))
@@ -383,7 +375,7 @@ def check_confined(files, root, audit):
     (source / "link").symlink_to(host)
     (source / "marker").symlink_to(host / "marker")
     errors, audit.events = {}, []
-    for command in (["adopt", "--into", str(output)], ["import"]):
+    for command in (["adopt", "--into", str(output)],):
         arguments = PARSER.parse_args([*command, str(source)])
         try:
             with contextlib.redirect_stdout(printed := io.StringIO()):

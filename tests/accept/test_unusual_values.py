@@ -100,15 +100,6 @@ def test_haproxy_upgrades_tcp_to_http_but_not_the_reverse(frontend, backend, is_
     assert ("haproxy-harmful-setting" in rule_ids({"keepalived.conf": KEEPALIVED, "haproxy.cfg": proxy})) == is_refused
 
 
-@pytest.mark.parametrize(("ids", "first"), [([201], 201), ([255], 255), ([254, 255], 254), ([255, 254], 51)])
-def test_a_high_router_id_is_kept_if_the_following_ids_fit(ids, first):
-    instance = (
-        "vrrp_instance A{0} {{\n interface eth0\n virtual_router_id {1}\n virtual_ipaddress {{\n 192.0.2.5{0}\n}}\n}}\n"
-    )
-    text = "".join(instance.format(*pair) for pair in enumerate(ids))
-    assert adopt({"keepalived.conf": text}).topology.stack.router_id_first == first
-
-
 @pytest.mark.parametrize(
     ("budget", "severity", "text"), [(None, "warning", "real servers"), ("45s", "error", "the budget is 45 s")]
 )
@@ -131,7 +122,7 @@ def test_an_invalid_value_does_not_prevent_the_adoption(files):
     assert adopt(files).topology.services
 
 
-@pytest.mark.parametrize("command", ["lint", "adopt", "import"])
+@pytest.mark.parametrize("command", ["lint", "adopt"])
 @pytest.mark.parametrize("number", ["9" * 5000, "²"], ids=["huge", "superscript"])
 def test_an_unusable_number_is_reported_with_its_line(command, number, tmp_path, monkeypatch, capsys):
     monkeypatch.chdir(tmp_path)

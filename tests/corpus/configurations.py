@@ -1,4 +1,4 @@
-"""What ``import``, ``adopt`` and the lint rules make of each configuration among the tests' fixtures."""
+"""What ``adopt`` and the lint rules make of each configuration among the tests' fixtures."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ from fenceline.config.source.source_config import read_source_config
 from fenceline.core.errors import FencelineError
 from tests.corpus import ROOT
 
-_FIXTURE_FOLDERS = ("accept/cases", "accept/field", "importers/cases", "importers/data")
+_FIXTURE_FOLDERS = ("accept/cases", "accept/field", "formats/cases", "formats/data")
 
 
 def fixtures() -> dict[str, Path]:
@@ -30,10 +30,10 @@ def fixtures() -> dict[str, Path]:
 
 
 def converted(fixture: Path) -> tuple[list[str], dict[str, str]]:
-    """Run ``import``, ``adopt`` and the lint rules on ``fixture``.
+    """Run ``adopt`` and the lint rules on ``fixture``.
 
     Returns:
-        A line for each diagnostic, with its rule and locations. And the text of everything that the two commands
+        A line for each diagnostic, with its rule and locations. And the text of everything that ``adopt``
         printed or wrote, by name.
     """
     with tempfile.TemporaryDirectory() as scratch, contextlib.chdir(scratch):
@@ -43,7 +43,7 @@ def converted(fixture: Path) -> tuple[list[str], dict[str, str]]:
             if path.name != "expected.yaml":
                 (shutil.copytree if path.is_dir() else shutil.copy)(path, path.name)
         names = sorted(os.listdir())
-        outputs = {"import": _output("import", *names), "adopt": _output("adopt", *names, "--into", "project")}
+        outputs = {"adopt": _output("adopt", *names, "--into", "project")}
         outputs |= {
             str(path): path.read_text(errors="replace")
             for path in sorted(Path("project").rglob("*"))

@@ -7,7 +7,7 @@ from fenceline.guest.seed import SeedDisk
 from fenceline.model.addressing import bmc_address, management_address
 from fenceline.model.load import load_topology, parse_topology
 from fenceline.stacks.base import make_stack
-from fenceline.stacks.pacemaker import custom_config
+from fenceline.stacks.pacemaker import service_names
 from fenceline.stacks.state import ClusterState, ResourceState
 
 
@@ -55,13 +55,13 @@ def test_cib_ids_are_mapped_to_service_names(topology):
     state = ClusterState(
         "rs-01", True, "rs-01", (), (resource("fs", "grp_web"), resource("grp_web", None), resource("fence", None))
     )
-    renamed = custom_config.with_service_names(topology, state)
+    renamed = service_names.with_service_names(topology, state)
     assert [(renamed_resource.name, renamed_resource.group) for renamed_resource in renamed.resources] == [
         ("fs", "web"),
         ("web", None),
         ("fence", None),
     ]
-    assert custom_config.resource_id(topology, "web") == "grp_web"
+    assert service_names.resource_id(topology, "web") == "grp_web"
 
 
 def test_folder_is_relative_to_the_topology_file(tmp_path):

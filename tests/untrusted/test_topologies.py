@@ -16,7 +16,7 @@ from fenceline.machines.image.guest_image import ImageError, ensure_image
 from fenceline.model.declared_daemons import DAEMONS
 from fenceline.model.guest import Guest
 from fenceline.model.load import TopologyError, load_topology, load_with_overrides
-from fenceline.stacks.pacemaker import custom_config
+from fenceline.stacks import own_files
 from fenceline.storage.disks import make_disk
 from tests.untrusted.inputs import SECRET, write_topology
 
@@ -121,7 +121,7 @@ def test_a_link_that_appears_in_the_configuration_later_is_not_followed(name, pr
     link.parent.mkdir(parents=True)
     link.symlink_to(host if name == "files" else host / "secret")
     with pytest.raises(FencelineError, match="symbolic link"):
-        custom_config.seed_files(topology, SeedDisk(), "password")
+        own_files.seed_files(topology, topology.cluster_nodes[0], SeedDisk(), "password")
 
 
 @pytest.mark.parametrize("kind", ["home", "temporary", "sticky"])

@@ -37,6 +37,7 @@ def live_topology(copy: Topology, settings: AttachSettings) -> Topology:
             "tested only on its virtual copy"
         )
     raw = json.loads(copy.model_dump_json()) | {"attached": True, "boot_deadline": settings.boot_timeout}
+    raw.pop("not_tested", None)  # that describes the copy
     for name, node in settings.nodes.items():
         raw["nodes"][name]["addresses"] |= {
             network: str(interface.address)

@@ -1,4 +1,4 @@
-"""Plug-in registries for stacks, storage, daemons, drivers, faults, invariants, steps, importers and lint rules.
+"""Plug-in registries for stacks, storage, daemons, drivers, faults, invariants, steps and lint rules.
 
 Each kind has a group of entry points (``fenceline.faults``, ``fenceline.stacks``, ...). Shipped code and plug-ins use
 the same mechanism. An entry point names a module, or a package whose modules are all imported. The import happens when

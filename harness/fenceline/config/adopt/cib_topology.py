@@ -18,6 +18,7 @@ from fenceline.config.adopt.fencing import Fencing, uses_sbd
 from fenceline.config.adopt.installation import Installation
 from fenceline.config.adopt.network_layout import QUORUM_HOST, Layout
 from fenceline.config.adopt.project_paths import is_guest_path
+from fenceline.config.adopt.quorum import quorum_section, votes
 from fenceline.config.adopt.running_state import stopped_ids
 from fenceline.config.adopt.software import iscsi, lvm, nfs
 from fenceline.config.adopt.software.recipe import Recipe, Site
@@ -243,7 +244,9 @@ class CibTopology:
 
     def _nodes(self) -> dict[str, Any]:
         nodes: dict[str, Any] = {name: {} for name in self.layout.names.values()}
-        nodes |= {machine: {"bmc": str(address)} for machine, address in self.layout.bmcs.items()}
+        nodes |= {machine: {"bmc": str(bmc)} for machine, bmc in self.layout.bmcs.items()}
+        for machine, count in votes(self.config, self.layout):
+            nodes[machine]["votes"] = count
         helpers = {
             STORAGE_HOST: ("storage", "iscsi" in self.volumes.raw or uses_sbd(self.cib)),
             NFS_HOST: ("storage", "nfs" in self.volumes.raw),
@@ -280,26 +283,12 @@ class CibTopology:
         return fencing | self.levels.settings()
 
     def _stack(self) -> dict[str, Any]:
-        corosync = self.config.corosync
-        quorum: dict[str, Any] = {"policy": "two_node" if self.config.is_two_node else "majority"}
-        if self.config.has_quorum_device:
-            assert corosync is not None
-            algorithm = corosync.last("quorum", "device", "net", "algorithm")
-            quorum = {
-                "policy": "qdevice",
-                "device": QUORUM_HOST,
-                "algorithm": algorithm.value if algorithm and algorithm.value in ("ffsplit", "lms") else "ffsplit",
-            }
-        elif corosync is not None:
-            wait_for_all, two_node = corosync.last("quorum", "wait_for_all"), corosync.last("quorum", "two_node")
-            quorum["wait_for_all"] = (
-                wait_for_all.value == "1" if wait_for_all else two_node is not None and two_node.value == "1"
-            )
-        policy = self.config.option("no-quorum-policy")
-        without_quorum = {"fence": "suicide", "demote": "stop"}.get(policy.value, policy.value) if policy else "stop"
-        if without_quorum in ("stop", "freeze", "ignore", "suicide"):
-            quorum["without_quorum"] = without_quorum
-        stack: dict[str, Any] = {"kind": "pacemaker", "config": CONFIG, **self.layout.timing(), "quorum": quorum}
+        stack: dict[str, Any] = {
+            "kind": "pacemaker",
+            "config": CONFIG,
+            **self.layout.timing(),
+            "quorum": quorum_section(self.config, self.layout),
+        }
         placement = self.config.option("placement-strategy")
         if placement and placement.value != "default":
             stack["properties"] = {"placement-strategy": placement.value}

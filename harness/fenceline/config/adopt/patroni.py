@@ -50,7 +50,7 @@ def adopt_patroni(
     """
     documents = [parse_patroni(file.source) for file in config.patroni]
     names = list(dict.fromkeys(identifier(str(document.get("name")).split(".")[0], "db") for document in documents))
-    spare = (name for number in range(len(names) + 1, 9) if (name := f"member-{number}") not in names)
+    spare = (each for number in range(len(names) + 1, 9) if (each := f"member-{number}") not in names)
     machines = [*names, *(next(spare) for _ in range(_MIN_MEMBERS - len(names)))]
     limits, dynamic = failover_budget(config, budget), dynamic_settings(documents[0])
     stack = _stack(documents[0])

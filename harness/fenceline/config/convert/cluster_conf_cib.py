@@ -1,6 +1,6 @@
 """Translate a cluster.conf to a CIB with the same failover domains, recovery, fencing levels and start order.
 
-Current distributions have neither cman nor rgmanager, so ``fenceline import``, ``adopt`` and ``lint`` all work on this
+Current distributions have neither cman nor rgmanager, so ``fenceline adopt`` and ``lint`` both work on this
 CIB. Every element keeps the number of the cluster.conf line that it came from.
 """
 

@@ -47,7 +47,8 @@ _DIFFERENCE_RULES = ("file-copies-differ", "corosync-differs", "haresources-diff
 _RULE_SEPARATOR = ", "
 
 Severity = Literal["error", "warning", "note"]
-#: From the most severe. A warning is a setting that deviates from the usual advice, but does no harm on its own.
+#: From the most severe. A warning is a setting that deviates from the usual advice but does no harm on its own, or a
+#: guess: at what a script does, or at the name that was meant. The run decides those.
 SEVERITIES: tuple[Severity, ...] = ("error", "warning", "note")
 
 

@@ -1,4 +1,4 @@
 findings:
 - [drbd.conf:6]
 says:
-- [a/haresources:2, left out, supports an NFS server only with Pacemaker]
+- [a/haresources:2, stood in, "is replaced by systemd:nfs-server"]

@@ -27,6 +27,12 @@ class Director:
         blocks = (block for block in self.file.root.all("vrrp_instance") if block.body is not None)
         return {block.value: VrrpInstance(self.file.root, block) for block in blocks}
 
+    def counterpart(self, instance: VrrpInstance) -> VrrpInstance | None:
+        """Return its instance with the name of another director's ``instance``, or else with its router id."""
+        key = "virtual_router_id"
+        same_id = (own for own in self.instances.values() if own.option(key) == instance.option(key))
+        return self.instances.get(instance.block.value) or next(same_id, None)
+
 
 def directors_of(config: SourceConfig) -> list[Director]:
     """Return the directors. If the input has only one, a backup with the same settings is added."""

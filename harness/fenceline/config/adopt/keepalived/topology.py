@@ -141,16 +141,19 @@ class _Builder:
         first = networks.pop("heartbeat")
         others = [name for name in self._interfaces(self._first) if name != self._interface]
         links = {
-            f"link-{number}": {"role": "heartbeat", "subnet": f"{first['subnet'].rsplit('.', 2)[0]}.{10 + number}.0/24"}
+            f"heartbeat-{number}" if others[1:] else "heartbeat": {
+                "role": "heartbeat",
+                "subnet": f"{first['subnet'].rsplit('.', 2)[0]}.{10 + number}.0/24",
+            }
             | ({"device": interface} if interface else {})
             for number, interface in enumerate(others or [""], 1)
         }
         for index, director in enumerate(self._directors):
             if spare := self._layout.service_address(index):
                 self._nodes[director.name]["addresses"] = spare
-        for name in self._first.instances:
-            instances = [director.instances.get(name) for director in self._directors]
-            self._add_unicast_addresses(instances, self._first.instances[name].option("interface"))
+        for instance in self._first.instances.values():
+            instances = [director.counterpart(instance) for director in self._directors]
+            self._add_unicast_addresses(instances, instance.option("interface"))
         return {"service": networks["service"], **links, "management": networks["management"]}
 
     def _add_unicast_addresses(self, instances: list[VrrpInstance | None], interface: str) -> None:
@@ -170,7 +173,9 @@ class _Builder:
     def _stack(self) -> dict[str, Any]:
         instance, instances = self._observed[0], self._observed
         advert_s = max(parse_seconds(each.option("advert_int", "1")) or 1.0 for each in instances)
-        delay_s = max(parse_seconds(each.option("preempt_delay", "0")) or 0.0 for each in instances)
+        preferred = (next(iter(self._by_priority(each).values())) for each in instances)
+        delays = (each.option("preempt_delay") for each in preferred if not each.is_master and not each.nopreempt)
+        delay_s = max((parse_seconds(text) or 0.0 for text in delays), default=0.0)
         return {
             "kind": "keepalived",
             "config": CONFIG,
@@ -246,7 +251,7 @@ class _Builder:
             else:
                 group[0]["probe_port"] = ADDRESS_PROBE_PORT
                 self._installation.run(*(f"systemctl --no-block start {entry['agent'][8:]}" for entry in entries))
-            yield name, {"group": group, "domain": self._domain(instances[0].block.value)}
+            yield name, {"group": group, "domain": self._domain(instances[0])}
 
     def _bound_addresses(self) -> list[str]:
         """Return the floating addresses that the applications' files name as those on which they listen."""
@@ -260,11 +265,13 @@ class _Builder:
         """Return whether the probed port is open on ``address`` too, and not only on the first floating address."""
         return not self._bound_addresses() or self._bound_addresses() == [address]
 
-    def _domain(self, instance_name: str) -> dict[str, Any]:
-        instances = {
-            each.name: each.instances[instance_name] for each in self._directors if instance_name in each.instances
-        }
-        nodes = sorted(instances, key=lambda name: -instances[name].priority)
+    def _by_priority(self, instance: VrrpInstance) -> dict[str, VrrpInstance]:
+        """Return each director's counterpart of ``instance``, the one with the highest priority first."""
+        pairs = [(each.name, own) for each in self._directors if (own := each.counterpart(instance))]
+        return dict(sorted(pairs, key=lambda pair: -pair[1].priority))
+
+    def _domain(self, instance: VrrpInstance) -> dict[str, Any]:
+        nodes = list(instances := self._by_priority(instance))
         is_ordered = len(nodes) > 1 and instances[nodes[0]].priority > instances[nodes[1]].priority
         # nopreempt is taken as the intention not to fail back, whether or not it has that effect.
         return {"nodes": nodes, "ordered": is_ordered, "failback": is_ordered and not instances[nodes[0]].nopreempt}
@@ -274,7 +281,12 @@ class _Builder:
         for block in self._first.file.root.all("virtual_server"):
             servers = [each for each in block.all("real_server") if re.fullmatch(r"[\d.]+", "".join(each.words[1:2]))]
             is_tcp = (protocol := block.last("protocol")) is None or protocol.value.upper() == "TCP"
-            if block.words[1:2] != (vip,) or not servers or not is_tcp or not (port := _port(block.words[-1])):
+            groups = (
+                each for each in self._first.file.root.all("virtual_server_group") if each.value == block.words[-1]
+            )
+            sockets = [block.words[1:], *(line.words for group in groups for line in group.body or ())]
+            port = next((_port(words[-1]) for words in sockets if words[:1] == (vip,)), 0)
+            if not (servers and is_tcp and port):
                 continue
             kind = block.last("lb_kind", "lvs_method")
             forwarding = kind.words[-1].lower() if kind and kind.words[-1].lower() in ("dr", "tun") else "nat"

@@ -76,7 +76,9 @@ class ConstraintReader:
             wanted = not pattern.startswith("!")
             with contextlib.suppress(re.error):
                 return [name for name in self._units if bool(re.search(pattern.removeprefix("!"), name)) is wanted]
-        return [constraint.get("rsc")] if constraint.get("rsc") else []
+        name = constraint.get("rsc")
+        users = [each.get("id") for each in self._cib.as_written.walk() if name and each.get("template") == name]
+        return users or ([name] if name else [])
 
     def _unit(self, name: str) -> str:
         return self._containers.get(name, name)

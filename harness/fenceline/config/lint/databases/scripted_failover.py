@@ -34,7 +34,12 @@ _CLIENTS = (
 )
 
 
-@rule("replica-follows-itself", "redis.conf: replicaof; MySQL: CHANGE MASTER TO, MASTER_HOST", SHOWN_BY_POWER_LOSS)
+@rule(
+    "replica-follows-itself",
+    "redis.conf: replicaof; MySQL: CHANGE MASTER TO, MASTER_HOST",
+    SHOWN_BY_POWER_LOSS,
+    severity="warning",
+)
 def replica_follows_itself(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """All nodes replicate from the same address, which belongs to one of them."""
     # If scripts promote the nodes, the primary must be one of them.
@@ -87,7 +92,12 @@ def _server_ports(
     } or {default_port}
 
 
-@rule("database-check-wrong-port", "the client's manual: the port; the daemon's own file", SHOWN_BY_KILL)
+@rule(
+    "database-check-wrong-port",
+    "the client's manual: the port; the daemon's own file",
+    SHOWN_BY_KILL,
+    severity="warning",
+)
 def check_health_check_port(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A health check connects to a port on which the database does not listen."""
     for client, port_option, file_name, port_setting, default_port in _CLIENTS if config.cib is None else ():

@@ -93,6 +93,7 @@ def _check_commands(config: SourceConfig) -> Iterator[tuple[BlockFile, Directive
     "keepalived-check-targets-cluster",
     "keepalived.conf(5), vrrp_script: ping a host outside the cluster, such as a router",
     SHOWN_BY_POWER_LOSS,
+    severity="warning",
 )
 def check_probe_target(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A health check probes the director itself, its peer or the floating address."""
@@ -125,6 +126,7 @@ def check_probe_target(config: SourceConfig, _budget: float) -> Iterator[Diagnos
     "keepalived-check-misspelt-process",
     "killall(1), pidof(8); keepalived.conf(5), vrrp_track_process: process",
     SHOWN_BY_KILL,
+    severity="warning",
 )
 def check_process_name(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A health check looks for a misspelt process name, so it always fails."""
@@ -149,6 +151,7 @@ def check_process_name(config: SourceConfig, _budget: float) -> Iterator[Diagnos
     "keepalived-checked-service-stopped",
     "keepalived.conf(5), notify_backup; track_script: a failed check without a weight puts the instance in FAULT",
     SHOWN_BY_POWER_LOSS,
+    severity="warning",
 )
 def check_stopped_on_backup(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A notify script stops a service on the backup, where an unweighted check requires it."""
@@ -173,7 +176,12 @@ def check_stopped_on_backup(config: SourceConfig, _budget: float) -> Iterator[Di
         )
 
 
-@rule("master-stops-service", "keepalived.conf(5), notify_master: run when it becomes master", SHOWN_BY_POWER_LOSS)
+@rule(
+    "master-stops-service",
+    "keepalived.conf(5), notify_master: run when it becomes master",
+    SHOWN_BY_POWER_LOSS,
+    severity="warning",
+)
 def check_stopped_on_master(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """notify_master stops the service that the new master must provide."""
     for instance in (instance for peers in instances(config).values() for instance in peers):
@@ -258,6 +266,7 @@ def check_tracked_everywhere(config: SourceConfig, _budget: float) -> Iterator[D
     "keepalived-unknown-config-id",
     "keepalived.conf(5), conditional configuration: @config-id; keepalived -i",
     SHOWN_BY_POWER_LOSS,
+    severity="warning",
 )
 def check_config_id(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A conditional line names a misspelt config id, so no director reads it."""

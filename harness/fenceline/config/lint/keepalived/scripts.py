@@ -42,7 +42,12 @@ def _are_swapped(commands: dict[str, Directive]) -> bool:
     )
 
 
-@rule("keepalived-notify-scripts-swapped", "keepalived.conf(5): notify_master, notify_backup", SHOWN_BY_POWER_LOSS)
+@rule(
+    "keepalived-notify-scripts-swapped",
+    "keepalived.conf(5): notify_master, notify_backup",
+    SHOWN_BY_POWER_LOSS,
+    severity="warning",
+)
 def check_swapped_notify_scripts(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """The notify_master and notify_backup commands are swapped."""
     for file in config.keepalived:
@@ -130,7 +135,9 @@ def untracked_proxy_binds(config: SourceConfig) -> dict[str, str]:
     }
 
 
-@rule("keepalived-proxy-not-tracked", "keepalived.conf(5): track_script, track_process", SHOWN_BY_KILL)
+@rule(
+    "keepalived-proxy-not-tracked", "keepalived.conf(5): track_script, track_process", SHOWN_BY_KILL, severity="warning"
+)
 def check_untracked_proxy(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """HAProxy serves a floating address, but keepalived has no check of it."""
     if binds := untracked_proxy_binds(config):

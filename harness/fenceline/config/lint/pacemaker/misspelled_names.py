@@ -63,7 +63,12 @@ _DURATION_OPTIONS = (
 )
 
 
-@rule("agent-misspelt", "Pacemaker Explained, resource classes: the agent is a file of that name", SHOWN_BY_POWER_LOSS)
+@rule(
+    "agent-misspelt",
+    "Pacemaker Explained, resource classes: the agent is a file of that name",
+    SHOWN_BY_POWER_LOSS,
+    severity="warning",
+)
 def check_agent_names(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """The name of a resource agent or systemd unit is misspelt."""
     service_text = " ".join(file.source.text + file.name for file in config.service_files)

@@ -15,7 +15,10 @@ from fenceline.config.source.source_config import CibConfig, SourceConfig
 
 
 @cib_rule(
-    "misspelt-parameter-path", "the agent's metadata; data must be on the storage that fails over", SHOWN_BY_POWER_LOSS
+    "misspelt-parameter-path",
+    "the agent's metadata; data must be on the storage that fails over",
+    SHOWN_BY_POWER_LOSS,
+    severity="warning",
 )
 def check_parameter_paths(config: CibConfig, budget: float) -> Iterator[Diagnostic]:
     """A path in a resource parameter looks like a typo for a mount point in the same group."""
@@ -62,6 +65,7 @@ def _is_typo_for_mount(path: str, mount: str, mounts: Collection[str]) -> bool:
     "misspelt-application-path",
     "the application's configuration; data must be on the storage that fails over",
     SHOWN_BY_POWER_LOSS,
+    severity="warning",
 )
 def check_application_paths(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A path in an application's configuration looks like a typo for a mount point that fails over."""

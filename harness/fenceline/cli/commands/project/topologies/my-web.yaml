@@ -2,7 +2,7 @@
 #   fenceline topology check my-web     reports all errors
 #   fenceline topology schema           prints the JSON Schema, for editors
 #   fenceline topology list             lists the shipped ones: DRBD, NFS, GFS2, MariaDB, Heartbeat, keepalived, ...
-#   fenceline import FILE...            converts an existing cluster's configuration files
+#   fenceline adopt FILE...             makes a project of an existing cluster's configuration files
 name: my-web
 description: Two nodes and a storage host; ext4 on iSCSI, VIP, nginx; Pacemaker, fence_ipmilan
 

@@ -54,7 +54,7 @@ def check_custom_agent_parameters(config: CibConfig, _budget: float) -> Iterator
                 yield diagnostic_at(*locations, message=f"{resource.id}: {'; '.join(problems)}")
 
 
-@cib_rule("custom-agent-wrong-exit-code", _OCF_REFERENCE, SHOWN_BY_REJOIN)
+@cib_rule("custom-agent-wrong-exit-code", _OCF_REFERENCE, SHOWN_BY_REJOIN, severity="warning")
 def check_custom_agent_exit_codes(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     """A custom agent returns an error from monitor or stop when the service is merely stopped."""
     for script in custom_agents(config):
@@ -85,7 +85,10 @@ def check_custom_agent_exit_codes(config: CibConfig, _budget: float) -> Iterator
 
 
 @cib_rule(
-    "systemd-unit-misspelt", "systemd.timer(5): Unit; Pacemaker Explained, systemd resources", SHOWN_BY_POWER_LOSS
+    "systemd-unit-misspelt",
+    "systemd.timer(5): Unit; Pacemaker Explained, systemd resources",
+    SHOWN_BY_POWER_LOSS,
+    severity="warning",
 )
 def check_misspelled_unit(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     """A resource or timer misspells the name of a systemd unit whose file is in the input."""
@@ -124,7 +127,10 @@ def check_misspelled_unit(config: CibConfig, _budget: float) -> Iterator[Diagnos
 
 
 @cib_rule(
-    "custom-agent-misspelt", "Pacemaker Explained, resource classes: ocf:PROVIDER:TYPE is a file", SHOWN_BY_POWER_LOSS
+    "custom-agent-misspelt",
+    "Pacemaker Explained, resource classes: ocf:PROVIDER:TYPE is a file",
+    SHOWN_BY_POWER_LOSS,
+    severity="warning",
 )
 def check_misspelled_agent(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     """A resource misspells the name of a custom agent that is in the input."""

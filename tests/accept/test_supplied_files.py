@@ -1,0 +1,107 @@
+"""The user's files are what runs. ``python -m benchmarks.supplied_files`` runs the same clusters on machines."""
+
+import re
+
+import pytest
+import yaml
+
+from fenceline.config.adopt.project_builder import make_project
+from fenceline.config.formats.source import Source
+from fenceline.config.source.input_files import classify_sources
+from fenceline.model.verdict import Judgement, Verdict
+from tests.accept.supplied import CLUSTERS, MISTAKES
+
+
+def adopt(files):
+    return make_project(classify_sources([Source(name, text) for name, text in files.items()]))
+
+
+def running(project):
+    """Return the files of the machines, without their comments."""
+    files = {path: text for path, (text, _) in project.files.items() if path.startswith("adopted/")}
+    return {path: re.sub(r"(?m)^\s*#.*", "", text) for path, text in files.items()}
+
+
+def is_named(project, file, line):
+    """Return whether the topology's ``not_tested`` names the whole ``file``, or a range with its ``line``."""
+    places = re.search(r"changed or left out \((.*)\)", " ".join(project.topology.not_tested))
+    for name, _, ranges in (place.partition(":") for place in places[1].split(", ")) if places else ():
+        bounds = [[int(number) for number in part.split("-")] for part in filter(None, ranges.split(","))]
+        if name == file and (not bounds or any(pair[0] <= line <= pair[-1] for pair in bounds)):
+            return True
+    return False
+
+
+@pytest.mark.parametrize("mistake", MISTAKES, ids=lambda mistake: f"{mistake.cluster}: {mistake.new[:30]}")
+def test_a_planted_mistake_reaches_the_machines_or_is_named(mistake):
+    project, text = adopt(mistake.files), CLUSTERS[mistake.cluster][mistake.file]
+    if mistake.scenario:
+        assert running(project) != running(adopt(CLUSTERS[mistake.cluster]))
+    else:
+        assert is_named(project, mistake.file, text[: text.index(mistake.old)].count("\n") + 1)
+
+
+@pytest.mark.parametrize("cluster", CLUSTERS)
+def test_every_line_runs_unchanged_or_is_named(cluster):
+    project = adopt(CLUSTERS[cluster])
+    lines = {line for text in running(project).values() for line in text.splitlines()}
+    for name, text in CLUSTERS[cluster].items():
+        if name in ("crm.txt", "patroni.yml"):  # these run in another syntax
+            continue
+        for number, line in enumerate(text.splitlines(), 1):
+            is_secret = "secret" in line or "sha1 0" in line
+            assert line in lines or line.startswith("#") or is_secret or is_named(project, name, number), (name, line)
+
+
+def test_a_changed_line_is_shown_before_and_after():
+    page = adopt(CLUSTERS["nginx"]).files["config/.fenceline/adoption.md"][0]
+    assert "`site.conf:2`: `server 192.168.50.11:8080;` runs as `server 198.18.0.10:8080;`" in page
+
+
+@pytest.mark.parametrize(
+    ("files", "named"),
+    [
+        (CLUSTERS["samba"], "what g answers: clients only connect"),
+        (CLUSTERS["own-unit"], "whether app answers"),
+        (CLUSTERS["own-unit"] | {"orders.service": "[Service]\nExecStart=/opt/orders\n"}, "app (orders): replaced by"),
+        (CLUSTERS["redis"] | {"pgbouncer.ini": "[databases]\nshop = host=db\n"}, "pgbouncer.ini"),
+        ({"crm.txt": CLUSTERS["postgresql"]["crm.txt"]}, "the settings of app, which are not in the input"),
+        ({name: text for name, text in CLUSTERS["haproxy"].items() if name != "check.sh"}, "check.sh, which is not"),
+        ({"keepalived.conf": CLUSTERS["ipvs"]["lb1/keepalived.conf"]}, "the second director's own file"),
+    ],
+)
+def test_what_is_replaced_or_not_probed_is_named_with_a_pass(files, named):
+    not_tested = adopt(files).topology.not_tested
+    assert named in Judgement(Verdict.PASS, not_tested=not_tested).reason
+
+
+def test_a_stub_does_not_satisfy_a_check_for_a_misspelt_process():
+    project = adopt(CLUSTERS["haproxy"] | {"check.sh": "#!/bin/sh\nkillall -0 haprxy\n"})
+    assert "haprxy" not in project.files["topologies/vrrp-front.yaml"][0]
+    assert {diagnostic.severity for diagnostic in project.diagnostics} <= {"warning", "note"}
+
+
+def test_an_export_without_fsid_blames_the_guest():
+    resources = (
+        "primitive state Filesystem params device=/dev/sdb1 directory=/var/lib/nfs fstype=ext4\n"
+        "primitive data Filesystem params device=/dev/sdc1 directory=/srv/data fstype=ext4\n"
+        "primitive server nfsserver\nprimitive export exportfs params directory=/srv/data clientspec=* options=rw\n"
+        "primitive vip IPaddr2 params ip=192.168.50.200\ngroup g state data server export vip\n"
+    )
+    project = adopt({"crm.txt": f"node 1: alpha\nnode 2: beta\n{resources}"})
+    assert 'name="fsid"' in project.files["adopted/cib.xml"][0] and "too old" in " ".join(project.topology.not_tested)
+    assert "nfs-state-not-shared" not in " ".join(diagnostic.rule for diagnostic in project.diagnostics)
+
+
+@pytest.mark.parametrize(("cluster", "release"), [("samba", "trixie"), ("postgresql", "bookworm")])
+def test_pacemaker_3_gets_a_newer_guest_or_a_remark(cluster, release):
+    crm = CLUSTERS[cluster]["crm.txt"].replace("cluster-name=demo", "dc-version=3.0.0-1 cluster-name=demo")
+    topology = adopt(CLUSTERS[cluster] | {"crm.txt": crm}).topology
+    assert topology.guest.release == release
+    assert ("may be too old" in " ".join(topology.not_tested)) is (release == "bookworm")
+
+
+def test_patroni_keeps_its_own_settings_and_name():
+    project = adopt(CLUSTERS["patroni"])
+    document = yaml.safe_load(project.files["adopted/nodes/alpha/files/etc/patroni/config.yml"][0])
+    assert (project.topology.name, document["scope"], document["bootstrap"]["dcs"]["ttl"]) == ("demo", "demo", 20)

@@ -1,0 +1,2 @@
+topology:
+  services.two.colocated_with: []

@@ -1,0 +1,1 @@
+refused: the resource id vip occurs twice

@@ -1,0 +1,4 @@
+topology:
+  services.g.domain.nodes:
+  - alpha
+  services.g.domain.restricted: true

@@ -1,0 +1,2 @@
+topology:
+  services.web.colocated_with: []

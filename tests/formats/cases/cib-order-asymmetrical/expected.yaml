@@ -1,0 +1,3 @@
+topology:
+  services.vip2.after:
+  - vip

@@ -1,0 +1,2 @@
+topology:
+  services.vip2.after: []

@@ -1,0 +1,2 @@
+topology:
+  services.fs.group.0.drbd: r0

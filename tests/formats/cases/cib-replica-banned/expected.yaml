@@ -1,0 +1,4 @@
+topology:
+  services.fs.domain.nodes:
+  - alpha
+  services.vip.domain.failback: false

@@ -1,0 +1,5 @@
+topology:
+  services.a.apart_from:
+  - c
+  services.b.apart_from:
+  - c

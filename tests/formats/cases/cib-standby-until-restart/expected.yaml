@@ -1,0 +1,4 @@
+topology:
+  services.vip.domain.nodes:
+  - alpha
+  - beta

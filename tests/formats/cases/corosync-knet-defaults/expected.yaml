@@ -1,0 +1,2 @@
+topology:
+  stack.token: 3.0

@@ -1,0 +1,4 @@
+topology:
+  nodes.alpha.votes: 3
+  mistakes:
+  - one-node-is-quorum

@@ -1,0 +1,3 @@
+topology:
+  stack.quorum.auto_tie_breaker: null
+  stack.quorum.policy: majority

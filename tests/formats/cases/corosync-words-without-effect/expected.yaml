@@ -1,0 +1,2 @@
+topology:
+  stack.quorum.auto_tie_breaker: null

@@ -1,0 +1,5 @@
+topology:
+  cluster_nodes:
+  - alpha
+  - beta
+  fencing.method: none

@@ -1,0 +1,4 @@
+topology:
+  stack.ping:
+  - client
+  stack.ipfail: true

@@ -1,0 +1,3 @@
+topology:
+  stack.kind: pacemaker
+  stack.token: 12.0

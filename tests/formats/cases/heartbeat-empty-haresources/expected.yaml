@@ -1,0 +1,1 @@
+refused: haresources has only comments

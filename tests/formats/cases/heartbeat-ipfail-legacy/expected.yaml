@@ -1,0 +1,3 @@
+topology:
+  stack.ipfail: false
+  services.service.domain.failback: true

@@ -1,0 +1,2 @@
+topology:
+  fencing.method: none

@@ -1,0 +1,4 @@
+topology:
+  services.V.domain.nodes:
+  - a
+  - b

@@ -1,0 +1,3 @@
+topology:
+  services.V.domain.failback: false
+  stack.preempt_delay: 0.0

@@ -1,0 +1,2 @@
+topology:
+  services.W.domain.failback: false

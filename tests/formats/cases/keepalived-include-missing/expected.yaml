@@ -1,0 +1,1 @@
+refused: has no vrrp_instance.*instances.conf

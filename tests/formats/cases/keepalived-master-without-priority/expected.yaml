@@ -1,0 +1,5 @@
+topology:
+  services.V.domain.nodes:
+  - a
+  - b
+  services.V.domain.failback: true

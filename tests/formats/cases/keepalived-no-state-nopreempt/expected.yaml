@@ -1,0 +1,2 @@
+topology:
+  services.WEB.domain.failback: false

@@ -1,0 +1,5 @@
+topology:
+  services.V.domain.nodes:
+  - east
+  - west
+  services.V.domain.failback: true

@@ -1,0 +1,2 @@
+topology:
+  stack.preempt_delay: 0.0

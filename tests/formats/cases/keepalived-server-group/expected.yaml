@@ -1,0 +1,2 @@
+topology:
+  services.V.virtual_server.port: 80

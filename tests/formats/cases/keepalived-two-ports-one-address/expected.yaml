@@ -1,0 +1,2 @@
+topology:
+  services.WEB.group.1.port: 80

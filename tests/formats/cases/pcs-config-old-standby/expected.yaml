@@ -1,0 +1,2 @@
+topology:
+  stack.quorum.policy: majority

@@ -1,0 +1,2 @@
+topology:
+  services.g.group.0.kind: vip

@@ -1,0 +1,2 @@
+topology:
+  services.vip.group.0.monitor: 0.0

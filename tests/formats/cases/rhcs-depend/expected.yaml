@@ -1,0 +1,8 @@
+topology:
+  services.web.after:
+  - db
+  services.mail.after:
+  - db
+  services.web.domain.nodes:
+  - beta
+  - alpha

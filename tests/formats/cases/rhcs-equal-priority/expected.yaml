@@ -1,0 +1,3 @@
+topology:
+  services.web.domain.ordered: false
+  services.web.domain.failback: false

@@ -1,0 +1,3 @@
+topology:
+  stack.quorum.policy: qdevice
+  stack.quorum.algorithm: lms

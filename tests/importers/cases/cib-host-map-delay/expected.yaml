@@ -1,4 +1,0 @@
-topology:
-  fencing.delay: {}
-notes:
-- its delay 15s is the same for all nodes

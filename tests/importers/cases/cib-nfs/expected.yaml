@@ -1,9 +1,0 @@
-topology:
-  services.g.group.1.name: nfs-server
-  services.g.group.2.kind: export
-  services.g.group.3.kind: vip
-  services.g.client.node: nfs-client
-notes:
-- 'cib.xml:15: nfsd: nfs_shared_infodir='
-without:
-- no such daemon

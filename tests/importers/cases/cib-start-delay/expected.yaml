@@ -1,1 +1,0 @@
-notes: ["monitor start-delay=30s", "monitor on-fail=ignore", "stop on-fail=block"]

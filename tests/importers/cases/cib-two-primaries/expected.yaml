@@ -1,2 +1,0 @@
-topology:
-  storage.drbd.0.dual_primary: true

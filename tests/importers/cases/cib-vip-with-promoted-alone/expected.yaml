@@ -1,2 +1,0 @@
-notes: ['vip is where ms is promoted: not expressed']
-without: ['in the topology it waits']

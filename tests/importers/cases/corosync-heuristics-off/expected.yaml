@@ -1,3 +1,0 @@
-topology:
-  stack.quorum.policy: qdevice
-without: [heuristics]

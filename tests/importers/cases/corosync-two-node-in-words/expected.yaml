@@ -1,1 +1,0 @@
-refused: "corosync.conf:7: 'yes' is not a number"

@@ -1,1 +1,0 @@
-notes: ["r0.res:4: startup: become-primary-on both: not expressed"]

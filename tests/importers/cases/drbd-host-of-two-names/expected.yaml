@@ -1,3 +1,0 @@
-topology:
-  cluster_nodes: [alpha, beta]
-  stack.quorum.policy: two_node

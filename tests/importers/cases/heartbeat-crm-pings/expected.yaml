@@ -1,6 +1,0 @@
-topology:
-  stack.ping:
-  - client
-  stack.ipfail: true
-notes:
-- 'ha.cf:10: watchdog'

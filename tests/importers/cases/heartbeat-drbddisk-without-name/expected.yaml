@@ -1,4 +1,0 @@
-topology:
-  services.service.group.0.drbd: drbd0
-notes:
-- drbddisk without a name promotes every DRBD resource

@@ -1,1 +1,0 @@
-refused: 'haresources has only comments: it names no service'

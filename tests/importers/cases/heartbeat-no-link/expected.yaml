@@ -1,2 +1,0 @@
-notes: ['ha.cf: the file names no link .*refuses to start']
-heartbeats: 1

@@ -1,1 +1,0 @@
-heartbeats: 2

@@ -1,4 +1,0 @@
-topology:
-  cluster_nodes: [lb1, lb2]
-  services.V.domain.nodes: [lb1, lb2]
-without: [assumed to be the same]

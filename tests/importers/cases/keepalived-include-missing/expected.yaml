@@ -1,1 +1,0 @@
-refused: 'has no vrrp_instance.*It includes instances.conf: give that as well'

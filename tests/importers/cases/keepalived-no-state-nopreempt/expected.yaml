@@ -1,4 +1,0 @@
-topology:
-  services.WEB.domain.failback: false
-without:
-- no effect

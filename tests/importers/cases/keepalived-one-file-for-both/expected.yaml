@@ -1,3 +1,0 @@
-topology:
-  services.V.domain.nodes: [east, west]
-  services.V.domain.failback: true

@@ -1,1 +1,0 @@
-notes: ["track_script chk weight -30: not expressed", "track_interface eth1: not expressed"]

@@ -1,1 +1,0 @@
-notes: ['a.conf:15: MISC_CHECK: not expressed: only one check is kept']

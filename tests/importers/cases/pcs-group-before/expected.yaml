@@ -1,3 +1,0 @@
-topology:
-  services.g.group.0.kind: vip
-without: ["last of its group"]

@@ -1,2 +1,0 @@
-topology:
-  services.web.group.0.drbd: drbd0
