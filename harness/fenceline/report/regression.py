@@ -84,16 +84,20 @@ class _Sample(NamedTuple):
 def find_regression(points: Sequence[Point]) -> Regression | None:
     """Return the regression that lasts until the last of ``points``. Of several, return the most certain.
 
-    A CI job runs a scenario once for a push, and many times at night. The noise of the single runs would hide a step
-    that the nights show, so the builds with repeats are also tested alone.
+    A CI job runs a scenario once for a push, and many times at night. The noise of the single runs would hide steps
+    and raise false flags. So a single run counts only until the next build with repeats.
     """
-    return _find(_samples(points)) or _find(_samples(points, min_runs=2))
+    samples, repeated = _samples(points), _samples(points, min_runs=2)
+    if len(repeated) < _ENOUGH_BUILDS or repeated[-1].build < samples[-_WINDOW:][0].build:
+        return _find(samples, 1)
+    return _find(repeated, 1) or _find(samples, sum(sample.build <= repeated[-1].build for sample in samples))
 
 
-def _find(samples: list[_Sample]) -> Regression | None:
+def _find(samples: list[_Sample], first_start: int) -> Regression | None:
+    """Return the most certain regression that begins at the index ``first_start`` or later."""
     steps = [
         (p_value / _alpha(samples[start]), start, before)
-        for start in range(1, len(samples))
+        for start in range(first_start, len(samples))
         for before in _baselines(samples[max(start - _WINDOW, 0) : start])
         if (p_value := _p_slower(before, samples[start:])) < _alpha(samples[start])
     ]
