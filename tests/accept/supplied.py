@@ -100,12 +100,12 @@ CLUSTERS = {
             "logfacility local0\nkeepalive 1\ndeadtime 5\ninitdead 15\nucast eth1 10.7.0.1\nucast eth1 10.7.0.2\n"
             "auto_failback off\nnode alpha beta\nstonith_host * external/ipmi alpha 10.9.0.1 admin secret123\n"
         ),
-        "haresources": "alpha drbddisk::r0 Filesystem::/dev/drbd1::/srv/db::ext4 192.168.50.200/24/eth0 prepare mysql\n",
+        "haresources": "alpha drbddisk::r0 Filesystem::/dev/drbd1::/srv/db::ext4 10.1.4.80/24/eth0 prepare mysql\n",
         "authkeys": "auth 1\n1 sha1 0123456789abcdef\n",
         "r0.res": _DRBD,
         "prepare": "#!/bin/sh\ncase $1 in\nstart) touch /run/prepared ;;\nstop) rm -f /run/prepared ;;\n"
         "status) [ -e /run/prepared ] && echo running || exit 3 ;;\nesac\n",
-        "my.cnf": "[mysqld]\ndatadir = /srv/db/mysql\ninnodb_buffer_pool_size = 8G\ninnodb_flush_log_at_trx_commit = 1\n",
+        "my.cnf": "[mysqld]\ndatadir = /srv/db/mysql\ninnodb_buffer_pool_size=8G\ninnodb_flush_log_at_trx_commit=1\n",
     },
     "postgresql": {
         "crm.txt": _pacemaker("pgsql params pgdata=/srv/db/data"),
@@ -179,7 +179,7 @@ MISTAKES = [
     Mistake("heartbeat", "authkeys", "auth 1", "auth 2"),
     Mistake("heartbeat", "haresources", "drbddisk::r0 ", ""),
     Mistake("heartbeat", "prepare", "touch /run/prepared", "test $(hostname) = alpha && touch /run/prepared"),
-    Mistake("heartbeat", "my.cnf", "trx_commit = 1", "trx_commit = 0"),
+    Mistake("heartbeat", "my.cnf", "trx_commit=1", "trx_commit=0"),
     Mistake("heartbeat", "my.cnf", "/srv/db/mysql", "/var/lib/mysql", ""),
     Mistake("heartbeat", "r0.res", "/dev/drbd1", "/dev/drbd2"),
     Mistake("heartbeat", "r0.res", "/dev/sdb1", "/dev/sda1", ""),

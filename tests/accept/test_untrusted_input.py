@@ -193,8 +193,8 @@ def test_links_and_fifos_in_a_folder_are_reported_and_not_read(capsys):
     output = "".join(capsys.readouterr())
     assert HOST_TEXT not in output + project_text()
     assert all(f"{name}: " in output for name in ("file.conf", "folder", "fifo"))
-    assert main([*command, "in/crm.txt", "in/file.conf"]) == 2  # as the shell expands in/*
-    assert main([*command, "in/fifo"]) == 1
+    assert main(["adopt", "in/crm.txt", "in/file.conf"]) == 2  # as the shell expands in/*
+    assert main(["adopt", "in/fifo"]) == 1
 
 
 def test_a_link_within_the_folder_is_followed():

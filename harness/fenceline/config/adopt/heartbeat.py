@@ -262,6 +262,9 @@ def _token_edits(resource: Primitive, token: str, described: CibTopology, topolo
 
 def _add_script(resource: Primitive, script: str, described: CibTopology, installation: Installation) -> None:
     """Add the resource script: the input's own, or one that starts the unit which runs ``resource``."""
+    if resource.id in described.layout.vips and script != "IPaddr2":
+        installation.run(f"ln -sfn IPaddr2 {_SCRIPTS}/IPaddr")
+        installation.not_tested.append("the script IPaddr, which needs ifconfig: IPaddr2 replaces it")
     if not re.fullmatch(r"\w[\w.@-]*", script) or is_address(script):
         return
     agent = described.agent_of(resource)

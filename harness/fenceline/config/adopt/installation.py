@@ -183,7 +183,7 @@ class Installation:
             folder, own = f"adopted/nodes/{machine}" if machine else "adopted", self._files.get(machine, {})
             files |= {f"{folder}/files{path}": content for path, content in own.items()}
             if commands := self._setup.get(machine):
-                files[f"{folder}/setup.sh"] = "".join(f"{line}\n" for line in ("#!/bin/sh", *commands)), 0o755
+                files[f"{folder}/setup.sh"] = "".join(f"{line}\n" for line in ("#!/bin/sh", *commands, "sync")), 0o755
         if self.repair:
             files["adopted/repair.sh"] = "".join(f"{line}\n" for line in ("#!/bin/sh", *self.repair, "true")), 0o755
         texts = with_throwaway_keys({path: text for path, (text, _) in files.items()})

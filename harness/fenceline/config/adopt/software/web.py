@@ -16,6 +16,7 @@ from fenceline.config.source.input_files import InputFile
 _HOSTNAME = '"$(cat /etc/hostname)"'
 #: ``with_throwaway_keys`` fills it in.
 _CERTIFICATE = "".join(f"-----BEGIN {part}-----\n-----END {part}-----\n" for part in ("CERTIFICATE", "PRIVATE KEY"))
+_NONLOCAL_BIND = "echo 1 >/proc/sys/net/ipv4/ip_nonlocal_bind"
 _HAPROXY_CFG = "/etc/haproxy/haproxy.cfg"
 _DEFAULT_HAPROXY_CFG = """\
 defaults
@@ -115,9 +116,9 @@ def nginx(site: Site) -> Recipe:
             *(["rm -f /etc/nginx/sites-enabled/default"] if has_sites else _document_root(site)),
             *(f"mkdir -p {root}; echo adopted >>{root}/index.html" for root in roots if not site.mountpoint_of(root)),
             *servers.setup,
-            *_bind_to_vips(site, text),
+            *[_NONLOCAL_BIND] * _needs_nonlocal_bind(site, text),
         ),
-        not_tested=(*servers.not_tested, *site.default_settings(files)),
+        not_tested=(*servers.not_tested, *site.default_settings(files), *_assumed_bind(site, text)),
     )
 
 
@@ -171,10 +172,14 @@ def haproxy(site: Site) -> Recipe:
             "mkdir -p /var/lib/haproxy/dev /run/haproxy",
             *(f"mkdir -p {path}" for pair in folders for path in pair if is_guest_path(path)),
             *servers.setup,
-            *_bind_to_vips(site, text),
+            *[_NONLOCAL_BIND] * _needs_nonlocal_bind(site, text),
         ),
-        not_tested=(*servers.not_tested, *site.default_settings(supplied)),
-        assumption=("Does systemd restart HAProxy when it dies?", "no, unless the input has its unit"),
+        not_tested=(
+            *servers.not_tested,
+            *site.default_settings(supplied),
+            *_assumed_bind(site, text),
+            *["a restart of HAProxy by systemd, which is switched off"] * bool(site.config.keepalived),
+        ),
     )
 
 
@@ -235,11 +240,15 @@ def _certificates(site: Site, paths: Sequence[str]) -> dict[str, str]:
     }
 
 
-def _bind_to_vips(site: Site, text: str) -> list[str]:
-    """Return the command that lets a standby listen on a floating address, unless the input decides that."""
+def _assumed_bind(site: Site, text: str) -> list[str]:
+    return ["ip_nonlocal_bind, which is not in the input and was switched on"] * _needs_nonlocal_bind(site, text)
+
+
+def _needs_nonlocal_bind(site: Site, text: str) -> bool:
+    """Return whether a standby must listen on a floating address, and the input does not say whether it may."""
     is_decided = any("ip_nonlocal_bind" in file.source.text for file in site.config.service_files)
     binds = any(re.search(rf"\b(bind|listen)\s.*\b{re.escape(vip)}:", text) for vip in site.layout.new_addresses)
-    return ["echo 1 >/proc/sys/net/ipv4/ip_nonlocal_bind"] if binds and site.runs_on_standby and not is_decided else []
+    return binds and site.runs_on_standby and not is_decided
 
 
 def _document_root(site: Site) -> list[str]:
