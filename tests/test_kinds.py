@@ -30,7 +30,7 @@ def stack_references(text: str, kind: str) -> list[str]:
 def test_no_code_outside_its_folder_names_a_stack(kind):
     for path in FILES:
         name = str(path.relative_to(ROOT))
-        if not name.startswith((f"harness/fenceline/stacks/{kind}/", "harness/fenceline/config/convert/")):
+        if not name.startswith((f"harness/fenceline/stacks/{kind}/", "harness/fenceline/config/adopt/")):
             assert stack_references(path.read_text(), kind) == [], name
 
 
@@ -178,7 +178,6 @@ def test_every_file_allowed_to_name_a_driver_still_does():
 
 #: The files that may name a kind of storage, with the reason. Do not add to this list.
 STORAGE_ALLOWED = {
-    "harness/fenceline/config/adopt/acceptance_feature.py": "the acceptance suite has scenarios for DRBD",
     "harness/fenceline/faults/storage/disk.py": "faults of the disk behind a LUN",
     "harness/fenceline/faults/storage/drbd.py": "faults of DRBD",
     "harness/fenceline/faults/storage/nfs.py": "faults of the NFS server",
@@ -203,7 +202,7 @@ def test_no_code_outside_its_folder_names_a_kind_of_storage(kind):
     for path in FILES:
         name = str(path.relative_to(ROOT))
         if (
-            not name.startswith((f"harness/fenceline/storage/{kind}/", "harness/fenceline/config/convert/"))
+            not name.startswith((f"harness/fenceline/storage/{kind}/", "harness/fenceline/config/adopt/"))
             and name not in STORAGE_ALLOWED
         ):
             assert storage_references(path.read_text(), kind) == [], name

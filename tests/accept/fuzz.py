@@ -13,6 +13,7 @@ from fenceline.config.formats.source import Source, read_source
 from fenceline.config.source.input_files import classify_sources
 from fenceline.core.errors import FencelineError
 from tests.accept.clusters import CASES, CLEAN
+from tests.accept.supplied import CLUSTERS
 from tests.formats.files import DATA
 from tests.formats.fuzz import corrupt
 
@@ -29,7 +30,7 @@ def examples() -> list[dict[str, str]]:
             path for folder in (CASES, CASES.parent / "field", DATA.parent / "cases") for path in folder.iterdir()
         )
     ]
-    return cases + [dict(files) for files in CLEAN.values()]
+    return cases + [dict(files) for files in (*CLEAN.values(), *CLUSTERS.values())]
 
 
 def failures(files: dict[str, str], times: int, seed: int) -> Iterator[str]:

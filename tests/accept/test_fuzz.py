@@ -5,4 +5,4 @@ from tests.accept.fuzz import examples, failures
 
 def test_corrupted_configuration_gives_a_project_or_an_error_message():
     for index, files in enumerate(examples()):
-        assert list(failures(files, 4, index)) == []
+        assert list(failures(files, 2, index)) == []

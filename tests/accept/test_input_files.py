@@ -67,7 +67,7 @@ def test_binary_file_is_reported_as_left_out(tmp_path):
 
 def test_supportconfig_file_is_split(tmp_path, capsys):
     (tmp_path / "ha.txt").write_text(SUPPORTCONFIG)
-    assert "10.1.4.208" in make_project(read_input_files([str(tmp_path / "ha.txt")])).real_addresses
+    assert "10.1.4.80" in make_project(read_input_files([str(tmp_path / "ha.txt")])).real_addresses
     assert _kinds(tmp_path / "ha.txt") == {"etc/corosync/corosync.conf": "corosync.conf", "cib.xml": "cib"}
 
 

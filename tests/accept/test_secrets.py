@@ -280,7 +280,7 @@ def test_a_client_and_its_server_get_the_same_substitute(tmp_path):
     project = adopt(
         tmp_path,
         {
-            "crm.txt": CRM.replace("configfile=", f"test_passwd={secret(1)} configfile="),
+            "crm.txt": CRM.replace("configfile=", f"test_passwd={secret(1)} defaults=/etc/my.cnf configfile="),
             "my.cnf": f"# /etc/my.cnf\n[client]\npassword={secret(1)}\n",
         },
     )
@@ -302,14 +302,20 @@ def test_a_private_key_and_its_certificate_become_a_pair_that_works(tmp_path):
     pem = "# /etc/ssl/web.{0}\n-----BEGIN {1}-----\n" + secret(1) + "\n-----END {1}-----\n"
     project = adopt(
         tmp_path,
-        {"crm.txt": CRM, "web.key": pem.format("key", "PRIVATE KEY"), "web.crt": pem.format("crt", "CERTIFICATE")},
+        {
+            "crm.txt": CRM.replace("configfile=", "keys=/etc/ssl configfile="),
+            "web.key": pem.format("key", "PRIVATE KEY"),
+            "web.crt": pem.format("crt", "CERTIFICATE"),
+        },
     )
     folder = project / "adopted/files/etc/ssl"
     ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER).load_cert_chain(folder / "web.crt", folder / "web.key")
 
 
 def test_a_password_script_and_a_password_file_are_secrets(tmp_path):
-    crm = CRM.replace("password=p", "passwd_script=/opt/bmc.sh").replace("configfile=", "pass_file=/opt/db a=")
+    crm = CRM.replace("password=p", "passwd_script=/opt/bmc.sh").replace(
+        "configfile=", "pass_file=/opt/db hook=/opt/bmc.sh a="
+    )
     project = adopt(
         tmp_path,
         {"crm.txt": crm, "bmc.sh": f"#!/bin/sh\n# /opt/bmc.sh\necho {secret(1)}\n", "db": f"# /opt/db\n{secret(2)}\n"},

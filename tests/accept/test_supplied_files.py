@@ -65,6 +65,7 @@ def test_a_changed_line_is_shown_before_and_after():
         (CLUSTERS["own-unit"], "whether app answers"),
         (CLUSTERS["own-unit"] | {"orders.service": "[Service]\nExecStart=/opt/orders\n"}, "app (orders): replaced by"),
         (CLUSTERS["redis"] | {"pgbouncer.ini": "[databases]\nshop = host=db\n"}, "pgbouncer.ini"),
+        (CLUSTERS["haproxy"] | {"globals.conf": "global_defs {\n  vrrp_strict\n}\n"}, "globals.conf"),
         ({"crm.txt": CLUSTERS["postgresql"]["crm.txt"]}, "the settings of app, which are not in the input"),
         ({name: text for name, text in CLUSTERS["haproxy"].items() if name != "check.sh"}, "check.sh, which is not"),
         ({"keepalived.conf": CLUSTERS["ipvs"]["lb1/keepalived.conf"]}, "the second director's own file"),

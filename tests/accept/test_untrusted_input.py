@@ -368,20 +368,19 @@ PAYLOADS = [
 
 
 def check_confined(files, root, audit):
-    """Run adopt and import on ``files``, and check what they touched and made. Return adopt's error, if any."""
+    """Run adopt on ``files``, and check what it touched and made. Return adopt's error, if any."""
     source = Path(write_input(root / "in", files))
     output, host = root.joinpath(*"abcdefgh"), root.parent / "host"
     output.mkdir(parents=True)
     (source / "link").symlink_to(host)
     (source / "marker").symlink_to(host / "marker")
-    errors, audit.events = {}, []
-    for command in (["adopt", "--into", str(output)],):
-        arguments = PARSER.parse_args([*command, str(source)])
-        try:
-            with contextlib.redirect_stdout(printed := io.StringIO()):
-                arguments.run(arguments)
-        except FencelineError as error:
-            errors[command[0]] = error.message
+    message, audit.events = None, []
+    arguments = PARSER.parse_args(["adopt", "--into", str(output), str(source)])
+    try:
+        with contextlib.redirect_stdout(io.StringIO()):
+            arguments.run(arguments)
+    except FencelineError as error:
+        message = error.message
     events, audit.events = audit.events, None
     assert [event for event in events if event[0] == "run" or Path(event[1]).is_relative_to(host)] == []
     assert [
@@ -390,17 +389,17 @@ def check_confined(files, root, audit):
         if kind == "write" and not Path(path).is_relative_to(output) and "pycache" not in path
     ] == []
     assert os.listdir(host) == ["marker"] and (host / "marker").read_text() == HOST_TEXT
-    for text in (printed.getvalue(), *(path.read_text() for path in output.glob("topologies/*"))):
-        topology = yaml.safe_load(text) or {}
+    for path in output.glob("topologies/*"):
+        topology = yaml.safe_load(path.read_text())
         pages = [
             name
             for lun in topology.get("storage", {}).get("iscsi", {}).get("luns", ())
             for name in lun.get("files", ())
         ]
         assert "guest" not in topology and '"command":' not in json.dumps(topology) and ".." not in str(pages)
-    for script in output.glob("adopted/setup.sh"):
+    for script in output.glob("adopted/**/setup.sh"):
         assert "touch" not in shlex.shlex(script.read_text(), posix=True, punctuation_chars=True)
-    return errors.get("adopt")
+    return message
 
 
 @pytest.mark.parametrize("seed", range(int(os.environ.get("ADOPT_SEEDS", "1"))))

@@ -6,6 +6,7 @@ from fenceline.core.errors import FencelineError
 from fenceline.guest.seed import SeedDisk
 from fenceline.model.addressing import bmc_address, management_address
 from fenceline.model.load import load_topology, parse_topology
+from fenceline.stacks import own_files
 from fenceline.stacks.base import make_stack
 from fenceline.stacks.pacemaker import service_names
 from fenceline.stacks.state import ClusterState, ResourceState
@@ -28,6 +29,7 @@ def test_members_get_the_files_with_placeholders_filled(topology):
     stack = make_stack(topology, {}, "secret", lambda node: True)
     seed = SeedDisk()
     stack.seed_member("rs-01", seed)
+    own_files.seed_files(topology, "rs-01", seed, "secret")
     bmc, management = bmc_address(topology, "rs-02"), management_address(topology, "rs-01")
     assert seed.files["/etc/fenceline/cib.xml"][0] == (f"<cib>{bmc} fenceline secret {management} @bmc moon@</cib>")
     assert seed.files["/etc/corosync/corosync.conf"][0] == "totem {\n}\n"

@@ -155,7 +155,9 @@ class Installation:
         for file in self._remaining():
             tool = tool_that_printed(file.source.text)
             reason = "nothing that runs is known to read it. If its path is unknown, name it in a comment in line 1"
-            self._dispositions.record(file.name, "left out", f"it is the output of {tool}" if tool else reason)
+            self._dispositions.record(
+                file.name, "left out", f"the output of {tool} is not a configuration" if tool else reason
+            )
 
     def _remaining(self) -> list[InputFile]:
         return [file for file in self._config.service_files if file.name not in self._dispositions.by_file]

@@ -48,9 +48,11 @@ def adopt_patroni(
     Raises:
         FencelineError: If a file is not a YAML mapping.
     """
-    documents = [parse_patroni(file.source) for file in config.patroni]
-    names = list(dict.fromkeys(identifier(str(document.get("name")).split(".")[0], "db") for document in documents))
-    spare = (each for number in range(len(names) + 1, 9) if (each := f"member-{number}") not in names)
+    files: dict[str, InputFile] = {}
+    for file in config.patroni:
+        files.setdefault(identifier(str(parse_patroni(file.source).get("name", "db")).split(".")[0], "db"), file)
+    names, documents = list(files), [parse_patroni(file.source) for file in files.values()]
+    spare = (each for number in range(len(names) + 1, 10) if (each := f"member-{number}") not in names)
     machines = [*names, *(next(spare) for _ in range(_MIN_MEMBERS - len(names)))]
     limits, dynamic = failover_budget(config, budget), dynamic_settings(documents[0])
     stack = _stack(documents[0])
@@ -86,7 +88,7 @@ def adopt_patroni(
         document = _adapted(documents[own], topology, machine, is_own=own == index)
         installation.add("/etc/patroni/config.yml", yaml.safe_dump(document, sort_keys=False), machine=machine)
         if own == index:
-            _record_changes(config.patroni[own], documents[own], document, dispositions)
+            _record_changes(files[machine], documents[own], document, dispositions)
     installation.not_tested.append("etcd's own settings, and the way by which clients find the primary")
     if len(names) < len(machines):
         installation.not_tested.append(f"the files of {', '.join(machines[len(names) :])}, which are not in the input")

@@ -29,6 +29,7 @@ from fenceline.config.formats.source import Location, oversized_numbers_explaine
 from fenceline.config.lint.diagnostic import Diagnostic, ranked_groups, run_rules
 from fenceline.config.lint.system.budget import BUDGET_RULE
 from fenceline.config.source.extraction.secret_search import without_secrets
+from fenceline.config.source.extraction.written_files import CIB_KINDS
 from fenceline.config.source.failover_budget import DEFAULT_BUDGET_S, Budget, failover_budget
 from fenceline.config.source.input_files import (
     NO_TEXT,
@@ -168,6 +169,9 @@ def _build_project(
         adopt = adopt_keepalived if config.keepalived else adopt_patroni if config.patroni else adopt_heartbeat
         adoption = adopt(*arguments)
     adoption.installation.supply_used_files()
+    for file in config.files:
+        if not adoption.files or file.kind not in (*CIB_KINDS, "corosync.conf"):  # these run in another form
+            dispositions.record(file.name, "ignored", "no machine reads it")  # unless something was recorded
     raw, origin = adoption.raw, config.files[0].name
     raw["not_tested"] = _not_tested(validate_topology(raw, origin), adoption.installation, dispositions)
     diagnostics = [replace(entry, message=one_line(entry.message)) for entry in (*diagnostics, *adoption.limitations)]
