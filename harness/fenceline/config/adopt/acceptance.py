@@ -102,6 +102,8 @@ def bring_up(project: Path, folder: Path, options: Sequence[str]) -> None:
     if not runs:
         raise FencelineError("the cluster was not started, so no scenario was run: see the messages above")
     if problems := start_problems(runs[-1]):
+        if differences := read_adoption(project)["not_tested"]:
+            problems = [*problems, f"The cause may also be where the test cluster differs: {'; '.join(differences)}"]
         raise FencelineError(
             "\n  ".join(("the cluster does not come up, so no scenario was run:", *problems))
             + f"\nCorrect the configuration, or adopt it with --stub RESOURCE. The logs are in {runs[-1] / PAGE}"
