@@ -3,9 +3,10 @@
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
+from contextlib import suppress
 from typing import Any
 
-from fenceline.core.errors import ClusterError
+from fenceline.core.errors import ClusterError, Timeout
 from fenceline.faults import FAULTS, ActiveFault, duration_of, make_fault
 from fenceline.judge.timeline.history import History
 from fenceline.judge.timeline.impairment import impact_at
@@ -13,6 +14,7 @@ from fenceline.judge.timeline.intervals import FOREVER
 
 #: Nanoseconds for which the set of lost nodes is cached.
 _LOST_CACHE_NS = 300_000_000
+_NEXT_RECORD_S = 1.0
 
 
 class ScenarioFaults:
@@ -26,8 +28,14 @@ class ScenarioFaults:
     def inject(self, name: str, **parameters: Any) -> ActiveFault:
         """Inject a fault and wait for its confirmation."""
         fault = make_fault(name, **parameters)
+        cluster = self._context.cluster
+        has_records = any(service.records for service in cluster.topology.services.values())
+        if name == "power-off" and has_records and not cluster.faults.active:
+            # These writers pause between two records, and a power cut in the pause would miss a delayed write.
+            with suppress(Timeout):
+                cluster.append_client.wait_acknowledged(_NEXT_RECORD_S)
         self._context.moments.mark_fault()
-        return self._context.cluster.faults.inject(fault)
+        return cluster.faults.inject(fault)
 
     def heal(self, name: str, **parameters: Any) -> None:
         """Heal the active faults that are called ``name`` and have these ``parameters``.

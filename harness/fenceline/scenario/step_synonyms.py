@@ -127,6 +127,8 @@ _PARAPHRASES = tuple(
         (r"the (constraint|move|failures?|ban)( of X)? (is|are) (cleared|cleaned up|removed)", "all faults are healed"),
         (r"(exactly |only |at most |no more than )?one X fenced( within X)?", "somebody is fenced within X"),
         (r"no data (is|was) lost|no records? of X (is|are|was|were) lost", "no acknowledged record of X is lost"),
+        (r"no (acknowledged )?(writes?|records?) (is|are|was|were) lost", "no acknowledged record of X is lost"),
+        (r"X is mounted on X( only)?", "the file system is mounted on X"),
         (r"X (keeps|retains) quorum", "X has quorum"),
         (r"the cluster (keeps|retains|never loses) quorum|quorum is (kept|retained)", "the cluster has quorum"),
         (r"X is (shot|reset|stonithed)( within X)?", "X is fenced within X"),

@@ -67,7 +67,8 @@ def durability(history: History) -> CheckResult:
         if lost:
             notes.append(f"{service}: {len(lost)} of {checked} acknowledged records were lost ({_ids(lost)})")
         elif checked:
-            notes.append(f"{service}: {checked} acknowledged records are there, once and in order")
+            order = "" if history.topology.services[service].records else " and in order"
+            notes.append(f"{service}: {checked} acknowledged records are there, once{order}")
     return tally.result("; ".join(notes), otherwise="no write of a client was acknowledged")
 
 

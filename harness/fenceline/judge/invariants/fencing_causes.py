@@ -96,7 +96,7 @@ def fenced_only_for_cause(history: History) -> CheckResult:
                 nodes=(stop.node,),
             )
     nodes = ", ".join(fencing.node for fencing in judged)
-    reason = f"each had a cause: {nodes}" if judged else "nobody was fenced after a fault"
+    reason = f"each had a cause: {nodes}" if judged else "no running node was fenced after a fault"
     return tally.result(reason if causes.faults else "", otherwise="there was no fault")
 
 

@@ -54,7 +54,7 @@ def one_fault_one_fencing(history: History) -> CheckResult:
                     nodes=(node,),
                 )
     reason = f"{len(judged)} fencings, none of them a second one for the same fault" if judged else ""
-    return tally.result(reason, otherwise="nobody was fenced after a fault")
+    return tally.result(reason, otherwise="no running node was fenced after a fault")
 
 
 def _judge_fencing(history: History, tally: Tally, fencing: Fencing, earlier: list[Fencing]) -> None:

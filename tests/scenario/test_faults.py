@@ -1,0 +1,22 @@
+"""The moment at which a scenario injects a fault."""
+
+from unittest.mock import Mock
+
+import pytest
+
+from fenceline.core.errors import Timeout
+from fenceline.model.load import load_topology
+from fenceline.scenario.faults import ScenarioFaults
+
+
+@pytest.mark.parametrize(
+    ("topology", "active", "waits"), [("orders-drbd", [], True), ("orders-drbd", [1], False), ("web-iscsi", [], False)]
+)
+def test_a_lone_power_cut_follows_an_acknowledged_record(topology, active, waits):
+    """A power cut 226 ms after the last one once passed an application that writes 200 ms after its reply."""
+    context = Mock()
+    context.cluster.topology, context.cluster.faults.active = load_topology(topology), active
+    context.cluster.append_client.wait_acknowledged.side_effect = Timeout("a record", 1.0)
+    ScenarioFaults(context).inject("power-off", node="a")
+    calls = [name for name, *_ in context.cluster.method_calls]
+    assert calls == ["append_client.wait_acknowledged"] * waits + ["faults.inject"]
