@@ -119,6 +119,13 @@ CLUSTERS = {
         "crm.txt": _pacemaker("systemd:smbd"),
         "smb.conf": "[global]\nsmb ports = 445\n[share]\npath = /srv/db\n",
     },
+    "apache": {
+        "crm.txt": _pacemaker("systemd:httpd", disk=""),
+        "httpd.conf": (
+            'ServerRoot "/etc/httpd"\nListen 80\nInclude conf.modules.d/*.conf\nUser apache\nErrorLog "logs/error_log"\n'
+            'DocumentRoot "/srv/site"\n<Directory "/srv/site">\n  Require all granted\n</Directory>\n'
+        ),
+    },
     "own-unit": {
         "crm.txt": _pacemaker("systemd:orders", disk=""),
         "orders.service": "[Service]\nExecStart=/usr/local/bin/orders.sh\n",
@@ -189,6 +196,7 @@ MISTAKES = [
     Mistake("postgresql", "crm.txt", "username=u", "username=nobody", ""),
     Mistake("redis", "redis.conf", "appendonly yes", "appendonly no"),
     Mistake("samba", "smb.conf", "smb ports = 445", "smb ports = 139"),
+    Mistake("apache", "httpd.conf", "all granted", "all denied"),
     Mistake("own-unit", "orders.sh", "sleep infinity", "false"),
     Mistake("iscsi", "crm.txt", "path=/dev/drbd1", "path=/dev/drbd0"),
     Mistake("patroni", "patroni.yml", 'synchronous_commit: "on"', 'synchronous_commit: "off", wal_writer_delay: 5s'),

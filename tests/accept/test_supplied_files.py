@@ -66,7 +66,12 @@ def test_a_changed_line_is_shown_before_and_after():
         (CLUSTERS["own-unit"] | {"orders.service": "[Service]\nExecStart=/opt/orders\n"}, "app (orders): replaced by"),
         (CLUSTERS["redis"] | {"pgbouncer.ini": "[databases]\nshop = host=db\n"}, "pgbouncer.ini"),
         (CLUSTERS["haproxy"] | {"globals.conf": "global_defs {\n  vrrp_strict\n}\n"}, "globals.conf"),
-        ({"crm.txt": CLUSTERS["postgresql"]["crm.txt"]}, "the settings of app, which are not in the input"),
+        (
+            {"crm.txt": CLUSTERS["postgresql"]["crm.txt"].replace("/srv/db/data", "/local")},
+            "whether writes to g survive",
+        ),
+        ({"crm.txt": CLUSTERS["redis"]["crm.txt"].replace("/dev/sdb1", "/dev/drbd0")}, "DRBD, which a shared disk"),
+        ({"crm.txt": CLUSTERS["postgresql"]["crm.txt"]}, "the settings of app: it runs with generated ones"),
         ({name: text for name, text in CLUSTERS["haproxy"].items() if name != "check.sh"}, "check.sh, which is not"),
         ({"keepalived.conf": CLUSTERS["ipvs"]["lb1/keepalived.conf"]}, "the second director's own file"),
     ],
@@ -80,6 +85,23 @@ def test_a_stub_does_not_satisfy_a_check_for_a_misspelt_process():
     project = adopt(CLUSTERS["haproxy"] | {"check.sh": "#!/bin/sh\nkillall -0 haprxy\n"})
     assert "haprxy" not in project.files["topologies/vrrp-front.yaml"][0]
     assert {diagnostic.severity for diagnostic in project.diagnostics} <= {"warning", "note"}
+
+
+def test_a_script_is_installed_where_it_is_called_whatever_its_comment_says():
+    script = "### /etc/keepalived/keepalived.conf\n#!/bin/sh\ntrue\n"
+    files = adopt(CLUSTERS["haproxy"] | {"check.sh": script}).files
+    assert files["adopted/files/etc/keepalived/check.sh"] == (script, 0o755)
+
+
+def test_a_database_without_a_data_folder_is_on_the_disk_of_its_group():
+    project = adopt({"crm.txt": CLUSTERS["postgresql"]["crm.txt"].replace("pgsql params pgdata=/srv/db/data", "mysql")})
+    assert project.topology.services["g"].guarantees and is_named(project, "crm.txt", 12)
+
+
+def test_an_address_does_not_start_after_the_clone_that_is_part_of_its_service():
+    crm = CLUSTERS["own-unit"]["crm.txt"].replace("systemd:orders", "systemd:nginx").replace("group g vip app", "")
+    topology = adopt({"crm.txt": f"{crm}clone apps app\ncolocation c inf: vip apps\norder o apps vip\n"}).topology
+    assert topology.services["vip"].daemon and not topology.services["vip"].after
 
 
 def test_an_export_without_fsid_blames_the_guest():

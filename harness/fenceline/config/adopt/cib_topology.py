@@ -108,6 +108,7 @@ class CibTopology:
         self.ids: dict[str, str] = {}
         self.limitations: list[Diagnostic] = []
         self._promoted_clones: dict[str, str] = {}
+        self._included_clones: dict[str, list[str]] = {}
         self._avoids: dict[str, list[str]] = {}
         self._cloned_ports: set[int] = set()
         self.layout = Layout(config, dispositions)
@@ -330,6 +331,11 @@ class CibTopology:
             stickiness = self._stickiness([*members, *constraints.colocated_units(members)])
             domain = constraints.domain(machines, members, stickiness, not cib.is_on("symmetric-cluster", True))
             names |= dict.fromkeys(members, self._add_service(members, domain, constraints))
+        # A service that includes a clone's application cannot start after it.
+        included = {
+            (clone, unit) for unit, name in names.items() for clone in self._included_clones.get(name or "", ())
+        }
+        constraints.ordered = [pair for pair in constraints.ordered if pair not in included]
         constraints.link_services(self._services, names)
         for constraint in cib.constraints("rsc_colocation"):
             # The constraints that are mandatory have become ``apart_from``.
@@ -397,6 +403,7 @@ class CibTopology:
             for entry in group:
                 self.volumes.enlarge(entry)
         if cloned:
+            self._included_clones[name] = [clone]
             self._describe_clone(name, service, clone, cloned)
         for entry in group:
             del entry["of"]

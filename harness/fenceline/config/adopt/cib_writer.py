@@ -320,6 +320,8 @@ class CibWriter:
         changed = {name: value for name, value in values.items() if value != resource.value(name)}
         remove_pairs(element, "instance_attributes", changed)
         add_pairs(element, "instance_attributes", [item for item in changed.items() if item[1]], element.line)
+        if why and (added := [f"{name}={changed[name]}" for name in changed if name not in resource.parameters]):
+            self._dispositions.record(resource.location, "stood in", f"{resource.id}: gets {', '.join(added)}")
         for name in sorted(changed.keys() & resource.parameters.keys()) if why else ():
             self._dispositions.record(
                 resource.location_of(name),

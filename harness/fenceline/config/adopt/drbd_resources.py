@@ -59,10 +59,11 @@ class DrbdResources:
         is_pair = len(config.members) == 2
         self._defined = [resource for resource in defined.values() if is_pair and not resource.is_stacked]
         self._runs_files = bool(self._defined) and all(map(self._is_supported, drbd_resources(config)))
-        for resource in self._defined:
-            self._describe(resource)
         self.names: dict[str, str] = {}
         primitives = [primitive for primitive in config.require_cib.resources if primitive.agent == "ocf:linbit:drbd"]
+        # DRBD 9 promotes a device that is mounted. Without an agent to do that, a shared disk takes its place.
+        for resource in self._defined if primitives or self._runs_files else ():
+            self._describe(resource)
         for primitive in primitives:
             name = primitive.value("drbd_resource", "r0")
             if not is_pair or (name in defined and defined[name].is_stacked):
@@ -142,7 +143,8 @@ class DrbdResources:
         """Add the input's files, if the guests can run them. ``addresses`` has each machine's storage address."""
         if not self._runs_files:
             for file in self._config.drbd:
-                why = "the guests have DRBD 8.4 with one volume on two nodes, so a generated file runs instead"
+                instead = "a generated file runs" if self.raw else "a shared disk is used"
+                why = f"the guests have DRBD 8.4 with one volume on two nodes, so {instead} instead"
                 self._dispositions.record(file.source.name, "translated", why)
             for mirror in self.raw:
                 mirror.pop("port", None)

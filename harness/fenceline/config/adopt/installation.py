@@ -149,7 +149,8 @@ class Installation:
                 if reason := why_not_installable(path):
                     self._dispositions.record(file.name, "left out", f"{path}: {reason}")
                     continue
-                self.supply(Supplied(file.source, path, node=file.node))
+                is_program = path.endswith(".sh") or "bin/" in path or re.search("(?m)^#!/", file.source.text)
+                self.supply(Supplied(file.source, path, node=file.node, mode=0o755 if is_program else None))
                 if path.startswith("/etc/sysctl"):
                     self.run(f"sysctl -qep {path} || :")
         for file in self._remaining():
@@ -167,11 +168,12 @@ class Installation:
         words = dict.fromkeys(word for text in self._running for word in re.findall(r"/[\w./@+-]+", _uncommented(text)))
         if _SYSCTL.search(file.source.text) and not file.source.text.startswith("#!"):
             return f"/etc/sysctl.d/{file.basename}"
-        if (path := installed_path(file)) is None:
-            return next((word for word in words if PurePosixPath(word).name == file.basename), None)
-        folders = [str(folder) for folder in PurePosixPath(path).parents if len(folder.parts) > 2]
-        is_named = path in words or any(word.rstrip("/") in folders for word in words)
-        return path if is_named or path.startswith(tuple(self._read_folders)) else None
+        if path := installed_path(file):
+            folders = [str(folder) for folder in PurePosixPath(path).parents if len(folder.parts) > 2]
+            is_named = path in words or any(word.rstrip("/") in folders for word in words)
+            if is_named or path.startswith(tuple(self._read_folders)):
+                return path
+        return next((word for word in words if PurePosixPath(word).name == file.basename), None)
 
     @property
     def stubs(self) -> list[str]:

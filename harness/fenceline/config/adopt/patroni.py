@@ -29,6 +29,11 @@ from fenceline.stacks.patroni.config import WATCHDOG, patroni_yml
 
 _Path = tuple[str, ...]
 _MIN_MEMBERS = 3  # each runs etcd
+#: pg_rewind needs checksums or wal_log_hints, and the generated database was created without either.
+_ENABLE_CHECKSUMS = (
+    "[ -e /srv/pgsql/checksums ] || "
+    "{ /usr/lib/postgresql/15/bin/pg_checksums --enable /srv/pgsql/data && touch /srv/pgsql/checksums; }"
+)
 _OTHER_STORES = ("consul", "zookeeper", "exhibitor", "kubernetes", "raft")
 #: The settings that come from the test cluster. The input's values for them describe the real site.
 _FROM_TEST_CLUSTER: tuple[_Path, ...] = (
@@ -89,12 +94,20 @@ def adopt_patroni(
         installation.add("/etc/patroni/config.yml", yaml.safe_dump(document, sort_keys=False), machine=machine)
         if own == index:
             _record_changes(files[machine], documents[own], document, dispositions)
+    if _can_rewind(documents[0]):
+        installation.run(_ENABLE_CHECKSUMS)
     installation.not_tested.append("etcd's own settings, and the way by which clients find the primary")
     if len(names) < len(machines):
         installation.not_tested.append(f"the files of {', '.join(machines[len(names) :])}, which are not in the input")
     is_async = not dynamic.get("synchronous_mode")
     questions = [(config.patroni[0].name, "How much may a failover lose?", f"an RPO of {ASYNCHRONOUS_RPO}")] * is_async
     return Adoption(raw, installation, limits, questions)
+
+
+def _can_rewind(document: dict[str, Any]) -> bool:
+    """Return whether the real database has checksums or ``wal_log_hints``, which Patroni switches on by default."""
+    hints = section(dynamic_settings(document), "postgresql", "parameters").get("wal_log_hints", True)
+    return hints not in (False, "off") or "data-checksums" in str(section(document, "bootstrap").get("initdb"))
 
 
 def _stack(document: dict[str, Any]) -> dict[str, Any]:

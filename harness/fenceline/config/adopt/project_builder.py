@@ -44,6 +44,7 @@ from fenceline.core.masking import mask
 from fenceline.core.project import CONFIG_FOLDER
 from fenceline.core.terminal import one_line
 from fenceline.judge.timeline.resources import serves_clients
+from fenceline.model.guarantees import DATABASE_PROTOCOLS
 from fenceline.model.topology import Topology
 from fenceline.stacks.state import ClusterState
 
@@ -209,6 +210,8 @@ def _not_tested(topology: Topology, installation: Installation, dispositions: Di
             probes.append(f"whether {name} answers: no client can reach it")
         elif service.vip and service.vip.probe_port:
             probes.append(f"what runs behind the address of {name}: clients probe only the address")
+        elif service.protocol in DATABASE_PROTOCOLS and service.guarantees is None:
+            probes.append(f"whether writes to {name} survive: its data is neither on its disk nor replicated")
         elif service.protocol == "tcp" and service.client is None:
             probes.append(f"what {name} answers: clients only connect")
     texts = (*stubs, *probes, *installation.not_tested, *dispositions.not_tested())

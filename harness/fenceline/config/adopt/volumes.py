@@ -228,6 +228,10 @@ class Volumes:
                 installation.run_before_start(resource, f"mkdir -p {resource.value('device')}")
             if is_guest_path(resource.value("directory")):
                 installation.run(f"mkdir -p {resource.value('directory')}")
+        if any(
+            path.startswith("/dev/drbd") and not target.startswith("/dev/drbd") for path, target in self.links.items()
+        ):
+            installation.not_tested.append("DRBD, which a shared disk replaces")
         for path, target in self.links.items():
             if path != target and path.startswith("/"):
                 folder = shlex.quote(path.rpartition("/")[0] or "/")

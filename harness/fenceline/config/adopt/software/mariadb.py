@@ -67,7 +67,7 @@ def galera(site: Site) -> Recipe:
 def mysql(site: Site) -> Recipe:
     """Return the recipe for the agent mysql or for a unit."""
     declared, is_ocf = DAEMONS.find("galera"), site.resource.kind == "ocf"
-    data = site.path("datadir", "/var/lib/mysql") if is_ocf else site.data_folder("mysql")
+    data = site.data_path("datadir", "/var/lib/mysql", "mysql")
     template, move_template = set_aside("/var/lib/mysql", "mysql")
     # mysqld_safe, the default, restarts a server that has crashed.
     is_supervised = "safe" in site.resource.value("binary", "mysqld_safe")

@@ -24,12 +24,24 @@ from fenceline.model.declared_daemons import DAEMONS, fill_markers
 #: PG-REX ships a variant of the agent pgsql. Debian's takes its place.
 PG_REX_AGENT = "ocf:linuxhajp:pgsql"
 _BIN = "/usr/lib/postgresql/15/bin"
-#: The settings of postgresql.conf that cannot apply to the test cluster, or that PostgreSQL 15 no longer has.
+#: The settings of postgresql.conf that cannot apply to the test cluster.
 SITE_SETTINGS = (
     r"data_directory|\w+_file|unix_socket_\w+|ssl\w*|include\w*|lc_\w+|log_(directory|filename|destination)|"
     r"logging_collector|cluster_name|(archive|restore)_\w+|primary_conninfo|primary_slot_name|\w+_preload_libraries|"
     r"shared_buffers|huge_pages|dynamic_shared_memory_type|max_connections|m(in|ax)_wal_size|wal_buffers|"
-    r"wal_keep_(size|segments)|checkpoint_segments|stats_temp_directory|replication_timeout|password_encryption"
+    r"wal_keep_size|password_encryption"
+)
+_EDITS = (
+    disabled(SITE_SETTINGS, SITE_SETTING),
+    disabled(
+        r"wal_keep_segments|checkpoint_segments|stats_temp_directory|replication_timeout|silent_mode|sql_inheritance|"
+        r"default_with_oids|min_parallel_relation_size|replacement_sort_tuples|operator_precedence_warning",
+        "PostgreSQL 15 no longer has it",
+    ),
+    disabled(
+        r"max_wal_senders(?=\W+[2-9]\b)|max_worker_processes|max_locks_per_transaction",
+        "a standby refuses a lower value than the generated database had",
+    ),
 )
 _SETTINGS = "/etc/fenceline/postgresql.conf"
 #: Parameters of the agent pgsql that describe the installation, or need the real site's archive and accounts.
@@ -89,7 +101,7 @@ def pgsql(site: Site) -> Recipe | None:
     if mode != "none":
         _check_master_ip(site)
     is_ocf = resource.kind == "ocf"
-    data = site.path("pgdata", "/var/lib/pgsql/data") if is_ocf else site.data_folder("postgresql")
+    data = site.data_path("pgdata", "/var/lib/pgsql/data", "postgresql")
     template, move_template = set_aside("/var/lib/postgresql/15/main", "postgresql")
     supplied = _supplied(site)
     files = (
@@ -150,7 +162,7 @@ def _entry(port: int) -> dict[str, Any]:
 
 
 def _supplied(site: Site) -> tuple[Supplied, ...]:
-    edits = disabled(SITE_SETTINGS, SITE_SETTING), site.listening_edit("listen_addresses")
+    edits = *_EDITS, site.listening_edit("listen_addresses")
     files = site.files(r"postgres(ql)?(?!.*(pg_\w+|recovery|start|environment)\.conf).*\.conf$")
     # The main file comes first, because it includes the others at its end.
     files.sort(key=lambda file: file.basename != "postgresql.conf")

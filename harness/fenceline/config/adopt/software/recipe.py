@@ -95,8 +95,8 @@ class Site:
         ]
 
     def default_settings(self, files: Sized) -> tuple[str, ...]:
-        """Return the entry for ``Recipe.not_tested`` if the input has no ``files`` for the application."""
-        return () if len(files) else (f"the settings of {self.resource.id}, which are not in the input",)
+        """Return the entry for ``Recipe.not_tested`` if the application runs none of the input's ``files``."""
+        return () if len(files) else (f"the settings of {self.resource.id}: it runs with generated ones",)
 
     def listening_edit(self, keyword: str) -> Edit:
         """Return the edit that disables the setting ``keyword`` if it names a fixed address of the real node."""
@@ -143,6 +143,15 @@ class Site:
             if resource.type == "Filesystem" and is_guest_path(resource.value("directory"))
         )
         return f"{next(directories, LOCAL_DATA)}/{name}-data"
+
+    def data_path(self, parameter: str, default: str, name: str) -> str:
+        """Return the data folder of a database: its agent's ``parameter``, or else one that fails over with it.
+
+        Where the agent has its ``default``, a link or a setting that is not in the input usually leads to the disk.
+        """
+        folder = self.data_folder(name)
+        has_default = self.is_promotable or self.mountpoint_of(default) or not self.mountpoint_of(folder)
+        return self.path(parameter, default if has_default else folder) if self.resource.kind == "ocf" else folder
 
     def if_mounted(self, path: str, script: str) -> str:
         """Return ``script``, skipped unless the disk that holds ``path`` is mounted.

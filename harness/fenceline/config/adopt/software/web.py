@@ -10,12 +10,15 @@ from fenceline.config.adopt.software import back_ends
 from fenceline.config.adopt.software.back_ends import BackEnds
 from fenceline.config.adopt.software.recipe import Recipe, Site, removed
 from fenceline.config.adopt.supplied import Edit, Supplied, disabled
+from fenceline.config.formats.names import identifier
 from fenceline.config.lint.haproxy.proxies import Section, sections
 from fenceline.config.source.input_files import InputFile
 
 _HOSTNAME = '"$(cat /etc/hostname)"'
 #: ``with_throwaway_keys`` fills it in.
 _CERTIFICATE = "".join(f"-----BEGIN {part}-----\n-----END {part}-----\n" for part in ("CERTIFICATE", "PRIVATE KEY"))
+_APACHE_FILE = re.compile(r"(?im)\A(?!#!)(?s:.*?)^\s*(<VirtualHost|<Location|DocumentRoot|ServerRoot)\b")
+_NEEDS_MORE_MODULES = re.compile(r"(?im)^\s*(SSL|Proxy|<Proxy|WSGI|php_|Jk|Dav|Passenger)")
 _NONLOCAL_BIND = "echo 1 >/proc/sys/net/ipv4/ip_nonlocal_bind"
 _HAPROXY_CFG = "/etc/haproxy/haproxy.cfg"
 _DEFAULT_HAPROXY_CFG = """\
@@ -45,33 +48,55 @@ _HAPROXY_EDITS = (
 
 
 def apache(site: Site) -> Recipe:
-    """Return the recipe for Apache httpd, with Debian's layout and the input's sites."""
-    files = [file for file in site.config.service_files if (installed_path(file) or "").startswith("/etc/apache2/")]
-    ports = [
-        port for file in files for port in re.findall(r"(?im)^\s*listen\s+(?:[\d.*]*:)?(\d{2,5})$", file.source.text)
-    ]
+    """Return the recipe for Apache httpd. Files from another distribution's layout are included in Debian's."""
+    files = [file for file in site.config.service_files if _APACHE_FILE.search(file.source.text)]
+    debian = [file for file in site.config.service_files if (installed_path(file) or "").startswith("/etc/apache2/")]
+    foreign = [file for file in files if file not in debian and not _NEEDS_MORE_MODULES.search(file.source.text)]
+    text = "\n".join(re.sub("(?m)^\\s*#.*", "", file.source.text) for file in (*debian, *foreign))
+    ports = re.findall(r"(?im)^\s*listen\s+(?:[\d.*]*:)?(\d{2,5})\s*$", text)
     port, is_ocf = int(next(iter(ports), 80)), site.resource.kind == "ocf"
     own_file = site.resource.value("configfile")
     parameters = removed("httpd", "envfiles", "client", "options", "testurl", "testconffile", "testregex", "port") | {
-        "configfile": own_file if own_file in map(installed_path, files) else "/etc/apache2/apache2.conf",
+        "configfile": own_file if own_file in map(installed_path, debian) else "/etc/apache2/apache2.conf",
         "statusurl": f"http://127.0.0.1:{port}/server-status",
     }
+    edits = (
+        disabled(
+            "ServerRoot|Include\\w*|LoadModule|User|Group|PidFile|MIMEMagicFile|\\w+Log", "Debian has its own layout"
+        ),
+        site.listening_edit("Listen"),
+    )
+    has_own_ports = any(re.search(r"(?im)^\s*listen\s+\d+\s*$", file.source.text) for file in foreign)
+    pages = _pages(site, re.findall(r"(?im)^\s*DocumentRoot\s+\"?(/[\w./-]+)", text))
     return Recipe(
-        {"port": port, "process": "apache2", "packages": ["apache2"], "probe": {"http": "/"}},
+        _entry("apache2", port, not re.search(r"(?im)^\s*(Redirect|RewriteRule)", text)) | {"packages": ["apache2"]},
         start_s=2.5,
         agent="" if is_ocf else "systemd:apache2",
         parameters=parameters if is_ocf else {},
+        supplied=tuple(
+            Supplied(
+                file.source,
+                f"/etc/apache2/conf-enabled/site-{identifier(file.basename, 'file')}.conf",
+                edits,
+                file.node,
+            )
+            for file in foreign
+        ),
         reads=("/etc/apache2/",),
         setup=(
             "mkdir -p /var/log/apache2 /run/apache2 /etc/apache2/conf-enabled /etc/apache2/mods-enabled",
-            "ln -sf ../mods-available/headers.load /etc/apache2/mods-enabled/headers.load",
+            "ln -sf ../mods-available/headers.load ../mods-available/rewrite.load /etc/apache2/mods-enabled/",
             f"""printf 'Header always set X-Node "%s"\\n' {_HOSTNAME} > /etc/apache2/conf-enabled/fenceline.conf""",
             "cd /etc/apache2/sites-available && for s in *.conf; do case $s in 000-default.conf|"
             "default-ssl.conf) ;; *) ln -sf ../sites-available/$s ../sites-enabled/$s; "
             "rm -f ../sites-enabled/000-default.conf;; esac; done; cd /",
+            *[": >/etc/apache2/ports.conf"] * has_own_ports,
+            *["rm -f /etc/apache2/sites-enabled/000-default.conf"]
+            * any(re.search(r"(?im)^\s*DocumentRoot", file.source.text) for file in foreign),
+            *pages,
             *_document_root(site),
         ),
-        not_tested=site.default_settings(files),
+        not_tested=site.default_settings([*debian, *foreign]) or (_generated(site),),
     )
 
 
@@ -97,7 +122,6 @@ def nginx(site: Site) -> Recipe:
     listens = re.findall(r"\blisten\s+(?:[\d.*]*:)?(\d{2,5})(?![\d.])([^;]*);", text)
     plain = [int(port) for port, options in listens if "ssl" not in options and "udp" not in options]
     is_plain = (plain or not listens) and not re.search(r"\b(return\s+30\d|rewrite\s.*https://)", text)
-    roots = [root for root in re.findall(r"\broot\s+(/[\w./-]+)", text) if is_guest_path(root)]
     has_sites = re.search(r"\bserver\s*\{", text)
     is_ocf, own_file = site.resource.kind == "ocf", site.resource.value("configfile")
     main_file = own_file if own_file in (file.path for file in supplied) else "/etc/nginx/nginx.conf"
@@ -114,11 +138,15 @@ def nginx(site: Site) -> Recipe:
             "printf 'add_header X-Node $hostname always;\\n' > /etc/nginx/conf.d/fenceline.conf",
             *(f"id {user} || useradd -rU {user}" for user in re.findall(r"(?m)^\s*user\s+([a-z][\w-]*)", text)),
             *(["rm -f /etc/nginx/sites-enabled/default"] if has_sites else _document_root(site)),
-            *(f"mkdir -p {root}; echo adopted >>{root}/index.html" for root in roots if not site.mountpoint_of(root)),
+            *_pages(site, re.findall(r"\broot\s+(/[\w./-]+)", text)),
             *servers.setup,
             *[_NONLOCAL_BIND] * _needs_nonlocal_bind(site, text),
         ),
-        not_tested=(*servers.not_tested, *site.default_settings(files), *_assumed_bind(site, text)),
+        not_tested=(
+            *servers.not_tested,
+            *(site.default_settings(files) or [_generated(site)]),
+            *_assumed_bind(site, text),
+        ),
     )
 
 
@@ -178,6 +206,7 @@ def haproxy(site: Site) -> Recipe:
             *servers.not_tested,
             *site.default_settings(supplied),
             *_assumed_bind(site, text),
+            *[f"the certificates of {site.resource.id}, which are generated"] * (" crt " in text),
             *["a restart of HAProxy by systemd, which is switched off"] * bool(site.config.keepalived),
         ),
     )
@@ -238,6 +267,16 @@ def _certificates(site: Site, paths: Sequence[str]) -> dict[str, str]:
     return {
         path: _CERTIFICATE for path in files if not why_not_installable(path) and path.rpartition("/")[2] not in names
     }
+
+
+def _pages(site: Site, roots: Sequence[str]) -> list[str]:
+    """Return the commands that put a page into each document root that is not on a disk of the cluster."""
+    local = (root for root in roots if is_guest_path(root) and not site.mountpoint_of(root))
+    return [f"mkdir -p {root}; [ -e {root}/index.html ] || echo adopted >{root}/index.html" for root in local]
+
+
+def _generated(site: Site) -> str:
+    return f"the pages and certificates of {site.resource.id}, which are generated"
 
 
 def _assumed_bind(site: Site, text: str) -> list[str]:
