@@ -122,7 +122,8 @@ CLUSTERS = {
     "apache": {
         "crm.txt": _pacemaker("systemd:httpd", disk=""),
         "httpd.conf": (
-            'ServerRoot "/etc/httpd"\nListen 80\nInclude conf.modules.d/*.conf\nUser apache\nErrorLog "logs/error_log"\n'
+            'ServerRoot "/etc/httpd"\nListen 80\nInclude conf.modules.d/*.conf\nUser apache\n'
+            'ErrorLog "logs/error_log"\n'
             'DocumentRoot "/srv/site"\n<Directory "/srv/site">\n  Require all granted\n</Directory>\n'
         ),
     },

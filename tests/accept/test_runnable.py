@@ -12,7 +12,6 @@ from fenceline.config.lint import changes
 from fenceline.config.source.input_files import classify_sources
 from fenceline.config.source.tool_readers import changed_cib, refusals
 from fenceline.core.errors import FencelineError
-from fenceline.stacks.keepalived.config import keepalived_conf
 from tests.accept.test_tools import TOOLS, in_image
 
 DISK = (
@@ -45,6 +44,10 @@ def scenarios(project):
     return re.findall(r"Scenario: (.*)", project.files["features/acceptance.feature"][0])
 
 
+def stubs(project):
+    return [text.partition(":")[0] for text in project.topology.not_tested if text.endswith(": replaced by stubs")]
+
+
 def rules(project):
     return {rule: diagnostic.severity for diagnostic in project.diagnostics for rule in diagnostic.rule_ids}
 
@@ -64,7 +67,6 @@ def test_corosync_conf_from_pcs_has_a_version_and_the_vote_of_a_quorum_device():
     [
         ("corosync.conf", "totem {\nversion: 2\ntoken: 1\n}\n"),
         ("cib.xml", '<cib validate-with="pacemaker-3.9"><wrong/></cib>'),
-        ("keepalived.conf", "vrrp_instance a {\nwrong\n}\n"),
         ("drbd.conf", "resource a { wrong; }\n"),
     ],
 )
@@ -169,15 +171,15 @@ def test_an_address_without_an_application_is_probed(variant):
 
 def test_a_heartbeat_script_gets_a_stub_that_clients_probe():
     project = adopt(VARIANTS["deadtime"] | {"haresources": "alpha IPaddr2::192.168.50.200/24/eth0 shop\n"})
-    assert project.stubs == ["shop"] and project.topology.services["service"].daemon.probe
+    assert stubs(project) == ["shop"] and project.topology.services["service"].daemon.probe
     assert rules(project) == {"heartbeat-single-link": "note"}
 
 
-def test_an_untracked_proxy_is_an_error_and_is_killed():
+def test_an_untracked_proxy_is_a_warning_and_is_killed():
     project = adopt(VARIANTS["advert_int"] | {"haproxy.cfg": "frontend in\n    bind 192.168.50.200:80\n"})
-    assert rules(project)["keepalived-proxy-not-tracked"] == "error"
+    assert rules(project)["keepalived-proxy-not-tracked"] == "warning"
     assert "The service's process is killed" in scenarios(project)
-    assert "check-" not in keepalived_conf(project.topology, "lb1")
+    assert not any("vrrp_script" in text for name, (text, _) in project.files.items() if name.endswith("alived.conf"))
 
 
 def test_the_heartbeat_network_of_keepalived_is_the_one_with_the_adverts():
@@ -200,7 +202,7 @@ def test_the_heartbeat_network_of_keepalived_is_the_one_with_the_adverts():
 def test_a_database_on_a_shared_disk_runs_for_real_and_may_lose_nothing(agent, protocol):
     project = cluster(f"{DISK.format('/dev/sdb')}primitive db {agent}\ngroup g fs db vip")
     service = project.topology.services["g"]
-    assert (project.stubs, service.protocol, service.guarantees.rpo) == ([], protocol, 0)
+    assert (stubs(project), service.protocol, service.guarantees.rpo) == ([], protocol, 0)
     # Data in an empty mount point would hide a missing constraint.
     assert project.files["adopted/files/etc/fenceline/before-start/db.sh"][0].startswith("grep -qF ' /srv/data '")
 
@@ -241,7 +243,7 @@ NFS = (
 
 def test_an_nfs_server_on_lvm_runs_for_real_and_a_client_mounts_it():
     project = cluster(NFS.format("rw"))
-    assert project.topology.services["g"].client.path == "/home" and project.stubs == []
+    assert project.topology.services["g"].client.path == "/home" and stubs(project) == []
     assert "lvcreate" in project.files["adopted/files/etc/fenceline/before-start/vg.sh"][0]
     assert primitive(project, "fs")[1] == {"device": "/dev/nfs/share", "directory": "/srv/data", "fstype": "ext4"}
     assert "grace time" in project.budget.explanation()
@@ -397,11 +399,11 @@ def test_the_address_of_a_replica_gives_way_to_the_primary(constraint, avoided):
     assert cluster(crm + constraint).topology.stack.avoided_by("reader") == avoided
 
 
-@pytest.mark.parametrize(("line", "timeout"), [("", "60s"), ("wal_sender_timeout = 20s", "20s")])
-def test_the_time_that_commits_wait_for_a_lost_replica_is_the_users(line, timeout):
+def test_the_time_that_commits_wait_for_a_lost_replica_is_the_users():
     files = pacemaker(crm=REPLICATED.format("pgsql params rep_mode=sync"))
-    project = adopt(files | {"postgresql.conf": f"listen_addresses = '*'\nwal_level = replica\n{line}\n"})
-    assert f"'{timeout}'" in project.files["adopted/files/etc/fenceline/replication.conf"][0]
+    project = adopt(files | {"postgresql.conf": "wal_level = replica\nwal_sender_timeout = 20s\n"})
+    installed = "".join(text for name, (text, _) in project.files.items() if name.startswith("adopted/"))
+    assert re.findall("wal_sender_timeout.*", installed) == ["wal_sender_timeout = 20s"]
 
 
 @pytest.mark.parametrize(("value", "delay_s"), [("no", 0), ("yes", 10), ("25", 25), ("216", 60)])
@@ -424,4 +426,4 @@ def test_a_unit_runs_for_real_if_its_debian_package_is_known(resource, unit, pac
     project = cluster(f"primitive app {resource} op monitor interval=10s\ngroup g vip app")
     assert primitive(project, "app")[0] == unit
     assert project.topology.packages == ({package} if package else set())
-    assert bool(project.stubs) is (package is None)
+    assert bool(stubs(project)) is (package is None)

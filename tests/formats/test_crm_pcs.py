@@ -28,69 +28,53 @@ ADDRESSES = "".join(f"primitive {name} IPaddr2 params ip=192.168.50.20{index}\n"
 
 
 @pytest.mark.parametrize(
-    ("text", "after", "together", "notes"),
+    ("text", "after"),
     [
-        ("order o inf: x y z", {"y": ("x",), "z": ("y",)}, {}, ()),
-        ("order o Mandatory: ( x y ) z", {"z": ("x", "y")}, {}, ()),
-        ("order o Mandatory: [ x y ] z", {"z": ("x", "y")}, {}, ("require-all=false",)),
-        ("order o 0: x y", {}, {}, ("rsc_order o: optional",)),
-        ("order o Optional: x y", {}, {}, ("rsc_order o: optional",)),
-        ('xml <rsc_order id="o" first="x" then="y" score="0"/>', {}, {}, ("rsc_order o: optional",)),
-        ('xml <rsc_order id="o" \\\n first="x" then="y"/>', {"y": ("x",)}, {}, ()),
-        ("xml <rsc_order", {}, {}, ("xml <rsc_order: not expressed: it is not a complete element",)),
-        ("order o Serialize: x y", {}, {}, ("rsc_order o: serialize",)),
-        ("order o x y symmetrical=false", {"y": ("x",)}, {}, ("the stop order is undefined",)),
-        ("colocation c 100: y x", {}, {}, ("score 100",)),
-        ("colocation c inf: y x node-attribute=rack", {}, {}, ("node-attribute rack",)),
-        (
-            "rsc_ticket t T: x loss-policy=fence",
-            {},
-            {},
-            ("rsc_ticket t (x), ticket T, loss-policy fence: not expressed",),
-        ),
-        (
-            "location l x rule 9: date gt 2005-01-01 or site eq east",
-            {},
-            {},
-            ("it has rules: 9: date gt 2005-01-01 or site eq east",),
-        ),
-        ("order o Mandatory: x y sequential=false", {}, {}, ("sequential=false, and no other set",)),
-        ("tag some x y", {}, {}, ("<tags>: some: not expressed",)),
+        ("order o inf: x y z", {"y": ("x",), "z": ("y",)}),
+        ("order o Mandatory: ( x y ) z", {"z": ("x", "y")}),
+        ("order o Mandatory: [ x y ] z", {"z": ("x", "y")}),
+        ("order o 0: x y", {}),
+        ("order o Optional: x y", {}),
+        ('xml <rsc_order id="o" first="x" then="y" score="0"/>', {}),
+        ('xml <rsc_order id="o" \\\n first="x" then="y"/>', {"y": ("x",)}),
+        ("xml <rsc_order", {}),
+        ("order o Serialize: x y", {}),
+        ("order o x y symmetrical=false", {"y": ("x",)}),
+        ("colocation c 100: y x", {}),
+        ("colocation c inf: y x node-attribute=rack", {}),
+        ("rsc_ticket t T: x loss-policy=fence", {}),
+        ("location l x rule 9: date gt 2005-01-01 or site eq east", {}),
+        ("order o Mandatory: x y sequential=false", {}),
+        ("tag some x y", {}),
     ],
 )
-def test_constraints_of_crm(text, after, together, notes):
-    topology, notes = adopted(source("crm", f"{NODES}{ADDRESSES}{text}\n"))
+def test_constraints_of_crm(text, after):
+    """The CIB runs as it is. The topology has only the constraints that a check may rely on."""
+    topology, _ = adopted(source("crm", f"{NODES}{ADDRESSES}{text}\n"))
     assert {name: item.after for name, item in topology.services.items() if item.after} == after
-    assert {name: item.colocated_with for name, item in topology.services.items() if item.colocated_with} == together
-    for words in notes:
-        assert any(note.startswith("crm:6: ") and words in note for note in notes), notes
+    assert not any(item.colocated_with for item in topology.services.values())
 
 
 @pytest.mark.parametrize(
-    ("more", "address", "monitor", "notes"),
+    ("more", "address", "monitor"),
     [
-        ("params rule #uname eq a ip=10.0.0.200 params ip=10.0.0.201", 201, 0, ("ip=10.0.0.200: depends on a rule",)),
-        ("params 1: ip=10.0.0.200 params 2: ip=10.0.0.201", 201, 0, ()),
-        ("params ip=10.0.0.200 operations $id-ref=ops", 200, 7, ()),
-        ("params ip=10.0.0.200 meta $id-ref=m", 200, 0, ("x: migration-threshold=2",)),
+        ("params rule #uname eq a ip=10.0.0.200 params ip=10.0.0.201", 201, 0),
+        ("params 1: ip=10.0.0.200 params 2: ip=10.0.0.201", 201, 0),
+        ("params ip=10.0.0.200 operations $id-ref=ops", 200, 7),
+        ("params ip=10.0.0.200 meta $id-ref=m", 200, 0),
         (
             "params ip=10.0.0.200 op monitor interval=9 op_params 2: rule #uname eq a foo=1 op_meta on-fail=block",
             200,
             9,
-            ("foo=1: depends on a rule", "monitor on-fail=block"),
         ),
     ],
 )
-def test_sets_of_crm(more, address, monitor, notes):
+def test_sets_of_crm(more, address, monitor):
     """A primitive may have several sets of one kind, shared sets, and sets with a rule."""
     other = "primitive y nginx meta $id=m migration-threshold=2 operations $id=ops op monitor interval=7\n"
-    topology, notes = adopted(source("crm", f"{NODES}{other}primitive x IPaddr2 {more}\n"))
-    assert (str(topology.services["x"].vip.address), topology.services["x"].vip.monitor) == (
-        f"10.0.0.{address}",
-        monitor,
-    )
-    for words in notes:
-        assert any(words in note for note in notes), notes
+    topology, _ = adopted(source("crm", f"{NODES}{other}primitive x IPaddr2 {more}\n"))
+    vip = topology.services["x"].vip
+    assert (str(vip.address), vip.monitor) == (f"10.0.0.{address}", monitor)
 
 
 def test_crm_statements_may_come_in_any_order():

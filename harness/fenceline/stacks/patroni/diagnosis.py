@@ -149,10 +149,11 @@ class PatroniDiagnosis(Diagnosis):
 
     def why_not_recovered(self) -> Iterator[Cause]:
         failure = self.failure
+        # The primary logs its refusal as an ERROR. The replica repeats it as FATAL.
         for pattern, meaning, keys in (
-            ("has already been removed", "lacks WAL that the primary has removed", ("use_slots", "wal_keep_size")),
+            ("FATAL:.*already been removed", "lacks WAL that the primary has removed", ("use_slots", "wal_keep_size")),
             (
-                "forked off|not in this server's history|is not a child of",
+                "forked off|FATAL:.*not in this server's history|is not a child of",
                 "has diverged from the new primary, and was not rewound",
                 ("use_pg_rewind", "remove_data_directory_on_diverged_timelines"),
             ),

@@ -146,7 +146,7 @@ class Section:
 def sections(config: SourceConfig) -> Iterator[list[Section]]:
     """Yield the sections of each input file that looks like a haproxy.cfg."""
     for file in config.service_files:
-        if not re.search(r"^(backend|listen)\s", file.source.text, re.MULTILINE):
+        if not re.search(r"^(frontend|backend|listen)\s", file.source.text, re.MULTILINE):
             continue
         raw_sections: list[tuple[tuple[str, ...], list[tuple[int, tuple[str, ...]]]]] = []
         for number, line in enumerate(file.source.text.splitlines(), 1):
