@@ -81,6 +81,21 @@ def test_what_is_replaced_or_not_probed_is_named_with_a_pass(files, named):
     assert named in Judgement(Verdict.PASS, not_tested=not_tested).reason
 
 
+@pytest.mark.parametrize(
+    ("cluster", "file", "after", "limit"),
+    [
+        ("haproxy", "haproxy.cfg", "frontend front", "http-request deny if { sc_http_req_rate(0) gt 100 }"),
+        ("haproxy", "haproxy.cfg", "frontend front", "acl abuse src_conn_rate ge 10"),
+        ("nginx", "site.conf", "listen 80;", "limit_req zone=one burst=5;"),
+    ],
+)
+def test_a_rate_limit_does_not_shut_out_the_client(cluster, file, after, limit):
+    text = CLUSTERS[cluster][file].replace(after, f"{after}\n  {limit}")
+    project = adopt(CLUSTERS[cluster] | {file: text})
+    assert f"{limit}\n" not in "".join(running(project).values())
+    assert is_named(project, file, text.splitlines().index(f"  {limit}") + 1)
+
+
 def test_a_stub_does_not_satisfy_a_check_for_a_misspelt_process():
     project = adopt(CLUSTERS["haproxy"] | {"check.sh": "#!/bin/sh\nkillall -0 haprxy\n"})
     assert "haprxy" not in project.files["topologies/vrrp-front.yaml"][0]

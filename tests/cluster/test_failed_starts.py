@@ -50,6 +50,13 @@ def test_only_a_start_that_will_not_recover_has_failed(topology, lines, is_faile
     assert (failed_start(topology, operations(lines), False) is not None) is is_failed
 
 
+@pytest.mark.xfail(strict=True, reason="the wait ends although Pacemaker tries again, up to migration-threshold")
+def test_a_start_failure_that_is_not_fatal_is_not_final():
+    stack = {"resource_defaults": {}, "start_failure_is_fatal": False}
+    topology = load_with_overrides("orders-drbd", (), {"stack": stack}, "")
+    assert not failed_start(topology, operations([BOTH[0]] * 3 + [BOTH[1]]), False)
+
+
 def test_at_the_deadline_one_failed_start_is_enough_unless_it_runs_elsewhere():
     assert failed_start(RETRYING, operations(BOTH[:1]), True)
     assert not failed_start(RETRYING, operations([BOTH[0], "node2 start ok"]), True)
@@ -70,6 +77,15 @@ def test_the_wait_ends_at_once_and_the_run_is_invalid(tmp_path):
         judgement = judge(cluster.log.events(), FINAL)
         assert judgement.verdict is Verdict.INVALID
         assert judgement.reason.endswith(caught.value.message)
+
+
+def test_a_service_that_never_answers_is_reported_with_the_error_of_its_last_probe(tmp_path):
+    with make_cluster(FINAL, tmp_path) as cluster:
+        cluster.client.services, cluster.answering["orders"] = ("orders",), False
+        reply = {"service": "orders", "ok": False, "sent_ns": 0, "from": None, "status": 429, "error": "status 429"}
+        cluster.log.record("client", None, "reply", reply)
+        with pytest.raises(ClusterError, match="the last probe of orders: status 429"):
+            Waits(cluster).healthy(5)
 
 
 def test_the_error_has_the_programs_own_output(tmp_path):

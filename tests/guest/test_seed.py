@@ -128,7 +128,7 @@ def test_addresses_go_to_the_card_with_the_right_mac(keys):
                 "mountpoints": ["/srv/www"],
                 "addresses": ["192.168.98.244"],
                 "ports": [80],
-                "membership": {"kind": "pacemaker", "self": "rs-01", "nodes": ["rs-01", "rs-02"], "instances": ["web"]},
+                "membership": {"kind": "pacemaker", "self": "rs-01", "nodes": ["rs-01", "rs-02"]},
                 "logs": ["/var/log/corosync/corosync.log", "/var/log/pacemaker/pacemaker.log"],
             },
         ),

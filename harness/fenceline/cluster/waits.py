@@ -170,10 +170,18 @@ class Waits:
                 )
                 raise ClusterError(
                     f"{cluster.topology.name} was not healthy after {deadline.elapsed_s:.1f} s: {'; '.join(problems)}"
+                    + self._probe_errors()
                     + overload_hint,
                     last_lines(cluster.consoles / f"{suspect}.log", "console"),
                 )
             cluster.clock.sleep(paced(0.2, cluster.clock))
+
+    def _probe_errors(self) -> str:
+        """Return a clause for each service whose last probe failed."""
+        replies = {event.data["service"]: event.data for event in self._cluster.log.events() if event.kind == "reply"}
+        return "".join(
+            f"; the last probe of {name}: {last['error']}" for name, last in replies.items() if not last["ok"]
+        )
 
     def _machine_stays_off(self) -> bool:
         """Return whether a machine is off and stays off. A BMC that reboots it would power it on within seconds."""

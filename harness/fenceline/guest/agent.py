@@ -16,7 +16,7 @@ Usage: agent.py [CONFIG], where CONFIG is a JSON file (default /etc/fenceline/ag
      "lines": {"unclean": ["/var/log/pacemaker/pacemaker.log", "node (?P<target>\S+) will be fenced: (?P<why>.+)"]},
      "keys": {"disks": {"www": "/sys/kernel/config/target/core/iblock_0/www/pr"},
               "initiators": {"iqn.2026-01.io.fenceline:web:node1": "node1"}},
-     "membership": {"kind": "pacemaker", "self": "rs-01", "nodes": ["rs-01", "rs-02"], "instances": ["web"]}}
+     "membership": {"kind": "pacemaker", "self": "rs-01", "nodes": ["rs-01", "rs-02"]}}
 
 Without a "device", the agent uses the serial line that the machine's driver provides.
 

@@ -32,7 +32,13 @@ listen clients
     server test 192.0.2.80:80
 """
 _PLAIN_HTTP = "the test back ends speak only HTTP"
+_FREQUENT_PROBES = "the client probes far more often than a user would"
 _HAPROXY_EDITS = (
+    Edit(
+        r"^(\s*(?:acl|http-request|tcp-request)\s.*_(?:rate|cnt)\S*\s+(?:gt|ge)\s+)\d+",
+        r"\g<1>1000000000",
+        _FREQUENT_PROBES,
+    ),
     disabled(r"nbproc|cpu-map|bind-process|lua-load|ssl-dh-param-file", "it depends on the real host"),
     disabled(r"option\s+(mysql|pgsql|redis|ldap|tcp|external|ssl-hello)-ch(ec)?k|option\s+smtpchk", _PLAIN_HTTP),
     disabled(r"tcp-check|external-check|http-check\s+expect(?!\s+status\s+200\b)", _PLAIN_HTTP),
@@ -115,6 +121,7 @@ def nginx(site: Site) -> Recipe:
                     servers.add(host, [int(port or 80)], number)
         edits = (
             disabled("load_module", "Debian loads its own modules"),
+            disabled("limit_req", _FREQUENT_PROBES),
             Edit(r"(proxy_pass\s+)https:", r"\1http:", _PLAIN_HTTP),
             *servers.edits,
         )
