@@ -69,6 +69,7 @@ if TYPE_CHECKING:
 _MARKERS = (
     f"{REPEAT}(N): run the scenario N times",
     f"{GATE}(gate): a limit for a percentile of the failover time, from a tag such as @p95(10s)",
+    "acceptance: a generated scenario: what the cluster must survive",
     "known_bad: the cluster has a seeded defect, and the named invariant must be violated",
     "control: a known_bad scenario without its defect; every invariant must hold",
     *(f"{former}: the former name of {current}" for former, current in TAGS.items()),

@@ -195,6 +195,8 @@ def topology_of(schedule: Schedule, project_folders: Sequence[Path] = ()) -> Top
         project_folders,
         f"topology {schedule.topology!r} of the schedule",
     )
+    if topology.is_blank:  # a schedule is data, and so never runs a playbook
+        raise ScheduleError(f"topology: {schedule.topology!r} is not provisioned: run `fenceline provision` with it")
     service_of(topology, schedule.service)
     if schedule.topology_key not in (None, topology_key(topology)):
         raise ScheduleError(

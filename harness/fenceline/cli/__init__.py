@@ -62,6 +62,7 @@ def make_parser() -> argparse.ArgumentParser:
     adopt.add_lint(commands)
     adopt.add_accept(commands)
     adopt.add_attach(commands)
+    cluster.add_provision(commands)
     return parser
 
 

@@ -102,6 +102,7 @@ def _etc_hosts(topology: Topology) -> str:
     lines = ["127.0.0.1 localhost"]
     for name in topology.nodes:
         heartbeat_networks = topology.networks_with("heartbeat") or topology.stack.heartbeat_networks(topology)
+        heartbeat_networks = heartbeat_networks or topology.networks_with("service")
         candidates = heartbeat_networks if name in topology.service_nodes else topology.networks_with("management")
         networks = [network for network in candidates if network in topology.networks_of(name)]
         if networks:

@@ -20,7 +20,7 @@ _FIRST_BOOT_ARCHIVE = "/etc/fenceline/first.tar"
 #: Runs in /. It syncs before it writes the marker, so that a power cut just after the first boot leaves no empty files.
 _FIRST_BOOT = f"""\
 if [ ! -e var/lib/fenceline/seeded ]; then
-    tar -xp --keep-directory-symlink -f .{_FIRST_BOOT_ARCHIVE} && sync && mkdir -p var/lib/fenceline && : >var/lib/fenceline/seeded
+    tar -xp {{options}}--keep-directory-symlink -f .{_FIRST_BOOT_ARCHIVE} && sync && mkdir -p var/lib/fenceline && : >var/lib/fenceline/seeded
 fi"""  # noqa: E501
 _BLOCK_BYTES = 64 * 1024
 _LATE_UNIT = """\
@@ -44,12 +44,14 @@ class SeedDisk:
         setup: Shell lines that run at each boot before any service, for addresses and modules.
         late: Shell lines that run in the background after the units were requested. They may wait for other machines.
         units: The systemd units to start.
+        keeps_existing_files: Whether the first boot leaves the files alone that the root disk already has.
     """
 
     files: dict[str, tuple[str, int]] = field(default_factory=dict)
     setup: list[str] = field(default_factory=list)
     late: list[str] = field(default_factory=list)
     units: list[str] = field(default_factory=list)
+    keeps_existing_files: bool = False
 
     def add(self, path: str, text: str, mode: int = 0o644) -> None:
         """Add a file with ``text`` at the absolute ``path``."""
@@ -59,7 +61,8 @@ class SeedDisk:
         """Write the archive to ``path``, padded to whole blocks so that it can be a disk."""
         files = {name: content for name, content in self.files.items() if name.startswith(RESTORED_PREFIXES)}
         first_boot_files = {name: content for name, content in self.files.items() if name not in files}
-        files["/etc/fenceline/up.sh"] = (_script([_FIRST_BOOT, *self.setup]), 0o755)
+        first_boot = _FIRST_BOOT.format(options="--skip-old-files " * self.keeps_existing_files)
+        files["/etc/fenceline/up.sh"] = (_script([first_boot, *self.setup]), 0o755)
         files["/etc/fenceline/late.sh"] = (_script(self.late), 0o755)
         files["/etc/systemd/system/fenceline-late.service"] = (_LATE_UNIT, 0o644)
         units = [*self.units, "fenceline-late.service"] if self.late else self.units

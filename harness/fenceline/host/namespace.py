@@ -96,6 +96,12 @@ def create_anonymous_namespace() -> int:
     return fd_or_error[0]
 
 
+def leave_network_namespace() -> None:
+    """Move the calling *thread* into a new, empty network namespace. Raise HostError if the kernel refuses."""
+    if _libc.unshare(_CLONE_NEWNET):
+        raise HostError(f"can't create a network namespace: {os.strerror(ctypes.get_errno())}")
+
+
 def namespace_pids(name: str) -> list[int]:
     """Return the pids of the processes in the namespace ``name``, or an empty list if it does not exist."""
     return [int(pid) for pid in _ip_netns_if_present("pids", name).split()]

@@ -154,6 +154,13 @@ class BootsDisks(Protocol):
 
 
 @runtime_checkable
+class WritesRootDisks(Protocol):
+    """A kind whose machines support ``MachineSpec.root_disk``, so that they can be provisioned."""
+
+    writes_root_disks: bool
+
+
+@runtime_checkable
 class HasUndoActions(Protocol):
     """A kind whose machines leave more on the host than processes, files and a namespace.
 

@@ -50,6 +50,7 @@ class MachineSpec:
         boot_time: Seconds from power-on until the guest executes. It does not apply to the first start.
         image: Its guest image, if that differs from the one in the driver's context.
         is_storage_host: Whether it serves disks, which is done inside its kernel.
+        root_disk: A raw copy of its image that it writes to, instead of an overlay. See ``kinds.WritesRootDisks``.
     """
 
     name: str
@@ -62,6 +63,7 @@ class MachineSpec:
     boot_time: float = 0.0
     image: GuestImage | None = None
     is_storage_host: bool = False
+    root_disk: Path | None = None
 
 
 class Session(Protocol):

@@ -57,14 +57,39 @@ def topology_problems(topology: TopologyFields) -> list[str]:
         *cluster_problems(topology),
         *virtual_machine_problems(topology),
         *stack_problems(topology),
+        *_provision_problems(topology),
     ]
+
+
+def _provision_problems(topology: TopologyFields) -> Iterator[str]:
+    provision = topology.provision
+    if provision is None:
+        if topology.stack.provisioned:
+            yield "stack.provisioned: only Fenceline sets this field: remove it"
+        return
+    if not topology.stack.provisioned or topology.stack.config_folder:
+        yield "stack: with provision, it only describes the cluster: remove config and provisioned"
+    if not topology.networks_with("service"):
+        yield "networks: provision needs a network with the role service"
+    if topology.upgrade or any(
+        guest and guest.image for guest in (topology.guest, *(n.guest for n in topology.nodes.values()))
+    ):
+        yield "provision: cannot be combined with upgrade or guest.image"
+    for group, nodes in provision.groups.items():
+        for node in (node for node in nodes if node not in topology.provisioned_nodes):
+            yield f"provision.groups.{group}: there is no {node!r}; there are {', '.join(topology.provisioned_nodes)}"
+    disks = [disk.name for kind in storage_kinds_in(topology) for disk in kind.disks(topology)]
+    for path, disk in provision.devices.items():
+        if disk not in disks:
+            yield f"provision.devices.{path}: storage has no disk {disk!r}; it has {', '.join(disks) or 'none'}"
 
 
 def _network_problems(topology: TopologyFields) -> list[str]:
     problems = []
     for role, reason in _REQUIRED_NETWORKS.items():
         # Some stacks send their heartbeats over the service network.
-        if not (topology.networks_with(role) or (role == "heartbeat" and topology.stack.replicates)):
+        is_optional = role == "heartbeat" and (topology.stack.replicates or topology.provision is not None)
+        if not (topology.networks_with(role) or is_optional):
             problems.append(f"networks: no network has the role {role}: {reason}")
     if topology.services and not topology.networks_with("service"):
         problems.append("networks: services need a network with the role service")
@@ -208,7 +233,7 @@ def _disk_problems(topology: TopologyFields, path: str, filesystem: Filesystem) 
         return [f"{path}.{field}: there is no {kind.disk_noun} {name!r} in {kind.disks_path}"]
     return (
         [f"{path}.{field}: the {kind.disk_noun} {name!r} has no file system"]
-        if kind_and_disk[1].filesystem is None
+        if kind_and_disk[1].filesystem is None and topology.provision is None
         else []
     )
 

@@ -30,7 +30,7 @@ def _guests(topology: TopologyFields) -> Iterator[tuple[str, Guest]]:
 
 
 def executable_fields(topology: TopologyFields) -> dict[str, tuple[str, object]]:
-    """Return the fields whose content is executed on the host, by a guest image's build or as a probe command.
+    """Return the fields whose content is executed on the host, by an image's build, as a probe, or by Ansible.
 
     Returns:
         For each field, such as ``nodes.rs-01.guest.run``, its kind (``run``) and its value. Empty fields are left out.
@@ -41,6 +41,9 @@ def executable_fields(topology: TopologyFields) -> dict[str, tuple[str, object]]
         for kind in ("run", "debs", "sources")
         if (value := getattr(guest, kind))
     }
+    if topology.provision is not None and topology.provision.ansible:  # Ansible evaluates variables on the host
+        settings = topology.provision.model_dump(include={"ansible", "groups", "variables", "arguments"})
+        fields["provision.ansible"] = ("ansible", settings)
     for name, service in topology.services.items():
         for index, resource in enumerate(service.group):
             if isinstance(resource, AgentResource) and "command" in resource.probe:
@@ -62,6 +65,9 @@ def host_paths(topology: TopologyFields) -> Iterator[tuple[str, str]]:
     yield from image_paths(topology)
     if config := topology.stack.config_folder:
         yield "stack.config", config
+    if (provision := topology.provision) is not None:
+        yield f"provision.{'ansible' if provision.ansible else 'script'}", str(provision.program)
+        yield from (("provision.inputs", path) for path in provision.inputs)
 
 
 def named_folders(folder: Path | None, project_folders: Sequence[Path] = ()) -> list[Path]:

@@ -20,6 +20,7 @@ from fenceline.model.declared_daemons import declare_folder
 from fenceline.model.documents import read_mapping
 from fenceline.model.guest import resolve_guest_paths
 from fenceline.model.host_access import executable_fields, host_paths, is_inside, named_folders, path_problem
+from fenceline.model.provision_cache import blank_form, provision_key, read_result, unprobed_services, with_applications
 from fenceline.model.run_folder import run_file
 from fenceline.model.topology import Topology
 from fenceline.model.topology_errors import topology_errors_text
@@ -194,6 +195,8 @@ def is_own_topology(path: Path, project_folders: Sequence[Path]) -> bool:
 def _executable_values(path: Path, project_folders: Sequence[Path]) -> Iterable[tuple[str, object]]:
     _declare_daemons(path, named_folders(path.parent, project_folders))
     try:
+        if "provision" in _read(path):  # most of its fields are discovered
+            return executable_fields(load_topology(str(path), project_folders)).values()
         # not a Topology: the file may be valid only with a scenario's overrides
         return executable_fields(TopologyFields.model_validate(_read(path))).values()
     except ValidationError:
@@ -221,6 +224,12 @@ def _resolve_paths(raw: dict[str, Any], folder: Path) -> dict[str, Any]:
     stack, nodes = raw.get("stack"), raw.get("nodes")
     if isinstance(stack, dict) and isinstance(stack.get("config"), str):
         raw = {**raw, "stack": {**stack, "config": resolve(stack["config"])}}
+    if isinstance(provision := raw.get("provision"), dict):
+        paths = {key: resolve(provision[key]) for key in ("ansible", "script") if isinstance(provision.get(key), str)}
+        inputs = provision.get("inputs")
+        if isinstance(inputs, list) and all(isinstance(name, str) for name in inputs):
+            provision = {**provision, "inputs": list(map(resolve, inputs))}
+        raw = {**raw, "provision": {**provision, **paths}}
     raw = {**raw, **{key: resolve_guest_paths(raw[key], resolve) for key in ("guest", "upgrade") if key in raw}}
     if isinstance(nodes, dict):
         raw = {
@@ -292,13 +301,69 @@ def load_with_overrides(
     if release and isinstance(guest, dict) and not {"release", "image"} & set(guest) and not raw.get("upgrade"):
         raw["guest"] = {**guest, "release": release}
     origin = f"topology {name!r} as {changed_by} changes it" if changes else str(path)
-    topology = parse_topology(raw, origin, path, changes)
+    if raw.get("provision") is None:
+        topology = parse_topology(raw, origin, path, changes)
+    else:
+        topology = _blank_topology(raw, origin, path, changes, project_folders)
+        topology = _with_discovered_cluster(topology, raw, origin, path, changes)
     if topology.attached:  # it would switch off the checks of the topology, and several invariants
         raise TopologyError(f"{origin}: attached: only Fenceline sets this field: remove it")
     for key in (key for key, service in topology.services.items() if service.is_probed is not None):
         raise TopologyError(f"{origin}: services.{key}.is_probed: only Fenceline sets this field: remove it")
     check_paths(host_paths(topology), folders, origin)
     return topology
+
+
+def load_blank_topology(name: str, project_folders: Sequence[Path]) -> Topology:
+    """Return the machines of the topology ``name``, whether or not its ``provision`` has run.
+
+    Raises:
+        TopologyError: See ``load_topology``; also if it has no ``provision``.
+    """
+    path = find_topology(name, project_folders)
+    if (raw := _read(path)).get("provision") is None:
+        raise TopologyError(f"{path} has no provision: add `provision: {{ansible: site.yml}}`, or `{{script: FILE}}`")
+    return _blank_topology(raw, str(path), path, None, project_folders)
+
+
+def _blank_topology(
+    raw: dict[str, Any], origin: str, path: Path, changes: dict[str, Any] | None, project_folders: Sequence[Path]
+) -> Topology:
+    """Return the blank form of ``raw``. It has no ``provision.key`` if the user has not allowed its playbook to run.
+
+    A playbook is a program, and a topology is only data, even on the command line. So it must be the project's own.
+    """
+    blank = parse_topology(blank_form(raw), origin, path, changes)
+    assert blank.provision is not None
+    check_paths(host_paths(blank), named_folders(path.parent, project_folders), origin)
+    is_own = real_path(path.absolute().parent) in [real_path(known) for known in (*project_folders, TOPOLOGY_DIR)]
+    try:
+        key = provision_key(blank) if is_own or ALLOW_EXECUTABLE.is_given or not blank.provision.ansible else None
+    except OSError as error:
+        raise TopologyError(
+            f"{origin}: provision: {error.filename}: {error.strerror}; paths are relative to the topology file"
+        ) from error
+    return blank.model_copy(update={"provision": blank.provision.model_copy(update={"key": key})})
+
+
+def _with_discovered_cluster(
+    blank: Topology, raw: dict[str, Any], origin: str, path: Path, changes: dict[str, Any] | None
+) -> Topology:
+    """Return ``raw`` merged over the cluster that was discovered, or ``blank`` if the cache has none."""
+    provision = blank.provision
+    assert provision is not None
+    if provision.key is None or (result := read_result(provision)) is None:
+        return blank
+    discovered, own = result.description["services"], raw.get("services") or {}
+    partial = [name for name in own if isinstance(own, dict) and "group" not in (own[name] or {})]
+    for name in (name for name in (*provision.applications, *partial) if name not in discovered):
+        raise TopologyError(f"{origin}: no service {name!r} was discovered; there are {', '.join(discovered)}")
+    description = with_applications(result.description, provision)
+    complete = merged(description, {key: value for key, value in raw.items() if value != {}})
+    complete |= {"storage": description["storage"], "provision": provision.model_dump(mode="json")}
+    topology = parse_topology(complete, f"{origin} with the discovered cluster", path, changes)
+    not_tested = (*topology.not_tested, *description["not_tested"], *unprobed_services(topology))
+    return topology.model_copy(update={"not_tested": tuple(dict.fromkeys(not_tested))})
 
 
 def dump_topology(topology: Topology) -> str:

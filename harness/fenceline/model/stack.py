@@ -344,6 +344,14 @@ class StackModel(Strict):
         """Return a ``fenceline.report.explanation.diagnosis.Diagnosis`` of the ``failure`` of a run, or None."""
         return None
 
+    def complete_provisioning(self, topology: TopologyView, sessions: Mapping[str, Any]) -> list[str]:
+        """Add what observers and clients need to the running cluster that the topology's ``provision`` has built.
+
+        Returns:
+            An entry of ``not_tested`` for each change, including those that the seed makes later.
+        """
+        return []
+
     def make(
         self,
         topology: TopologyView,

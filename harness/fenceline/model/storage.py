@@ -154,6 +154,10 @@ class StorageKind:
         """Return the device path of the disk ``name`` on a member."""
         raise NotImplementedError
 
+    def provided_device(self, topology: TopologyView, name: str) -> str:
+        """Return the device that the user's playbook gets for the disk ``name``."""
+        return self.device(topology, name)
+
     def backing(self, topology: TopologyView, name: str) -> str:
         """Return the backing device of the disk ``name`` on the storage host."""
         raise NotImplementedError

@@ -13,6 +13,7 @@ from typing import TYPE_CHECKING, Annotated, Any, Literal, Union
 from pydantic import Field, model_validator
 
 from fenceline.core.aliases import TOPOLOGY_KEYS, with_current_keys
+from fenceline.model.blank_guest import blank_guest
 from fenceline.model.declared_daemons import AgentResource
 from fenceline.model.fencing import Fencing
 from fenceline.model.filesystems import CLUSTER_FILESYSTEMS
@@ -204,6 +205,9 @@ class TopologyFields(Strict):
     @property
     def packages(self) -> frozenset[str]:
         """The additional packages that its guests need."""
+        storage_packages = [kind.packages(self) for kind in storage_kinds_in(self)]
+        if self.provision is not None:
+            return frozenset().union(*storage_packages)
         packages = {
             package
             for service in self.services.values()
@@ -212,11 +216,13 @@ class TopologyFields(Strict):
             for package in resource.packages
         }
         packages |= virtual_machine_packages(self) | ({"snmp"} if self.fencing.pdus else set())
-        return self.stack.packages.union(packages, *(kind.packages(self) for kind in storage_kinds_in(self)))
+        return self.stack.packages.union(packages, *storage_packages)
 
     @property
     def package_groups(self) -> frozenset[str] | None:
         """The optional groups of packages that its guests need, or None for all if that cannot be known."""
+        if self.provision is not None:
+            return frozenset()
         resources = [resource for service in self.services.values() for resource in service.group]
         has_unknown_needs = any(isinstance(resource, AgentResource) and not resource.packages for resource in resources)
         if self.stack.package_groups is None or self.stack.runs_own_configuration or has_unknown_needs:
@@ -227,7 +233,18 @@ class TopologyFields(Strict):
     def guest_of(self, node: str) -> Guest:
         """Return the guest system of ``node``."""
         base, overrides = self.guest.with_packages(self.packages), self.nodes[node].guest
-        return overrides.merged_over(base) if overrides is not None else base
+        guest = overrides.merged_over(base) if overrides is not None else base
+        return blank_guest(guest) if node in self.provisioned_nodes else guest
+
+    @property
+    def provisioned_nodes(self) -> tuple[str, ...]:
+        """The machines that ``provision`` sets up: all but the storage hosts, which stand for the site's hardware."""
+        return tuple(name for name, node in self.nodes.items() if node.role != "storage") if self.provision else ()
+
+    @property
+    def is_blank(self) -> bool:
+        """Whether it has only machines, because the result of its ``provision`` is not in the cache."""
+        return self.provision is not None and not self.services
 
     def upgraded_guest_of(self, node: str) -> Guest:
         """Return the guest system of ``node`` after an upgrade. It is unchanged if the topology has no ``upgrade``."""

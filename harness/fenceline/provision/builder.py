@@ -32,9 +32,12 @@ from fenceline.machines.protocol import Driver, MachineSpec, Nic
 from fenceline.model.addressing import management_address
 from fenceline.model.daemon import DAEMON_KINDS
 from fenceline.model.load import dump_topology
+from fenceline.model.provision import Provision
+from fenceline.model.provision_cache import ProvisionResult
 from fenceline.model.storage import storage_kinds_in
 from fenceline.model.topology import Topology
 from fenceline.provision.access import close_ssh_connections
+from fenceline.provision.cached_disks import copy_disk, root_disk, seed_stock_boot
 from fenceline.stacks import own_files
 from fenceline.storage.local_disks import make_local_disks, seed_local_disks
 
@@ -106,6 +109,7 @@ class MachinePlan:
     """Builds the machine specifications of ``topology``.
 
     Disks and seeds go into ``folder``, and console logs into ``consoles``. ``images`` has each node's guest image.
+    With ``provision``, the machines either get the disks of its ``result``, or write new root disks in ``root_disks``.
     """
 
     topology: Topology
@@ -116,6 +120,8 @@ class MachinePlan:
     driver: Driver
     folder: Path
     consoles: Path
+    result: ProvisionResult | None = None
+    root_disks: Path | None = None
 
     def specs(self) -> Iterator[MachineSpec]:
         """Create the disks and the seed of each machine, and yield its specification, in the order of the topology.
@@ -134,6 +140,11 @@ class MachinePlan:
         disks = tuple(
             path for kind in storage_kinds_in(topology) for path in kind.make_disks(topology, node, self.folder)
         )
+        for disk in disks if self.result else ():
+            copy_disk(cast(Provision, topology.provision).folder / disk.name, disk)
+        root = root_disk(self.root_disks, node) if self.root_disks and node in topology.provisioned_nodes else None
+        if root:
+            copy_disk(self.images[node].rootfs, root)
         path = self.folder / f"{node}.seed"
         self._seed(node, len(disks)).write(path)
         nics = tuple(
@@ -153,19 +164,22 @@ class MachinePlan:
             topology.boot_time or self.driver.boot_time,
             self.images[node],
             settings.role == "storage",
+            root,
         )
 
     def _seed(self, node: str, storage_disk_count: int) -> SeedDisk:
         topology, settings, kinds = self.topology, self.topology.nodes[node], storage_kinds_in(self.topology)
         agent_settings = {name: value for kind in kinds for name, value in kind.agent_settings(topology, node).items()}
         seed = create_seed_disk(topology, node, self.secrets.key, self.secrets.host_key, agent_settings)
-        for daemon in DAEMON_KINDS.values():
+        for daemon in () if topology.provision else DAEMON_KINDS.values():
             daemon.seed_helper(topology, node, seed)
         seed_address_responders(topology, node, seed)
         seed_initiators(topology, node, seed)
         for kind in kinds:
             kind.seed(topology, node, seed, self.secrets.storage)
         seed_local_disks(topology, node, seed, storage_disk_count)
+        if node in topology.provisioned_nodes:
+            seed_stock_boot(topology, node, seed, self.result)
         if settings.role == "cluster":
             self.stack.seed_member(node, seed)
         else:

@@ -50,6 +50,7 @@ from fenceline.observe.wire import WireObserver
 from fenceline.observe.writes import WriteObserver
 from fenceline.provision.access import write_access
 from fenceline.provision.builder import MachinePlan, Secrets, make_folder, make_sessions
+from fenceline.provision.cached_disks import cached_result, keep_in_cache, not_provisioned
 from fenceline.provision.guests import Guests, changed_versions
 from fenceline.provision.snapshots import SavedState, Snapshot, configuration_hash
 from fenceline.stacks.base import make_stack
@@ -67,12 +68,14 @@ class ClusterOptions:
         uri: The libvirt URI, for the libvirt driver.
         debs: Package files, or folders of them, to install in every guest.
         time_scale: The factor by which all clocks are slowed down, or None for the driver's default.
+        root_disks: For a blank topology: the folder for the root disks that its machines write to.
     """
 
     driver: str = "auto"
     uri: str | None = None
     debs: tuple[str, ...] = ()
     time_scale: float | None = None
+    root_disks: Path | None = None
 
 
 class ProvisionedCluster(Cluster):
@@ -82,7 +85,7 @@ class ProvisionedCluster(Cluster):
     restored from it instead of booted.
 
     Raises:
-        ClusterError: If the snapshot cannot be read.
+        ClusterError: If the snapshot or the provisioned disks cannot be read.
     """
 
     machines: dict[str, Machine]
@@ -99,7 +102,11 @@ class ProvisionedCluster(Cluster):
         super().__init__(topology, log, consoles, progress)
         self.options = options or ClusterOptions()
         self._snapshot, self._saved = snapshot, snapshot.read_state() if snapshot else None
-        self._secrets = Secrets(self._saved.secret if self._saved else log.clock.random_bytes(32, "secrets"))
+        self._result = cached_result(topology)
+        new_secret = bytes.fromhex(self._result.secret) if self._result else log.clock.random_bytes(32, "secrets")
+        #: All keys and passwords derive from it.
+        self.secret = self._saved.secret if self._saved else new_secret
+        self._secrets = Secrets(self.secret)
         self.bmc_password = self._secrets.bmc_password
         self.backend = PROVISIONED
         self.faults = FaultControl(self, self._prepare_for_change)
@@ -137,6 +144,10 @@ class ProvisionedCluster(Cluster):
         topology = self.topology
         if topology.attached:
             raise ClusterError(f"{topology.name} describes an attached cluster: use the topology in its project")
+        if topology.is_blank and not self.options.root_disks:
+            raise not_provisioned(topology)
+        if self._result:
+            keep_in_cache(topology, self._undo)
         self.guests = Guests(topology, self.options.debs, self.progress)
         for image in self.guests.all_images():
             self._undo.enter_context(using_image(image))
@@ -245,6 +256,8 @@ class ProvisionedCluster(Cluster):
             self.driver,
             self.folder,
             self.consoles,
+            self._result,
+            self.options.root_disks,
         )
         for spec in plan.specs():
             machine = self.machines[spec.name] = self.driver.create(spec)

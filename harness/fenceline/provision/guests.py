@@ -12,6 +12,7 @@ from fenceline.machines.image.rootfs import deb_files
 from fenceline.machines.kinds import DRIVERS, BootsDisks, BootsOwnKernel, kinds_with
 from fenceline.model.guest import Guest
 from fenceline.model.topology import Topology
+from fenceline.provision.cached_disks import provisioned_images
 
 #: The packages that affect failover, under their names in all supported releases.
 FAILOVER_PACKAGES = (
@@ -55,7 +56,9 @@ class Guests:
         overrides, groups = Guest(debs=debs), topology.package_groups
         guests = {node: overrides.merged_over(topology.guest_of(node)) for node in topology.nodes}
         #: The current image of each node.
-        self.images = {node: ensure(progress.notice, guest, groups) for node, guest in guests.items()}
+        self.images = provisioned_images(
+            topology, {node: ensure(progress.notice, guest, groups) for node, guest in guests.items()}
+        )
         self._initial = dict(self.images)
         # build these now: a cluster in the middle of an upgrade cannot wait for an image build
         self._upgrades = {

@@ -56,7 +56,7 @@ class Snapshot:
     @classmethod
     def of(cls, topology: Topology, images: Sequence[GuestImage], driver_settings: str) -> Snapshot:
         """Return the snapshot of ``topology`` with the nodes' ``images``; see ``TakesSnapshots.snapshot_settings``."""
-        content = [dump_topology(topology), [str(image.rootfs) for image in images], driver_settings]
+        content = [dump_topology(topology), [f"{image.rootfs} {image.key}" for image in images], driver_settings]
         key = hashlib.sha256(json.dumps(content).encode()).hexdigest()[:16]
         return cls(images[0].folder / _FOLDER / f"{topology.name}-{key}")
 

@@ -15,6 +15,7 @@ from fenceline.model.event import Event
 from fenceline.model.load import load_with_overrides, stable_name
 from fenceline.model.topology import Topology
 from fenceline.model.verdict import Judgement
+from fenceline.provision.on_demand import provisioned
 from fenceline.scenario.anchors import Anchors
 from fenceline.scenario.ending import heal_and_recover, reason_to_skip_recovery, settle, wait_for_fault_effects
 from fenceline.scenario.faults import ScenarioFaults
@@ -72,7 +73,10 @@ class ScenarioContext:
         Raises:
             FencelineError: If that fails.
         """
-        topology = load_with_overrides(name, self._topologies, changes, "the scenario", self._release)
+        topology = provisioned(
+            lambda: load_with_overrides(name, self._topologies, changes, "the scenario", self._release),
+            self.pool.progress.notice,
+        )
         topology = self.pool.resolve(topology)
         self.given = stable_name(name, self._topologies), changes
         if service not in topology.services:

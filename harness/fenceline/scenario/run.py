@@ -28,6 +28,7 @@ from fenceline.machines.image.guest_image import find_any_image, find_image, req
 from fenceline.machines.kinds import CompilesKernel
 from fenceline.model.event import trace_hash
 from fenceline.model.load import dump_topology
+from fenceline.model.provision_cache import read_result
 from fenceline.model.run_folder import HASHED, record_name, run_hashes
 from fenceline.model.topology import Topology
 from fenceline.model.verdict import CheckResult, Judgement, Verdict
@@ -44,6 +45,13 @@ def software_fingerprint(driver: str, topology: Topology) -> dict[str, Any]:
     """
     image = find_any_image()
     keys = (required_key(topology.guest_of(node), topology.package_groups) for node in topology.nodes)
+    if topology.provision is not None:
+        result = read_result(topology.provision)
+        build = result.build if result else "not-provisioned"
+        keys = (
+            f"{key}+{build}" if node in topology.provisioned_nodes else key
+            for node, key in zip(topology.nodes, keys, strict=True)
+        )
     return {
         "code": code_key(),
         "versions": {

@@ -174,6 +174,8 @@ def topology_of(steps: Iterable[Any], project_folders: Sequence[Path] = ()) -> T
         topology = load_with_overrides(
             match[1], project_folders, changes if isinstance(changes, dict) else None, "the scenario"
         )
+        if topology.is_blank:  # its services are known only when the scenario has provisioned it
+            return None
         if match[2] not in topology.services:
             raise TopologyError(
                 f"the topology {match[1]!r} has no service {match[2]!r}; it has "

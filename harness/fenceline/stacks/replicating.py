@@ -79,8 +79,7 @@ class ReplicatingStack(SessionStack):
         """Add the database, keepalived and the start of all units. The bash code ``check`` finds a primary."""
         topology = self.topology
         seed_daemon(seed, topology, next(iter(topology.services)))
-        seed.add(_CHECK, f"#!/bin/bash\n{check}", 0o755)
-        seed.add("/etc/keepalived/keepalived.conf", _keepalived_conf(topology, node))
+        seed.files |= vip_files(topology, node, check)
         if topology.stack.start == "boot":
             seed.late.append(f"systemctl start --no-block keepalived {' '.join(topology.stack.base_units)}")
 
@@ -110,8 +109,10 @@ class ReplicatingStack(SessionStack):
         candidates = [node for node in nodes if node not in {*ineligible, state.coordinator}]
         if not candidates:
             return dict.fromkeys(self.topology.services, f"{self.name} would promote none of the replicas")
+        # The user's playbook may move the VIP by other means.
+        check = "systemctl is-active keepalived" + " || ! command -v keepalived" * self.topology.stack.provisioned
         for node in candidates:
-            if self._sessions[node].run("systemctl is-active keepalived", within=10.0, check=False).status:
+            if self._sessions[node].run(check, within=10.0, check=False).status:
                 return dict.fromkeys(self.topology.services, f"keepalived is not running on {node} to take the VIP")
         return {}
 
@@ -169,6 +170,14 @@ def cluster_state(topology: Topology, statuses: Mapping[str, MemberStatus], seen
         (resource("primary", topology.stack.kind, primaries), resource("vip", "keepalived", holders)),
         maintenance=view.is_paused,
     )
+
+
+def vip_files(topology: Topology, node: str, check: str) -> dict[str, tuple[str, int]]:
+    """Return (text, mode) by path for the files with which keepalived holds the VIP where ``check`` succeeds."""
+    return {
+        _CHECK: (f"#!/bin/bash\n{check}", 0o755),
+        "/etc/keepalived/keepalived.conf": (_keepalived_conf(topology, node), 0o644),
+    }
 
 
 def _keepalived_conf(topology: Topology, node: str) -> str:

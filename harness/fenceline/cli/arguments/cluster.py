@@ -29,6 +29,23 @@ def _add_cluster_argument(parser: argparse.ArgumentParser) -> None:
     parser.add_argument("cluster", metavar="CLUSTER", nargs="?", help=CLUSTER_HELP)
 
 
+def add_provision(commands: Commands) -> None:
+    provision = commands.add(
+        "provision",
+        lazy("provision", "provision"),
+        "build a cluster with your own playbook or script, and cache its disks",
+        "Runs the topology's `provision` on blank machines, unless the cache has the result, and prints the cluster\n"
+        "that was discovered. Scenarios, `up` and `chaos` do the same when they need it.\n"
+        "example: fenceline provision web --feature features/acceptance.feature",
+    )
+    add_topology(provision)
+    provision.add_argument(
+        "--feature", metavar="FILE", help="write the cluster's acceptance scenarios to this new file"
+    )
+    provision.add_argument("--force", action="store_true", help="run it again, for example to get updated packages")
+    provision.set_defaults(needs_supported_host=True)
+
+
 def add_cluster(commands: Commands) -> None:
     from fenceline.machines import drivers
 

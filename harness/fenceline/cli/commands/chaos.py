@@ -20,7 +20,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING
 
 from fenceline.cli.arguments.base import LATEST
-from fenceline.cli.commands.cluster import interrupt_on_termination, log_progress
+from fenceline.cli.commands.cluster import interrupt_on_termination, log_progress, provisioned_topology
 from fenceline.cli.commands.formatting import print_json
 from fenceline.cli.commands.runs import latest_run, reading_run
 from fenceline.core.clock import HOST_CLOCK
@@ -112,12 +112,12 @@ def run(args: argparse.Namespace) -> int:
     from fenceline.chaos.random_stream import RandomStream
     from fenceline.chaos.schedule import dump_schedule
     from fenceline.chaos.soak import Soak
-    from fenceline.model.load import load_topology, name_for_schedules
+    from fenceline.model.load import name_for_schedules
     from fenceline.report.history import NAME
     from fenceline.report.retention import delete_expired
 
     project = current_project()
-    topology = load_topology(args.topology, project.topologies)
+    topology = provisioned_topology(args.topology)
     generator = ScheduleGenerator(
         topology,
         load_profile(args.profile, profile_folders(project)),

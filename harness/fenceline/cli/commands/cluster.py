@@ -8,7 +8,7 @@ import signal
 import sys
 from collections.abc import Sequence
 from pathlib import Path
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 from fenceline.cli.commands.formatting import judgement_text, status_text
 from fenceline.core.clock import HOST_CLOCK
@@ -16,6 +16,9 @@ from fenceline.core.errors import ClusterError, HostError
 from fenceline.core.project import current_project
 from fenceline.core.terminal import FORMATTING
 from fenceline.lab import control
+
+if TYPE_CHECKING:
+    from fenceline.model.topology import Topology
 
 _STEP_TIMEOUT_S = 7 * 86400.0  # In real time. The user can end the wait with Ctrl-C.
 _POLL_INTERVAL_S = 0.2
@@ -42,14 +45,21 @@ def log_progress(line: str) -> None:
     print(line, file=sys.stderr, flush=True)
 
 
+def provisioned_topology(name: str) -> Topology:
+    """Return the topology ``name``. Run its playbook or script first, unless the cache has the result."""
+    from fenceline.model.load import load_topology
+    from fenceline.provision.on_demand import provisioned
+
+    return provisioned(lambda: load_topology(name, current_project().topologies), log_progress)
+
+
 def up(args: argparse.Namespace) -> int:
     """Start a cluster in the background."""
     from fenceline.lab.launch import ClusterSpec, launch
-    from fenceline.model.load import load_topology
     from fenceline.observe.targets import all_targets
     from fenceline.scenario.run import Run
 
-    topology = load_topology(args.topology, current_project().topologies)
+    topology = provisioned_topology(args.topology)
     name = control.checked_name(args.name or topology.name)
     same_name = [info for info in control.running_clusters() if info.name == name]
     if same_name:

@@ -16,7 +16,7 @@ from typing import TYPE_CHECKING
 
 from fenceline.cli.commands.baseline import accept_options, project_baseline
 from fenceline.cli.commands.chaos import INTERRUPTED, VIOLATED, output_folder, profile_folders, reap_dead
-from fenceline.cli.commands.cluster import interrupt_on_termination, log_progress
+from fenceline.cli.commands.cluster import interrupt_on_termination, log_progress, provisioned_topology
 from fenceline.core.disk_space import reporting_full_disk, require_space
 from fenceline.core.errors import HostError
 from fenceline.core.interrupts import uninterrupted
@@ -118,12 +118,12 @@ def _generators(plan: Plan, project: Project) -> Callable[[str, str], ScheduleGe
     """
     from fenceline.chaos.generation.generator import ScheduleGenerator
     from fenceline.chaos.profile import load_profile
-    from fenceline.model.load import load_topology, name_for_schedules
+    from fenceline.model.load import name_for_schedules
 
     @functools.cache
     def generator_for(topology: str, profile: str) -> ScheduleGenerator:
         return ScheduleGenerator(
-            load_topology(topology, project.topologies),
+            provisioned_topology(topology),
             load_profile(profile, profile_folders(project)),
             title=profile,
             topology_name=name_for_schedules(topology, project.topologies),

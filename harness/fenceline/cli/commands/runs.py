@@ -136,7 +136,7 @@ def topology_check(args: argparse.Namespace) -> int:
                 f"{topology.name}: good: {len(topology.cluster_nodes)} cluster nodes and "
                 f"{len(topology.nodes) - len(topology.cluster_nodes)} further machines, "
                 f"{len(topology.networks)} networks, "
-                f"services: {', '.join(topology.services) or 'none'}"
+                f"services: {', '.join(topology.services) or ('not provisioned yet' if topology.is_blank else 'none')}"
             )
     if args.json:
         print_json(results)

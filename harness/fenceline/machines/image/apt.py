@@ -191,6 +191,12 @@ def debian_mirrors(release: str) -> Iterator[AptSource]:
         )
 
 
+def host_proxies() -> dict[str, str]:
+    """Return the proxies in the host's apt configuration, by URL scheme."""
+    result = subprocess.run(["apt-config", "dump"], capture_output=True, text=True)
+    return dict(re.findall(r'^Acquire::(https?)::Proxy "([^"]+)";', result.stdout, re.MULTILINE))
+
+
 def without_password(uri: str) -> str:
     """Return ``uri`` without the user and password that it may contain."""
     return re.sub(r"//[^/\s]*@", "//", uri)

@@ -67,6 +67,7 @@ class GuestImage:
     qemu_initrd: Path | None
     packages: Path | None  # text, "package=version" of everything in the image
     facts: Mapping[str, Any] = field(default_factory=dict, hash=False)  # metadata recorded by the build
+    base_folder: Path | None = None  # for a provisioned ``rootfs``: the folder of the image that it was made from
 
     @property
     def boots_itself(self) -> bool:
@@ -81,7 +82,7 @@ class GuestImage:
     @property
     def folder(self) -> Path:
         """The folder that holds the image's files."""
-        return self.rootfs.parent
+        return self.base_folder or self.rootfs.parent
 
 
 def _recipe_files() -> list[Path]:

@@ -19,7 +19,7 @@ from fenceline.core.clock import HOST_CLOCK
 from fenceline.core.errors import HostError
 from fenceline.core.paths import create_file
 from fenceline.host.sandbox import Sandbox
-from fenceline.machines.image.apt import release_sources
+from fenceline.machines.image.apt import host_proxies, release_sources
 from fenceline.machines.kinds import ImageKernel
 from fenceline.model.apt_source import source_paths
 from fenceline.model.guest import Guest
@@ -253,9 +253,7 @@ def _local_paths(sources: Sequence[str]) -> list[Path]:
 
 def _proxy_options() -> list[str]:
     """Return options that pass on the host's apt proxy, since mmdebstrap has its own apt configuration."""
-    result = subprocess.run(["apt-config", "dump"], capture_output=True, text=True)
-    lines = re.findall(r'^(Acquire::(?:http|https)::Proxy "[^"]+");', result.stdout, re.MULTILINE)
-    return [f"--aptopt={line}" for line in lines]
+    return [f'--aptopt=Acquire::{scheme}::Proxy "{proxy}"' for scheme, proxy in host_proxies().items()]
 
 
 def _release_file(release: str, suffix: str) -> Path | None:

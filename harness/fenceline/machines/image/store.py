@@ -46,7 +46,7 @@ def using_image(image: GuestImage) -> Iterator[None]:
     if image.boots_itself:  # a user-supplied disk is not in the cache
         yield
         return
-    folder = image.rootfs.parent
+    folder = image.folder
     try:
         fd = os.open(folder, os.O_RDONLY | os.O_DIRECTORY | os.O_CLOEXEC)
     except OSError as error:

@@ -48,7 +48,8 @@ class UmlMachine(MachineBase):
     def command(self, agent_pipe: int) -> list[str]:
         """Return the kernel's command line. ``agent_pipe`` is the file descriptor for the agent's serial line."""
         spec, image = self.spec, self.image
-        disks = [f"ubd0={self._cow_file},{image.rootfs}", f"ubd1r={spec.seed_disk}"]
+        root_disk = spec.root_disk or f"{self._cow_file},{image.rootfs}"
+        disks = [f"ubd0={root_disk}", f"ubd1r={spec.seed_disk}"]
         disks += [f"ubd{number}={path}" for number, path in enumerate(spec.disks, start=2)]
         cards = [
             f"vec{number}:transport=tap,ifname={nic.tap},mac={nic.mac},depth=64,gro=1"
@@ -82,7 +83,7 @@ class UmlMachine(MachineBase):
         spec = self.spec
         return Sandbox(
             cached=[self.image.rootfs],
-            writable=[spec.folder, spec.seed_disk, *spec.disks],
+            writable=[spec.folder, spec.seed_disk, *spec.disks, *filter(None, [spec.root_disk])],
             devices=[Path("/dev/net/tun")],
             shares_network=True,
             workdir=spec.folder,

@@ -25,6 +25,7 @@ class Uml(RealTimeKind):
     name = "uml"
     title = "User-Mode Linux"
     panic_program = "uml_mconsole"
+    writes_root_disks = True
 
     @property
     def recipe(self) -> str:

@@ -28,6 +28,9 @@ class Keepalived(KeepalivedSettings):
 
         return KeepalivedDiagnosis(failure)
 
+    def complete_provisioning(self, topology: TopologyView, sessions: Mapping[str, Any]) -> list[str]:
+        return ["the command line in keepalived's unit: Fenceline replaces it to read the log, and keeps DAEMON_ARGS"]
+
     def make(
         self,
         topology: TopologyView,

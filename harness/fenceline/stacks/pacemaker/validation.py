@@ -153,8 +153,10 @@ def _custom_config_problems(topology: Topology) -> list[str]:
     The existence of that folder is not checked, because a saved run is judged without it.
     """
     stack = settings_of(topology)
+    if unknown := [name for name in stack.links if name not in topology.networks]:
+        return [f"stack.links: there is no network {unknown[0]!r}"]
     by_service = ("resource_ids", "promoted_clones", "avoids")
-    if stack.config is None:
+    if not stack.runs_own_configuration:
         used = (field for field in (*by_service, "cloned_ports") if getattr(stack, field))
         return [f"stack.{field}: have no meaning without stack.config" for field in used]
     return [

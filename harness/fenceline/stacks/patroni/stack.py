@@ -21,6 +21,9 @@ class PatroniStack(ReplicatingStack):
 
     def seed_member(self, node: str, seed: SeedDisk) -> None:
         """Add to ``seed`` what makes ``node`` a member that starts etcd and Patroni at every boot."""
+        if self.topology.stack.provisioned:
+            seed.setup.append("chown postgres /dev/watchdog*")  # the guests have no udev rule that could
+            return
         seed.add("/etc/default/etcd", config.etcd_environment(self.topology, node))
         seed.add("/etc/patroni/config.yml", config.patroni_yml(self.topology, node))
         seed.setup += [

@@ -143,6 +143,11 @@ class DrbdKind(StorageKind):
 
         return device(topology, name)
 
+    def provided_device(self, topology: Topology, name: str) -> str:
+        from fenceline.storage.drbd.resources import backing_disk
+
+        return backing_disk(name)
+
     def make_disks(self, topology: Topology, node: str, folder: Path) -> tuple[Path, ...]:
         from fenceline.storage.drbd import resources
 

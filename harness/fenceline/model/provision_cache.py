@@ -1,0 +1,184 @@
+"""The cached result of a topology's ``provision``, its key, and the topology that results from it.
+
+A topology with ``provision`` has two forms. The *blank* one has only the machines. The complete one also has the
+description of the cluster that was discovered on them, with the user's own fields merged over it.
+"""
+
+from __future__ import annotations
+
+import copy
+import hashlib
+import json
+import os
+from collections.abc import Iterator, Mapping, Sequence
+from fnmatch import fnmatch
+from importlib.metadata import version
+from pathlib import Path
+from typing import Any
+
+from pydantic import ValidationError
+
+from fenceline.core.cache import has_sizes
+from fenceline.core.distribution import DISTRIBUTION
+from fenceline.core.places import cache_dir
+from fenceline.model.provision import Provision
+from fenceline.model.stack import default_stack
+from fenceline.model.strict import Strict
+from fenceline.model.topology import Topology
+
+RESULT = "result.json"
+_FORMAT = 1  # increase it when the layout of a result, or what discovery writes into it, changes
+_RECIPE = Path(__file__).parents[1] / "machines" / "recipe"
+#: What a project has beside a playbook in its top folder. Hidden folders there are left out too.
+_PROJECT_FILES = ("features", "reports", "steps", "topologies", "conftest.py", "pytest.ini")
+_NEVER_INPUTS = (".git", "__pycache__", "*.retry", "*.log", ".*.swp", "*~")
+#: The environment variables that tell Ansible where its settings, roles and modules are.
+_ANSIBLE_VARIABLES = ("ANSIBLE_CONFIG", "ANSIBLE_ROLES_PATH", "ANSIBLE_COLLECTIONS_PATH", "ANSIBLE_LIBRARY")
+
+
+class ProvisionResult(Strict):
+    """What the cache has besides the disks.
+
+    Attributes:
+        build: A random id. Two runs of one playbook give different disks.
+        description: The discovered sections of the topology.
+        images: The key of the blank image of each machine that was provisioned.
+        secret: The cluster's secret in hexadecimal. The disks contain the keys and passwords that derive from it.
+        started_units: By machine, the units that ran at the end, but are not enabled.
+        search_paths: The ``tree_hash`` of each folder in which Ansible looked for roles and modules.
+        budget: The fields of the calculated failover budget.
+        sizes: The size in bytes of each file.
+    """
+
+    build: str
+    description: dict[str, Any]
+    images: dict[str, str]
+    secret: str
+    started_units: dict[str, list[str]]
+    search_paths: dict[str, str]
+    budget: dict[str, Any]
+    sizes: dict[str, int]
+
+
+def read_result(provision: Provision) -> ProvisionResult | None:
+    """Return the cached result, or None if it is missing, incomplete or out of date."""
+    try:
+        result = ProvisionResult.model_validate_json((provision.folder / RESULT).read_bytes())
+        is_current = all(tree_hash(Path(path)) == digest for path, digest in result.search_paths.items())
+    except (OSError, ValidationError):
+        return None
+    has_images = all((cache_dir() / "images" / key / "image.json").is_file() for key in result.images.values())
+    return result if is_current and has_images and has_sizes(provision.folder, result.sizes) else None
+
+
+def input_files(provision: Provision) -> dict[str, Path]:
+    """Return the files that the playbook or script may read, by their relative names.
+
+    Raises:
+        OSError: If one is missing or cannot be read.
+    """
+    program = provision.program
+    for path in (program, *map(Path, provision.inputs)):
+        path.stat()
+    files = {program.name: program}
+    for path in sorted(program.parent.iterdir()) if provision.ansible else ():
+        if path.name not in _PROJECT_FILES and not (path.name.startswith(".") and path.is_dir()):
+            files |= _files_in(path, path.name, provision.ignore)
+    for path in map(Path, provision.inputs):
+        name = f"{path.name}'" if provision.ansible else path.name  # it may also be in the playbook's folder
+        while name in files or any(known.startswith(f"{name}/") for known in files):
+            name += "'"
+        files |= _files_in(path, name, provision.ignore)
+    return files
+
+
+def _files_in(
+    path: Path, name: str, ignored: Sequence[str], parents: Sequence[Path] = ()
+) -> Iterator[tuple[str, Path]]:
+    """Yield (name, file) for the regular files at and below ``path``. It follows links, which roles often are."""
+    if any(fnmatch(name, pattern) or fnmatch(path.name, pattern) for pattern in (*ignored, *_NEVER_INPUTS)):
+        return
+    if path.is_file():
+        yield name, path
+    elif path.is_dir() and (real := path.resolve()) not in parents and not (path / "pyvenv.cfg").exists():
+        for child in sorted(path.iterdir()):
+            yield from _files_in(child, f"{name}/{child.name}", ignored, (*parents, real))
+
+
+def file_hashes(files: Mapping[str, Path]) -> dict[str, str]:
+    """Return a hash of the content and the executable bit of each of ``files``. Raise OSError if one is unreadable."""
+    hashes = {}
+    for name, path in files.items():
+        with path.open("rb") as file:
+            hashes[name] = f"{hashlib.file_digest(file, 'sha256').hexdigest()} {path.stat().st_mode & 0o100}"
+    return hashes
+
+
+def tree_hash(path: Path) -> str:
+    """Return a hash of the files at and below ``path``, which need not exist. Raise OSError if one is unreadable."""
+    return _digest(file_hashes(dict(_files_in(path, "", ()))))
+
+
+def _digest(data: object) -> str:
+    return hashlib.sha256(json.dumps(data).encode()).hexdigest()[:16]
+
+
+def provision_key(blank: Topology) -> str:
+    """Return the hash of all that the disks of ``blank`` depend on. It does not depend on where the project is.
+
+    Raises:
+        OSError: If an input is missing or cannot be read.
+    """
+    provision = blank.provision
+    assert provision is not None
+    guests = [blank.guest_of(node) for node in blank.nodes]
+    machines = blank.model_dump(mode="json", include={"name", "nodes", "networks", "storage", "fencing"})
+    for node, guest in zip(machines["nodes"].values(), guests, strict=True):
+        node["guest"] = guest.model_dump(mode="json") | {"debs": [tree_hash(Path(path)) for path in guest.debs]}
+    return _digest(
+        [
+            (_FORMAT, version(DISTRIBUTION), tree_hash(_RECIPE)),
+            machines,
+            provision.model_dump(mode="json", include={"groups", "variables", "arguments", "devices"}),
+            [os.environ.get(name) for name in _ANSIBLE_VARIABLES] if provision.ansible else None,
+            file_hashes(input_files(provision)),
+        ]
+    )
+
+
+def blank_form(raw: dict[str, Any]) -> dict[str, Any]:
+    """Return the unvalidated topology ``raw`` without the user's expectations of the cluster."""
+    blank = {key: value for key, value in raw.items() if key not in ("services", "fencing", "mistakes")}
+    if isinstance(raw.get("fencing"), dict) and raw["fencing"].get("pdus"):  # they are hardware
+        blank["fencing"] = raw["fencing"]
+    return blank | {"stack": {"kind": default_stack().kind, "provisioned": True, "start": "never"}}
+
+
+def with_applications(description: dict[str, Any], provision: Provision) -> dict[str, Any]:
+    """Return the discovered ``description`` with the user's ``provision.applications``.
+
+    Raises:
+        KeyError: If they name a service that was not discovered.
+    """
+    description = copy.deepcopy(description)
+    for name, fields in provision.applications.items():
+        group = description["services"][name]["group"]
+        resources = sorted((entry for entry in group if entry["kind"] == "resource"), key=lambda e: "probe" not in e)
+        if not resources:
+            resources = [{"kind": "resource", "agent": f"systemd:{fields.get('process', name)}"}]
+            group += resources
+        resources[0] |= fields
+        for entry in group:
+            entry.pop("probe_port", None)
+    return description
+
+
+def unprobed_services(topology: Topology) -> Iterator[str]:
+    """Yield an entry of ``not_tested`` for each service of which clients do not see the application's answers."""
+    for name, service in topology.services.items():
+        if service.port is None or (service.vip is None and service.active == "one"):
+            yield f"whether {name} answers: no client can reach it"
+        elif service.vip and service.vip.probe_port:
+            yield f"what runs behind the address of {name}: clients probe only the address"
+        elif service.protocol == "tcp" and service.client is None:
+            yield f"what {name} answers: clients only connect"

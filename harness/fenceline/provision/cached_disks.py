@@ -1,0 +1,115 @@
+"""The disks that the user's playbook or script has written, and the boot of the machines that have them."""
+
+from __future__ import annotations
+
+import contextlib
+import os
+import shlex
+import subprocess
+from dataclasses import replace
+from pathlib import Path
+
+from fenceline.core.errors import ClusterError, HostError
+from fenceline.core.lock import mark_in_use
+from fenceline.guest.seed import SeedDisk
+from fenceline.machines.image.guest_image import GuestImage
+from fenceline.model.addressing import harness_address
+from fenceline.model.provision_cache import RESULT, ProvisionResult, read_result
+from fenceline.model.storage import storage_kinds_in
+from fenceline.model.topology import Topology
+
+_COPY_TIMEOUT_S = 600
+
+
+def root_disk(folder: Path, node: str) -> Path:
+    """Return the root disk of ``node`` in the ``folder`` of a result."""
+    return folder / f"{node}.root.ext4"
+
+
+def package_list(folder: Path, node: str) -> Path:
+    """Return the file with "package=version" for all that is installed on ``root_disk``."""
+    return folder / f"{node}.packages.txt"
+
+
+def copy_disk(source: Path, target: Path) -> None:
+    """Copy a disk image, and keep it sparse. Raise HostError if that fails."""
+    command = ["cp", "--reflink=auto", "--sparse=always", "--no-preserve=mode", str(source), str(target)]
+    result = subprocess.run(command, capture_output=True, text=True, timeout=_COPY_TIMEOUT_S, check=False)
+    if result.returncode:
+        raise HostError(f"can't copy the disk {source}: {result.stderr.strip()}")
+
+
+def cached_result(topology: Topology) -> ProvisionResult | None:
+    """Return what the ``provision`` of ``topology`` has built. None if it has none, or is in its blank form.
+
+    Raises:
+        ClusterError: If the result is no longer in the cache.
+    """
+    if topology.provision is None or topology.is_blank:
+        return None
+    if (result := read_result(topology.provision)) is None:
+        raise not_provisioned(topology)
+    return result
+
+
+def not_provisioned(topology: Topology) -> ClusterError:
+    """Return the error for a topology whose disks are not in the cache."""
+    return ClusterError(f"the disks of {topology.name} are not in the cache: run `fenceline provision` with it")
+
+
+def keep_in_cache(topology: Topology, undo: contextlib.ExitStack) -> None:
+    """Protect the disks of ``topology`` from removal until ``undo`` ends, and mark them as recently used."""
+    assert topology.provision is not None
+    undo.callback(os.close, mark_in_use(topology.provision.folder))
+    with contextlib.suppress(OSError):  # the cache may be read-only
+        os.utime(topology.provision.folder / RESULT)
+
+
+def provisioned_images(topology: Topology, blank_images: dict[str, GuestImage]) -> dict[str, GuestImage]:
+    """Return the image of each node: its provisioned disk if it has one, otherwise that in ``blank_images``.
+
+    Raises:
+        ClusterError: If the disks are not in the cache, or were made from other images.
+    """
+    result, images = cached_result(topology), dict(blank_images)
+    for node, key in result.images.items() if result else ():
+        assert result is not None and topology.provision is not None
+        blank, folder = images[node], topology.provision.folder
+        if blank.key != key:
+            raise ClusterError(
+                f"{node} was provisioned from another guest image: use guest.debs instead of --deb, or run "
+                "`fenceline provision --force`"
+            )
+        images[node] = replace(
+            blank,
+            key=f"{key}+{result.build}",
+            rootfs=root_disk(folder, node),
+            packages=package_list(folder, node),
+            base_folder=blank.folder,
+        )
+    return images
+
+
+def provided_devices(topology: Topology) -> dict[str, str]:
+    """Return, by name, the path at which a playbook finds each disk of the topology's storage."""
+    kinds = storage_kinds_in(topology)
+    return {disk.name: kind.provided_device(topology, disk.name) for kind in kinds for disk in kind.disks(topology)}
+
+
+def seed_stock_boot(topology: Topology, node: str, seed: SeedDisk, result: ProvisionResult | None) -> None:
+    """Make ``node`` boot like a stock Debian host, with its enabled units. Call it when the storage is in ``seed``."""
+    assert topology.provision is not None
+    networks = topology.networks_of(node)
+    uplink = next(name for name in (*topology.networks_with("service"), *networks) if name in networks)
+    # Debian's kernel for servers has IPv6 built in. The gateway forwards nothing.
+    seed.setup += ["modprobe ipv6", f"ip route add default via {harness_address(topology, uplink)}"]
+    # A server has a watchdog. On UML the first one is UML's own, which resets nothing, and the last is softdog.
+    seed.setup.append("modprobe softdog; for w in /dev/watchdog[0-9]*; do ln -sfn $w /dev/watchdog; done")
+    for path, disk in topology.provision.devices.items() if node in topology.cluster_nodes else ():
+        seed.setup.append(f"mkdir -p {Path(path).parent}; ln -sfn {provided_devices(topology)[disk]} {path}")
+    units = result.started_units.get(node, ()) if result else ()
+    # The image has no generator for fstab.
+    seed.late += ["mount -a", shlex.join(["systemctl", "start", "--no-block", "multi-user.target", *units])]
+    seed.keeps_existing_files = result is not None
+    if result is None:  # nothing is observed yet
+        seed.units.remove("fenceline-agent.service")
