@@ -24,6 +24,7 @@ nav:
       - how-to/lint.md
       - how-to/adopt.md
       - how-to/attach.md
+      - how-to/provision.md
       - how-to/postgresql-replication.md
       - how-to/postgresql-nfs.md
       - how-to/chaos.md

@@ -355,7 +355,11 @@ def _with_discovered_cluster(
     if provision.key is None or (result := read_result(provision)) is None:
         return blank
     discovered, own = result.description["services"], raw.get("services") or {}
-    partial = [name for name in own if isinstance(own, dict) and "group" not in (own[name] or {})]
+    partial = (
+        [name for name in own if isinstance(own[name], dict) and "group" not in own[name]]
+        if isinstance(own, dict)
+        else []
+    )
     for name in (name for name in (*provision.applications, *partial) if name not in discovered):
         raise TopologyError(f"{origin}: no service {name!r} was discovered; there are {', '.join(discovered)}")
     description = with_applications(result.description, provision)

@@ -8,6 +8,7 @@ from typing import Annotated, Self
 from pydantic import Field, JsonValue, model_validator
 
 from fenceline.core.places import cache_dir
+from fenceline.core.project import TOPOLOGIES
 from fenceline.model.strict import Mountpoint, Name, SingleLine, Strict
 from fenceline.model.units import Duration
 
@@ -23,7 +24,7 @@ class Provision(Strict):
     """A playbook or script that builds the cluster on blank machines. It runs once, and the disks are cached."""
 
     ansible: SingleLine | None = Field(
-        None, description="a playbook, relative to this file; ansible-playbook runs it on the host, in its folder"
+        None, description="a playbook, relative to this file; ansible-playbook runs it on the host"
     )
     script: SingleLine | None = Field(
         None, description="a script, relative to this file; it runs as root on the first member"
@@ -67,6 +68,14 @@ class Provision(Strict):
     def program(self) -> Path:
         """The playbook or the script."""
         return Path(self.ansible or self.script or "")
+
+    @property
+    def working_folder(self) -> Path:
+        """The nearest folder with an ansible.cfg at or above the playbook in its project, or else the playbook's."""
+        folders = list(self.program.parents)
+        is_project = [any((folder / name).exists() for name in (TOPOLOGIES, ".git")) for folder in folders]
+        inside = folders[: is_project.index(True) + 1] if any(is_project) else ()
+        return next((folder for folder in inside if (folder / "ansible.cfg").is_file()), self.program.parent)
 
     @property
     def folder(self) -> Path:

@@ -45,7 +45,8 @@ class ProvisionResult(Strict):
         images: The key of the blank image of each machine that was provisioned.
         secret: The cluster's secret in hexadecimal. The disks contain the keys and passwords that derive from it.
         started_units: By machine, the units that ran at the end, but are not enabled.
-        search_paths: The ``tree_hash`` of each folder in which Ansible looked for roles and modules.
+        search_paths: The ``tree_hash`` of each further path that Ansible may have read. A relative one starts at
+            the working folder.
         budget: The fields of the calculated failover budget.
         sizes: The size in bytes of each file.
     """
@@ -64,7 +65,9 @@ def read_result(provision: Provision) -> ProvisionResult | None:
     """Return the cached result, or None if it is missing, incomplete or out of date."""
     try:
         result = ProvisionResult.model_validate_json((provision.folder / RESULT).read_bytes())
-        is_current = all(tree_hash(Path(path)) == digest for path, digest in result.search_paths.items())
+        is_current = all(
+            tree_hash(provision.working_folder / path) == digest for path, digest in result.search_paths.items()
+        )
     except (OSError, ValidationError):
         return None
     has_images = all((cache_dir() / "images" / key / "image.json").is_file() for key in result.images.values())
@@ -81,7 +84,7 @@ def input_files(provision: Provision) -> dict[str, Path]:
     for path in (program, *map(Path, provision.inputs)):
         path.stat()
     files = {program.name: program}
-    for path in sorted(program.parent.iterdir()) if provision.ansible else ():
+    for path in sorted(provision.working_folder.iterdir()) if provision.ansible else ():
         if path.name not in _PROJECT_FILES and not (path.name.startswith(".") and path.is_dir()):
             files |= _files_in(path, path.name, provision.ignore)
     for path in map(Path, provision.inputs):

@@ -108,7 +108,8 @@ def _configuration(cluster: ProvisionedCluster, members: dict[str, Member]) -> d
 
 
 def _stack(blank: TopologyFields, adopted: dict[str, Any], members: dict[str, Member]) -> dict[str, Any]:
-    stack = {key: value for key, value in adopted.items() if key != "config"} | {"provisioned": True}
+    stack: dict[str, Any] = {key: value for key, value in adopted.items() if key != "config"}
+    stack["provisioned"] = True
     if not STACKS[stack["kind"]].on_corosync:
         return stack
     node, member = next(iter(members.items()))

@@ -9,7 +9,7 @@ import shlex
 import shutil
 import subprocess
 import tarfile
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from pathlib import Path
 from typing import IO, cast
 
@@ -48,14 +48,14 @@ def require_programs(provision: Provision) -> None:
 
 
 def search_paths(provision: Provision) -> dict[str, str]:
-    """Return the ``tree_hash`` of each folder outside the playbook's from which Ansible may load roles or modules.
+    """Return the ``tree_hash`` of the paths besides the ``input_files`` that Ansible may read, such as roles.
 
     Raises:
         ProvisionError: If Ansible refuses its settings.
     """
     if not provision.ansible:
         return {}
-    folder = provision.program.parent
+    folder = provision.working_folder
     result = subprocess.run(
         ["ansible-config", "dump"],
         cwd=folder,
@@ -71,11 +71,24 @@ def search_paths(provision: Provision) -> dict[str, str]:
     paths = [(folder / path).resolve() for text in lists for path in yaml.safe_load(text)]
     # A path above the playbook, as in "roles_path = ..", would include the project's reports.
     paths = [each for path in paths for each in (_roles_in(path) if folder.is_relative_to(path) else [path])]
-    return {str(path): tree_hash(path) for path in paths if not path.is_relative_to(folder)}
+    paths += (path for path in _named_paths(provision) if not folder.is_relative_to(path))
+    hashes = {path: tree_hash(path) for path in dict.fromkeys(paths)}
+    # A copy of the project has the same key. Ansible does not say which paths move with it, so both forms must match.
+    return {name: digest for path, digest in hashes.items() for name in (str(path), os.path.relpath(path, folder))}
 
 
 def _roles_in(folder: Path) -> list[Path]:
     return sorted(path.parent for path in folder.glob("*/tasks"))
+
+
+def _named_paths(provision: Provision) -> Iterator[Path]:
+    """Yield the files of variables in the arguments, and the existing paths that a YAML file names with "../"."""
+    folder = provision.working_folder
+    yield from (folder / match[1] for text in provision.arguments if (match := re.search(r"@(.+)", text)))
+    for file in (file for file in input_files(provision).values() if file.suffix in (".yml", ".yaml")):
+        for name in re.findall(r"\.\./[\w./-]+", file.read_text(errors="replace")):
+            paths = ((base / name).resolve() for base in (file.parent, provision.program.parent))
+            yield from (path for path in paths if path.exists() and not path.is_relative_to(folder))
 
 
 class Runner:
@@ -163,7 +176,7 @@ class Runner:
             self._log.open(errors="replace") as reader,
             subprocess.Popen(
                 command,
-                cwd=self._provision.program.parent,
+                cwd=self._provision.working_folder,
                 env=environment,
                 stdin=stdin or subprocess.DEVNULL,
                 stdout=log,

@@ -168,7 +168,7 @@ class Services:
         """Return ``entry`` with the real agent, and with the socket that belongs to it, if it has one."""
         name = entry["agent"].rpartition(":")[2]
         resources = [each for each in self._resources if each.type in (name, entry.get("process"))]
-        kept = {key: entry[key] for key in ("kind", "agent", "monitor", "promotable") if key in entry}
+        kept: Entry = {key: entry[key] for key in ("kind", "agent", "monitor", "promotable") if key in entry}
         if resources and resources[0].kind in ("ocf", "lsb", "systemd"):
             kept["agent"] = resources[0].agent
         for member in self._hosts(service):

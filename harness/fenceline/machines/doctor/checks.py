@@ -235,6 +235,13 @@ def check_cores(host: HostInfo) -> Check:
     return Check("cores", State.OK, str(count))
 
 
+def check_ansible(host: HostInfo) -> Check:
+    """Check for Ansible, which only a topology with a playbook needs."""
+    if path := host.which("ansible-playbook"):
+        return Check("ansible", State.OK, path)
+    return Check("ansible", State.NOTE, "needed only for a topology with a playbook: apt-get install ansible")
+
+
 def check_journals(host: HostInfo) -> Check:
     """Check for leftovers of killed runs."""
     dead = host.dead_journals()

@@ -25,6 +25,7 @@ def all_checks() -> tuple[Callable[[HostInfo], Check], ...]:
         *host_checks.SPACE_CHECKS,
         host_checks.check_memory,
         host_checks.check_cores,
+        host_checks.check_ansible,
         host_checks.check_python_packages,
         host_checks.check_journals,
         host_checks.check_rootless,
