@@ -20,7 +20,14 @@ from fenceline.model.declared_daemons import declare_folder
 from fenceline.model.documents import read_mapping
 from fenceline.model.guest import resolve_guest_paths
 from fenceline.model.host_access import executable_fields, host_paths, is_inside, named_folders, path_problem
-from fenceline.model.provision_cache import blank_form, provision_key, read_result, unprobed_services, with_applications
+from fenceline.model.provision_cache import (
+    blank_form,
+    provision_key,
+    read_result,
+    unprobed_services,
+    with_applications,
+    with_default_memory,
+)
 from fenceline.model.run_folder import run_file
 from fenceline.model.topology import Topology
 from fenceline.model.topology_errors import topology_errors_text
@@ -363,7 +370,7 @@ def _with_discovered_cluster(
     for name in (name for name in (*provision.applications, *partial) if name not in discovered):
         raise TopologyError(f"{origin}: no service {name!r} was discovered; there are {', '.join(discovered)}")
     description = with_applications(result.description, provision)
-    complete = merged(description, {key: value for key, value in raw.items() if value != {}})
+    complete = merged(description, {key: value for key, value in with_default_memory(raw).items() if value != {}})
     complete |= {"storage": description["storage"], "provision": provision.model_dump(mode="json")}
     topology = parse_topology(complete, f"{origin} with the discovered cluster", path, changes)
     not_tested = (*topology.not_tested, *description["not_tested"], *unprobed_services(topology))

@@ -28,6 +28,7 @@ from fenceline.model.topology import Topology
 
 RESULT = "result.json"
 _FORMAT = 1  # increase it when the layout of a result, or what discovery writes into it, changes
+_MEMBER_MEMORY = "1G"  # with 512M, the kernel kills Corosync when pcsd runs too
 _RECIPE = Path(__file__).parents[1] / "machines" / "recipe"
 #: What a project has beside a playbook in its top folder. Hidden folders there are left out too.
 _PROJECT_FILES = ("features", "reports", "steps", "topologies", "conftest.py", "pytest.ini")
@@ -149,9 +150,23 @@ def provision_key(blank: Topology) -> str:
     )
 
 
+def with_default_memory(raw: dict[str, Any]) -> dict[str, Any]:
+    """Return the unvalidated topology ``raw`` with a larger default for the memory of the members."""
+    if not isinstance(nodes := raw.get("nodes"), dict):
+        return raw
+    members = {
+        name: node
+        for name, node in nodes.items()
+        if isinstance(node, dict) and node.get("role", "cluster") == "cluster"
+    }
+    return raw | {"nodes": nodes | {name: {"memory": _MEMBER_MEMORY} | node for name, node in members.items()}}
+
+
 def blank_form(raw: dict[str, Any]) -> dict[str, Any]:
     """Return the unvalidated topology ``raw`` without the user's expectations of the cluster."""
-    blank = {key: value for key, value in raw.items() if key not in ("services", "fencing", "mistakes")}
+    blank = {
+        key: value for key, value in with_default_memory(raw).items() if key not in ("services", "fencing", "mistakes")
+    }
     if isinstance(raw.get("fencing"), dict) and raw["fencing"].get("pdus"):  # they are hardware
         blank["fencing"] = raw["fencing"]
     return blank | {"stack": {"kind": default_stack().kind, "provisioned": True, "start": "never"}}

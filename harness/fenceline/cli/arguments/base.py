@@ -77,7 +77,7 @@ class GroupedHelp(argparse.RawDescriptionHelpFormatter):
     GROUPS: ClassVar[dict[str, str]] = {
         "set up": "init doctor image kernel cache reap completion",
         "write scenarios": "steps topology",
-        "test an existing configuration": "lint import adopt accept provision",
+        "test an existing configuration": "lint adopt accept provision",
         "test a running cluster": "attach abort",
         "examine one run": "open logs judge export replay",
         "compare runs": "report trend compare matrix",
