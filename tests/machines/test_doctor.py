@@ -222,6 +222,7 @@ RED = [
     ("sandbox", {"sandbox": "apt-get install bubblewrap"}, "missing", "refused", "--no-sandbox", NONE),
     ("memory", {"memory": GIB}, "missing", "1.0 GiB available", "stop other programs", NONE),
     ("memory", {"memory": 2 * GIB}, "note", "enough for two nodes", "", BOTH),
+    ("ansible", programs("ansible-playbook"), "note", "apt-get install ansible", "", BOTH),
     ("cores", {"cores": 1}, "note", "one core", "", BOTH),
     ("python packages", {"requirements": ["libvirt-python>=9"]}, "missing", "libvirt-python", "pip install", UML),
     ("python packages", {"requirements": None}, "missing", "not installed", "pip install", NONE),

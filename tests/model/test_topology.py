@@ -62,7 +62,21 @@ SBD = {
     "storage__iscsi__luns__1": {"name": "sbd", "size": "4M", "filesystem": None},
 }
 IPV6 = {"networks__service__subnet6": "fd00:1::/64", "services__web__group__1__address": "fd00:1::1000"}
+PROVISIONED = {"provision": {"script": "build.sh"}, "stack__provisioned": True}
 INCONSISTENT = {
+    "provisioned without provision": ({"stack__provisioned": True}, "stack.provisioned: only Fenceline sets"),
+    "provision with a generated stack": ({"provision": {"script": "build.sh"}}, "stack: with provision"),
+    "provision without clients": (PROVISIONED | {"networks__service": GONE}, "networks: provision needs a network"),
+    "provision with an upgrade": (PROVISIONED | {"upgrade": {"release": "trixie"}}, "provision: cannot be combined"),
+    "group with an unknown machine": (
+        PROVISIONED | {"provision": {"script": "build.sh", "groups": {"web": ["x"]}}},
+        "provision.groups.web: there is no 'x'",
+    ),
+    "device of an unknown disk": (
+        PROVISIONED | {"provision": {"script": "build.sh", "devices": {"/dev/sdb": "x"}}},
+        "provision.devices./dev/sdb: storage has no disk 'x'",
+    ),
+    "link on an unknown network": ({"stack__links": ["x"]}, "stack.links: there is no network 'x'"),
     "IPv6 heartbeats": (
         {"networks__heartbeat__subnet6": "fd00:1::/64"},
         "networks.heartbeat.subnet6: only the service",
