@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 import signal
 import subprocess
 import sys
@@ -78,7 +79,7 @@ def _run(command: list[str], progress: LineWriter) -> tuple[int, str]:
         assert child.stderr is not None
         try:
             for line in child.stderr:
-                progress(line.rstrip("\n"))
+                progress(re.sub(r"^\[ *[\d.]+ s\] ", "", line.rstrip("\n")))  # the caller has its own clock
         except BaseException:
             with uninterrupted():
                 process.signal_child(child, signal.SIGTERM)

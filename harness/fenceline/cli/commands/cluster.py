@@ -13,6 +13,7 @@ from typing import TYPE_CHECKING, Any
 from fenceline.cli.commands.formatting import judgement_text, status_text
 from fenceline.core.clock import HOST_CLOCK
 from fenceline.core.errors import ClusterError, HostError
+from fenceline.core.progress import Progress
 from fenceline.core.project import current_project
 from fenceline.core.terminal import FORMATTING
 from fenceline.lab import control
@@ -50,7 +51,7 @@ def provisioned_topology(name: str) -> Topology:
     from fenceline.model.load import load_topology
     from fenceline.provision.on_demand import provisioned
 
-    return provisioned(lambda: load_topology(name, current_project().topologies), log_progress)
+    return provisioned(lambda: load_topology(name, current_project().topologies), Progress(log_progress))
 
 
 def up(args: argparse.Namespace) -> int:

@@ -3,12 +3,12 @@
 from __future__ import annotations
 
 import argparse
-import functools
 from pathlib import Path
 from typing import TYPE_CHECKING
 
-from fenceline.cli.commands.cluster import interrupt_on_termination, log_progress
+from fenceline.cli.commands.cluster import interrupt_on_termination, log_progress, provisioned_topology
 from fenceline.core.errors import FencelineError
+from fenceline.core.progress import Progress
 from fenceline.core.project import current_project
 
 if TYPE_CHECKING:
@@ -25,9 +25,9 @@ def provision(args: argparse.Namespace) -> int:
     import yaml
 
     from fenceline.core.paths import write_output
-    from fenceline.model.load import load_blank_topology, load_topology, stable_name
+    from fenceline.model.load import load_blank_topology, stable_name
     from fenceline.provision.cached_disks import cached_result
-    from fenceline.provision.on_demand import provisioned, run_provision
+    from fenceline.provision.on_demand import run_provision
 
     folders = current_project().topologies
     if args.feature and Path(args.feature).exists():
@@ -35,8 +35,8 @@ def provision(args: argparse.Namespace) -> int:
     blank = load_blank_topology(args.topology, folders)
     interrupt_on_termination()
     if args.force:
-        run_provision(blank, log_progress, force=True)
-    topology = provisioned(functools.partial(load_topology, args.topology, folders), log_progress)
+        run_provision(blank, Progress(log_progress), force=True)
+    topology = provisioned_topology(args.topology)
     result = cached_result(topology)
     assert result is not None
     sections = {key: result.description[key] for key in ("stack", "fencing", "services")}
