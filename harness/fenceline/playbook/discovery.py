@@ -76,6 +76,7 @@ def discover(cluster: ProvisionedCluster, progress: Progress) -> Discovery:
     for text in services.warnings:
         progress(f"warning: {text}")
     topology = TopologyFields.model_validate(machines | description)
+    progress(f"found {topology.stack.kind} with {', '.join(topology.services)}; preparing it for the observers")
     added = topology.stack.complete_provisioning(topology, {node: cluster.session(node) for node in topology.nodes})
     not_tested = [one_line(text) for text in (*services.not_tested, *added)]
     return Discovery(description, project.budget, {CIB: files[CIB]} if CIB in files else {}, not_tested)
