@@ -58,6 +58,7 @@ def test_the_set_of_commands():
         ("accept",),
         ("attach",),
         ("abort",),
+        ("provision",),
         ("replay",),
         ("sweep",),
         ("report",),
@@ -212,6 +213,7 @@ def test_extra_arguments_show_the_usage_of_the_subcommand(arguments, capsys):
 def test_every_command_leads_to_a_function(arguments):
     rest = {
         "up": ["t"],
+        "provision": ["t"],
         "ssh": ["n"],
         "console": ["n"],
         "judge": ["r"],
