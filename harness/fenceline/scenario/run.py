@@ -29,6 +29,7 @@ from fenceline.machines.kinds import CompilesKernel
 from fenceline.model.event import trace_hash
 from fenceline.model.host_access import project_files
 from fenceline.model.load import dump_topology
+from fenceline.model.provision_cache import read_result
 from fenceline.model.run_folder import HASHED, record_name, run_hashes
 from fenceline.model.topology import Topology
 from fenceline.model.verdict import CheckResult, Judgement, Verdict
@@ -45,6 +46,13 @@ def software_fingerprint(driver: str, topology: Topology) -> dict[str, Any]:
     """
     image = find_any_image()
     keys = (required_key(topology.guest_of(node), topology.package_groups) for node in topology.nodes)
+    if topology.provision is not None:
+        result = read_result(topology.provision)
+        build = result.build if result else "not-provisioned"
+        keys = (
+            f"{key}+{build}" if node in topology.provisioned_nodes else key
+            for node, key in zip(topology.nodes, keys, strict=True)
+        )
     return {
         "code": code_key(),
         "versions": {
