@@ -620,6 +620,10 @@ INCONSISTENT = {
         KEEPALIVED,
         "services.web.group.0: keepalived moves only addresses, not a filesystem",
     ),
+    "keepalived and an init script": (
+        {**KEEPALIVED, "services__web__group__2": {"kind": "resource", "agent": "lsb:x"}},
+        "services.web.group.2.agent: with keepalived, an application is a systemd unit",
+    ),
     "keepalived restricted": (
         {**KEEPALIVED, "services__web__domain": {"nodes": ["rs-01"], "restricted": True}},
         "services.web.domain.restricted: is not supported, because every keepalived node can hold every service",
