@@ -149,7 +149,12 @@ def test_each_service_is_killed_and_moved():
 
 
 @pytest.mark.parametrize(
-    "agent", ["aws-vpc-move-ip params ip={} routing_table=rtb-1", "gcp-vpc-move-vip params alias_ip={}/32"]
+    "agent",
+    [
+        "aws-vpc-move-ip params ip={} routing_table=rtb-1",
+        "eip params elastic_ip={}",
+        "gcp-vpc-move-vip params alias_ip={}/32",
+    ],
 )
 def test_a_cloud_address_is_added_to_the_interface_and_probed(agent):
     project = cluster(f"primitive route {agent.format('192.168.50.7')}\nprimitive app systemd:shop\ngroup g route app")

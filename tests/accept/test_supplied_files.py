@@ -73,6 +73,15 @@ def test_a_changed_line_is_shown_before_and_after():
         ({"crm.txt": CLUSTERS["redis"]["crm.txt"].replace("/dev/sdb1", "/dev/drbd0")}, "DRBD, which a shared disk"),
         ({"crm.txt": CLUSTERS["postgresql"]["crm.txt"]}, "the settings of app: it runs with generated ones"),
         ({name: text for name, text in CLUSTERS["haproxy"].items() if name != "check.sh"}, "check.sh, which is not"),
+        (
+            {name: text.replace("200 80", "200 22") for name, text in CLUSTERS["ipvs"].items()},
+            "virtual_server 192.168.50.200 22: no client probes it",
+        ),
+        (
+            {name: text.replace("192.168.50.200 80", "fwmark 21") for name, text in CLUSTERS["ipvs"].items()},
+            "virtual_server fwmark 21: no client probes it",
+        ),
+        (CLUSTERS["patroni"], "which is not in the input and was added"),
         ({"keepalived.conf": CLUSTERS["ipvs"]["lb1/keepalived.conf"]}, "the second director's own file"),
     ],
 )
@@ -94,6 +103,13 @@ def test_a_rate_limit_does_not_shut_out_the_client(cluster, file, after, limit):
     project = adopt(CLUSTERS[cluster] | {file: text})
     assert f"{limit}\n" not in "".join(running(project).values())
     assert is_named(project, file, text.splitlines().index(f"  {limit}") + 1)
+
+
+def test_an_application_without_files_listens_where_its_check_connects():
+    files = {name: text.replace("check.sh", "nginx_check.sh") for name, text in CLUSTERS["nginx"].items()}
+    del files["site.conf"], files["check.sh"]
+    topology = adopt(files | {"nginx_check.sh": "#!/bin/sh\ncurl -f http://localhost:8080/\n"}).topology
+    assert topology.services["front"].daemon.port == 8080
 
 
 def test_a_stub_does_not_satisfy_a_check_for_a_misspelt_process():

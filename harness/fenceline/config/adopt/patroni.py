@@ -98,7 +98,8 @@ def adopt_patroni(
         installation.run(_ENABLE_CHECKSUMS)
     installation.not_tested.append("etcd's own settings, and the way by which clients find the primary")
     if len(names) < len(machines):
-        installation.not_tested.append(f"the files of {', '.join(machines[len(names) :])}, which are not in the input")
+        added = ", ".join(machines[len(names) :])
+        installation.not_tested.append(f"a cluster without {added}, which is not in the input and was added")
     is_async = not dynamic.get("synchronous_mode")
     questions = [(config.patroni[0].name, "How much may a failover lose?", f"an RPO of {ASYNCHRONOUS_RPO}")] * is_async
     return Adoption(raw, installation, limits, questions)

@@ -96,6 +96,7 @@ CLOUD_ADDRESS_AGENTS = {
     "aws-vpc-move-ip": ("ip", "address"),
     "awsvip": ("secondary_private_ip",),
     "awseip": ("elastic_ip",),
+    "eip": ("elastic_ip",),
     "aliyun-vpc-move-ip": ("ip", "address"),
     "vpc-move-ip": ("ip", "address"),
     "gcp-vpc-move-ip": ("ip", "address"),

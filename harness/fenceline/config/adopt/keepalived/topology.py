@@ -54,6 +54,9 @@ def adopt_keepalived(
     return _Builder(config, dispositions, forced_stubs).build(name, budget)
 
 
+_SSH_PORT = 22  # a test back end cannot listen on it
+
+
 class _Builder:
     def __init__(self, config: SourceConfig, dispositions: Dispositions, forced_stubs: frozenset[str]) -> None:
         self._dispositions, self._forced_stubs = dispositions, forced_stubs
@@ -76,6 +79,7 @@ class _Builder:
         self._nodes: dict[str, dict[str, Any]] = {director.name: {} for director in self._directors}
         #: The machine of each real server, by its address in the input.
         self._real_servers: dict[str, str] = {}
+        self._probed_servers: list[Directive] = []
         if others := [address for address, _, _ in addresses if address not in self._vips]:
             self._installation.not_tested.append(f"{', '.join(others)}: clients have only one network, with IPv4")
 
@@ -100,6 +104,11 @@ class _Builder:
         services = dict(self._services(entries))
         for service in services.values():
             service["failover_budget"] = format_duration(budget.total)
+        self._installation.not_tested += [
+            f"{' '.join(block.words)}: no client probes it"
+            for block in self._first.file.root.all("virtual_server")
+            if block not in self._probed_servers
+        ]
         process = next((entry["process"] for entry in entries), "")
         applications.add_missing_scripts(self._input, self._directors, process, self._installation)
         for director in self._directors:
@@ -196,7 +205,10 @@ class _Builder:
         real = real_software(sites, self._forced_stubs)
         listening = [recipe.entry.get("port") for recipe in real.values()]
         has_files = any(recipe.supplied for recipe in real.values())
-        ports = [port for port in applications.checked_ports(self._checks) if port not in listening and not has_files]
+        checked = applications.checked_ports(self._checks)
+        ports = [port for port in checked if port not in listening and not has_files]
+        if ports and ports == checked:
+            real = {}  # with generated settings, it would not be the application that the checks watch
         entries: list[dict[str, Any]] = []
         for resource in resources:
             if (recipe := real.get(resource.id)) is not None:
@@ -286,8 +298,9 @@ class _Builder:
             )
             sockets = [block.words[1:], *(line.words for group in groups for line in group.body or ())]
             port = next((_port(words[-1]) for words in sockets if words[:1] == (vip,)), 0)
-            if not (servers and is_tcp and port):
+            if not (servers and is_tcp and port) or port == _SSH_PORT:
                 continue
+            self._probed_servers.append(block)
             kind = block.last("lb_kind", "lvs_method")
             forwarding = kind.words[-1].lower() if kind and kind.words[-1].lower() in ("dr", "tun") else "nat"
             if forwarding == "nat":
@@ -322,7 +335,7 @@ class _Builder:
                 _port(word) for before, word in zip(words, words[1:], strict=False) if re.search(r"\d$|_port$", before)
             ]
             self._installation.add(back_ends.PATH, back_ends.PROGRAM, machine=machine)
-            sockets = (f"0.0.0.0:{port}" for port in ports if port and port != 22)
+            sockets = (f"0.0.0.0:{port}" for port in ports if port and port != _SSH_PORT)
             self._installation.run(back_ends.start_command(sockets), machine=machine)
             self._installation.not_tested.append("the real servers and their settings, which are test back ends")
         return self._real_servers.get(address, "")

@@ -377,7 +377,7 @@ def check_peer_names(config: SourceConfig, _budget: float) -> Iterator[Diagnosti
             )
 
 
-@rule("haproxy-bind-conflict", "HAProxy, Configuration Manual: bind, server", SHOWN_BY_POWER_LOSS)
+@rule("haproxy-bind-conflict", "HAProxy, Configuration Manual: bind, server", SHOWN_BY_POWER_LOSS, severity="warning")
 def check_proxy_loop(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """HAProxy forwards to itself, competes with a local server for a port, or listens only on loopback."""
     floating, fixed = floating_addresses(config), node_addresses(config)
