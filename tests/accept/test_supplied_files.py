@@ -22,6 +22,11 @@ def running(project):
     return {path: re.sub(r"(?m)^\s*#.*", "", text) for path, text in files.items()}
 
 
+def moved(name, new_name):
+    """Return the cluster with HAProxy, with its file ``name`` at another place."""
+    return {new_name if path == name else path: text for path, text in CLUSTERS["haproxy"].items()}
+
+
 def is_named(project, file, line):
     """Return whether the topology's ``not_tested`` names the whole ``file``, or a range with its ``line``."""
     places = re.search(r"changed or left out \((.*)\)", " ".join(project.topology.not_tested))
@@ -81,6 +86,15 @@ def test_a_changed_line_is_shown_before_and_after():
             {name: text.replace("192.168.50.200 80", "fwmark 21") for name, text in CLUSTERS["ipvs"].items()},
             "virtual_server fwmark 21: no client probes it",
         ),
+        (CLUSTERS["haproxy"], "the mode of check.sh"),
+        (moved("check.sh", "etc/keepalived/scripts/check.sh"), "etc/keepalived/scripts/check.sh:1"),
+        (moved("check.sh", "lb1/check.sh"), "lb1/check.sh:1"),
+        (CLUSTERS["haproxy"] | {"etc/sysctl.d/haproxy": "net.ipv4.ip_nonlocal_bind = 1\n"}, "etc/sysctl.d/haproxy"),
+        (
+            CLUSTERS["haproxy"] | {"haproxy.cfg": "listen a\n bind 127.0.0.1:80\nlisten b\n bind :8080\n"},
+            "whether haproxy answers on port 80: clients probe only 8080",
+        ),
+        (CLUSTERS["heartbeat"] | {"conf.d/a.cnf": "[mysqld]\nsync_binlog=0\n"}, "which option files"),
         (CLUSTERS["patroni"], "which is not in the input and was added"),
         ({"keepalived.conf": CLUSTERS["ipvs"]["lb1/keepalived.conf"]}, "the second director's own file"),
     ],
@@ -110,6 +124,13 @@ def test_an_application_without_files_listens_where_its_check_connects():
     del files["site.conf"], files["check.sh"]
     topology = adopt(files | {"nginx_check.sh": "#!/bin/sh\ncurl -f http://localhost:8080/\n"}).topology
     assert topology.services["front"].daemon.port == 8080
+
+
+def test_an_included_option_file_overrides_the_one_that_includes_it():
+    included = {"conf.d/tuning.cnf": "[mysqld]\ninnodb_flush_log_at_trx_commit=0\n"}
+    files = included | CLUSTERS["heartbeat"] | {"my.cnf": CLUSTERS["heartbeat"]["my.cnf"] + "!includedir conf.d\n"}
+    text = adopt(files).files["adopted/files/etc/mysql/my.cnf"][0]
+    assert text.index("supplied/my") < text.index("supplied/tuning")
 
 
 def test_a_stub_does_not_satisfy_a_check_for_a_misspelt_process():

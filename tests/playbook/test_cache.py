@@ -88,6 +88,19 @@ def test_a_changed_machine_or_variable_invalidates_the_disks(project, changes):
     assert load(project, changes).is_blank
 
 
+def test_another_playbook_of_the_same_name_has_disks_of_its_own(project):
+    playbooks = [project / folder / "site.yml" for folder in ("staging", "production", "topologies")]
+    for path in (project / "ansible.cfg", *playbooks):
+        append(path)
+
+    def keys():
+        return [load(project, {"provision": {"ansible": str(path)}}).provision.key for path in playbooks]
+
+    before = keys()
+    append(project / "topologies/templates/keepalived.conf.j2")
+    assert len({*before, keys()[-1]}) == 4
+
+
 def test_expectations_reports_and_the_place_of_the_project_keep_the_disks(project, tmp_path):
     cache(project)
     for name in ("reports/runs/1/run.json", "features/a.feature", ".git/index", "topologies/web.yaml"):

@@ -77,6 +77,8 @@ class Installation:
     def supply(self, file: Supplied, machine: str = "") -> None:
         """Add a file of the input with its edits: for ``machine``, for its own node, or else for every member."""
         source, lines = file.source, []
+        if not machine and (others := self._nodes_without(source.name)):
+            self._dispositions.record(source.at(1), "stood in", f"{', '.join(others)}, which has none, gets it too")
         machine = machine or self._members.machine(file.node or "") or ""
         if file.path in self._files.get(machine, ()) and source.name not in self._dispositions.by_file:
             self._dispositions.record(source.name, "ignored", f"another file is installed as {file.path}")
@@ -98,6 +100,14 @@ class Installation:
             self._dispositions.record(source.at(1), "stood in", f"every member gets it: {file.node} is none of them")
         elif file.node and file.path not in self._files[""]:  # for the members whose own copy is not in the input
             self.add(file.path, text, file.mode)
+
+    def _nodes_without(self, name: str) -> list[str]:
+        """Return the nodes whose folders in the input lack the file ``name``, if it is in another node's folder."""
+        nodes = dict.fromkeys(file.node for file in self._config.files if file.node)
+        basename, folders = PurePosixPath(name).name, PurePosixPath(name).parts[:-1]
+        copies = [PurePosixPath(file.name).parts for file in self._config.files if file.basename == basename]
+        is_of_a_node = any(node in folders for node in nodes)
+        return [node for node in nodes if is_of_a_node and not any(node in parts for parts in copies)]
 
     def add_recipe(self, resource: Primitive, recipe: Recipe) -> None:
         """Add the files and commands with which ``resource`` runs its real software."""
@@ -151,6 +161,11 @@ class Installation:
                     continue
                 is_program = path.endswith(".sh") or "bin/" in path or re.search("(?m)^#!/", file.source.text)
                 self.supply(Supplied(file.source, path, node=file.node, mode=0o755 if is_program else None))
+                if is_program:
+                    self.not_tested.append(f"the mode of {file.basename}, which is made executable")
+                if installed_path(file) not in (None, path):
+                    difference = f"it is installed as {path}, where it is used, and not as {installed_path(file)}"
+                    self._dispositions.record(file.source.at(1), "stood in", difference)
                 if path.startswith("/etc/sysctl"):
                     self.run(f"sysctl -qep {path} || :")
         for file in self._remaining():
@@ -167,7 +182,10 @@ class Installation:
         """Return the path of ``file`` on a machine, if something that runs names it or its folder."""
         words = dict.fromkeys(word for text in self._running for word in re.findall(r"/[\w./@+-]+", _uncommented(text)))
         if _SYSCTL.search(file.source.text) and not file.source.text.startswith("#!"):
-            return f"/etc/sysctl.d/{file.basename}"
+            is_loaded = "/sysctl.d/" not in (installed_path(file) or "") or file.basename.endswith(
+                ".conf"
+            )  # sysctl.d(5)
+            return f"/etc/sysctl.d/{file.basename}" if is_loaded else None
         if path := installed_path(file):
             folders = [str(folder) for folder in PurePosixPath(path).parents if len(folder.parts) > 2]
             is_named = path in words or any(word.rstrip("/") in folders for word in words)

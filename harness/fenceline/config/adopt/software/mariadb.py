@@ -122,6 +122,7 @@ def _supplied(site: Site, *more: Edit) -> tuple[Supplied, ...]:
     files = [
         file for file in site.files(r"\.cnf$") if re.search(r"(?m)^\[(mysqld|server|maria|galera)", file.source.text)
     ]
+    files.sort(key=lambda file: "\n!include" not in file.source.text)  # what it includes overrides it
     return tuple(
         Supplied(
             replace(file.source, text=re.sub("(?m)^!include", "#include", file.source.text)),
@@ -138,6 +139,6 @@ def _includes(supplied: tuple[Supplied, ...]) -> str:
 
 
 def _not_tested(site: Site, supplied: tuple[Supplied, ...]) -> tuple[str, ...]:
-    return site.default_settings(supplied) or (
-        f"the accounts of {site.resource.id}, and the settings that its files omit",
-    )
+    omitted = f"the accounts of {site.resource.id}, and the settings that its files omit"
+    order = f"which option files {site.resource.id} reads, and in which order: it reads all"
+    return site.default_settings(supplied) or (omitted, *[order] * (len({file.path for file in supplied}) > 1))

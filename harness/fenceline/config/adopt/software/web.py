@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Sequence
+from collections.abc import Iterable, Sequence
 
 from fenceline.config.adopt.project_paths import installed_path, is_guest_path, why_not_installable
 from fenceline.config.adopt.software import back_ends
@@ -102,7 +102,10 @@ def apache(site: Site) -> Recipe:
             *pages,
             *_document_root(site),
         ),
-        not_tested=site.default_settings([*debian, *foreign]) or (_generated(site),),
+        not_tested=(
+            *(site.default_settings([*debian, *foreign]) or [_generated(site)]),
+            *_other_ports(site, port, map(int, ports)),
+        ),
     )
 
 
@@ -132,8 +135,9 @@ def nginx(site: Site) -> Recipe:
     has_sites = re.search(r"\bserver\s*\{", text)
     is_ocf, own_file = site.resource.kind == "ocf", site.resource.value("configfile")
     main_file = own_file if own_file in (file.path for file in supplied) else "/etc/nginx/nginx.conf"
+    all_ports = [*plain, *(int(port) for port, _ in listens)] or [80]
     return Recipe(
-        _entry("nginx", [*plain, *(int(port) for port, _ in listens), 80][0], bool(is_plain)),
+        _entry("nginx", all_ports[0], bool(is_plain)),
         start_s=2.5,
         agent="" if is_ocf else "systemd:nginx",
         parameters=removed("httpd", "port") | {"configfile": main_file} if is_ocf else {},
@@ -152,6 +156,7 @@ def nginx(site: Site) -> Recipe:
         not_tested=(
             *servers.not_tested,
             *(site.default_settings(files) or [_generated(site)]),
+            *_other_ports(site, all_ports[0], all_ports),
             *_assumed_bind(site, text),
         ),
     )
@@ -195,8 +200,9 @@ def haproxy(site: Site) -> Recipe:
     # Debian's unit would restart the proxy at once, and hide what the cluster does about its failure.
     files["/etc/systemd/system/haproxy.service.d/00-fenceline.conf"] = "[Service]\nRestart=no\n"
     folders = re.findall(r"(?m)^\s*(?:chroot\s+(/\S+)|(?:stats\s+socket|pidfile)\s+(/\S+)/)", text)
+    port, is_plain_http = _front_end(site, parsed[0] if parsed else [])
     return Recipe(
-        _entry("haproxy", *_front_end(site, parsed[0] if parsed else [])),
+        _entry("haproxy", port, is_plain_http),
         start_s=2.5,
         agent="systemd:haproxy",
         parameters=removed(*site.resource.parameters),
@@ -212,6 +218,7 @@ def haproxy(site: Site) -> Recipe:
         not_tested=(
             *servers.not_tested,
             *site.default_settings(supplied),
+            *_other_ports(site, port, (each for file in parsed for part in file for _, each, _ in _binds(part))),
             *_assumed_bind(site, text),
             *[f"the certificates of {site.resource.id}, which are generated"] * (" crt " in text),
             *["a restart of HAProxy by systemd, which is switched off"] * bool(site.config.keepalived),
@@ -280,6 +287,11 @@ def _pages(site: Site, roots: Sequence[str]) -> list[str]:
     """Return the commands that put a page into each document root that is not on a disk of the cluster."""
     local = (root for root in roots if is_guest_path(root) and not site.mountpoint_of(root))
     return [f"mkdir -p {root}; [ -e {root}/index.html ] || echo adopted >{root}/index.html" for root in local]
+
+
+def _other_ports(site: Site, probed: int, ports: Iterable[int]) -> list[str]:
+    others = ", ".join(str(port) for port in dict.fromkeys(ports) if port != probed)
+    return [f"whether {site.resource.id} answers on port {others}: clients probe only {probed}"] if others else []
 
 
 def _generated(site: Site) -> str:
