@@ -2,7 +2,10 @@
 
 from __future__ import annotations
 
+import os
 import shutil
+import subprocess
+import sys
 
 import pytest
 
@@ -130,6 +133,19 @@ def test_a_role_or_file_outside_the_project_invalidates_the_disks(project, name)
     assert load(project).is_blank
 
 
+@needs_ansible
+@pytest.mark.parametrize("name", ["roles/vrrp/tasks/main.yml", "variables.yml"])
+def test_what_a_role_outside_the_project_depends_on_invalidates_the_disks(project, name):
+    append(project / "site.yml", "- {hosts: web, roles: [../roles/web]}\n")
+    append(project.parent / "roles/web/meta/main.yml", "dependencies: [vrrp]\n")
+    append(project.parent / "roles/web/tasks/main.yml", "- include_vars: ../../../variables.yml\n")
+    append(project.parent / name)
+    cache(project, runner.search_paths(load(project).provision))
+    assert not load(project).is_blank
+    append(project.parent / name)
+    assert load(project).is_blank
+
+
 def test_the_users_fields_override_the_discovered_ones_but_hide_nothing(project, tmp_path):
     cache(project)
     changes = {
@@ -207,6 +223,18 @@ def test_a_playbook_that_has_failed_does_not_run_for_each_scenario(project, star
         with pytest.raises(on_demand.ProvisionError, match="the playbook failed"):
             on_demand.provisioned(lambda: load(project), print)
     assert len(started) == 1
+
+
+def test_a_scenario_shows_why_provisioning_failed_without_a_traceback(project, tmp_path):
+    foreign = shutil.copytree(project, tmp_path / "foreign") / "topologies" / "web.yaml"
+    given = f'Given the topology "{foreign}" is up and "web" is answering'
+    append(
+        project / "features/a.feature", f"Feature: a\n Scenario: b\n  {given}\n  Then the VIP never had two owners\n"
+    )
+    environment = {name: value for name, value in os.environ.items() if not name.startswith("PYTEST_")}
+    command = [sys.executable, "-m", "pytest", "features", "--driver=uml"]
+    output = subprocess.run(command, capture_output=True, text=True, timeout=120, env=environment).stdout
+    assert "is not in your project" in output and "raise " not in output, output
 
 
 def test_a_missing_ansible_is_named_with_its_package(project, monkeypatch):

@@ -59,12 +59,15 @@ def result_folder(project, request, tmp_path):
 
 
 def test_a_scenario_provisions_its_cluster_once_and_replays(project, result_folder):
+    with (project / "site.yml").open("a") as playbook:
+        playbook.write("- {hosts: web2, gather_facts: false, tasks: [raw: echo /dev/sbd1 /srv ext4 ro >>/etc/fstab]}\n")
     folder = result_folder()
     (project / "features").mkdir()
     (project / "features" / "web.feature").write_text(FEATURE)
     first = run("pytest", "features", "--driver=virtual")
     assert first.returncode == 0 and "TASK [Configure keepalived]" in first.stdout, first.stdout
-    assert "Not tested: the command line in keepalived's unit" in first.stdout and folder.is_dir()
+    assert "Not tested: /etc/fstab on web2: " in first.stdout and "keepalived's unit" in first.stdout
+    assert folder.is_dir()
     (saved,) = (path for path in (project / "reports" / "runs").iterdir() if not path.is_symlink())
     last_event = len((saved / "events.jsonl").read_text().splitlines()) - 5
     look = "cat /etc/apt/apt.conf.d/* /etc/keepalived/keepalived.conf"

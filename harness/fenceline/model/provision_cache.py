@@ -27,7 +27,7 @@ from fenceline.model.strict import Strict
 from fenceline.model.topology import Topology
 
 RESULT = "result.json"
-_FORMAT = 1  # increase it when the layout of a result, or what discovery writes into it, changes
+_FORMAT = 2  # increase it when the layout of a result, or what discovery writes into it, changes
 _MEMBER_MEMORY = "1G"  # with 512M, the kernel kills Corosync when pcsd runs too
 _RECIPE = Path(__file__).parents[1] / "machines" / "recipe"
 #: What a project has beside a playbook in its top folder. Hidden folders there are left out too.

@@ -50,6 +50,8 @@ for unit in $(systemctl list-units --plain --no-legend --type=service --state=ru
     [ "$(systemctl is-enabled $unit)" != disabled ] || [ -e /run/systemd/system/$unit.d/50-pacemaker.conf ] ||
         systemctl list-dependencies --all --plain multi-user.target | grep -qF " $unit" || echo $unit
 done"""
+#: Prints what a stock system would mount at boot. The image has no systemd-fstab-generator.
+_FSTAB_MOUNTS = "findmnt --fstab --noheadings --output TARGET --options nonoauto | grep -vx /"
 #: Without the marker, the next boot unpacks the seed's files for the driver and the stack that are used then.
 _CLEAN_UP = f"rm -f {_APT_SETTINGS} {SCRIPT_SSH_CONFIG} /var/lib/fenceline/seeded; apt-get clean; fstrim / || true"
 
@@ -108,6 +110,8 @@ def _build_draft(blank: Topology, provision: Provision, draft: Path, progress: P
                 _require_same_inputs(provision, inputs)
                 with progress.step("discovering the cluster"):
                     found = discover(cluster, progress)
+            if nodes := [node for node in releases if cluster.session(node).run(_FSTAB_MOUNTS, 120, check=False).out]:
+                not_tested.append(f"/etc/fstab on {', '.join(nodes)}: nothing in it is mounted at boot")
             started = {node: _finish(cluster, node, draft) for node in releases}
             with progress.step("shutting the machines down"):
                 _shut_down(cluster)

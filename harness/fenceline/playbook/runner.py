@@ -9,7 +9,7 @@ import shlex
 import shutil
 import subprocess
 import tarfile
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Mapping, Sequence
 from pathlib import Path
 from typing import IO, cast
 
@@ -71,24 +71,41 @@ def search_paths(provision: Provision) -> dict[str, str]:
     paths = [(folder / path).resolve() for text in lists for path in yaml.safe_load(text)]
     # A path above the playbook, as in "roles_path = ..", would include the project's reports.
     paths = [each for path in paths for each in (_roles_in(path) if folder.is_relative_to(path) else [path])]
-    paths += (path for path in _named_paths(provision) if not folder.is_relative_to(path))
+    paths += _named_paths(provision, paths)
     hashes = {path: tree_hash(path) for path in dict.fromkeys(paths)}
     # A copy of the project has the same key. Ansible does not say which paths move with it, so both forms must match.
     return {name: digest for path, digest in hashes.items() for name in (str(path), os.path.relpath(path, folder))}
 
 
 def _roles_in(folder: Path) -> list[Path]:
-    return sorted(path.parent for path in folder.glob("*/tasks"))
+    return sorted(filter(_is_role, folder.iterdir()))
 
 
-def _named_paths(provision: Provision) -> Iterator[Path]:
-    """Yield the files of variables in the arguments, and the existing paths that a YAML file names with "../"."""
+def _is_role(path: Path) -> bool:
+    return os.path.isdir(path / "tasks") or os.path.isfile(path / "meta" / "main.yml")
+
+
+def _named_paths(provision: Provision, searched: Sequence[Path]) -> list[Path]:
+    """Return the files of variables in the arguments, and the existing paths that a YAML file names with "../".
+
+    That includes the YAML files in ``searched`` and in the result, except for those of installed collections.
+    """
     folder = provision.working_folder
-    yield from (folder / match[1] for text in provision.arguments if (match := re.search(r"@(.+)", text)))
-    for file in (file for file in input_files(provision).values() if file.suffix in (".yml", ".yaml")):
-        for name in re.findall(r"\.\./[\w./-]+", file.read_text(errors="replace")):
-            paths = ((base / name).resolve() for base in (file.parent, provision.program.parent))
-            yield from (path for path in paths if path.exists() and not path.is_relative_to(folder))
+    found = [folder / match[1] for text in provision.arguments if (match := re.search(r"@(.+)", text))]
+    roles = [path for path in searched if "collections" not in path.name]
+    pending = [*input_files(provision).values(), *found, *roles]
+    while pending:
+        top = pending.pop()
+        for file in (file for file in (top, *top.rglob("*")) if file.suffix in (".yml", ".yaml") and file.is_file()):
+            names = re.findall(r"\.\./[\w./-]+", file.read_text(errors="replace"))
+            for path in ((base / name).resolve() for name in names for base in (file.parent, provision.program.parent)):
+                if path.exists() and not (path.is_relative_to(folder) or folder.is_relative_to(path)):
+                    # Ansible looks for a role's dependencies beside it.
+                    new = [path, *(_roles_in(path.parent) if _is_role(path) else ())]
+                    new = [each for each in dict.fromkeys(new) if each not in found]
+                    found += new
+                    pending += new
+    return found
 
 
 class Runner:

@@ -130,7 +130,9 @@ def show_failure_text(item: pytest.Item, report: pytest.TestReport, error: BaseE
 
     It replaces the traceback, unless ``error`` comes from somebody's own step or is a bug in Fenceline.
     """
-    text = item.stash.get(FAILURE_TEXT, "")
+    from fenceline.provision.on_demand import ProvisionError
+
+    text = printable(error.message) if isinstance(error, ProvisionError) else item.stash.get(FAILURE_TEXT, "")
     if not text:
         return
     module = [frame for frame, _ in traceback.walk_tb(error.__traceback__)][-1].f_globals.get("__name__", "")
