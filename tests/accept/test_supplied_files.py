@@ -87,7 +87,7 @@ def test_a_changed_line_is_shown_before_and_after():
             "virtual_server fwmark 21: no client probes it",
         ),
         (CLUSTERS["haproxy"], "the mode of check.sh"),
-        (moved("check.sh", "etc/keepalived/scripts/check.sh"), "etc/keepalived/scripts/check.sh:1"),
+        (moved("check.sh", "etc/keepalived/scripts/check.sh"), "(etc/keepalived/scripts/check.sh"),
         (moved("check.sh", "lb1/check.sh"), "lb1/check.sh:1"),
         (CLUSTERS["haproxy"] | {"etc/sysctl.d/haproxy": "net.ipv4.ip_nonlocal_bind = 1\n"}, "etc/sysctl.d/haproxy"),
         (
@@ -131,6 +131,10 @@ def test_an_included_option_file_overrides_the_one_that_includes_it():
     files = included | CLUSTERS["heartbeat"] | {"my.cnf": CLUSTERS["heartbeat"]["my.cnf"] + "!includedir conf.d\n"}
     text = adopt(files).files["adopted/files/etc/mysql/my.cnf"][0]
     assert text.index("supplied/my") < text.index("supplied/tuning")
+
+
+def test_a_script_that_is_called_by_a_wrong_path_is_not_put_there():
+    assert not any("check.sh" in path for path in running(adopt(moved("check.sh", "etc/keepalivd/check.sh"))))
 
 
 def test_a_stub_does_not_satisfy_a_check_for_a_misspelt_process():

@@ -122,10 +122,11 @@ def test_a_truncated_disk_or_a_pruned_image_is_not_used(project):
 
 
 @needs_ansible
-@pytest.mark.parametrize("name", ["roles/web/tasks/main.yml", "shared.yml"])
+@pytest.mark.parametrize("name", ["roles/web/tasks/main.yml", "shared.yml", "templates/a.j2"])
 def test_a_role_or_file_outside_the_project_invalidates_the_disks(project, name):
     append(project / "ansible.cfg", "[defaults]\nroles_path = ../roles\n")
     append(project / "site.yml", "- import_playbook: ../shared.yml\n")
+    append(project.parent / "shared.yml")
     append(project.parent / name)
     cache(project, runner.search_paths(load(project).provision))
     assert not load(project).is_blank

@@ -87,3 +87,15 @@ def test_a_failed_task_ends_with_its_own_message_and_caches_nothing(project, res
     assert result.returncode == 1 and "TASK [Download something]" in message, result.stdout
     assert "fatal: [web1]: FAILED!" in message and "returned error: 403" in message
     assert not folder.exists()
+
+
+DEBIANS_KERNEL = pytest.param("debian", marks=pytest.mark.xfail(strict=True, reason="it lacks CONFIG_NF_TABLES_IPV4"))
+
+
+@pytest.mark.parametrize("kernel", ["own", DEBIANS_KERNEL])
+def test_a_playbook_may_load_ipv4_firewall_rules(project, result_folder, monkeypatch, kernel):
+    monkeypatch.setenv("FENCELINE_UML_KERNEL", kernel)
+    tasks = "[raw: nft add table ip rules, fail: {msg: the table exists}]"
+    (project / "site.yml").write_text(f"- {{hosts: web1, gather_facts: false, tasks: {tasks}}}\n")
+    result_folder()
+    assert "the table exists" in run("fenceline.cli", "provision", "web").stdout

@@ -207,6 +207,13 @@ def test_routed_outages_are_listed_with_the_others():
     assert "web was down for 14.98 s" in page and "&lt;b&gt;" in page and "<b>" not in page
 
 
+def test_a_routed_outage_says_that_it_leaves_out_writes():
+    incident = Incident("db", 0, 2 * 10**10, 19.0, 0.2, read_s=7.0, write_s=19.0)
+    routed = {"service": "db", "start_s": 0.0, "seconds": 7.0, "plus_minus": 0.3, "is_over": True}
+    judgement = Judgement(Verdict.PASS, incidents=(incident,), figures={"routed_outages": [routed]})
+    assert "7.00 s ± 0.30 s for clients behind a router, which only read" in downtime_text(judgement)
+
+
 def test_reads_writes_and_degraded_periods_are_detail_of_the_one_figure():
     parts = Outage("db", 0, 10**10, 9.0, 0.1, failed_share=0.9), Outage("db", 10**10, 2 * 10**10, 10.0, 0.1)
     incident = Incident("db", 0, 2 * 10**10, 19.0, 0.2, outages=parts, read_s=0.0, write_s=19.0)

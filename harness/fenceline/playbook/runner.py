@@ -38,6 +38,7 @@ _TAIL_LINES, _MAX_MESSAGE_CHARACTERS = 20, 6000
 _HEADING = r"(?:PLAY|TASK|RUNNING HANDLER) \["
 #: The settings that name what Ansible may load (ansible-config(1)).
 _SEARCH_PATHS = ("DEFAULT_ROLES_PATH", "COLLECTIONS_PATHS", "DEFAULT_MODULE_PATH")
+_PLAYBOOK_FOLDERS = ("roles", "tasks", "handlers", "templates", "files", "vars", "group_vars", "host_vars", "library")
 
 
 def require_programs(provision: Provision) -> None:
@@ -100,12 +101,18 @@ def _named_paths(provision: Provision, searched: Sequence[Path]) -> list[Path]:
             names = re.findall(r"\.\./[\w./-]+", file.read_text(errors="replace"))
             for path in ((base / name).resolve() for name in names for base in (file.parent, provision.program.parent)):
                 if path.exists() and not (path.is_relative_to(folder) or folder.is_relative_to(path)):
-                    # Ansible looks for a role's dependencies beside it.
-                    new = [path, *(_roles_in(path.parent) if _is_role(path) else ())]
-                    new = [each for each in dict.fromkeys(new) if each not in found]
+                    new = [each for each in dict.fromkeys([path, *_found_beside(path)]) if each not in found]
+                    new = [each for each in new if not folder.is_relative_to(each)]
                     found += new
                     pending += new
     return found
+
+
+def _found_beside(path: Path) -> list[Path]:
+    """Return what Ansible looks for beside ``path``: a role's dependencies, or the folders of an imported playbook."""
+    if _is_role(path):
+        return _roles_in(path.parent)
+    return [path.parent / name for name in _PLAYBOOK_FOLDERS] if path.suffix in (".yml", ".yaml") else []
 
 
 class Runner:

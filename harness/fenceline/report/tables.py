@@ -84,9 +84,12 @@ def detail_text(incident: Incident) -> str:
 def routed_texts(judgement: Judgement) -> list[str]:
     """Describe each incident that the client behind a router saw."""
     scale = time_scale_text(judgement.figures.get("time_scale", 1))
+    written = {incident.service for incident in judgement.incidents if incident.write_s is not None}
     return [
         f"{routed['service']} {'was down for' if routed['is_over'] else 'is down, for at least'} "
         f"{routed['seconds']:.2f} s ± {routed['plus_minus']:.2f} s{scale} for clients behind a router"
+        + ", which only read"
+        * (routed["service"] in written)
         for routed in judgement.figures.get("routed_outages", ())
     ]
 

@@ -191,6 +191,8 @@ class Installation:
             is_named = path in words or any(word.rstrip("/") in folders for word in words)
             if is_named or path.startswith(tuple(self._read_folders)):
                 return path
+            if not file.path_on_node:  # its folders say where it is, so another path that names it is a mistake
+                return None
         return next((word for word in words if PurePosixPath(word).name == file.basename), None)
 
     @property
