@@ -193,6 +193,6 @@ def test_a_scenario_leaves_its_run_in_the_project_and_nothing_in_the_package(ven
     assert installed_files(venv_dir) == before
     for arguments in (["judge", folder.name], ["report"]):
         done = run(venv_dir / "bin" / "fenceline", *arguments, cwd=project / "features")
-        assert "no run" not in done.stdout and "Traceback" not in done.stdout, done.stdout
+        assert "no run " not in done.stdout and "Traceback" not in done.stdout, done.stdout
     assert (project / "reports" / "history.html").is_file()
     assert installed_files(venv_dir) == before

@@ -155,6 +155,7 @@ def test_records_are_acknowledged_and_read_back(tmp_path, port):
         active="one",
         client=None,
         supports_appends=True,
+        records=None,
     )
     client = AppendClient(_Host(), Thing(services={"web": service}, nodes={"rs-01": 1}), log, loop)
     try:

@@ -184,6 +184,7 @@ def topology(port):
         active="one",
         client=None,
         supports_appends=True,
+        records=None,
         guarantees=None,
     )
     return Thing(services={"mysql": service}, nodes={"node1": 1, "node2": 2})

@@ -218,6 +218,7 @@ def attempt(observer, project, host, tmp_path, monkeypatch):
     for name in ("build/a.deb", "adopted/cib.xml", "adopted/files/etc/x"):
         (project / name).parent.mkdir(parents=True, exist_ok=True)
         (project / name).touch()
+    shutil.copytree(TOPOLOGY_DIR / "orders", project / "orders")
     monkeypatch.setattr(sys, "dont_write_bytecode", True)
     monkeypatch.setattr(subprocess, "run", observer.run)
     monkeypatch.setattr(tables, "extract", lambda image, folder: None)
