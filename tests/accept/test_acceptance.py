@@ -59,7 +59,8 @@ def test_report_has_summary_scenarios_and_diagnostics(project):
     assert "pacemaker" in page and "2.1.5" in page
     assert "crm.txt:19" in page and "cli-ban-g-on-two" in page
     assert "<h3>Kept</h3>" in page and "The active node loses power" in page
-    assert "<script" not in page and not re.search(r"""(?:src=|href=|url\()["']?https?:""", page)
+    without_known_urls = page.replace("http://www.w3.org", "").replace("statusurl=http://127.0.0.1:80/", "")
+    assert "<script" not in page and "http://" not in without_known_urls
     assert not report.accepted  # The configuration has a problem.
 
 

@@ -965,7 +965,7 @@ order front-first Mandatory: fronts entry
     service = make_project(
         classify_sources([Source("crm.txt", crm), Source("corosync.conf", COROSYNC)])
     ).topology.services["entry"]
-    assert service.colocated_with == ("front",) and service.daemon.agent.endswith("haproxy")
+    assert (service.after, service.colocated_with) == ((), ("front",)) and service.daemon.agent.endswith("haproxy")
 
 
 def test_a_check_that_stops_keepalived_needs_no_weight():

@@ -6,6 +6,7 @@ import os
 import shutil
 import subprocess
 import sys
+from unittest.mock import MagicMock
 
 import pytest
 
@@ -15,10 +16,11 @@ from fenceline.core.errors import HostError
 from fenceline.core.places import cache_dir
 from fenceline.core.trust import ALLOW_EXECUTABLE
 from fenceline.model.load import TopologyError, dump_topology, load_run_topology, load_topology, load_with_overrides
-from fenceline.model.provision_cache import RESULT, ProvisionResult
+from fenceline.model.provision_cache import RESULT, ProvisionResult, read_result
 from fenceline.playbook import runner
 from fenceline.playbook.inventory import inventory, script_environment
 from fenceline.provision import on_demand
+from fenceline.provision.cached_disks import seed_stock_boot
 
 NGINX = {"kind": "resource", "agent": "systemd:nginx", "port": 80, "process": "nginx", "probe": {"http": "/"}}
 DESCRIPTION = {
@@ -236,6 +238,15 @@ def test_a_scenario_shows_why_provisioning_failed_without_a_traceback(project, t
     command = [sys.executable, "-m", "pytest", "features", "--driver=uml"]
     output = subprocess.run(command, capture_output=True, text=True, timeout=120, env=environment).stdout
     assert "is not in your project" in output and "raise " not in output, output
+
+
+@pytest.mark.xfail(strict=True, raises=AssertionError, reason="the boot ignores a failure of mount -a")
+def test_an_error_in_fstab_stops_the_boot_as_on_a_stock_host(project):
+    cache(project)
+    topology, seed = load(project), MagicMock(late=[])
+    seed_stock_boot(topology, "web1", seed, read_result(topology.provision))
+    script = "\n".join(["mount() { false; }", 'systemctl() { echo "$@"; }', *seed.late])
+    assert "multi-user.target" not in subprocess.run(["sh", "-c", script], capture_output=True, text=True).stdout
 
 
 def test_a_missing_ansible_is_named_with_its_package(project, monkeypatch):

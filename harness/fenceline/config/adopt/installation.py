@@ -78,7 +78,7 @@ class Installation:
         """Add a file of the input with its edits: for ``machine``, for its own node, or else for every member."""
         source, lines = file.source, []
         if not machine and (others := self._nodes_without(source.name)):
-            self._dispositions.record(source.at(1), "stood in", f"{', '.join(others)}, which has none, gets it too")
+            self._dispositions.record(source.at(1), "stood in", f"it is also installed on {', '.join(others)}")
         machine = machine or self._members.machine(file.node or "") or ""
         if file.path in self._files.get(machine, ()) and source.name not in self._dispositions.by_file:
             self._dispositions.record(source.name, "ignored", f"another file is installed as {file.path}")
@@ -164,7 +164,7 @@ class Installation:
                 if is_program:
                     self.not_tested.append(f"the mode of {file.basename}, which is made executable")
                 if installed_path(file) not in (None, path):
-                    difference = f"it is installed as {path}, where it is used, and not as {installed_path(file)}"
+                    difference = f"it is installed as {path}, although its comment says {installed_path(file)}"
                     self._dispositions.record(file.source.at(1), "stood in", difference)
                 if path.startswith("/etc/sysctl"):
                     self.run(f"sysctl -qep {path} || :")
