@@ -257,3 +257,14 @@ def test_wherever_it_ends(cut):
     full.append(Event(logs.ns(cut), "scenario", None, "scenario.end", {}))
     topology = logs.topology()
     assert all_incidents(History(thinned(full).seal(), topology)) == all_incidents(History(full, topology))
+
+
+def test_dropped_appends_that_failed_do_not_count_as_acknowledged():
+    appends = [
+        Event(logs.ns(at), "client", None, "append", {"service": "web", "ok": at < 5, "sent_ns": logs.ns(at), "id": at})
+        for at in range(60)
+    ]
+    end = Event(logs.ns(60), "scenario", None, "scenario.end", {})
+    kept = thinned([*appends, end]).seal()
+    assert len([event for event in kept if event.kind == "append"]) < len(appends)
+    assert [event.data["records"] for event in kept if event.kind == "quiet"] == [{}]

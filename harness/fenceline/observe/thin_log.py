@@ -135,10 +135,11 @@ class ThinLog(EventLog):
     def _drop(self, event: Event) -> None:
         """Drop ``event`` for good.
 
-        Of appends, the first and the last number are kept. All between them were acknowledged, or have their own event.
+        Of acknowledged appends, the first and the last number are kept. No append between them has failed, because that
+        is a change, which ends the quiet period.
         """
         self.dropped += 1
-        if event.kind == "append":
+        if event.kind == "append" and event.data["ok"]:
             assert self._quiet is not None  # events are dropped only in a quiet period
             first, last = self._quiet["records"].get(event.data["service"], (event.data["id"],) * 2)
             self._quiet["records"][event.data["service"]] = [min(first, event.data["id"]), max(last, event.data["id"])]
