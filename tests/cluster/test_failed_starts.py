@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from itertools import product
 from types import SimpleNamespace
 
 import pytest
@@ -13,6 +14,7 @@ from fenceline.judge import judge
 from fenceline.model.event import Event
 from fenceline.model.load import load_with_overrides
 from fenceline.model.verdict import Verdict
+from fenceline.observe.log import EventLog
 from tests.fakes import make_cluster, make_context
 
 #: It has a failure-timeout, so the cluster tries a failed start again.
@@ -101,3 +103,24 @@ def test_the_error_has_the_programs_own_output(tmp_path):
         error = start_error(cluster, failed_start(FINAL, operations(BOTH), False))
     assert isinstance(error, ClusterError)
     assert "node2: No module named 'flask' | orders.service: Main process exited" in error.message
+
+
+@pytest.mark.parametrize(
+    ("is_own", "kinds", "error"),
+    [
+        (True, ["agent.start"], StartFailed),
+        (False, ["agent.start"], ClusterError),
+        (True, [], ClusterError),
+        (True, ["agent.start", "power.off"], ClusterError),
+    ],
+)
+def test_only_the_users_files_on_working_machines_are_blamed_for_an_unhealthy_start(tmp_path, is_own, kinds, error):
+    topology = FINAL if is_own else load_with_overrides("web-iscsi", (), None, "")
+    with make_cluster(topology, tmp_path) as cluster:
+        cluster.problems = lambda: ["the service does not answer on its VIP"]
+        cluster.log = EventLog(clock=cluster.clock)
+        for kind, node in product(kinds, topology.cluster_nodes):
+            cluster.log.record("machine", node, kind, {})
+        with pytest.raises(ClusterError, match="does not answer on its VIP") as caught:
+            Waits(cluster).healthy(1, may_clean_up=True)
+    assert type(caught.value) is error

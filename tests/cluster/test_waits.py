@@ -46,6 +46,7 @@ def test_an_nfs_cluster_is_not_ready_without_the_clients_lock(nfs):
         nfs.waits.workload()
     nfs.report(1, "held")
     nfs.waits.workload()
+    assert nfs.sessions[nfs.owners["nfs"]].commands == ["sync --file-system /var/lib/nfs"]
 
 
 @pytest.mark.parametrize(("is_answering", "reports_s", "wait_s"), [(True, [0.1, 9], 9), (True, [], 65), (False, [], 0)])

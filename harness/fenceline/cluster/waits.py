@@ -8,7 +8,7 @@ from typing import Any
 from fenceline.cluster.failed_starts import FailedStart, failed_start, start_error
 from fenceline.cluster.health import is_quorate_and_complete
 from fenceline.core.clock import paced
-from fenceline.core.errors import ClusterError, Timeout
+from fenceline.core.errors import ClusterError, StartFailed, Timeout
 from fenceline.core.wait import Deadline
 from fenceline.judge.timeline.host_load import host_delay_s
 from fenceline.judge.timeline.intervals import Span
@@ -16,10 +16,12 @@ from fenceline.machines.console import last_lines
 from fenceline.machines.protocol import Power
 from fenceline.model.cluster_status import FailedAction
 from fenceline.model.event import is_event
+from fenceline.model.host_access import project_files
 
 #: Seconds within which an NFS client tests its lock once the server's grace period is over. It retries with a backoff
 #: of up to 15 s (Linux's NFS4_POLL_RETRY_MAX).
 _LOCK_TEST_TIMEOUT_S = 20.0
+_NFS_STATE = "/var/lib/nfs"
 
 
 class Waits:
@@ -82,6 +84,8 @@ class Waits:
             if service.nfs_client is not None:
                 is_held = is_event("nfs.lock", service.nfs_client.node, service=name, state="held")
                 cluster.log.wait_for(is_held, within, f"{service.nfs_client.node} to lock a file on {name}", since_ns)
+                # nfsdcld's record of a new client survives a power cut only after the file system's next commit.
+                cluster.session(cluster.services.owner(name)).run(f"sync --file-system {_NFS_STATE}", check=False)
 
     def last_client_reports(self) -> None:
         """Wait for what the clients have yet to report about the run so far: lost probes, and the state of NFS locks.
@@ -122,7 +126,8 @@ class Waits:
                 machines that boot at the same time can be too slow for a resource agent's timeout.
 
         Raises:
-            StartFailed: With ``may_clean_up``, as soon as it is clear that a resource does not start.
+            StartFailed: With ``may_clean_up``, as soon as it is clear that a resource does not start, or if the user's
+                own configuration does not become healthy.
             ClusterError: If problems remain after ``within`` seconds. The error lists them, with the tail of a console.
         """
         cluster = self._cluster
@@ -168,13 +173,20 @@ class Waits:
                     (node for node in cluster.topology.nodes if any(node in text for text in problems)),
                     cluster.topology.cluster_nodes[0],
                 )
-                raise ClusterError(
-                    f"{cluster.topology.name} was not healthy after {deadline.elapsed_s:.1f} s: {'; '.join(problems)}"
-                    + self._probe_errors()
-                    + overload_hint,
-                    last_lines(cluster.consoles / f"{suspect}.log", "console"),
-                )
+                message = f"{cluster.topology.name} was not healthy after {deadline.elapsed_s:.1f} s: "
+                message += "; ".join(problems) + self._probe_errors() + overload_hint
+                if may_clean_up and not overload_hint and self._is_up_to_the_users_files():
+                    raise StartFailed(message)
+                raise ClusterError(message, last_lines(cluster.consoles / f"{suspect}.log", "console"))
             cluster.clock.sleep(paced(0.2, cluster.clock))
+
+    def _is_up_to_the_users_files(self) -> bool:
+        """Return whether the cluster runs files of the user, on machines that all booted and stayed on."""
+        topology, events = self._cluster.topology, self._cluster.log.events()
+        booted = {event.node for event in events if event.kind == "agent.start"}
+        has_lost_power = any(event.kind == "power.off" for event in events)
+        is_own = topology.stack.runs_own_configuration or any(project_files(topology))
+        return is_own and booted >= set(topology.cluster_nodes) and not has_lost_power
 
     def _probe_errors(self) -> str:
         """Return a clause for each service whose last probe failed."""

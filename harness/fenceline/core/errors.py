@@ -48,9 +48,12 @@ class CommandFailed(ClusterError):
 
 
 class StartFailed(ClusterError):
-    """The cluster formed, but ``resource`` does not start on any node. The verdict is INVALID."""
+    """The machines work, but the cluster does not come up. The verdict is INVALID.
 
-    def __init__(self, message: str, resource: str) -> None:
+    ``resource`` is the one that does not start on any node, or "" if no resource is to blame.
+    """
+
+    def __init__(self, message: str, resource: str = "") -> None:
         super().__init__(message)
         self.resource = resource
 

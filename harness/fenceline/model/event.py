@@ -119,7 +119,7 @@ chaos.skipped      scenario  {number, fault, reason}: the action was not injecte
 chaos.end          scenario  {course: [state, ...]}: all actions of the schedule have been injected and healed.
                              ``course`` lists the states that the cluster went through, such as "taking over"
 scenario.end       scenario  {hashed: true}: run.json has the hashes of this log and of the topology
-start.failed       scenario  {resource, reason}: the cluster did not come up, because ``resource`` does not start
+start.failed       scenario  {resource, reason}: the cluster did not come up. ``resource``, if any, does not start
 broken             scenario  {reason}: the harness or its host failed
 =================  ========  ===============================================================================
 

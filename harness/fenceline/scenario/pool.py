@@ -47,7 +47,8 @@ class ClusterPool:
         self._unpublished: tuple[Snapshot, Snapshot] | None = None
         self.log = EventLog()
         self._is_healthy = False
-        self._failed_starts: dict[str, StartFailed] = {}  # by the topology's YAML
+        # By the topology's YAML. None means that it has come up once, and is therefore always tried again.
+        self._failed_starts: dict[str, StartFailed | None] = {}
         self.built = 0
         self.reused = 0
 
@@ -122,10 +123,11 @@ class ClusterPool:
                 self._save(cluster, snapshot)
         except BaseException as error:
             if isinstance(error, StartFailed):
-                self._failed_starts[dump_topology(topology)] = error
+                self._failed_starts.setdefault(dump_topology(topology), error)
             self._cluster = None
             cluster.down()
             raise
+        self._failed_starts[dump_topology(topology)] = None
         self.built += 1
         return cluster
 

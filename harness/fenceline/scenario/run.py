@@ -218,7 +218,7 @@ class Run:
 
         The event has the key ``awaited`` if the error is a timeout or a ``ClusterError``, which the cluster may have
         caused. The judge ignores such an event if the cluster was in a fencing loop, which explains it.
-        A resource that does not start is no failure of the harness. It has its own event, and the verdict INVALID.
+        A ``StartFailed`` is no failure of the harness. It has its own event, and the verdict INVALID.
         """
         if isinstance(error, StartFailed):
             self.log.record("scenario", None, "start.failed", {"resource": error.resource, "reason": error.message})

@@ -532,7 +532,7 @@ class EpisodeBegin(Event):
 
 @event_type("start.failed")
 class FailedFirstStart(Event):
-    """The cluster did not come up, because ``resource`` does not start."""
+    """The cluster did not come up. ``resource`` does not start, or is empty if no resource is to blame."""
 
     resource: str
     reason: str
