@@ -321,3 +321,16 @@ def test_a_fault_that_is_never_generated_has_a_comment_with_the_reason():
         and "# Excluded from chaos: " not in inspect.getsource(FAULTS.get(name))
     ]
     assert unexplained == []
+
+
+@pytest.mark.parametrize("fault", ["service-stop", "service-kill"])
+@pytest.mark.parametrize(("name", "is_survivable"), [("haproxy-keepalived", False), ("web-iscsi-3", True)])
+def test_an_application_that_nothing_restarts_needs_the_standby(fault, name, is_survivable):
+    topology = load_topology(name)
+    service = next(iter(topology.services))
+    active, standby = topology.preferred_nodes(service)[:2]
+    failure = make_fault(fault, node=active, service=service).impact(topology)
+    loss = make_fault("standby" if is_survivable else "power-off", node=standby).impact(topology)
+    footprints, survivability = [Footprint(0, 9, 9, (each,)) for each in (failure, loss)], Survivability(topology)
+    assert survivability.is_survivable(footprints[:1])
+    assert survivability.is_survivable(footprints) is is_survivable

@@ -75,12 +75,22 @@ class Survivability:
         return end_s + (self.topology.boot_time + REJOIN_S if takes_node_down else SETTLE_S)
 
     def outcomes(self, impact: Impact) -> tuple[Impact, ...]:
-        """Return the possible results of ``impact``: itself, and itself plus each fencing that it justifies."""
+        """Return the possible results of ``impact``: itself, and itself plus each fencing that it justifies.
+
+        A stack that only moves addresses restarts no application, so a disturbed service may stay down on one node.
+        """
         if impact not in self._outcomes:
-            victims = () if self.topology.fencing.method == "none" else sorted(self.victims(impact))
+            topology = self.topology
+            victims = () if topology.fencing.method == "none" else sorted(self.victims(impact))
+            not_restarted = sorted(impact.disturbed) if topology.stack.moves_addresses_only else ()
             self._outcomes[impact] = (
                 impact,
-                *(impact | common_impacts.machine_lost(self.topology, node) for node in victims),
+                *(impact | common_impacts.machine_lost(topology, node) for node in victims),
+                *(
+                    impact | Impact(ineligible_for=frozenset({(service, node)}))
+                    for service in not_restarted
+                    for node in topology.preferred_nodes(service)
+                ),
             )
         return self._outcomes[impact]
 
