@@ -193,6 +193,13 @@ def test_a_vrrp_handover_may_overlap_for_one_advert_interval(case, build, verdic
     assert end_and_check(log.vip(10, B).vip(10.1, A, False), OWNER).verdict is FAIL
 
 
+@pytest.mark.parametrize(("answered", "verdict"), [(20.01, PASS), (20.5, FAIL)])
+def test_a_master_that_resumes_may_answer_only_until_it_hears_its_successor(answered, verdict):
+    log = vrrp().good(8, 9, A).power(9, A, "paused").vip(10, B).good(10, 20, B).power(20, A, "resumed")
+    log.vip(20.1, A, False).request(answered, 0.004, True, A).good(answered + 0.05, 22, B)
+    assert end_and_check(log, OWNER).verdict is verdict
+
+
 def test_a_log_that_ends_during_a_vrrp_handover_is_unknown():
     for check in (OWNER, FENCE):
         for end, verdict in ((10.05, UNKNOWN), (10.6, UNKNOWN), (11, FAIL)):

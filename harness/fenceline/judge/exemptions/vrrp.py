@@ -57,8 +57,14 @@ def is_handover_pending(history: History, earlier: Interval, later: Interval) ->
 def not_heard_yet(history: History, claim: Event, rival: Event) -> list[ExemptionUse]:
     """Return an exemption if the node of the ARP ``claim`` cannot know yet that it lost the address to ``rival``."""
     within_ns = to_ns(history.topology.stack.handover_s)
-    recently = Span(claim.t_ns - within_ns, claim.t_ns)
-    applies = within_ns > 0 and (rival.t_ns in recently or history.of(Resumed, claim.node, recently))
+    is_recent = within_ns > 0 and rival.t_ns in Span(claim.t_ns - within_ns, claim.t_ns)
+    return _claim_exemption(history, claim, rival) if is_recent else just_resumed(history, claim, rival)
+
+
+def just_resumed(history: History, claim: Event, rival: Event) -> list[ExemptionUse]:
+    """Return an exemption if the node of ``claim``, an ARP packet or a reply, has only just resumed from a pause."""
+    within_ns = to_ns(history.topology.stack.handover_s)
+    applies = within_ns > 0 and history.of(Resumed, claim.node, Span(claim.t_ns - within_ns, claim.t_ns))
     return _claim_exemption(history, claim, rival) if applies else []
 
 

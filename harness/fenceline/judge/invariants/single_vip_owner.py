@@ -2,11 +2,9 @@
 
 from __future__ import annotations
 
-from itertools import pairwise
-
 from fenceline.core.clock import SECOND
 from fenceline.judge.check_results import Tally
-from fenceline.judge.exemptions.vrrp import handover, is_handover_pending, not_heard_yet, rival_yielded
+from fenceline.judge.exemptions.vrrp import handover, is_handover_pending, just_resumed, not_heard_yet, rival_yielded
 from fenceline.judge.registry import invariant
 from fenceline.judge.timeline.events import Arp, Request
 from fenceline.judge.timeline.history import History
@@ -94,10 +92,14 @@ def _claimer(claim: Arp) -> tuple[str, str | None]:
 
 def _judge_replies(history: History, tally: Tally, name: str, kind: str) -> None:
     """Check replies to clients: a node that another has replaced answers again only after reacquiring the address."""
-    replies = (reply for reply in requests_of(history, name, kind) if reply.ok and reply.node is not None)
+    current: Request | None = None
     rivals: dict[str | None, Request] = {}
-    for before, reply in ((before, reply) for before, reply in pairwise(replies) if before.node != reply.node):
-        rivals[before.node] = reply
+    for reply in (reply for reply in requests_of(history, name, kind) if reply.ok and reply.node is not None):
+        if reply.node in rivals and tally.use(just_resumed(history, reply, rivals[reply.node])):
+            continue
+        if current is not None and current.node != reply.node:
+            rivals[current.node] = reply
+        current = reply
         rival = rivals.pop(reply.node, None)
         if rival is not None and reply.sent_ns > rival.t_ns:
             reason = (
