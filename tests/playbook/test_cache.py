@@ -76,6 +76,13 @@ def test_a_changed_file_invalidates_the_disks(project, name):
     assert load(project).is_blank
 
 
+def test_changed_permissions_invalidate_the_disks(project):
+    (project / "site.yml").chmod(0o644)
+    cache(project)
+    (project / "site.yml").chmod(0o600)
+    assert load(project).is_blank
+
+
 @pytest.mark.parametrize(
     "changes",
     [

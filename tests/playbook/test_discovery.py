@@ -6,12 +6,14 @@ import json
 from types import SimpleNamespace
 
 import pytest
+import yaml
 
 from fenceline.core.errors import ClusterError
 from fenceline.core.progress import Progress
 from fenceline.guest.ssh import Result
 from fenceline.model.load import load_with_overrides, parse_topology
-from fenceline.playbook.discovery import discover
+from fenceline.model.unprobed import unprobed_services
+from fenceline.playbook.discovery import _patroni_file, discover
 from fenceline.provision.on_demand import ProvisionError
 
 STORAGE = {
@@ -43,6 +45,8 @@ def discovered(project, resources, **overrides):
     answers = {
         "web1": {
             "crm_node": "web1",
+            "MOUNTPOINT": "/srv/www",
+            "FSTYPE -O rw": "xfs",
             "ip -o addr": "2: eth0 inet 192.168.50.11/24\n2: eth0 inet 192.168.50.200/24",
             "ss -ltnp": "".join(
                 f'LISTEN 0 5 0.0.0.0:{port} 0.0.0.0:* users:(("{name}",pid={port},fd=3))\n'
@@ -50,8 +54,8 @@ def discovered(project, resources, **overrides):
             ),
             "/proc/8443/cgroup": "0::/system.slice/shop.service",
             "python3 -S": "200",
-            "findmnt": "xfs /dev/mapper/vg-www",
-            "lsblk": "/dev/dm-0\n/dev/sdb",
+            "findmnt -nro FSTYPE,SOURCE": "xfs /dev/mapper/vg-www",
+            "lsblk -snlpo": "/dev/dm-0\n/dev/sdb",
             "readlink -e /dev/fenceline/www": "/dev/sdb",
         },
         "web2": {"crm_node": "web2", "ip -o addr": "2: eth0 inet 192.168.50.12/24"},
@@ -59,8 +63,8 @@ def discovered(project, resources, **overrides):
 
     def session(node):
         def run(command, within=0, check=True):
-            known = common | answers[node] | overrides.get(node, {})
-            out = next((text for part, text in known.items() if part in command), "")
+            known = [*overrides.get(node, {}).items(), *(common | answers[node]).items()]
+            out = next((text for part, text in known if part in command), "")
             return Result(command, 0 if out else 1, out, "", 0.0)
 
         return SimpleNamespace(run=run)
@@ -88,7 +92,8 @@ def test_an_application_that_is_not_colocated_is_still_expected_at_the_address(p
 
 
 def test_a_mount_on_an_unknown_disk_is_named(project):
-    topology, not_tested = discovered(project, f'<group id="web">{FILESYSTEM}{VIP}</group>', web1={"lsblk": "/dev/sdz"})
+    elsewhere = {"MOUNTPOINT": "", "lsblk": "/dev/sdz"}
+    topology, not_tested = discovered(project, f'<group id="web">{FILESYSTEM}{VIP}</group>', web1=elsewhere)
     assert topology.services["web"].filesystem is None
     assert "the mounts of /srv/www: it is on no disk of the topology's storage" in not_tested
 
@@ -101,3 +106,36 @@ def test_a_member_without_the_cluster_software_is_an_error(project):
 def test_an_address_that_clients_cannot_reach_is_an_error(project):
     with pytest.raises(ProvisionError, match="10.1.1.100, the address of vip, is not in the service network"):
         discovered(project, primitive("vip", "IPaddr2", ip="10.1.1.100"))
+
+
+MOUNTED = {"MOUNTPOINT $(readlink -e /dev/fenceline/www": "/srv/data\n", "FSTYPE -O rw": "ext4\n"}
+
+
+def test_a_file_system_for_one_node_that_two_have_mounted_is_an_error(project):
+    with pytest.raises(ProvisionError, match="web1 and web2 both have /srv/data mounted, which destroys the ext4"):
+        discovered(project, VIP, web1=MOUNTED, web2=MOUNTED)
+    not_tested = discovered(project, VIP, web1=MOUNTED, web2=MOUNTED | {"FSTYPE -O rw": ""})[1]
+    assert "the mounts of /srv/data: it is in the group of no service" in not_tested
+
+
+def test_another_listener_is_not_taken_for_an_application_without_a_tcp_port(project):
+    (service,) = discovered(project, f'<group id="dns">{VIP}{primitive("app", "udpd")}</group>')[0].services.values()
+    assert service.vip.probe_port
+    assert "whether clients of vip use java on port 8443: a guess" in discovered(project, VIP)[1]
+
+
+def test_a_second_address_is_named(project):
+    second = primitive("second", "IPaddr2", ip="192.168.50.201")
+    addresses = {"ip -o addr": "".join(f"2: eth0 inet 192.168.50.{host}/24\n" for host in (11, 200, 201))}
+    topology, _ = discovered(project, f'<group id="web">{VIP}{second}{SHOP}</group>', web1=addresses)
+    assert "whether web answers on 192.168.50.201: clients probe only its first address" in unprobed_services(topology)
+
+
+def test_patronis_live_settings_replace_those_of_its_first_start():
+    def run(command):
+        live = '{"ttl": 20, "synchronous_mode": true}'
+        return SimpleNamespace(out=live if "curl" in command else "name: a\nbootstrap: {dcs: {ttl: 30, loop_wait: 9}}")
+
+    member = SimpleNamespace(session=SimpleNamespace(run=run))
+    document = yaml.safe_load(_patroni_file("a", member, member))
+    assert document == {"name": "a", "bootstrap": {"dcs": {"ttl": 20, "synchronous_mode": True}}}

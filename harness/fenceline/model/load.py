@@ -32,7 +32,6 @@ from fenceline.model.provision_cache import (
     blank_form,
     provision_key,
     read_result,
-    unprobed_services,
     with_applications,
     with_default_memory,
 )
@@ -40,6 +39,7 @@ from fenceline.model.run_folder import run_file
 from fenceline.model.topology import Topology
 from fenceline.model.topology_errors import topology_errors_text
 from fenceline.model.topology_fields import TopologyFields
+from fenceline.model.unprobed import unprobed_services
 
 #: The folder of the shipped topologies.
 TOPOLOGY_DIR = shipped("topologies")

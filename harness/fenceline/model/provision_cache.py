@@ -27,7 +27,7 @@ from fenceline.model.strict import Strict
 from fenceline.model.topology import Topology
 
 RESULT = "result.json"
-_FORMAT = 2  # increase it when the layout of a result, or what discovery writes into it, changes
+_FORMAT = 3  # increase it when the layout of a result, or what discovery writes into it, changes
 _MEMBER_MEMORY = "1G"  # with 512M, the kernel kills Corosync when pcsd runs too
 _RECIPE = Path(__file__).parents[1] / "machines" / "recipe"
 #: What a project has beside a playbook in its top folder. Hidden folders there are left out too.
@@ -112,11 +112,11 @@ def _files_in(
 
 
 def file_hashes(files: Mapping[str, Path]) -> dict[str, str]:
-    """Return a hash of the content and the executable bit of each of ``files``. Raise OSError if one is unreadable."""
+    """Return a hash of the content and the permissions of each of ``files``. Raise OSError if one is unreadable."""
     hashes = {}
     for name, path in files.items():
         with path.open("rb") as file:
-            hashes[name] = f"{hashlib.file_digest(file, 'sha256').hexdigest()} {path.stat().st_mode & 0o100}"
+            hashes[name] = f"{hashlib.file_digest(file, 'sha256').hexdigest()} {path.stat().st_mode & 0o777}"
     return hashes
 
 
@@ -191,14 +191,3 @@ def with_applications(description: dict[str, Any], provision: Provision) -> dict
         for entry in group:
             entry.pop("probe_port", None)
     return description
-
-
-def unprobed_services(topology: Topology) -> Iterator[str]:
-    """Yield an entry of ``not_tested`` for each service of which clients do not see the application's answers."""
-    for name, service in topology.services.items():
-        if service.port is None or (service.vip is None and service.active == "one"):
-            yield f"whether {name} answers: no client can reach it"
-        elif service.vip and service.vip.probe_port:
-            yield f"what runs behind the address of {name}: clients probe only the address"
-        elif service.protocol == "tcp" and service.client is None:
-            yield f"what {name} answers: clients only connect"

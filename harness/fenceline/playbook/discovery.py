@@ -16,6 +16,7 @@ import yaml
 from fenceline.attach.discovery import CIB, Member, configuration_files
 from fenceline.attach.relay import RelaySession
 from fenceline.config.adopt.project_builder import make_project
+from fenceline.config.formats.patroni import parse_patroni, section
 from fenceline.config.formats.source import Source
 from fenceline.config.lint.output import format_text
 from fenceline.config.source.failover_budget import Budget
@@ -33,6 +34,8 @@ from fenceline.provision.on_demand import ProvisionError
 _SETTLE_TIMEOUT_S = 180
 _HAS_DC = "timeout 10 crmadmin --dc_lookup | grep -q ': .'"
 _PATRONI_FILE = r"cat $(tr '\0' '\n' </proc/$(pgrep -ox patroni)/cmdline | grep -E '\.ya?ml$') </dev/null"
+_PATRONI_API = "http://127.0.0.1:8008/config"
+_PATRONI_SETTINGS = f"curl -fsm 5 {_PATRONI_API}"
 
 
 @dataclass(frozen=True)
@@ -99,13 +102,24 @@ def _configuration(cluster: ProvisionedCluster, members: dict[str, Member]) -> d
         cluster.poll(lambda: first.session.run(_HAS_DC, check=False).ok, _SETTLE_TIMEOUT_S, "a DC", interval_s=1.0)
         first.session.run(f"crm_resource --wait --timeout={_SETTLE_TIMEOUT_S}s", _SETTLE_TIMEOUT_S + 30, check=False)
     elif runs("patroni"):
-        return {f"{node}/patroni.yml": member.session.run(_PATRONI_FILE).out for node, member in members.items()}
+        cluster.poll(lambda: first.output(_PATRONI_SETTINGS), _SETTLE_TIMEOUT_S, _PATRONI_API, interval_s=1.0)
+        return {f"{node}/patroni.yml": _patroni_file(node, member, first) for node, member in members.items()}
     elif not runs("keepalived"):
         raise ProvisionError(
             "neither Pacemaker, keepalived nor Patroni runs on the members: the playbook or script must start the "
             "cluster; check that provision.groups has the groups of its plays"
         )
     return configuration_files(list(members.values()))
+
+
+def _patroni_file(node: str, member: Member, asked: Member) -> str:
+    """Return the file of ``member``, with the dynamic settings that Patroni on ``asked`` reports.
+
+    Those in the file count only at the first start. ``patronictl edit-config`` changes them afterwards.
+    """
+    document = parse_patroni(Source(f"{node}/patroni.yml", member.session.run(_PATRONI_FILE).out))
+    settings = parse_patroni(Source(_PATRONI_API, asked.session.run(_PATRONI_SETTINGS).out))
+    return yaml.safe_dump(document | {"bootstrap": section(document, "bootstrap") | {"dcs": settings}}, sort_keys=False)
 
 
 def _stack(blank: TopologyFields, adopted: dict[str, Any], members: dict[str, Member]) -> dict[str, Any]:

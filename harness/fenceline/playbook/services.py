@@ -9,11 +9,13 @@ import ipaddress
 import re
 import shlex
 from collections.abc import Callable, Iterator, Mapping
+from itertools import product
 from typing import Any
 
 from fenceline.attach.discovery import Listener, Member
 from fenceline.config.adopt.adopted_project import Project
 from fenceline.config.adopt.stubs import ADDRESS_PROBE_PORT
+from fenceline.core.terminal import one_line
 from fenceline.model.addressing import address, service_subnet, with_ipv6
 from fenceline.model.filesystems import CLUSTER_FILESYSTEMS
 from fenceline.model.storage import storage_kinds, storage_kinds_in
@@ -206,8 +208,8 @@ class Services:
         vip, holder = _vip(service), self._hosts(service)[0]
         if (not vip and service.get("active") != "all") or _entries(service, "virtual-server"):
             return
-        if not _listening(service):
-            service["group"] += self._unmanaged_application(holder, service, services)
+        if not _entries(service, "resource"):  # its own application may use UDP, or not listen yet
+            service["group"] += self._unmanaged_application(name, holder, service, services)
         if not (listening := _listening(service)):
             for entry in _entries(service, "vip")[:1]:
                 entry["probe_port"] = ADDRESS_PROBE_PORT
@@ -222,7 +224,9 @@ class Services:
                 f"provision.applications.{name}.probe"
             )
 
-    def _unmanaged_application(self, holder: Member, service: dict[str, Any], services: dict[str, Any]) -> list[Entry]:
+    def _unmanaged_application(
+        self, name: str, holder: Member, service: dict[str, Any], services: dict[str, Any]
+    ) -> list[Entry]:
         """Return the application at the address of ``service`` that the cluster's configuration does not name."""
         taken = [entry["port"] for other in services.values() for entry in _listening(other)]
         free = [
@@ -233,6 +237,8 @@ class Services:
         if not free or not _vip(service):
             return []
         listener = min(free, key=_preference)
+        if listener.address in _ANY_ADDRESS and listener.port not in _WEB_PORTS:
+            self.not_tested.append(f"whether clients of {name} use {listener.process} on port {listener.port}: a guess")
         if self._stack.manages_resources:
             self._cloned_ports.append(listener.port)
         units = re.findall(r"/([\w@.-]+)\.service$", holder.output(f"cat /proc/{listener.pid}/cgroup"), re.MULTILINE)
@@ -271,12 +277,37 @@ class Services:
             for each in self._floating_addresses()
             if all(each != entry.get("address") for entry in entries)
         ]
-        mountpoints = [each.value("directory").rstrip("/") for each in self._resources if each.type == "Filesystem"]
+        configured = [each.value("directory").rstrip("/") for each in self._resources if each.type == "Filesystem"]
+        reasons = dict.fromkeys(configured, "it is on no disk of the topology's storage")
+        reasons |= dict.fromkeys(self._mounts_of_disks(), "it is in the group of no service")
         self.not_tested += [
-            f"the mounts of {each}: it is on no disk of the topology's storage"
-            for each in mountpoints
-            if all(each != entry.get("mountpoint") for entry in entries)
+            f"the mounts of {mountpoint}: {reason}"
+            for mountpoint, reason in reasons.items()
+            if all(mountpoint != entry.get("mountpoint") for entry in entries)
         ]
+
+    def _mounts_of_disks(self) -> list[str]:
+        """Return where the members have mounted the topology's disks, whether by the cluster, by fstab or by hand.
+
+        Raises:
+            ProvisionError: If two members have a file system for one node mounted at once.
+        """
+        topology, writers, mountpoints = self._topology, dict[tuple[str, str], str](), list[str]()
+        disks = [(kind, disk.name) for kind in storage_kinds_in(topology) for disk in kind.disks(topology)]
+        for (kind, disk), (node, member) in product(disks, self._members.items()):
+            command = f"lsblk -nro MOUNTPOINT $(readlink -e {kind.device(topology, disk)} || echo missing)"
+            for mountpoint in member.output(command).split() if kind.is_block else ():
+                mountpoints.append(mountpoint)
+                fstype = member.output(f"findmnt -nro FSTYPE -O rw -M {shlex.quote(mountpoint)}").strip()
+                is_exclusive = fstype and fstype not in CLUSTER_FILESYSTEMS
+                if is_exclusive and (other := writers.setdefault((disk, mountpoint), node)) != node:
+                    raise ProvisionError(
+                        one_line(
+                            f"{other} and {node} both have {mountpoint} mounted, which destroys the {fstype} on the "
+                            f"disk {disk}: mount it on one node at a time, or use a cluster file system"
+                        )
+                    )
+        return mountpoints
 
 
 def _entries(service: dict[str, Any], kind: str) -> list[Entry]:

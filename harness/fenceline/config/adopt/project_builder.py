@@ -43,9 +43,8 @@ from fenceline.core.errors import FencelineError
 from fenceline.core.masking import mask
 from fenceline.core.project import CONFIG_FOLDER
 from fenceline.core.terminal import one_line
-from fenceline.judge.timeline.resources import serves_clients
-from fenceline.model.guarantees import DATABASE_PROTOCOLS
 from fenceline.model.topology import Topology
+from fenceline.model.unprobed import unprobed_services
 from fenceline.stacks.state import ClusterState
 
 _PYTEST_INI = """\
@@ -204,17 +203,7 @@ def _build_project(
 def _not_tested(topology: Topology, installation: Installation, dispositions: Dispositions) -> list[str]:
     """Return everything that was replaced, or that no client observes."""
     stubs = [f"{', '.join(installation.stubs)}: replaced by stubs"] if installation.stubs else []
-    probes = []
-    for name, service in topology.services.items():
-        if not serves_clients(service):
-            probes.append(f"whether {name} answers: no client can reach it")
-        elif service.vip and service.vip.probe_port:
-            probes.append(f"what runs behind the address of {name}: clients probe only the address")
-        elif service.protocol in DATABASE_PROTOCOLS and service.guarantees is None:
-            probes.append(f"whether writes to {name} survive: its data is neither on its disk nor replicated")
-        elif service.protocol == "tcp" and service.client is None:
-            probes.append(f"what {name} answers: clients only connect")
-    texts = (*stubs, *probes, *installation.not_tested, *dispositions.not_tested())
+    texts = (*stubs, *unprobed_services(topology), *installation.not_tested, *dispositions.not_tested())
     return list(dict.fromkeys(one_line(mask(text)) for text in texts))
 
 

@@ -11,6 +11,11 @@ from fenceline.stacks.patroni.settings import LOG, PatroniSettings
 from fenceline.stacks.replicating import MemberStatus, ReplicatingStack
 
 _CURL_HTTP_ERROR = 22  # curl(1): the server answered with a status of 400 or above
+#: The guests run no udev. Without a rule of the user's, Patroni cannot open the watchdog, as on a real machine.
+_APPLY_WATCHDOG_RULE = (
+    "if grep -qsE '^[^#]*watchdog.*(postgres|666)' /etc/udev/rules.d/*.rules /usr/lib/udev/rules.d/*.rules; "
+    "then chown postgres /dev/watchdog*; fi"
+)
 
 
 class PatroniStack(ReplicatingStack):
@@ -22,7 +27,7 @@ class PatroniStack(ReplicatingStack):
     def seed_member(self, node: str, seed: SeedDisk) -> None:
         """Add to ``seed`` what makes ``node`` a member that starts etcd and Patroni at every boot."""
         if self.topology.stack.provisioned:
-            seed.setup.append("chown postgres /dev/watchdog*")  # the guests have no udev rule that could
+            seed.setup.append(_APPLY_WATCHDOG_RULE)
             return
         seed.add("/etc/default/etcd", config.etcd_environment(self.topology, node))
         seed.add("/etc/patroni/config.yml", config.patroni_yml(self.topology, node))
