@@ -240,6 +240,13 @@ def test_cluster_filesystem_gets_a_page_and_a_rejoin_scenario():
     assert "Scenario: The lost node rejoins" in files["features/acceptance.feature"][0]
 
 
+def test_a_service_that_only_one_node_may_run_must_still_survive_its_loss():
+    text = "node 1: a\nnode 2: b\nprimitive vip IPaddr2 params ip=192.168.50.200\nlocation ban vip -inf: b\n"
+    feature = make_project(classify_sources([Source("crm.txt", text)])).files["features/acceptance.feature"][0]
+    assert 'When the power of the active node is cut\n    Then "vip" answers within' in feature
+    assert "the standby" not in feature
+
+
 def test_three_nodes_get_a_quorum_loss_scenario():
     text = adopted("05-gfs2-three").files["features/acceptance.feature"][0]
     assert "no-quorum-policy\n  @acceptance\n  Scenario: Most nodes lose power" in text

@@ -139,3 +139,10 @@ def test_patronis_live_settings_replace_those_of_its_first_start():
     member = SimpleNamespace(session=SimpleNamespace(run=run))
     document = yaml.safe_load(_patroni_file("a", member, member))
     assert document == {"name": "a", "bootstrap": {"dcs": {"ttl": 20, "synchronous_mode": True}}}
+
+
+def test_the_program_of_the_agent_anything_is_probed(project):
+    resources = f'<group id="web">{VIP}{primitive("app", "anything", binfile="/usr/bin/java")}</group>'
+    started = {"/proc/8443/exe -ef /usr/bin/java": "0::/system.slice/pacemaker.service"}
+    (service,) = discovered(project, resources, web1=started)[0].services.values()
+    assert (service.daemon.agent, service.port) == ("ocf:heartbeat:anything", 8443)

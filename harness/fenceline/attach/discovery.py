@@ -137,6 +137,12 @@ class Member:
         variable = self.output(f"grep -z ^OCF_RESOURCE_INSTANCE= {process}/environ")
         return bool(re.fullmatch(rf"OCF_RESOURCE_INSTANCE={re.escape(resource_id)}(:\d+)?\x00", variable))
 
+    def runs_program(self, listener: Listener, path: str) -> bool:
+        """Return whether an agent has started the program ``path`` as ``listener``. su(1) hides which agent it was."""
+        process = f"/proc/{listener.pid}"
+        command = f"test {process}/exe -ef {shlex.quote(path)} && grep /pacemaker.service {process}/cgroup"
+        return bool(path and self.output(command))
+
     def unit_of(self, listener: Listener) -> str | None:
         """Return the systemd unit that is named after the process of ``listener`` and contains it, or None."""
         units = re.findall(r"/([\w@.-]+\.service)$", self.output(f"cat /proc/{listener.pid}/cgroup"), re.M)

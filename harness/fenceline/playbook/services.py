@@ -179,6 +179,7 @@ class Services:
                 for listener in self._reachable(member, service)
                 if listener.process in (name, entry.get("process"))
                 or any(member.is_started_by(listener, each.id, each.type) for each in resources)
+                or any(member.runs_program(listener, each.value("binfile")) for each in resources)
             ]
             if owned:
                 listener = min(owned, key=lambda each: (each.port != entry.get("port"), *_preference(each)))

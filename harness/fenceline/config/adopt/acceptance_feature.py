@@ -147,8 +147,10 @@ def scenarios(
 
     With ``rejoins_by_hand``, a former primary cannot take the service back by itself.
     """
-    budget = limits.total
+    budget, has_standby = limits.total, len(topology.preferred_nodes(name)) > 1
     for scenario in _active_passive_scenarios(topology, name, service, limits, rejoins_by_hand):
+        if not has_standby and any("the standby" in step for step in scenario.steps):
+            continue
         if not serves_clients(service):
             scenario = _without_probes(scenario, name, budget)
             if scenario.steps:
