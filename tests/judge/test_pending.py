@@ -368,3 +368,19 @@ def test_two_cuts_that_split_the_cluster_only_together_are_waited_for():
     assert pending_at(log, 3) == []
     add_fault(log, 11, "second-cut", id=2, unheard=[("ring1", A, B)])
     assert [description for description, _ in pending_at(log, 12)] == ["second-cut, which may not have shown yet"]
+
+
+def test_a_slow_takeover_in_a_split_without_fencing_is_waited_for():
+    def split() -> Log:
+        return add_fault(base().good(0, 15, A), 5, "network-cut", A, B, dead_links=APART)
+
+    def is_pending(log: Log) -> bool:
+        return any("a takeover of web" in description for description, _ in pending_at(log, 14))
+
+    def starting() -> Log:
+        return split().add(12, "guest", B, "start.begin", 0.02, resource="web-filesystem")
+
+    assert is_pending(starting())
+    assert not is_pending(split())
+    assert not is_pending(starting().off(11, A))
+    assert not is_pending(starting().mount(12.5, B).vip(12.6, B).listen(12.7, B))

@@ -89,7 +89,9 @@ class PendingItem:
 def pending_items(history: History, now_ns: int) -> list[PendingItem]:
     """Return what is pending at ``now_ns``, the end of ``history``. The list is empty if everything has settled."""
     finders = _timed_faults, _unnoticed_faults, _fence_loop, _restarted_directors, _unanswered_services, _open_outages
-    items = (item for find in (*finders, _remote_connections, _open_checks) for item in find(history))
+    items = (
+        item for find in (*finders, _unfenced_takeovers, _remote_connections, _open_checks) for item in find(history)
+    )
     items = (_with_host_delay(history, item, now_ns) for item in items)
     return [*pending_effects(history, now_ns), *(item for item in items if item.due_ns > now_ns)]
 
@@ -247,6 +249,23 @@ def _fence_loop(history: History) -> Iterator[PendingItem]:
         fencing_ns = max(_fencing_visible_ns(history, node) for node in topology.cluster_nodes)
         due_ns = booted_ns + to_ns(topology.stack.election_s) + fencing_ns
         yield PendingItem(f"what {fenced[0].node} does when it is back, alone", due_ns)
+
+
+def _unfenced_takeovers(history: History) -> Iterator[PendingItem]:
+    """Yield the services that a node may be taking over in an ongoing split in which nobody was fenced.
+
+    The old owner still answers, so no outage holds the log open until the slowest resource has started twice.
+    """
+    topology = history.topology
+    splits = [(ns, record) for ns, record in _injected_faults(history) if not record.healed_ns]
+    since = Span(max((ns for ns, record in splits if record.impact.dead_links), default=FOREVER))
+    victims = partition_victims(topology, reduce(or_, (record.impact for _, record in splits), Impact()))
+    if not victims or fencing_events(history, during=since) or not history.of(ResourceAction, during=since):
+        return
+    for name, service in topology.services.items():
+        owned = (held for node in topology.service_nodes for held in ownership_intervals(history, name, node))
+        if service.active == "one" and all(held.span.start_ns < since.start_ns for held in owned):
+            yield PendingItem(f"a takeover of {name} in the split", since.start_ns + to_ns(service.failover_budget))
 
 
 def _restarted_directors(history: History) -> Iterator[PendingItem]:
