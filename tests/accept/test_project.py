@@ -247,6 +247,12 @@ def test_a_service_that_only_one_node_may_run_must_still_survive_its_loss():
     assert "the standby" not in feature
 
 
+def test_postgresqls_unit_does_not_wait_for_the_clients_to_leave():
+    text = "node 1: a\nnode 2: b\nprimitive vip IPaddr2 params ip=10.0.0.9\nprimitive db lsb:postgresql\ngroup g db vip"
+    files = make_project(classify_sources([Source("crm.txt", text)])).files
+    assert "KillSignal=SIGINT" in files["adopted/files/etc/systemd/system/postgresql.service"][0]
+
+
 def test_three_nodes_get_a_quorum_loss_scenario():
     text = adopted("05-gfs2-three").files["features/acceptance.feature"][0]
     assert "no-quorum-policy\n  @acceptance\n  Scenario: Most nodes lose power" in text

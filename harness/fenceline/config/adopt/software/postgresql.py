@@ -104,9 +104,9 @@ def pgsql(site: Site) -> Recipe | None:
     data = site.data_path("pgdata", "/var/lib/pgsql/data", "postgresql")
     template, move_template = set_aside("/var/lib/postgresql/15/main", "postgresql")
     supplied = _supplied(site)
-    files = (
-        _settings(port) | _includes(supplied) | ({} if is_ocf else site.unit(f"{_BIN}/postgres -D {data}", "postgres"))
-    )
+    # A fast shutdown, as in every distribution's unit. After SIGTERM, PostgreSQL would wait for its clients to leave.
+    unit = {} if is_ocf else site.unit(f"{_BIN}/postgres -D {data}", "postgres", "SIGINT")
+    files = _settings(port) | _includes(supplied) | unit
     parameters = removed(*_SITE_PARAMETERS) | {
         "pgctl": f"{_BIN}/pg_ctl",
         "psql": f"{_BIN}/psql",

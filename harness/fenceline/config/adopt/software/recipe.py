@@ -169,12 +169,13 @@ class Site:
             f"chown -R {owner}: {folder} && chmod 700 {folder} && : >{folder}/.generated && sync -f {folder}; }}",
         )
 
-    def unit(self, command: str, user: str) -> dict[str, str]:
+    def unit(self, command: str, user: str, stop_signal: str = "SIGTERM") -> dict[str, str]:
         """Return {path: text} of a systemd unit with the resource's name. ``command`` reports when it is ready."""
         return {
             f"/etc/systemd/system/{unit_name(self.resource)}": (
                 f"[Unit]\nDefaultDependencies=no\n\n[Service]\nType=notify\nUser={user}\n"
                 f"ExecStartPre=+/bin/sh {before_start_path(self.resource)}\nExecStart={command}\nKillMode=mixed\n"
+                f"KillSignal={stop_signal}\n"
             )
         }
 
