@@ -88,10 +88,11 @@ class PendingItem:
 
 def pending_items(history: History, now_ns: int) -> list[PendingItem]:
     """Return what is pending at ``now_ns``, the end of ``history``. The list is empty if everything has settled."""
-    finders = _timed_faults, _unnoticed_faults, _fence_loop, _restarted_directors, _unanswered_services, _open_outages
-    items = (
-        item for find in (*finders, _unfenced_takeovers, _remote_connections, _open_checks) for item in find(history)
+    finders = (
+        *(_timed_faults, _unnoticed_faults, _fence_loop, _unfenced_takeovers, _restarted_directors),
+        *(_unanswered_services, _open_outages, _remote_connections, _open_checks),
     )
+    items = (item for find in finders for item in find(history))
     items = (_with_host_delay(history, item, now_ns) for item in items)
     return [*pending_effects(history, now_ns), *(item for item in items if item.due_ns > now_ns)]
 
