@@ -16,6 +16,7 @@ from fenceline.machines.virtual.clock import VirtualClock
 from fenceline.machines.virtual.console_session import CommandChannel
 from fenceline.model.load import dump_topology, load_topology
 from fenceline.observe.log import EventLog
+from fenceline.replay import saved_run
 from fenceline.replay.comparison import TraceComparison
 from fenceline.replay.debugger import Breakpoint, BreakpointError, Debugger, QuitReplay, parse_breakpoint
 from fenceline.replay.prompt import Prompt
@@ -398,3 +399,11 @@ def test_a_feature_outside_the_project_is_found_from_its_run_folder(tmp_path):
     assert feature_file("features/a.feature", project, run) == tmp_path / "own/features/a.feature"
     assert feature_file("nights/b.feature", project, run) == tmp_path / "nights/b.feature"
     assert not feature_file("nights/gone.feature", project, run).exists()
+
+
+def test_a_scenario_with_a_chaos_step_is_replayed_as_a_scenario(tmp_path, monkeypatch):
+    (tmp_path / "schedule.yaml").write_text("topology: web-iscsi")
+    saved, replayed = saved_run.SavedRun(tmp_path, {"origin": "features/a.feature::test_b", "seed": 5}, ()), []
+    monkeypatch.setattr(saved_run, "_run_scenario", lambda run, *_: replayed.append(run))
+    saved_run.run_again(saved, None, tmp_path, print, print)
+    assert replayed == [saved]

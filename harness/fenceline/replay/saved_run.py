@@ -173,7 +173,7 @@ def run_again(
     if missing := [key for key in ("origin", "seed") if saved.facts.get(key) is None]:
         raise NotReplayableError(f"{saved.folder / 'run.json'} has no {missing[0]}: run the scenario again")
     file = run_file(saved.folder, SCHEDULE_FILE)
-    if file.is_file():
+    if file.is_file() and ".feature::" not in saved.facts["origin"]:  # a scenario's chaos step saves a schedule too
         schedule = load_schedule(file)
         check_topology_path(schedule, file, project.topologies)
         with episode_runner(scratch, project, saved.driver, None, None, log_progress) as runner:
