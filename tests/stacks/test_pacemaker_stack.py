@@ -197,6 +197,16 @@ def test_the_constraints_of_a_move(stack, sessions, constraints, expected):
     assert stack.has_moves("web") is expected
 
 
+def test_a_move_is_seen_although_its_constraint_was_left_in_the_configuration(stack, sessions, monkeypatch):
+    leftover = '<constraints><rsc_location id="cli-prefer-web" node="rs-01" rsc="web"/></constraints>'
+    monkeypatch.setattr(stack, "_cib", lambda: f"<cib><configuration>{leftover}</configuration></cib>")
+    sessions["rs-01"].answer = lambda command: HEALTHY if "crm_mon" in command else (0, leftover)
+    stack.move("web", "rs-01")
+    assert stack.has_moves("web")
+    stack.clear_moves("web")
+    assert not stack.has_moves("web")
+
+
 def test_configured_ban_survives_a_move(stack, sessions, monkeypatch):
     """Regression: a clean move removed the ban under test, so all later scenarios on that cluster passed."""
     ban = '<rsc_location id="cli-ban-web-on-rs-02" node="rs-02" rsc="web" score="-INFINITY"></rsc_location>'

@@ -69,6 +69,7 @@ class PacemakerStack(SessionStack):
     ) -> None:
         super().__init__(topology, sessions, is_reachable)
         self._bmc_password = bmc_password
+        self._moved: set[str] = set()  # the services since their ``move``, until ``clear_moves``
         self._authkey = derive_bytes(bmc_password, "corosync", AUTHKEY_BYTES // 2).hex()
         self._remote_authkey = derive_bytes(bmc_password, "pacemaker-remote", AUTHKEY_BYTES).hex()
         # The last simulation's input and result. A cluster that does not recover is polled for minutes.
@@ -290,6 +291,7 @@ class PacemakerStack(SessionStack):
             # A live migration is still finishing, so the resource is active on two nodes.
             self.command(["crm_resource", "--wait", "--timeout", "30s"])
             self.command(move)
+        self._moved.add(service)
 
     def ban(self, service: str, node: str) -> None:
         """Ban ``service`` from ``node``. ``clear_moves`` lifts the ban."""
@@ -302,14 +304,18 @@ class PacemakerStack(SessionStack):
         restored.
         """
         self.command(["crm_resource", "--clear", "--resource", self._moved_id(service)])
+        self._moved.discard(service)
         for constraint in sorted(move_constraints(self._cib(), self._moved_id(service))):
             self.command(["cibadmin", "--modify", "--allow-create", "--scope", "constraints", "--xml-text", constraint])
 
     def has_moves(self, service: str) -> bool:
-        """Return whether the move constraints of ``service`` differ from those in the initial configuration."""
+        """Return whether ``service`` has move constraints that are not those of the initial configuration.
+
+        A ``move`` may create the very constraint that an earlier one had left in the user's configuration.
+        """
         name = self._moved_id(service)
-        out = self.command(["cibadmin", "--query", "--scope", "constraints"])
-        return move_constraints(out, name) != move_constraints(self._cib(), name)
+        present = move_constraints(self.command(["cibadmin", "--query", "--scope", "constraints"]), name)
+        return present != move_constraints(self._cib(), name) or (service in self._moved and bool(present))
 
     def switch_service(self, service: str, on: bool) -> None:
         """Start ``service``, or stop it and keep it stopped, by its target-role."""
