@@ -102,7 +102,7 @@ def _configuration(cluster: ProvisionedCluster, members: dict[str, Member]) -> d
         cluster.poll(lambda: first.session.run(_HAS_DC, check=False).ok, _SETTLE_TIMEOUT_S, "a DC", interval_s=1.0)
         first.session.run(f"crm_resource --wait --timeout={_SETTLE_TIMEOUT_S}s", _SETTLE_TIMEOUT_S + 30, check=False)
     elif runs("patroni"):
-        cluster.poll(lambda: first.output(_PATRONI_SETTINGS), _SETTLE_TIMEOUT_S, _PATRONI_API, interval_s=1.0)
+        cluster.poll(lambda: bool(first.output(_PATRONI_SETTINGS)), _SETTLE_TIMEOUT_S, _PATRONI_API, interval_s=1.0)
         return {f"{node}/patroni.yml": _patroni_file(node, member, first) for node, member in members.items()}
     elif not runs("keepalived"):
         raise ProvisionError(
