@@ -48,7 +48,7 @@ _DRIVER, _PROFILE = "virtual", "everything"
 _CAMPAIGN_EPISODES, _LENGTH_S = 1000, 45.0
 _PLAN = ConfirmPlan(_DRIVER, _LENGTH_S, disk=10 * 2**30, hang_timeout=900.0)
 #: The seeds of a campaign's episodes, in order.
-_SEEDS = [seed for _, _, seed in map(Plan(topologies=("any",)).episode_settings, range(_CAMPAIGN_EPISODES))]
+_SEEDS = [Plan(topologies=("any",)).episode_settings("any", index)[1] for index in range(_CAMPAIGN_EPISODES)]
 
 
 @dataclass

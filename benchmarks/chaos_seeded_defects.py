@@ -165,7 +165,7 @@ class BenchmarkCampaign(Campaign):
             schedule = pair_schedule(
                 [_generator(name) for name in pairs[number % len(pairs)]],
                 _generator(),
-                self.plan.episode_settings(number)[2],
+                self.plan.episode_settings(self.plan.topologies[0], number)[1],
                 _LENGTH_S,
             )
         else:

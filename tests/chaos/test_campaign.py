@@ -18,7 +18,7 @@ from types import SimpleNamespace
 
 import pytest
 
-from fenceline.chaos.campaign import EPISODES, Campaign
+from fenceline.chaos.campaign import EPISODES, Campaign, least_served
 from fenceline.chaos.campaign_store import CampaignFileError, CampaignStore
 from fenceline.chaos.disk_limit import enforce_limit, size_bytes, trim
 from fenceline.chaos.findings.baseline import Baseline
@@ -382,14 +382,32 @@ def test_an_outcome_survives_a_json_round_trip():
 # --- plans ------------------------------------------------------------------------------------------------------------
 
 
-def test_a_plan_alternates_topologies_and_is_deterministic():
-    plan = Plan(topologies=("a", "b"), profiles={"x": 1, "y": 1}, block=2, seed=1)
-    assert [plan.episode_settings(number)[0] for number in range(6)] == ["a", "a", "b", "b", "a", "a"]
-    assert {plan.episode_settings(number)[1] for number in range(30)} == {"x", "y"}
-    assert (
-        plan.episode_settings(3) == plan.episode_settings(3)
-        and plan.episode_settings(3)[2] != plan.episode_settings(4)[2]
-    )
+def test_the_episodes_of_each_topology_follow_from_the_seed():
+    plan = Plan(topologies=("a", "b"), profiles={"x": 1, "y": 1}, seed=1)
+    settings = [plan.episode_settings(topology, index) for topology in "ab" for index in range(15)]
+    assert {profile for profile, _ in settings} == {"x", "y"} and len({seed for _, seed in settings}) == 30
+    assert plan.episode_settings("a", 3) == settings[3]
+
+
+def test_topologies_get_equal_time_and_not_equal_episodes():
+    started, costs_s = {}, {}
+    for number in range(110):
+        started[number] = least_served(("slow", "fast"), started, costs_s)
+        if number:  # two workers: the latest episode is still running
+            costs_s[number - 1] = {"slow": 250, "fast": 25}[started[number - 1]]
+    assert Counter(started.values()) == {"slow": 10, "fast": 100}
+
+
+def test_a_resumed_campaign_repeats_no_schedule_and_keeps_its_turns(tmp_path):
+    plan = PLAN.model_copy(update={"topologies": ("web-iscsi", "ledger-drbd"), "block": 2})
+    first = ScriptedCampaign(tmp_path / "night", plan=plan)
+    first.campaign.plan = plan.model_copy(update={"episodes": 3})
+    first.run()
+    resumed = ScriptedCampaign(tmp_path / "night", plan=plan)
+    resumed.run()
+    episodes = list(resumed.store.episodes())
+    assert [episode.topology for episode in episodes[:4]] == ["web-iscsi"] * 2 + ["ledger-drbd"] * 2
+    assert len({episode.schedule for episode in episodes}) == len(resumed.store.costs()) == 6
 
 
 @pytest.mark.parametrize(

@@ -225,12 +225,13 @@ def test_ci_names_its_drivers_and_caches_the_kernel_of_the_campaign(new_project,
 def test_the_nightly_plan_generates_a_schedule(new_project):
     folder = new_project("--ci", "github")
     plan = load_plan(folder / "nightly.yaml")
-    topology, profile, seed = plan.model_copy(update={"seed": 77}).episode_settings(0)
+    (topology,) = plan.topologies
+    profile, seed = plan.model_copy(update={"seed": 77}).episode_settings(topology, 0)
     schedule = ScheduleGenerator(load_topology(topology, [folder / "topologies"]), load_profile(profile)).generate(
         seed, plan.length
     )
     assert topology == "my-web" and schedule.actions
-    assert seed != plan.episode_settings(0)[2]
+    assert seed != plan.episode_settings(topology, 0)[1]
 
 
 def test_github(new_project):

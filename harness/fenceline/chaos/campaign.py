@@ -8,10 +8,11 @@ from __future__ import annotations
 import contextlib
 import math
 import shutil
-from collections.abc import Callable
+from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field
 from datetime import UTC, datetime
 from pathlib import Path
+from statistics import fmean
 from typing import cast
 
 from fenceline.chaos.campaign_store import EPISODES, CampaignStore, episodes_by_finding
@@ -46,6 +47,22 @@ _PROGRESS_INTERVAL_S = 15.0
 _RESERVE_BYTES = 256 * 2**10
 
 
+def least_served(topologies: Sequence[str], started: Mapping[int, str], costs_s: Mapping[int, float]) -> str:
+    """Return the one of ``topologies`` that has had the least time, so that a slow one does not use up a campaign.
+
+    Args:
+        started: The topology of each episode so far, by number.
+        costs_s: The seconds of each finished episode. A running one counts as the mean of its topology, or of all.
+    """
+
+    def served_s(topology: str) -> float:
+        numbers = [number for number, name in started.items() if name == topology]
+        known_s = [costs_s[number] for number in numbers if number in costs_s]
+        return len(numbers) * fmean(known_s or list(costs_s.values()) or [1.0])
+
+    return min(topologies, key=served_s)
+
+
 @dataclass
 class Campaign:
     """Runs the episodes of a plan.
@@ -76,6 +93,9 @@ class Campaign:
     _crashes: int = 0
     #: Outcomes that are known and not yet in the store.
     _unrecorded: dict[int, Outcome] = field(default_factory=dict)
+    #: By episode: its topology, and when it was submitted if it is running.
+    _topologies: dict[int, str] = field(default_factory=dict)
+    _submitted_s: dict[int, float] = field(default_factory=dict)
 
     def run(self) -> list[Outcome]:
         """Run until the plan's time or episodes are used up, and return all outcomes, those of earlier sessions too.
@@ -171,6 +191,7 @@ class Campaign:
             text = episode.schedule
         shutil.rmtree(self._episode_folder(number), ignore_errors=True)  # Left by an interrupted attempt.
         topology = parse_schedule(parse_yaml(text), "campaign").topology
+        self._submitted_s[number] = self.clock()
         self.workers.submit(
             self.workers.best_for(topology),
             Job(
@@ -187,7 +208,13 @@ class Campaign:
         """Return the schedule of the episode ``number``."""
         assert self.generator_for is not None
         plan = cast(Plan, self.plan)  # subclasses with another kind of plan override this method
-        topology, profile, seed = plan.episode_settings(number)
+        for episode in self.store.episodes() if not self._topologies else ():
+            self._topologies[episode.number] = episode.topology
+        previous = self._topologies.get(number - 1)
+        is_in_turn = number % plan.block and previous in plan.topologies
+        topology = str(previous) if is_in_turn else least_served(plan.topologies, self._topologies, self.store.costs())
+        profile, seed = plan.episode_settings(topology, list(self._topologies.values()).count(topology))
+        self._topologies[number] = topology
         generator = self.generator_for(topology, profile)
         return (
             self.guide.schedule(generator, seed, plan.length, plan.driver)
@@ -253,6 +280,8 @@ class Campaign:
         del self._unrecorded[number]
         if not is_first:
             return
+        if number in self._submitted_s:
+            self.store.set_cost(number, self.clock() - self._submitted_s.pop(number))
         episode = next(episode for episode in self.store.episodes() if episode.number == number)
         is_new = self._learn(episode.schedule, outcome)
         self.log_progress(

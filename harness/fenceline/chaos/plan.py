@@ -57,9 +57,10 @@ class CampaignPlan(Protocol):
 class Plan(Strict):
     """The plan of a campaign.
 
-    The topologies take turns with ``block`` episodes each, so that a cluster can be reused. A profile says which faults
-    are generated, and ``profiles`` gives each a weight. An episode's profile and seed follow from ``seed`` and its
-    number. With ``guided``, combinations of fault and cluster state that earlier episodes rarely had are preferred.
+    The topologies get equal time, in turns of ``block`` episodes, so that a cluster can be reused. A profile says which
+    faults are generated, and ``profiles`` gives each a weight. The profiles and seeds of each topology's episodes
+    follow from ``seed``. With ``guided``, combinations of fault and cluster state that earlier episodes rarely had are
+    preferred.
     """
 
     topologies: tuple[str, ...] = Field(min_length=1)
@@ -118,12 +119,11 @@ class Plan(Strict):
         # Renamed keys are hashed under their old names, so that older campaigns can still be resumed.
         return hashlib.sha256(to_json(with_former_keys(content, CHAOS_KEYS, "plan"))).hexdigest()[:12]
 
-    def episode_settings(self, number: int) -> tuple[str, str, int]:
-        """Return (topology, profile, seed) of the episode ``number``, counted from 0."""
-        stream = RandomStream(self.seed, "episode", number)
-        topology = self.topologies[number // self.block % len(self.topologies)]
+    def episode_settings(self, topology: str, index: int) -> tuple[str, int]:
+        """Return (profile, seed) of the episode number ``index`` on ``topology``, counted from 0."""
+        stream = RandomStream(self.seed, "episode", index * len(self.topologies) + self.topologies.index(topology))
         names = sorted(name for name, weight in self.profiles.items() if weight > 0)
-        return topology, stream.weighted_choice(names, [self.profiles[name] for name in names]), stream.below(2**32)
+        return stream.weighted_choice(names, [self.profiles[name] for name in names]), stream.below(2**32)
 
 
 def load_plan(path: Path | str) -> Plan:
