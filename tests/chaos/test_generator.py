@@ -16,11 +16,11 @@ from fenceline.chaos.generation.moments import failover_moments
 from fenceline.chaos.generation.survivability import Footprint, Survivability
 from fenceline.chaos.profile import Profile, known_profiles, load_profile
 from fenceline.chaos.random_stream import RandomStream
-from fenceline.chaos.schedule import ACTIVE_NODE_NOW, Action, check_schedule, dump_schedule, parse_schedule
+from fenceline.chaos.schedule import ACTIVE_NODE_NOW, Action, check_schedule, dump_schedule, parse_schedule, topology_of
 from fenceline.core.errors import FaultError
 from fenceline.faults import FAULTS, make_fault
 from fenceline.model.impact import Impact
-from fenceline.model.load import known_topologies, load_topology
+from fenceline.model.load import known_topologies, load_topology, load_with_overrides
 from fenceline.model.survivability import exemption_reason
 from fenceline.scenario.anchors import anchor_predicate
 
@@ -334,3 +334,13 @@ def test_an_application_that_nothing_restarts_needs_the_standby(fault, name, is_
     footprints, survivability = [Footprint(0, 9, 9, (each,)) for each in (failure, loss)], Survivability(topology)
     assert survivability.is_survivable(footprints[:1])
     assert survivability.is_survivable(footprints) is is_survivable
+
+
+@pytest.mark.parametrize(("budget", "interval_s"), [("30s", 0.1), ("5s", 0.05), ("500ms", 0.008)])
+def test_a_schedule_saves_a_probe_interval_that_fits_the_budget(budget, interval_s):
+    changes = {"services": {"web": {"failover_budget": budget}}}
+    topology = load_with_overrides("web-iscsi", (), changes, "")
+    generated = ScheduleGenerator(topology, load_profile("power"), changes=changes).generate(1, 30)
+    schedule = parse_schedule(yaml.safe_load(dump_schedule(generated)), "")
+    assert load_with_overrides("web-iscsi", (), schedule.overrides, "").probe_interval == interval_s
+    assert topology_of(schedule).probe_interval is None  # the hash of the topology still fits

@@ -59,3 +59,14 @@ def hang(is_queued: bool, response_after_s: float = 0.004) -> Log:
 )
 def test_queued_requests_show_when_a_hung_service_was_back(log, end_s):
     assert error_bound_s(log) == pytest.approx(0.016 + 0.004 + end_s)
+
+
+@pytest.mark.parametrize(("begin", "end"), [(4.01, 6.09), (4.09, 6.01), (4.05, 4.15)])
+def test_the_bound_covers_the_true_outage_at_the_probe_rate_of_chaos(begin, end):
+    log = Log().baseline().ready(0.5)
+    for sent in (step / 10 for step in range(90)):
+        is_down = begin < sent < end
+        log.request(sent, 1.0 if is_down else 0.004, not is_down, None if is_down else A)
+    (incident,) = all_incidents(History(log.events, log.topology))
+    (outage,) = incident.outages
+    assert outage.seconds - outage.plus_minus <= end - begin <= outage.seconds

@@ -70,7 +70,7 @@ def topology(port: int):
         is_probed_at_vip=True,
     )
     vipless = Thing(vip=None, port=None, active="one", client=None)
-    return Thing(services={"web": service, "vipless": vipless}, nodes={"n1": 1, "n2": 2})
+    return Thing(services={"web": service, "vipless": vipless}, nodes={"n1": 1, "n2": 2}, probe_interval=None)
 
 
 @contextlib.contextmanager
@@ -176,6 +176,14 @@ def probes_per_second(simulation, kind, connected, after, probe_interval_s=None,
 )
 def test_probe_rate(simulation, kind, connected, after, wanted):
     assert probes_per_second(simulation, kind, connected, after) == pytest.approx(wanted, rel=0.02)
+
+
+@pytest.mark.parametrize(("connected", "after", "wanted"), [(True, 0.003, 10), (False, 0.0005, 20)])
+def test_the_topologys_probe_interval_slows_the_probes(simulation, monkeypatch, connected, after, wanted):
+    slower = topology(80)
+    slower.probe_interval = 0.1
+    monkeypatch.setitem(globals(), "topology", lambda port: slower)
+    assert probes_per_second(simulation, ClientObserver, connected, after) == pytest.approx(wanted, abs=1)
 
 
 @pytest.mark.parametrize(("connected", "after"), [(True, 0.003), (False, 0.0005), (False, None)])
@@ -383,6 +391,7 @@ def test_a_service_that_is_active_on_all_nodes_is_probed_on_each(log, loop, serv
         services={"farm": farm},
         nodes={"n1": 1, "n2": 2},
         cluster_nodes=("n1", "n2"),
+        probe_interval=None,
         networks_with=lambda role: (role,),
     )
     where = {"n1": "127.0.0.1", "n2": "127.0.0.2"}

@@ -187,7 +187,7 @@ def topology(port):
         records=None,
         guarantees=None,
     )
-    return Thing(services={"mysql": service}, nodes={"node1": 1, "node2": 2})
+    return Thing(services={"mysql": service}, nodes={"node1": 1, "node2": 2}, probe_interval=None)
 
 
 def test_the_client_probes_a_database_every_10_ms(log, loop, database):

@@ -118,7 +118,9 @@ def test_a_tcp_probe_only_connects(log, loop):
             active="one",
             client=None,
         )
-        observer = ClientObserver(Thing(tcp_socket=socket.socket), Thing(services={"x": service}, nodes={}), log, loop)
+        observer = ClientObserver(
+            Thing(tcp_socket=socket.socket), Thing(services={"x": service}, nodes={}, probe_interval=None), log, loop
+        )
         observer.start()
         try:
             observer.wait_answering("x", WAIT_TIMEOUT_S)
@@ -148,7 +150,9 @@ def test_a_command_probe(log, loop, line, ok, node, error):
         client=None,
     )
     inside = Thing(tcp_socket=socket.socket, entered=contextlib.nullcontext)
-    observer = ClientObserver(inside, Thing(services={"x": service}, nodes={"rs-02": 1}), log, loop)
+    observer = ClientObserver(
+        inside, Thing(services={"x": service}, nodes={"rs-02": 1}, probe_interval=None), log, loop
+    )
     observer.start()
     try:
         event, _ = log.wait_for(lambda event: event.kind == "reply", WAIT_TIMEOUT_S, "an answer")

@@ -19,6 +19,8 @@ from fenceline.chaos.schedule import SCHEDULE_FILE, Schedule, check_schedule, du
 from fenceline.core.disk_space import DiskFullError, is_full, reporting_full_disk, require_space
 from fenceline.core.errors import FencelineError
 from fenceline.core.interrupts import uninterrupted
+from fenceline.core.paths import replace_file
+from fenceline.judge.verdict import load_run
 from fenceline.model.verdict import Judgement, Verdict
 from fenceline.report.tables import failover_durations, redundancy_duration
 from fenceline.scenario.context import ScenarioContext
@@ -55,6 +57,8 @@ class EpisodeRunner:
     ) -> None:
         self.pool, self.base, self.topologies, self.unsupported_reason = pool, base, topologies, unsupported_reason
         self.history = history
+        #: Whether an episode that passed gets the run viewer. Otherwise it gets only its timeline picture.
+        self.reports_passes = True
 
     def run(self, schedule: Schedule, origin: str) -> Outcome:
         """Run ``schedule`` and return its outcome. ``origin`` names what started it.
@@ -82,7 +86,7 @@ class EpisodeRunner:
         context = ScenarioContext(Run(folder, info, self.pool.log), self.pool, self.topologies)
         error: BaseException | None = None
         try:
-            context.bring_up(schedule.topology, service_of(topology, schedule.service), schedule.changes)
+            context.bring_up(schedule.topology, service_of(topology, schedule.service), schedule.overrides)
             ScheduleExecutor(context, schedule, self.unsupported_reason).run()
         except FencelineError as problem:
             error = problem
@@ -122,10 +126,14 @@ class EpisodeRunner:
         """Write the run's report and add it to the history. An error here must not lose the verdict."""
         from fenceline.report import history
         from fenceline.report.run_page import write_run_page
+        from fenceline.report.timeline import SVG_FILE, timeline_svg
 
         context.progress(f"verdict {judgement.verdict}: {judgement.reason}")
         try:
-            write_run_page(context.run.folder)
+            if self.reports_passes or judgement.verdict is not Verdict.PASS:
+                write_run_page(context.run.folder)
+            else:
+                replace_file(context.run.folder / SVG_FILE, timeline_svg(*load_run(context.run.folder), judgement))
             if self.history is not None:
                 with history.opened(self.history) as db:
                     history.record_run(db, context.run.folder)

@@ -297,7 +297,8 @@ def run_chaos(context: ScenarioContext, profile: str, seconds: float, seed: int)
     generator = ScheduleGenerator(
         topology, load_profile(profile, (project.root / PROFILES,)), context.service, profile, changes, topology_name
     )
-    schedule = generator.generate(seed, seconds)
+    # The scenario's clients are probing already, at their own rate.
+    schedule = generator.generate(seed, seconds).model_copy(update={"probe_interval": None})
     (context.run.folder / SCHEDULE_FILE).write_text(dump_schedule(schedule))
     host = local_environment(context.cluster.driver.name)
     executor = ScheduleExecutor(

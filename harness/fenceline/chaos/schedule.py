@@ -36,7 +36,7 @@ from fenceline.model.host_access import named_folders
 from fenceline.model.load import check_executable, check_paths, find_topology, is_own_topology, load_with_overrides
 from fenceline.model.strict import SingleLine, Strict
 from fenceline.model.topology import Topology
-from fenceline.model.units import Duration
+from fenceline.model.units import Duration, format_duration
 from fenceline.scenario.anchors import anchor_predicate
 from fenceline.scenario.roles import assign_roles
 
@@ -118,6 +118,9 @@ class Schedule(Strict):
     full_length: bool = Field(
         False, description="whether the episode lasts its full length even if all actions are done"
     )
+    probe_interval: Duration | None = Field(
+        None, ge=0.008, le=0.1, description="the topology's field of that name; another value gives another run"
+    )
     actions: tuple[Action, ...] = ()
 
     @model_validator(mode="before")
@@ -131,6 +134,13 @@ class Schedule(Strict):
         content = self.model_dump(mode="json", by_alias=True, include={"topology", "changes", "service", "actions"})
         content["changes"] = with_former_keys(content["changes"], TOPOLOGY_KEYS)
         return hashlib.sha256(json.dumps(content, sort_keys=True).encode()).hexdigest()[:12]
+
+    @property
+    def overrides(self) -> dict[str, Any] | None:
+        """``changes``, with the ``probe_interval``. That is no part of the cluster, and so of neither hash."""
+        if self.probe_interval is None:
+            return self.changes
+        return (self.changes or {}) | {"probe_interval": format_duration(self.probe_interval)}
 
     def with_actions(self, actions: Sequence[Action]) -> Schedule:
         """Return a copy with other actions."""
@@ -165,6 +175,15 @@ def topology_key(topology: Topology) -> str:
             if name in mapping and mapping[name] == unset:
                 del mapping[name]
     return hashlib.sha256(yaml.safe_dump(raw, sort_keys=False).encode()).hexdigest()[:12]
+
+
+def probe_interval_for(topology: Topology) -> float:
+    """Return the seconds between probes in an episode, which only has to tell whether a budget was exceeded.
+
+    That is a hundredth of the smallest failover budget, within the limits of the field.
+    """
+    budget_s = min(service.failover_budget for service in topology.services.values())
+    return topology.probe_interval or round(min(max(budget_s / 100, 0.008), 0.1), 3)
 
 
 def service_of(topology: Topology, name: str | None) -> str:

@@ -188,6 +188,13 @@ class TopologyFields(Strict):
             "default: on with twelve or more machines"
         ),
     )
+    probe_interval: Duration | None = Field(
+        None,
+        ge=0.008,
+        le=0.1,
+        exclude_if=lambda seconds: seconds is None,
+        description="the least time between two probes of a service that answers; it trades precision for CPU time",
+    )
     boot_deadline: Duration = Field(
         120.0, description="time within which a machine must answer once its guest executes"
     )

@@ -112,10 +112,12 @@ class ClientObserver(TimedObserver):
         probers = {name: PROBERS[topology.services[name].protocol] for name in self._targets}
         self._dialogues = {name: prober.dialogue for name, prober in probers.items()}
         self._requests = {name: topology.services[name].probe_request for name in self._targets}
+        least_s = topology.probe_interval or 0.0
         self._usual_interval_s = {
-            name: topology.services[name].probe_interval_s or paced(prober.interval, log.clock)
+            name: max(least_s, topology.services[name].probe_interval_s or paced(prober.interval, log.clock))
             for name, prober in probers.items()
         }
+        self.interval = max(self.interval, least_s / 2)  # no probe is due more often
         self._nodes = set(topology.nodes)
         self._open_probes: dict[Target, list[_Probe]] = {
             target: [] for targets in self._targets.values() for target in targets

@@ -23,6 +23,7 @@ from fenceline.chaos.schedule import (
     Action,
     Schedule,
     intrinsic_duration_s,
+    probe_interval_for,
     resolve_roles,
     service_of,
     topology_key,
@@ -170,6 +171,7 @@ class ScheduleGenerator:
             profile=self.title or None,
             mode=self.profile.mode,
             length=length_s,
+            probe_interval=probe_interval_for(self.topology),
             actions=_sorted_by_time([planned.action for planned in chosen]),
         )
 
