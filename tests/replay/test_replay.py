@@ -407,3 +407,16 @@ def test_a_scenario_with_a_chaos_step_is_replayed_as_a_scenario(tmp_path, monkey
     monkeypatch.setattr(saved_run, "_run_scenario", lambda run, *_: replayed.append(run))
     saved_run.run_again(saved, None, tmp_path, print, print)
     assert replayed == [saved]
+
+
+def test_what_is_logged_after_the_user_quit_is_no_divergence(lines):
+    def on_pause(debugger):
+        raise QuitReplay
+
+    run, debugger = FakeRun(), Debugger(lines, parse_breakpoint("2.2s"), on_pause)
+    debugger.watch(run)
+    with pytest.raises(QuitReplay):
+        run.execute()
+    run.log.record("scenario", None, "broken", {"reason": "QuitReplay"})
+    run.clock.end()
+    assert not debugger.comparison.divergence

@@ -14,7 +14,7 @@ class TraceComparison:
     Attributes:
         count: The number of events so far.
         divergence: A description of the first difference, or "".
-        is_comparing: False once the user has run a command in a machine, which changes the run.
+        is_comparing: False once the user has quit, or has run a command in a machine, which changes the run.
     """
 
     def __init__(self, saved: Sequence[str]) -> None:

@@ -136,4 +136,5 @@ class Debugger:
             self._on_pause(self)
         except QuitReplay:
             self._pool.progress.mute()  # Do not print the verdict of a run that was cut short on purpose.
+            self.comparison.is_comparing = False
             raise
