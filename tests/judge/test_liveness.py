@@ -911,3 +911,11 @@ def test_a_node_that_is_off_cannot_take_over_even_if_its_fault_was_not_confirmed
         log.off(3.1, B, "power_off").quorum(4, A, True, A).power(40, B, "on").partitioned(45, (A, B))
     log.fault(5, "service-stop", A, id=2, healed=22, impact=Impact(ineligible_for=frozenset({("web", A)})))
     assert outage(log, 22.2, node=A).check("liveness at the end").verdict is verdict
+
+
+@pytest.mark.xfail(strict=True, raises=AssertionError, reason="the faults do not say that nothing restarts it there")
+@pytest.mark.parametrize("name", ["service-stop", "service-kill"])
+def test_keepalived_needs_the_standby_while_its_application_is_dead(name):
+    directors = load_topology("haproxy-keepalived")
+    faults = make_fault(name, node="lb1", service="web"), make_fault("power-off", node="lb2")
+    assert exemption_reason(directors, "web", faults[0].impact(directors) | faults[1].impact(directors))
