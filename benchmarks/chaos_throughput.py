@@ -18,13 +18,8 @@ from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 from typing import Any
 
+from benchmarks.cpu_against import busy_s
 from benchmarks.headline import ROOT
-
-
-def busy_s(cpu: int) -> float:
-    """Return the seconds for which ``cpu`` has worked: user, nice and system time (proc_stat(5))."""
-    line = next(line for line in Path("/proc/stat").read_text().splitlines() if line.startswith(f"cpu{cpu} "))
-    return sum(map(int, line.split()[1:4])) / os.sysconf("SC_CLK_TCK")
 
 
 def measure(checkout: Path, cpu: int, plan: dict[str, Any], folder: Path) -> tuple[float, list[str]]:

@@ -19,9 +19,11 @@ from pathlib import Path
 from benchmarks.headline import ROOT, SCENARIO
 
 
-def busy_s() -> float:
-    """Return the seconds for which the host's CPUs have worked: user, nice and system time (proc_stat(5))."""
-    return sum(map(int, Path("/proc/stat").read_text().split()[1:4])) / os.sysconf("SC_CLK_TCK")
+def busy_s(cpu: int | None = None) -> float:
+    """Return the seconds for which ``cpu``, or all CPUs, have worked: user, nice and system time (proc_stat(5))."""
+    words = Path("/proc/stat").read_text().split()
+    start = words.index("cpu" if cpu is None else f"cpu{cpu}") + 1
+    return sum(map(int, words[start : start + 3])) / os.sysconf("SC_CLK_TCK")
 
 
 def measure(checkout: Path, driver: str, seed: int) -> tuple[float, float]:

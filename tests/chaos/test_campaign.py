@@ -18,7 +18,7 @@ from types import SimpleNamespace
 
 import pytest
 
-from fenceline.chaos.campaign import EPISODES, Campaign, least_served
+from fenceline.chaos.campaign import EPISODES, Campaign, next_topology
 from fenceline.chaos.campaign_store import CampaignFileError, CampaignStore
 from fenceline.chaos.disk_limit import enforce_limit, size_bytes, trim
 from fenceline.chaos.findings.baseline import Baseline
@@ -390,11 +390,11 @@ def test_the_episodes_of_each_topology_follow_from_the_seed():
 
 
 def test_topologies_get_equal_time_and_not_equal_episodes():
-    started, costs_s = {}, {}
+    started, worker_times_s = {}, {}
     for number in range(110):
-        started[number] = least_served(("slow", "fast"), started, costs_s)
+        started[number] = next_topology(("slow", "fast"), started, worker_times_s)
         if number:  # two workers: the latest episode is still running
-            costs_s[number - 1] = {"slow": 250, "fast": 25}[started[number - 1]]
+            worker_times_s[number - 1] = {"slow": 250, "fast": 25}[started[number - 1]]
     assert Counter(started.values()) == {"slow": 10, "fast": 100}
 
 
@@ -407,7 +407,7 @@ def test_a_resumed_campaign_repeats_no_schedule_and_keeps_its_turns(tmp_path):
     resumed.run()
     episodes = list(resumed.store.episodes())
     assert [episode.topology for episode in episodes[:4]] == ["web-iscsi"] * 2 + ["ledger-drbd"] * 2
-    assert len({episode.schedule for episode in episodes}) == len(resumed.store.costs()) == 6
+    assert len({episode.schedule for episode in episodes}) == len(resumed.store.worker_times_s()) == 6
 
 
 @pytest.mark.parametrize(

@@ -138,7 +138,10 @@ class Member:
         return bool(re.fullmatch(rf"OCF_RESOURCE_INSTANCE={re.escape(resource_id)}(:\d+)?\x00", variable))
 
     def runs_program(self, listener: Listener, path: str) -> bool:
-        """Return whether an agent has started the program ``path`` as ``listener``. su(1) hides which agent it was."""
+        """Return whether the process of ``listener`` is the program ``path``, and was started by Pacemaker.
+
+        The agent ``anything`` starts its program through su(1), which clears the variable that ``is_started_by`` reads.
+        """
         process = f"/proc/{listener.pid}"
         command = f"test {process}/exe -ef {shlex.quote(path)} && grep /pacemaker.service {process}/cgroup"
         return bool(path and self.output(command))

@@ -47,20 +47,21 @@ _PROGRESS_INTERVAL_S = 15.0
 _RESERVE_BYTES = 256 * 2**10
 
 
-def least_served(topologies: Sequence[str], started: Mapping[int, str], costs_s: Mapping[int, float]) -> str:
+def next_topology(topologies: Sequence[str], started: Mapping[int, str], worker_times_s: Mapping[int, float]) -> str:
     """Return the one of ``topologies`` that has had the least time, so that a slow one does not use up a campaign.
 
     Args:
         started: The topology of each episode so far, by number.
-        costs_s: The seconds of each finished episode. A running one counts as the mean of its topology, or of all.
+        worker_times_s: How long each finished episode took. An unfinished one counts as the mean of its topology, or
+            else of all topologies.
     """
 
-    def served_s(topology: str) -> float:
+    def used_s(topology: str) -> float:
         numbers = [number for number, name in started.items() if name == topology]
-        known_s = [costs_s[number] for number in numbers if number in costs_s]
-        return len(numbers) * fmean(known_s or list(costs_s.values()) or [1.0])
+        known_s = [worker_times_s[number] for number in numbers if number in worker_times_s]
+        return len(numbers) * fmean(known_s or list(worker_times_s.values()) or [1.0])
 
-    return min(topologies, key=served_s)
+    return min(topologies, key=used_s)
 
 
 @dataclass
@@ -93,8 +94,9 @@ class Campaign:
     _crashes: int = 0
     #: Outcomes that are known and not yet in the store.
     _unrecorded: dict[int, Outcome] = field(default_factory=dict)
-    #: By episode: its topology, and when it was submitted if it is running.
+    #: The topology of each episode, by number.
     _topologies: dict[int, str] = field(default_factory=dict)
+    #: When each running episode was submitted, by number.
     _submitted_s: dict[int, float] = field(default_factory=dict)
 
     def run(self) -> list[Outcome]:
@@ -208,11 +210,11 @@ class Campaign:
         """Return the schedule of the episode ``number``."""
         assert self.generator_for is not None
         plan = cast(Plan, self.plan)  # subclasses with another kind of plan override this method
-        for episode in self.store.episodes() if not self._topologies else ():
-            self._topologies[episode.number] = episode.topology
-        previous = self._topologies.get(number - 1)
-        is_in_turn = number % plan.block and previous in plan.topologies
-        topology = str(previous) if is_in_turn else least_served(plan.topologies, self._topologies, self.store.costs())
+        if not self._topologies:  # the campaign may have been resumed
+            self._topologies = {episode.number: episode.topology for episode in self.store.episodes()}
+        topology = self._topologies.get(number - 1, "")
+        if number % plan.block == 0 or topology not in plan.topologies:
+            topology = next_topology(plan.topologies, self._topologies, self.store.worker_times_s())
         profile, seed = plan.episode_settings(topology, list(self._topologies.values()).count(topology))
         self._topologies[number] = topology
         generator = self.generator_for(topology, profile)
@@ -281,7 +283,7 @@ class Campaign:
         if not is_first:
             return
         if number in self._submitted_s:
-            self.store.set_cost(number, self.clock() - self._submitted_s.pop(number))
+            self.store.set_worker_time(number, self.clock() - self._submitted_s.pop(number))
         episode = next(episode for episode in self.store.episodes() if episode.number == number)
         is_new = self._learn(episode.schedule, outcome)
         self.log_progress(

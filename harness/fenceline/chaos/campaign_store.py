@@ -26,13 +26,13 @@ from fenceline.report.allure_html import RESULTS
 
 STORE_FILE = "campaign.sqlite"
 EPISODES = "episodes"
-#: The table ``fact`` has "plan" (the plan's hash) and "spent" (the running time in seconds). The table ``cost`` has
-#: the seconds for which each finished episode occupied its worker.
+#: The table ``fact`` has "plan" (the plan's hash) and "spent" (the running time in seconds). The table ``worker_time``
+#: has the seconds for which each finished episode occupied its worker.
 _SCHEMA = """
 CREATE TABLE IF NOT EXISTS fact (name TEXT PRIMARY KEY, value TEXT NOT NULL);
 CREATE TABLE IF NOT EXISTS episode (
     number INTEGER PRIMARY KEY, schedule TEXT NOT NULL, begun TEXT NOT NULL, outcome TEXT, seconds REAL);
-CREATE TABLE IF NOT EXISTS cost (number INTEGER PRIMARY KEY, seconds REAL NOT NULL);
+CREATE TABLE IF NOT EXISTS worker_time (number INTEGER PRIMARY KEY, seconds REAL NOT NULL);
 """
 
 
@@ -125,13 +125,13 @@ class CampaignStore:
             ).rowcount
         )
 
-    def set_cost(self, number: int, seconds: float) -> None:
+    def set_worker_time(self, number: int, seconds: float) -> None:
         """Record for how many seconds the episode ``number`` occupied its worker."""
-        self._db.execute("INSERT OR REPLACE INTO cost VALUES (?, ?)", (number, seconds))
+        self._db.execute("INSERT OR REPLACE INTO worker_time VALUES (?, ?)", (number, seconds))
 
-    def costs(self) -> dict[int, float]:
-        """Return the seconds from ``set_cost``, by episode."""
-        return dict(self._db.execute("SELECT number, CAST(seconds AS REAL) FROM cost WHERE seconds IS NOT NULL"))
+    def worker_times_s(self) -> dict[int, float]:
+        """Return the seconds from ``set_worker_time``, by episode."""
+        return dict(self._db.execute("SELECT number, CAST(seconds AS REAL) FROM worker_time WHERE seconds IS NOT NULL"))
 
     def episodes(self) -> Iterator[Episode]:
         """Yield all episodes, ordered by number."""

@@ -58,7 +58,7 @@ class EpisodeRunner:
         self.pool, self.base, self.topologies, self.unsupported_reason = pool, base, topologies, unsupported_reason
         self.history = history
         #: Whether an episode that passed gets the run viewer. Otherwise it gets only its timeline picture.
-        self.reports_passes = True
+        self.writes_viewer_on_pass = True
 
     def run(self, schedule: Schedule, origin: str) -> Outcome:
         """Run ``schedule`` and return its outcome. ``origin`` names what started it.
@@ -130,7 +130,7 @@ class EpisodeRunner:
 
         context.progress(f"verdict {judgement.verdict}: {judgement.reason}")
         try:
-            if self.reports_passes or judgement.verdict is not Verdict.PASS:
+            if self.writes_viewer_on_pass or judgement.verdict is not Verdict.PASS:
                 write_run_page(context.run.folder)
             else:
                 replace_file(context.run.folder / SVG_FILE, timeline_svg(*load_run(context.run.folder), judgement))

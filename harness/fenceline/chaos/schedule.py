@@ -137,7 +137,7 @@ class Schedule(Strict):
 
     @property
     def overrides(self) -> dict[str, Any] | None:
-        """``changes``, with the ``probe_interval``. That is no part of the cluster, and so of neither hash."""
+        """The overrides of the topology for a run: ``changes``, and ``probe_interval``, which ``key`` leaves out."""
         if self.probe_interval is None:
             return self.changes
         return (self.changes or {}) | {"probe_interval": format_duration(self.probe_interval)}
@@ -180,7 +180,7 @@ def topology_key(topology: Topology) -> str:
 def probe_interval_for(topology: Topology) -> float:
     """Return the seconds between probes in an episode, which only has to tell whether a budget was exceeded.
 
-    That is a hundredth of the smallest failover budget, within the limits of the field.
+    Unless the topology sets it, the interval is a hundredth of the smallest failover budget, from 8 to 100 ms.
     """
     budget_s = min(service.failover_budget for service in topology.services.values())
     return topology.probe_interval or round(min(max(budget_s / 100, 0.008), 0.1), 3)

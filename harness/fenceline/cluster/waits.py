@@ -175,13 +175,13 @@ class Waits:
                 )
                 message = f"{cluster.topology.name} was not healthy after {deadline.elapsed_s:.1f} s: "
                 message += "; ".join(problems) + self._probe_errors() + overload_hint
-                if may_clean_up and not overload_hint and self._is_up_to_the_users_files():
+                if may_clean_up and not overload_hint and self._runs_user_files_on_working_machines():
                     raise StartFailed(message)
                 raise ClusterError(message, last_lines(cluster.consoles / f"{suspect}.log", "console"))
             cluster.clock.sleep(paced(0.2, cluster.clock))
 
-    def _is_up_to_the_users_files(self) -> bool:
-        """Return whether the cluster runs files of the user, on machines that all booted and stayed on."""
+    def _runs_user_files_on_working_machines(self) -> bool:
+        """Return whether the cluster runs the user's files, and all its members booted and stayed on."""
         topology, events = self._cluster.topology, self._cluster.log.events()
         booted = {event.node for event in events if event.kind == "agent.start"}
         has_lost_power = any(event.kind == "power.off" for event in events)

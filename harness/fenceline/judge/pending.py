@@ -255,12 +255,13 @@ def _fence_loop(history: History) -> Iterator[PendingItem]:
 def _unfenced_takeovers(history: History) -> Iterator[PendingItem]:
     """Yield the services that a node may be taking over in an ongoing split in which nobody was fenced.
 
-    The old owner still answers, so no outage holds the log open until the slowest resource has started twice.
+    The old owner still answers, so no outage keeps the run waiting. The split would otherwise be healed before a slow
+    start on the other side has run the service on two nodes.
     """
     topology = history.topology
-    splits = [(ns, record) for ns, record in _injected_faults(history) if not record.healed_ns]
-    since = Span(max((ns for ns, record in splits if record.impact.dead_links), default=FOREVER))
-    victims = partition_victims(topology, reduce(or_, (record.impact for _, record in splits), Impact()))
+    unhealed = [(ns, record) for ns, record in _injected_faults(history) if not record.healed_ns]
+    since = Span(max((ns for ns, record in unhealed if record.impact.dead_links), default=FOREVER))
+    victims = partition_victims(topology, reduce(or_, (record.impact for _, record in unhealed), Impact()))
     if not victims or fencing_events(history, during=since) or not history.of(ResourceAction, during=since):
         return
     for name, service in topology.services.items():

@@ -112,13 +112,13 @@ def _configuration(cluster: ProvisionedCluster, members: dict[str, Member]) -> d
     return configuration_files(list(members.values()))
 
 
-def _patroni_file(node: str, member: Member, asked: Member) -> str:
-    """Return the file of ``member``, with the dynamic settings that Patroni on ``asked`` reports.
+def _patroni_file(node: str, member: Member, api_member: Member) -> str:
+    """Return the file of ``member``, with the dynamic settings that Patroni on ``api_member`` reports.
 
     Those in the file count only at the first start. ``patronictl edit-config`` changes them afterwards.
     """
     document = parse_patroni(Source(f"{node}/patroni.yml", member.session.run(_PATRONI_FILE).out))
-    settings = parse_patroni(Source(_PATRONI_API, asked.session.run(_PATRONI_SETTINGS).out))
+    settings = parse_patroni(Source(_PATRONI_API, api_member.session.run(_PATRONI_SETTINGS).out))
     return yaml.safe_dump(document | {"bootstrap": section(document, "bootstrap") | {"dcs": settings}}, sort_keys=False)
 
 

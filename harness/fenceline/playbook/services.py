@@ -291,7 +291,7 @@ class Services:
         """Return where the members have mounted the topology's disks, whether by the cluster, by fstab or by hand.
 
         Raises:
-            ProvisionError: If two members have a file system for one node mounted at once.
+            ProvisionError: If two members have a single-node file system mounted at once.
         """
         topology, writers, mountpoints = self._topology, dict[tuple[str, str], str](), list[str]()
         disks = [(kind, disk.name) for kind in storage_kinds_in(topology) for disk in kind.disks(topology)]

@@ -129,7 +129,7 @@ def main(argv: list[str] | None = None) -> int:
             lambda line: send(answers, say=line),
             reuse_simulations=reuse == [_REUSE],
         ) as runner:
-            runner.reports_passes = False  # a campaign deletes the viewer of a pass
+            runner.writes_viewer_on_pass = False  # a campaign deletes the viewer of a pass
 
             def run_episode(schedule: Schedule, folder: Path, origin: str) -> Outcome:
                 runner.base = folder

@@ -69,7 +69,7 @@ class PacemakerStack(SessionStack):
     ) -> None:
         super().__init__(topology, sessions, is_reachable)
         self._bmc_password = bmc_password
-        self._moved: set[str] = set()  # the services since their ``move``, until ``clear_moves``
+        self._moved: set[str] = set()  # the services that ``move`` has moved and ``clear_moves`` has not cleared
         self._authkey = derive_bytes(bmc_password, "corosync", AUTHKEY_BYTES // 2).hex()
         self._remote_authkey = derive_bytes(bmc_password, "pacemaker-remote", AUTHKEY_BYTES).hex()
         # The last simulation's input and result. A cluster that does not recover is polled for minutes.
@@ -309,9 +309,9 @@ class PacemakerStack(SessionStack):
             self.command(["cibadmin", "--modify", "--allow-create", "--scope", "constraints", "--xml-text", constraint])
 
     def has_moves(self, service: str) -> bool:
-        """Return whether ``service`` has move constraints that are not those of the initial configuration.
+        """Return whether ``service`` has move constraints that Fenceline has created.
 
-        A ``move`` may create the very constraint that an earlier one had left in the user's configuration.
+        They may equal the initial configuration's, if that has a leftover cli-prefer constraint.
         """
         name = self._moved_id(service)
         present = move_constraints(self.command(["cibadmin", "--query", "--scope", "constraints"]), name)
