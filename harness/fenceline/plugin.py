@@ -76,6 +76,7 @@ _MARKERS = (
 )
 
 _ID_SUFFIX = "fenceline_id_suffix"
+_SWEEP_POINTS = "fenceline_sweep_points"  # the report's attribute that brings _POINTS back from a forked process
 _CONTEXT: pytest.StashKey[ScenarioContext] = pytest.StashKey()
 _POOL: pytest.StashKey[ClusterPool] = pytest.StashKey()
 _FAULT_ENVIRONMENT: pytest.StashKey[Environment] = pytest.StashKey()
@@ -135,6 +136,13 @@ def _is_attached(config: pytest.Config) -> bool:
     return bool(option(config, "driver") == ATTACH)
 
 
+def _is_simulated(config: pytest.Config) -> bool:
+    from fenceline.machines.drivers import DRIVERS
+
+    driver = option(config, "driver")  # "auto" never chooses a simulation
+    return driver in DRIVERS and DRIVERS.find(driver).uses_virtual_time
+
+
 def _check_attach_options(config: pytest.Config) -> None:
     if not _is_attached(config) and option(config, "live"):
         raise pytest.UsageError(f"fenceline: --live needs --driver={ATTACH}")
@@ -166,7 +174,8 @@ def _configure_remote_runs(config: pytest.Config, summary: SessionSummary) -> No
             "clusters) nor --fenceline-deb (the files are on this host)"
         )
     target, allure, progress = _remote_target(config), config.getoption("--alluredir", None), TerminalWriter(config)
-    options = option_arguments(config, "seed", "repeat", "rebuild", "release", "time-scale", "no-snapshots")
+    options = option_arguments(config, "seed", "boot-seed", "repeat", "rebuild", "release", "time-scale")
+    options += option_arguments(config, "no-snapshots")
     options += [f"--fenceline-gate={gate}" for gate in option(config, "gate")]  # they decide the test ids
     assert target is not None
     connect: Callable[[], Fleet | SshWorker]
@@ -226,7 +235,7 @@ def pytest_generate_tests(metafunc: pytest.Metafunc) -> None:
     """Repeat each scenario as often as ``--fenceline-repeat N``, or else its tag ``@repeat(N)``, says.
 
     A percentile gate may require more. The repetitions reuse one cluster. In virtual time each has its own simulation
-    and seed, unless ``--fenceline-reuse`` is given.
+    and seed.
     """
     tag = metafunc.definition.get_closest_marker(REPEAT)
     count = option(metafunc.config, "repeat") or (tag.args[0] if tag else 1)
@@ -382,17 +391,22 @@ def _make_pool(config: pytest.Config) -> ClusterPool:
         options,
         Progress(TerminalWriter(config), is_quiet(config)),
         reuse=not option(config, "rebuild"),
-        reuse_simulations=option(config, "reuse"),
         snapshots=not option(config, "no-snapshots"),
     )
+
+
+def _pool_of(config: pytest.Config) -> ClusterPool:
+    if _POOL not in config.stash:
+        config.stash[_POOL] = _make_pool(config)
+        # A template needs no fixture, and pytest skips their teardown if another plugin fails at the session's end.
+        config.add_cleanup(config.stash[_POOL].close)
+    return config.stash[_POOL]
 
 
 @pytest.fixture(scope="session")
 def fenceline_pool(request: pytest.FixtureRequest) -> Iterator[ClusterPool]:
     """The session's cluster pool."""
-    config = request.config
-    pool = config.stash[_POOL] = _make_pool(config)
-    config.add_cleanup(pool.close)  # pytest skips the fixtures' teardown if another plugin fails at the session's end
+    pool = _pool_of(request.config)
     yield pool
     pool.close()
 
@@ -407,24 +421,22 @@ def fenceline_scene(fenceline_context: ScenarioContext) -> ScenarioContext:
 def fenceline_context(request: pytest.FixtureRequest, fenceline_pool: ClusterPool) -> Iterator[ScenarioContext]:
     """The ``ScenarioContext`` of the current scenario: its run, and its cluster once a step has brought one up."""
     from fenceline.scenario.context import ScenarioContext
+    from fenceline.scenario.forked_test import boot_seed_of, repetition_of
     from fenceline.scenario.run import Run, RunInfo
 
-    config = request.config
-    if request.node.originalname in getattr(request.node.parent, "swept", ()):
-        fenceline_pool.close()  # every run of a sweep must be identical up to its point, so it needs a new simulation
+    config, repetition = request.config, repetition_of(request.node)
     tags = tuple(sorted(mark.name for mark in request.node.iter_markers()))
     title = (request.node.function.__doc__ or "").partition(": ")[2] or request.node.name
-    callspec = getattr(request.node, "callspec", None)
-    repetition = callspec.params.get(REPETITION_PARAMETER, 1) if callspec is not None else 1
     info = RunInfo(
         title,
         request.node.nodeid,
         tags,
-        repetition_seed(option(config, "seed"), repetition),
+        repetition_seed(option(config, "seed"), repetition or 1),
         option(config, "driver"),
-        repetition,
+        repetition or 1,
         request.node.stash.get(_POINT, option(config, "point")),
-        callspec is not None and REPETITION_PARAMETER in callspec.params,
+        repetition is not None,
+        boot_seed_of(request.node) if _is_simulated(config) else None,
     )
     with reporting_full_disk(_runs_dir(config)):
         require_space(_runs_dir(config))
@@ -449,6 +461,33 @@ def fenceline_context(request: pytest.FixtureRequest, fenceline_pool: ClusterPoo
         request.session.shouldfail = f"fenceline: the run is stopped, because {fenceline_pool.stop_reason}"
 
 
+@pytest.hookimpl(specname="pytest_runtest_protocol")
+def pytest_runtest_protocol_from_template(item: pytest.Item, nextitem: pytest.Item | None) -> bool | None:
+    """Run a scenario in virtual time, from a template if that saves time."""
+    if not (isinstance(item.parent, FeatureFile) and _is_simulated(item.config)):
+        return None
+    item.ihook.pytest_runtest_logstart(nodeid=item.nodeid, location=item.location)
+    _run_simulated(item, nextitem)
+    item.ihook.pytest_runtest_logfinish(nodeid=item.nodeid, location=item.location)
+    return True
+
+
+def _run_simulated(item: pytest.Item, nextitem: pytest.Item | None) -> None:
+    from fenceline.scenario.forked_test import run_forked, tear_down
+
+    is_swept = getattr(item, "originalname", "") in getattr(item.parent, "swept", ())
+    runs_again = is_swept and option(item.config, "point") is None
+    reports = run_forked(item, item if runs_again else nextitem, _pool_of(item.config))
+    if reports is None:
+        runtestprotocol(item, nextitem=nextitem)
+        return
+    _show_file_name_again(item.config)
+    for report in (*reports[:-1], tear_down(item, nextitem, reports[-1])):
+        if points := getattr(report, _SWEEP_POINTS, None):
+            item.stash[_POINTS] = points
+        item.ihook.pytest_runtest_logreport(report=report)
+
+
 @pytest.hookimpl(wrapper=True)
 def pytest_runtest_protocol(item: pytest.Item, nextitem: pytest.Item | None) -> Generator[None, object, object]:
     """After the first run of a scenario with a sweep step, run it again for each injection point."""
@@ -457,7 +496,7 @@ def pytest_runtest_protocol(item: pytest.Item, nextitem: pytest.Item | None) -> 
         if item.session.shouldfail:
             break
         item.stash[_POINT] = point
-        runtestprotocol(item, nextitem=nextitem)
+        _run_simulated(item, nextitem)
         # Allure ends a result here. Otherwise the next point would overwrite its status.
         item.ihook.pytest_runtest_logfinish(nodeid=item.nodeid, location=item.location)
     return result
@@ -515,6 +554,8 @@ def pytest_runtest_makereport(
     report = yield
     if call.when == "call" and (context := item.stash.get(_CONTEXT, None)) and context.run.judgement:
         setattr(report, RUN_FOLDER, str(context.run.folder))
+    if call.when == "call" and _POINTS in item.stash and _POINT not in item.stash:
+        setattr(report, _SWEEP_POINTS, item.stash[_POINTS])
     if report.failed and call.when == "call" and call.excinfo:
         show_failure_text(item, report, call.excinfo.value)
     if (
@@ -544,10 +585,10 @@ def pytest_report_teststatus(report: pytest.TestReport, config: pytest.Config) -
 
 
 @pytest.hookimpl(wrapper=True)
-def pytest_report_from_serializable(data: dict[str, Any]) -> Generator[None, Any, Any]:
+def pytest_report_from_serializable(config: pytest.Config, data: dict[str, Any]) -> Generator[None, Any, Any]:
     """Add the injection point to the id of a report from a pytest-xdist worker."""
     report = yield
-    if suffix := data.get(_ID_SUFFIX):
+    if (suffix := data.get(_ID_SUFFIX)) and not hasattr(config, "workerinput"):
         report.nodeid += suffix
     return report
 
@@ -612,10 +653,14 @@ def pytest_bdd_before_scenario(request: pytest.FixtureRequest, scenario: Scenari
             _prepare_attached_cluster(request, scenario)
         else:
             _check_fault_requirements(request.config, scenario)
-        reporter = request.config.pluginmanager.get_plugin("terminalreporter")
-        if reporter is not None:  # a worker of pytest-xdist has none
-            reporter.currentfspath = None  # make pytest print the file name again for the next scenario
+        _show_file_name_again(request.config)
         request.getfixturevalue(CONTEXT_FIXTURE)
+
+
+def _show_file_name_again(config: pytest.Config) -> None:
+    reporter = config.pluginmanager.get_plugin("terminalreporter")
+    if reporter is not None:  # a worker of pytest-xdist has none
+        reporter.currentfspath = None
 
 
 def _prepare_attached_cluster(request: pytest.FixtureRequest, scenario: Scenario) -> None:
@@ -695,13 +740,11 @@ def _record_step(
     request: pytest.FixtureRequest, step: Step, status: str, error: str | None = None, **data: object
 ) -> None:
     context = request.node.stash.get(_CONTEXT, None)
-    if context is not None:
-        context.run.log.record(
-            "scenario",
-            None,
-            "step",
-            {"text": f"{step.keyword} {step.name}".strip(), "status": status, "error": error} | data,
-        )
-        if status == "begin":
-            context.moments.mark_step_start(step.type)
-            context.progress(f"{step.keyword} {step.name}")
+    if context is None:
+        return
+    if context.run.topology is not None:  # until the run begins, the log is that of an earlier run or of a template
+        text = f"{step.keyword} {step.name}".strip()
+        context.run.log.record("scenario", None, "step", {"text": text, "status": status, "error": error} | data)
+    if status == "begin":
+        context.moments.mark_step_start(step.type)
+        context.progress(f"{step.keyword} {step.name}")

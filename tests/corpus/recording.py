@@ -70,7 +70,7 @@ def record_episodes(topology: str) -> None:
     with tempfile.TemporaryDirectory() as scratch:
         folder = Path(scratch)
         with episode_runner(
-            folder, current_project(), "virtual", None, None, lambda _: None, reuse_simulations=True
+            folder, current_project(), "virtual", None, None, lambda _: None, is_soak=True
         ) as runner:
             for schedule in wanted:
                 print(f"{topology}, seed {schedule.seed}: {runner.run(schedule, 'corpus').verdict}", flush=True)

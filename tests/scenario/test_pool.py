@@ -90,7 +90,7 @@ def test_a_deterministic_simulation_is_used_once(rig, monkeypatch):
 
 
 def test_a_simulation_is_reused_on_request(rig, monkeypatch):
-    rig.pool = ClusterPool(OPTIONS, rig.pool.progress, reuse_simulations=True)
+    rig.pool = ClusterPool(OPTIONS, rig.pool.progress, is_soak=True)
     first = rig.acquire()
     monkeypatch.setattr(type(rig.pool.log.clock), "is_repeatable", True)
     rig.pool.release(first)

@@ -215,14 +215,16 @@ class Campaign:
         topology = self._topologies.get(number - 1, "")
         if number % plan.block == 0 or topology not in plan.topologies:
             topology = next_topology(plan.topologies, self._topologies, self.store.worker_times_s())
-        profile, seed = plan.episode_settings(topology, list(self._topologies.values()).count(topology))
+        index = list(self._topologies.values()).count(topology)
+        profile, seed = plan.episode_settings(topology, index)
+        _, boot_seed = plan.episode_settings(topology, index - index % plan.block)
         self._topologies[number] = topology
         generator = self.generator_for(topology, profile)
         return (
             self.guide.schedule(generator, seed, plan.length, plan.driver)
             if self.guide
             else generator.generate(seed, plan.length, plan.driver)
-        )
+        ).booted_with(boot_seed)
 
     def _needs_full_folder(self, number: int) -> bool:
         """Return whether the episode's run folder must stay complete even if it passed."""

@@ -2,10 +2,16 @@
 
 An episode is an ordinary scenario with a schedule in place of its steps, so it is built, healed and judged in the same
 way.
+
+In virtual time, episodes with the same boot seed start from one template, the formed cluster. Episodes that also begin
+alike, as in a sweep or while shrinking, start from a second template: a forked process that has run their common
+beginning, the *prefix*.
 """
 
 from __future__ import annotations
 
+import contextlib
+import importlib
 import json
 from collections.abc import Callable, Sequence
 from dataclasses import replace
@@ -20,12 +26,19 @@ from fenceline.core.disk_space import DiskFullError, is_full, reporting_full_dis
 from fenceline.core.errors import FencelineError
 from fenceline.core.interrupts import uninterrupted
 from fenceline.core.paths import replace_file
+from fenceline.host.fork import ForkDied, ForkedProcess, InterruptedWithResult, abort_fork
 from fenceline.judge.verdict import load_run
+from fenceline.model.event import is_event
+from fenceline.model.load import load_with_overrides
+from fenceline.model.topology import Topology
 from fenceline.model.verdict import Judgement, Verdict
 from fenceline.report.tables import failover_durations, redundancy_duration
 from fenceline.scenario.context import ScenarioContext
 from fenceline.scenario.pool import ClusterPool
 from fenceline.scenario.run import Run, RunInfo
+
+#: A shorter prefix takes less time to run than to copy.
+_MIN_PREFIX_S = 3
 
 
 def title_of(schedule: Schedule) -> str:
@@ -59,6 +72,12 @@ class EpisodeRunner:
         self.history = history
         #: Whether an episode that passed gets the run viewer. Otherwise it gets only its timeline picture.
         self.writes_viewer_on_pass = True
+        #: Whether simulations start from templates. That gives the same runs, and pays from the second episode on.
+        self.uses_templates = False
+        self._previous: Schedule | None = None
+        self._prefix: ForkedProcess | None = None
+        self._prefix_s = 0  # how far that process has run
+        self._prefix_executor: ScheduleExecutor | None = None  # only in that process
 
     def run(self, schedule: Schedule, origin: str) -> Outcome:
         """Run ``schedule`` and return its outcome. ``origin`` names what started it.
@@ -75,19 +94,92 @@ class EpisodeRunner:
             raise DiskFullError(self.base)
         return outcome
 
+    def close(self) -> None:
+        """Remove the templates and the cluster."""
+        with contextlib.closing(self.pool):
+            self._close_prefix()
+
     def _run(self, schedule: Schedule, origin: str) -> Outcome:
         topology = topology_of(schedule, self.topologies)
         check_schedule(schedule, topology, origin)
-        title = title_of(schedule)
-        folder = Run.new_folder(self.base, f"{title} on {topology.name} seed {schedule.seed}")
+        try:
+            if self.uses_templates and (outcome := self._run_forked(schedule, origin)):
+                return outcome
+        except InterruptedWithResult as interrupt:
+            raise InterruptedAfterVerdict(interrupt.result) from None
+        except ForkDied as error:
+            self.pool.progress.notice(f"{error.message}: running the episode from cold")
+            self.close()
+        return self._run_here(schedule, origin)
+
+    def _run_forked(self, schedule: Schedule, origin: str) -> Outcome | None:
+        """Run ``schedule`` from the latest state that it shares with the previous one. None if there is no template."""
+        previous, self._previous = self._previous, schedule
+        shared_s = schedule.shared_seconds(previous) if previous else 0
+        topology, seed = self._topology_of(schedule), self._info(schedule, origin).first_seed
+        if shared_s < self._prefix_s or not self.pool.has_template(topology, seed):
+            self._close_prefix()
+        if not self.pool.make_template(topology, seed):
+            return None
+        importlib.import_module("fenceline.report.run_page")  # once, and not in each copy
+        if shared_s < _MIN_PREFIX_S:
+            return self._run_in_copy(schedule, origin)
+        self._prefix, self._prefix_s = self._prefix or self.pool.fork(self._serve_from_prefix), shared_s
+        return self._prefix.call((schedule, origin, shared_s, self.base))
+
+    def _run_in_copy(self, schedule: Schedule, origin: str) -> Outcome:
+        with contextlib.closing(self.pool.fork(lambda _: self._run_here(schedule, origin))) as copy:
+            return copy.call()
+
+    def _serve_from_prefix(self, request: tuple[Schedule, str, int, Path]) -> Outcome:
+        """In the prefix's process: run the schedule up to the given second, and the rest of it in a copy."""
+        schedule, origin, second, self.base = request
+        try:
+            if self._prefix_executor is None:
+                context = self._context(self.pool.scratch_run(self._info(schedule, origin)))
+                self._prefix_executor = self._bring_up(context, schedule)
+            executor = self._prefix_executor
+            executor.schedule = schedule
+            executor.run_until(second)
+        except FencelineError:  # a run from cold meets it again, and keeps the evidence
+            abort_fork()
+        if any(map(is_event("power.off", why="crash"), self.pool.log.events())):
+            abort_fork()  # the host may have killed a kernel, which must not show in all later runs
+        self.pool.pause(executor.context.run)
+        return self._run_in_copy(schedule, origin)
+
+    def _close_prefix(self) -> None:
+        prefix, self._prefix, self._prefix_s = self._prefix, None, 0
+        if prefix is not None:
+            prefix.close()
+
+    def _topology_of(self, schedule: Schedule) -> Topology:
+        return load_with_overrides(schedule.topology, self.topologies, schedule.overrides, "the schedule")
+
+    def _info(self, schedule: Schedule, origin: str) -> RunInfo:
         driver = self.pool.options.driver  # --driver overrides the schedule's
-        (folder / SCHEDULE_FILE).write_text(dump_schedule(schedule.model_copy(update={"driver": driver})))
-        info = RunInfo(title, origin, ("chaos",), schedule.seed, driver)
-        context = ScenarioContext(Run(folder, info, self.pool.log), self.pool, self.topologies)
+        return RunInfo(title_of(schedule), origin, ("chaos",), schedule.seed, driver, boot_seed=schedule.boot_seed)
+
+    def _context(self, run: Run) -> ScenarioContext:
+        return ScenarioContext(run, self.pool, self.topologies)
+
+    def _bring_up(self, context: ScenarioContext, schedule: Schedule) -> ScheduleExecutor:
+        service = service_of(self._topology_of(schedule), schedule.service)
+        context.bring_up(schedule.topology, service, schedule.overrides)
+        return ScheduleExecutor(context, schedule, self.unsupported_reason)
+
+    def _run_here(self, schedule: Schedule, origin: str) -> Outcome:
+        topology, info = self._topology_of(schedule), self._info(schedule, origin)
+        folder = Run.new_folder(self.base, f"{info.scenario} on {topology.name} seed {schedule.seed}")
+        (folder / SCHEDULE_FILE).write_text(dump_schedule(schedule.model_copy(update={"driver": info.driver})))
+        run, executor = Run(folder, info, self.pool.log), self._prefix_executor
+        context = executor.context if executor else self._context(run)
         error: BaseException | None = None
         try:
-            context.bring_up(schedule.topology, service_of(topology, schedule.service), schedule.overrides)
-            ScheduleExecutor(context, schedule, self.unsupported_reason).run()
+            if executor:
+                context.run = run
+                self.pool.resume(run, topology)
+            (executor or self._bring_up(context, schedule)).run()
         except FencelineError as problem:
             error = problem
         except BaseException as problem:

@@ -7,9 +7,11 @@ faults without effect are recorded in the event log.
 from __future__ import annotations
 
 import contextlib
+import math
 import threading
 from collections.abc import Callable
 from dataclasses import dataclass, field
+from functools import partial
 from typing import Any
 
 from fenceline.chaos.generation.generator import ScheduleGenerator
@@ -64,6 +66,10 @@ class ScheduleExecutor:
     tracker: StateTracker = field(init=False)
     _finished: Flag = field(init=False)
     _should_heal: bool = True
+    _start_ns: int | None = None
+    _second: int = 0  # the timed actions before it have their threads
+    _threads: list[Task] = field(default_factory=list)
+    _armed: list[AnchoredAction] = field(default_factory=list)
     _lock: threading.Lock = field(default_factory=threading.Lock)
 
     def __post_init__(self) -> None:
@@ -76,42 +82,52 @@ class ScheduleExecutor:
         Raises:
             ClusterError: If an action did not end in time.
         """
-        log, schedule = self.context.run.log, self.schedule
-        start_ns = log.record(
-            "scenario",
-            None,
-            "chaos",
-            {
-                "schedule": schedule.key,
-                "seed": schedule.seed,
-                "profile": schedule.profile,
-                "ground": schedule.mode,  # the log keeps the former name of ``mode``
-                "actions": len(schedule.actions),
-            },
-        ).t_ns
-        with self._lock:
-            self.tracker = track_states(log.events(), self.context.cluster.topology)
-            log.listeners.append(self._on_event)
-        armed: list[AnchoredAction] = []
-        threads: list[Task] = []
+        log = self.context.run.log
         try:
-            for number, action in enumerate(schedule.actions):
-                if action.after is not None:
-                    armed.append(self._arm(number, action))
-                else:
-                    threads.append(self._start_timed(number, action, start_ns))
-            self._wait(threads, armed, start_ns)
+            self.run_until(self.schedule.last_second)
+            self._start_actions_before(math.inf)
+            self._wait()
         except KeyboardInterrupt:
             self._should_heal = False  # The cluster is about to be removed, so healing would only waste time.
             raise
         finally:
             self._finished.set()
-            self._stop(threads, armed)
+            self._stop()
             with contextlib.suppress(ValueError):
                 log.listeners.remove(self._on_event)
-        log.record("scenario", None, "chaos.end", {"course": self.tracker.states})  # the sequence of states
+        # "course" is the sequence of states
+        log.record("scenario", None, "chaos.end", {"schedule": self.schedule.key, "course": self.tracker.states})
         self.context.moments.mark_fault()
         return self.tracker
+
+    def run_until(self, second: int) -> None:
+        """Execute the schedule up to ``second``, which must not be after its ``last_second``.
+
+        Actions are started second by second, so nothing that has happened depends on the later ones. ``schedule`` may
+        then be replaced with one that has these seconds in common with it (``Schedule.shared_seconds``).
+        """
+        if self._start_ns is None:
+            self._begin()
+        while self._second < second:
+            self._start_actions_before(self._second + 1)
+            self._second += 1
+            self.context.clock.sleep(self._second - self._elapsed_s())
+
+    def _begin(self) -> None:
+        log, schedule = self.context.run.log, self.schedule
+        # the log keeps the former name of ``mode``
+        data = {"seed": schedule.seed, "profile": schedule.profile, "ground": schedule.mode}
+        self._start_ns = log.record("scenario", None, "chaos", data).t_ns
+        with self._lock:
+            self.tracker = track_states(log.events(), self.context.cluster.topology)
+            log.listeners.append(self._on_event)
+        for number, action in enumerate(schedule.actions):
+            if action.after is not None:
+                self._armed.append(self._arm(number, action))
+
+    def _elapsed_s(self) -> float:
+        assert self._start_ns is not None
+        return (self.context.clock.now_ns() - self._start_ns) / 1e9
 
     def _on_event(self, event: Event) -> None:
         with self._lock:
@@ -119,13 +135,15 @@ class ScheduleExecutor:
 
     # Threads.
 
-    def _start_timed(self, number: int, action: Action, start_ns: int) -> Task:
-        def run() -> None:
-            assert action.at is not None  # an action has either an event to wait for (``after``) or a time
-            if not self._finished.wait(max(0.0, action.at - (self.context.clock.now_ns() - start_ns) / 1e9)):
-                self._execute_guarded(number, action)
+    def _start_actions_before(self, end_s: float) -> None:
+        for number, action in enumerate(self.schedule.actions):
+            if action.at is not None and self._second <= action.at < end_s:
+                run = partial(self._execute_at, action.at, number, action)
+                self._threads.append(Task(self.context.clock, run, str(action)))
 
-        return Task(self.context.clock, run, str(action))
+    def _execute_at(self, at_s: float, number: int, action: Action) -> None:
+        if not self._finished.wait(max(0.0, at_s - self._elapsed_s())):
+            self._execute_guarded(number, action)
 
     def _arm(self, number: int, action: Action) -> AnchoredAction:
         assert action.after is not None
@@ -137,21 +155,21 @@ class ScheduleExecutor:
             str(action),
         )
 
-    def _wait(self, threads: list[Task], armed: list[AnchoredAction], start_ns: int) -> None:
+    def _wait(self) -> None:
         """Wait until all actions are done, or the schedule's length is over."""
 
         def remaining_s() -> float:
-            return max(0.0, self.schedule.length - (self.context.clock.now_ns() - start_ns) / 1e9)
+            return max(0.0, self.schedule.length - self._elapsed_s())
 
-        for thread in threads:
+        for thread in self._threads:
             thread.join(remaining_s())
-        for anchored in armed:
+        for anchored in self._armed:
             with contextlib.suppress(FaultError):  # The event that it waits for may never occur.
                 anchored.wait(remaining_s())
         if self.schedule.full_length:
             self.context.clock.sleep(remaining_s())
 
-    def _stop(self, threads: list[Task], armed: list[AnchoredAction]) -> None:
+    def _stop(self) -> None:
         cluster = self.context.cluster
         extra_times_s = [
             active.fault.heal_timeout_s(cluster)
@@ -163,11 +181,11 @@ class ScheduleExecutor:
         def remaining_s() -> float:
             return max(0.0, (deadline_ns - self.context.clock.now_ns()) / 1e9)
 
-        for anchored in armed:
+        for anchored in self._armed:
             anchored.disarm(remaining_s())
-        for thread in threads:
+        for thread in self._threads:
             thread.join(remaining_s())
-        hung = [thread.name for thread in threads if thread.is_alive]
+        hung = [thread.name for thread in self._threads if thread.is_alive]
         if hung:
             raise ClusterError(f"an action of the schedule did not end: {'; '.join(hung)}")
 

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator
-from contextlib import contextmanager
+from contextlib import closing, contextmanager
 from pathlib import Path
 
 from fenceline.chaos.episode import EpisodeRunner
@@ -22,7 +22,7 @@ def episode_runner(
     uri: str | None,
     history: Path | None,
     log_progress: Callable[[str], None],
-    reuse_simulations: bool = False,
+    is_soak: bool = False,
     time_scale: float | None = None,
 ) -> Iterator[EpisodeRunner]:
     """Yield a runner for machines of ``driver``. Its clusters are removed when the block ends, even on Ctrl-C.
@@ -32,8 +32,7 @@ def episode_runner(
         uri: The libvirt URI, or None for a private daemon.
         history: The SQLite file in which results are recorded, if any.
         log_progress: Receives each line of progress.
-        reuse_simulations: Whether clusters in virtual time are reused too. That is faster, but such runs cannot be
-            replayed.
+        is_soak: See ``ClusterPool``.
         time_scale: See ``ClusterOptions``.
     """
     host = local_environment(driver, uri)
@@ -41,10 +40,6 @@ def episode_runner(
     def unsupported_reason(fault: str) -> str | None:
         return next(iter(unmet_requirements([fault], host)), None)
 
-    pool = ClusterPool(
-        ClusterOptions(driver, uri, time_scale=time_scale), Progress(log_progress), reuse_simulations=reuse_simulations
-    )
-    try:
-        yield EpisodeRunner(pool, folder, project.topologies, unsupported_reason, history)
-    finally:
-        pool.close()
+    pool = ClusterPool(ClusterOptions(driver, uri, time_scale=time_scale), Progress(log_progress), is_soak=is_soak)
+    with closing(EpisodeRunner(pool, folder, project.topologies, unsupported_reason, history)) as runner:
+        yield runner

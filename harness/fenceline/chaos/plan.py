@@ -25,6 +25,7 @@ from fenceline.chaos.profile import check_weight
 from fenceline.chaos.random_stream import RandomStream
 from fenceline.core.aliases import CHAOS_KEYS, with_current_keys, with_former_keys
 from fenceline.core.errors import FencelineError
+from fenceline.core.repetition import RUNS_PER_BOOT
 from fenceline.machines import drivers
 from fenceline.model.documents import errors_text, read_mapping
 from fenceline.model.strict import Strict
@@ -57,10 +58,10 @@ class CampaignPlan(Protocol):
 class Plan(Strict):
     """The plan of a campaign.
 
-    The topologies get equal time, in turns of ``block`` episodes, so that a cluster can be reused. A profile says which
-    faults are generated, and ``profiles`` gives each a weight. The profiles and seeds of each topology's episodes
-    follow from ``seed``. With ``guided``, combinations of fault and cluster state that earlier episodes rarely had are
-    preferred.
+    The topologies get equal time, in turns of ``block`` episodes, which start from the same formed cluster. A profile
+    says which faults are generated, and ``profiles`` gives each a weight. The profiles and seeds of each topology's
+    episodes follow from ``seed``. With ``guided``, combinations of fault and cluster state that earlier episodes rarely
+    had are preferred.
     """
 
     topologies: tuple[str, ...] = Field(min_length=1)
@@ -70,13 +71,9 @@ class Plan(Strict):
     seed: int = Field(0, ge=0)
     clusters: int = Field(1, ge=1, le=64, description="how many clusters run in parallel")
     episodes: int = Field(0, ge=0, description="the maximum number of episodes; 0 means no limit")
-    block: int = Field(10, ge=1)
+    block: int = Field(RUNS_PER_BOOT, ge=1)
     guided: bool = True
     driver: str = drivers.AUTO
-    reuse: bool = Field(
-        False,
-        description="reuse clusters in virtual time too: faster, but an episode cannot be reproduced from its seed",
-    )
     confirm: dict[str, int] = Field(
         default_factory=dict, description="how often each kind of failure is run again at the end, by driver"
     )

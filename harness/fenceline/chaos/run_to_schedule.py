@@ -62,6 +62,7 @@ def schedule_of_run(folder: Path) -> Schedule:
             **given,
             "service": ready.data.get("service"),
             "seed": facts.get("seed"),
+            "boot_seed": facts.get("boot_seed"),
             "driver": facts.get("driver_used", facts.get("driver")),
             "length": length_s,
             "full_length": True,

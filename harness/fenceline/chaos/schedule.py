@@ -4,6 +4,7 @@
 
     topology: web-iscsi
     seed: 7
+    length: 40s
     actions:
     - {fault: stun, with: {node: rs-01, seconds: 5}, at: 12.3s}
     - {fault: network-cut, with: {node: the node that serves now, networks: heartbeat}, at: 20s, for: 10s}
@@ -18,7 +19,7 @@ from __future__ import annotations
 import hashlib
 import json
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
-from itertools import product
+from itertools import product, zip_longest
 from pathlib import Path
 from typing import Any, Literal
 
@@ -112,6 +113,9 @@ class Schedule(Strict):
     topology_key: str | None = Field(None, description="the hash of the topology that it was generated for")
     driver: str = "auto"
     seed: int = Field(0, ge=0)
+    boot_seed: int | None = Field(
+        None, ge=0, description="in virtual time, the seed until the cluster has formed; the default is `seed`"
+    )
     profile: SingleLine | None = Field(None, description="the profile that it was generated from")
     mode: Literal["survivable", "any", "maintenance"] = "any"
     length: Duration = Field(0.0, description="the duration in seconds")
@@ -141,6 +145,24 @@ class Schedule(Strict):
         if self.probe_interval is None:
             return self.changes
         return (self.changes or {}) | {"probe_interval": format_duration(self.probe_interval)}
+
+    @property
+    def last_second(self) -> int:
+        """The last whole second at which the episode is certain to be running, with its later actions not started."""
+        last_s = max((action.at or 0.0 for action in self.actions), default=0.0)
+        return int(self.length if self.full_length else min(last_s, self.length))
+
+    def shared_seconds(self, other: Schedule) -> int:
+        """Return for how many whole seconds the runs of this schedule and ``other`` are identical in virtual time."""
+        if self.with_actions(()) != other.with_actions(()):
+            return 0
+        pairs = (pair for pair in zip_longest(self.actions, other.actions) if pair[0] != pair[1])
+        differing_s = [action.at or 0.0 for pair in pairs for action in pair if action]
+        return int(min(self.last_second, other.last_second, *differing_s))
+
+    def booted_with(self, seed: int) -> Schedule:
+        """Return a copy whose cluster forms with ``seed``."""
+        return self.model_copy(update={"boot_seed": None if seed == self.seed else seed})
 
     def with_actions(self, actions: Sequence[Action]) -> Schedule:
         """Return a copy with other actions."""

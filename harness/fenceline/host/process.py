@@ -25,7 +25,7 @@ from fenceline.core.wait import Deadline
 #: Seconds that a process may take to die or stop after a signal. It needs CPU time to exit, and a busy host is slow to
 #: free its memory.
 SIGNAL_TIMEOUT_S = 60.0
-_PR_SET_CHILD_SUBREAPER = 36  # linux/prctl.h
+_PR_SET_PDEATHSIG, _PR_SET_CHILD_SUBREAPER = 1, 36  # linux/prctl.h
 #: Process states in /proc/PID/stat (proc(5)): zombie and dead; stopped, and stopped under a tracer.
 _DEAD_STATES, _STOPPED_STATES = "ZX", "Tt"
 _STOP_RETRY_S = 0.1
@@ -37,6 +37,11 @@ def adopt_orphans() -> None:
     Their exit is then seen at once and they can be reaped with ``wait_exit``, however slow the host's init is.
     """
     ctypes.CDLL(None).prctl(_PR_SET_CHILD_SUBREAPER, 1, 0, 0, 0)
+
+
+def signal_on_parent_death(signal_number: signal.Signals) -> None:
+    """Have the kernel send this process a signal when the thread that started it ends (prctl(2))."""
+    ctypes.CDLL(None).prctl(_PR_SET_PDEATHSIG, signal_number, 0, 0, 0)
 
 
 @contextlib.contextmanager

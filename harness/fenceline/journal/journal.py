@@ -52,11 +52,15 @@ class Journal:
     """
 
     def __init__(self, path: Path) -> None:
-        self.path = path
         self._lock = threading.Lock()
         self._last_id = 0
         #: Ids of the entries that were undone, including those that a full disk kept from being recorded.
         self.undone: set[int] = set()
+        self.open(path)
+
+    def open(self, path: Path) -> None:
+        """Start the file ``path``. A forked process does this after ``close``, to get a journal of its own."""
+        self.path = path
         self._is_torn = False  # the last line on disk was cut short
         try:
             path.parent.mkdir(parents=True, exist_ok=True, mode=0o700)
@@ -159,12 +163,16 @@ def open_entries(path: Path) -> list[Entry]:
     return sorted(entries.values(), key=lambda entry: -entry.id)
 
 
-def open_journal(identity: str, undo: contextlib.ExitStack) -> Journal:
+def open_journal(identity: str, undo: contextlib.ExitStack, inherited: Journal | None = None) -> Journal:
     """Open the undo journal of the cluster ``identity``, which lists what the run has created on the host.
 
-    ``undo`` closes the journal, and removes it if nothing is left to undo.
+    ``undo`` closes the journal, and removes it if nothing is left to undo. In a forked process, the closed journal
+    ``inherited`` is opened again and returned, because many objects refer to it.
     """
-    journal = Journal(state_dir() / "journal" / f"{identity}.jsonl")
+    path = state_dir() / "journal" / f"{identity}.jsonl"
+    journal = inherited or Journal(path)
+    if inherited:
+        inherited.open(path)
 
     def close() -> None:
         # keep the journal for `fenceline reap` if anything could not be removed; faults ended with their machines

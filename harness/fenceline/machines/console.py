@@ -19,13 +19,13 @@ class FileTail:
     """The data appended to the file ``path`` after this object was created."""
 
     def __init__(self, path: Path) -> None:
-        self._path = path
+        self.path = path
         self._offset = path.stat().st_size if path.exists() else 0
 
     def contains(self, message: bytes) -> bool:
         """Return whether ``message`` has been appended so far."""
         try:
-            with self._path.open("rb") as file:
+            with self.path.open("rb") as file:
                 file.seek(self._offset)
                 return message in file.read()
         except OSError:

@@ -220,6 +220,25 @@ class SavesMachines(Protocol):
 
 
 @runtime_checkable
+class ForksMachines(Protocol):
+    """A driver whose machines can be a template: a forked process then goes on with copies of them."""
+
+    def reseed(self, seed: int) -> None:
+        """Take all further random choices from ``seed``, and let a random moment pass."""
+
+    def leave_template(self, folder: Path, consoles: Path) -> None:
+        """In a forked process, replace the machines with copies.
+
+        Args:
+            folder: The copy's temporary folder.
+            consoles: A copy of the folder with the console logs.
+
+        Raises:
+            MachineError: If a machine cannot be copied. The driver must not be used then, not even closed.
+        """
+
+
+@runtime_checkable
 class HasListCommand(Protocol):
     """A driver whose machines can be seen with another tool. ``list_command`` is the shell command that lists them."""
 

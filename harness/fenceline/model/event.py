@@ -96,7 +96,8 @@ fault.confirmed    fault     {id, evidence: {...}}
 fault.unconfirmed  fault     {id, reason}; {undone: true} if it was a command that the cluster did not carry out
 fault.healed       fault     {id, seconds}: ``seconds`` is how long the healing and its confirmation took
 fault.unhealed     fault     {id, reason}
-scenario.begin     scenario  {name, feature, tags, seed}; {files}: the hashes of the project's files on the nodes
+scenario.begin     scenario  {name, feature, tags, seed}; {files}: the hashes of the project's files on the nodes;
+                             {boot_seed}: the seed until the cluster had formed, if that was another one
 ready              scenario  {service, roles, time_scale}: the precondition held: the cluster is healthy, answers and
                              acknowledges writes. Each second of the log lasted ``time_scale`` seconds
 step               scenario  {text, status: begin | passed | failed | undecided | error, error, seconds}; {harm}
@@ -110,13 +111,13 @@ whole              scenario  {seconds, within, problems: [...], switched_on: [no
                              cleaned: [...]}: the cluster recovered, unless there are problems; or {skipped: why
                              recovery was not required}. ``within`` is the time allowed, and ``cleaned`` the failed
                              actions that the harness cleaned up. {cleanup_start_ns, cleanup_end_ns} say when
-chaos              scenario  {schedule, seed, profile, ground: survivable | any | maintenance, actions: a count}: a list
-                             of generated faults starts. ``ground`` limits how much of the cluster they may take down
+chaos              scenario  {seed, profile, ground: survivable | any | maintenance}: a list of generated faults
+                             starts. ``ground`` limits how much of the cluster they may take down
 chaos.hit          scenario  {number, fault, when, state, doing, roles: {node: role}, in_force: [fault, ...]}: the
                              cluster's state just before action ``number`` is injected. ``when`` is its trigger,
                              ``doing`` the state in more detail, and ``in_force`` the active faults
 chaos.skipped      scenario  {number, fault, reason}: the action was not injected, because it had nothing to act on
-chaos.end          scenario  {course: [state, ...]}: all actions of the schedule have been injected and healed.
+chaos.end          scenario  {schedule: its hash, course: [state, ...]}: all its actions have been injected and healed.
                              ``course`` lists the states that the cluster went through, such as "taking over"
 scenario.end       scenario  {hashed: true}: run.json has the hashes of this log and of the topology
 start.failed       scenario  {resource, reason}: the cluster did not come up. ``resource``, if any, does not start

@@ -68,6 +68,8 @@ class _Facts(BaseModel):
     code: str = ""  # the hash of Fenceline's code
     tags: list[str] = []
     seed: int | None = None
+    boot_seed: int | None = None  # of a simulation until its cluster had formed, if that was not ``seed``
+    forked: bool = False  # whether the run continued a template
     repetition: int = Field(1, ge=1)
     repeated: bool = False  # whether the test id ends with the number of the repetition
     point_ns: int = 0  # when this run performed the action of a step "at every moment between ..."

@@ -35,6 +35,11 @@ class Capture:
                 self._running.append(capture)
         return True
 
+    def move_to(self, folder: Path) -> None:
+        """In the fork of a simulation, go on in ``folder``, which has copies of the files."""
+        for capture in self._running:
+            capture.move_to(folder)
+
     def stop(self) -> None:
         """End the captures.
 

@@ -33,6 +33,7 @@ class NodeLogSink(Protocol):
     def add_dump(self, node: str, text: str) -> None: ...
     def drop_notes(self) -> list[Event]: ...
     def forget_begun(self, node: str) -> None: ...
+    def move_to(self, folder: Path) -> None: ...
     def close(self) -> None: ...
 
 
@@ -114,6 +115,18 @@ class EventLog:
             self._segment += 1
             self._open(path)
             self._changed.notify_all()
+
+    def move_to(self, path: Path | None, first: Event | None = None) -> None:
+        """Write the current segment to ``path``, from its start and from now on. ``first`` replaces its first event.
+
+        Observers do not notice this. Without a path the log has no thread, and the process can fork.
+        """
+        with self._changed:
+            self._close_file()
+            self._open(path)
+            events, self._events = self._events, []
+            for event in [first, *events[1:]] if first else events:
+                self._append(event)
 
     def close(self) -> None:
         """Close the file. Later events are kept in memory only."""

@@ -16,6 +16,8 @@ from collections import deque
 from collections.abc import Callable
 from typing import Any
 
+from greenlet import getcurrent, greenlet
+
 from fenceline.core.clock import Flag
 from fenceline.core.errors import HostError
 from fenceline.machines.network.protocols import Networks
@@ -68,6 +70,7 @@ class ObserverLoop:
         self._stopping = False
         self._lock = threading.Lock()
         self._thread: threading.Thread | None = None
+        self._runner: greenlet | None = None  # identifies that thread, also in a simulation
         self._start()
 
     def _start(self) -> None:
@@ -112,7 +115,7 @@ class ObserverLoop:
         self._stopping = True
         self.call_soon(lambda: None)
         thread = self._thread
-        if thread is not None and thread is not threading.current_thread():
+        if thread is not None and getcurrent() is not self._runner:
             thread.join(5)
             if thread.is_alive():
                 self._log.record(
@@ -134,7 +137,7 @@ class ObserverLoop:
     def call(self, action: Callable[[], None]) -> None:
         """Run ``action`` in the loop's thread and wait for it. If that thread has ended, run it in this one."""
         thread = self._thread
-        if thread is None or thread is threading.current_thread() or not thread.is_alive():
+        if thread is None or getcurrent() is self._runner or not thread.is_alive():
             action()
             return
         done = Flag(self.clock)
@@ -150,8 +153,10 @@ class ObserverLoop:
             pass  # the thread may end without running the action
 
     def _main(self, entered: deque[BaseException | None], ready: Flag) -> None:
+        self._runner = getcurrent()
         try:
-            self._raise_priority()
+            if not self.clock.is_repeatable:
+                self._raise_priority()
             with self.fabric.entered() if self.fabric is not None else contextlib.nullcontext():
                 entered.append(None)
                 ready.set()

@@ -170,6 +170,11 @@ class NodeLogs:
         for line in text.splitlines():
             self._record_decisions(node, "configuration", line.strip()[:_MAX_LINE_LENGTH], self._events.clock.now_ns())
 
+    def move_to(self, folder: Path) -> None:
+        """Keep all lines and files in the run folder ``folder`` instead."""
+        self._folder = folder
+        self.lines.move_to(folder / OPEN_FILE)
+
     def close(self) -> None:
         """Compress the lines, and save the files. Idempotent. If the disk is full, the uncompressed lines stay."""
         with self._lock:

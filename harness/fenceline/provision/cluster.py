@@ -8,6 +8,7 @@ the host, for ``fenceline reap``.
 from __future__ import annotations
 
 import contextlib
+import secrets
 from dataclasses import dataclass
 from pathlib import Path
 from typing import TYPE_CHECKING, cast
@@ -24,7 +25,7 @@ from fenceline.fencing.pdu import PduRack
 from fenceline.fencing.progress import is_being_fenced
 from fenceline.fencing.virsh import VirshServer
 from fenceline.host.sandbox import require_sandbox
-from fenceline.journal.journal import open_journal
+from fenceline.journal.journal import open_journal, run_folder
 from fenceline.machines.drivers import (
     ensure_driver_kernel,
     make_driver,
@@ -34,7 +35,7 @@ from fenceline.machines.drivers import (
 )
 from fenceline.machines.image.store import using_image
 from fenceline.machines.network.protocols import HostNetworks
-from fenceline.machines.protocol import DriverContext, HasListCommand, Machine, SavesMachines
+from fenceline.machines.protocol import DriverContext, ForksMachines, HasListCommand, Machine, SavesMachines
 from fenceline.machines.supported_host import require_supported_host
 from fenceline.model.addressing import hypervisor_address
 from fenceline.model.fencing import VIRSH
@@ -304,6 +305,27 @@ class ProvisionedCluster(Cluster):
         for session in self._sessions.values():
             session.wait(self.boot_deadline)
             session.run("systemctl kill --kill-who=main --signal=USR1 fenceline-agent")  # it reports its state again
+
+    def leave_template(self, consoles: Path, captures: Path) -> None:
+        """In a forked process, go on with copies of the machines. From now on, ``down`` removes only those.
+
+        The driver must implement ``ForksMachines``, and the inherited journal must be closed.
+
+        Args:
+            consoles: A copy of the folder with the console logs.
+            captures: A copy of the folder with the packet captures.
+
+        Raises:
+            FencelineError, OSError: If that fails. The process must exit then, and be reaped.
+        """
+        self._undo, self.identity, self.consoles = contextlib.ExitStack(), secrets.token_hex(4), consoles.absolute()
+        assert self.capture is not None
+        self.capture.move_to(captures)
+        open_journal(self.identity, self._undo, self.journal)
+        self.folder = run_folder(self.identity, self.journal, self._undo)
+        cast(ForksMachines, self.driver).leave_template(self.folder, self.consoles)
+        for close in (self.fabric.close, self.driver.close, self._stop_capture):
+            self._undo.callback(close)
 
     # -- power ---------------------------------------------------------------------------------------------
 

@@ -129,9 +129,6 @@ class Debugger:
     def _pause(self) -> None:
         self.pause_count += 1
         self._breakpoint = Breakpoint()
-        self._pool.log.clock.visit(self._while_paused)  # runs it in the main thread, with everything else paused
-
-    def _while_paused(self) -> None:
         try:
             self._on_pause(self)
         except QuitReplay:

@@ -75,8 +75,8 @@ def load_saved(folder: Path) -> SavedRun:
         )
     if facts.get("reused"):
         raise NotReplayableError(
-            f"{folder}: it reused the cluster of other scenarios (--fenceline-reuse): run the scenario again without "
-            "that option"
+            f"{folder}: it reused the cluster of earlier episodes (--keep): run its schedule with `fenceline chaos "
+            "replay`"
         )
     if "code" not in facts:  # the hash of Fenceline's source code
         raise NotReplayableError(

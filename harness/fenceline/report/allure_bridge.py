@@ -55,7 +55,7 @@ def attach_run(folder: Path, judgement: Judgement, explanation: str = "") -> Non
     try:
         if not is_active():
             return
-        result = _current_test()
+        result = current_test()
         if result is None:
             return
         known = _JUDGEMENTS.get(result.uuid)
@@ -85,7 +85,8 @@ def report_gate(name: str, verdict: Verdict, message: str) -> None:
     allure_commons.plugin_manager.hook.report_result(result=result)
 
 
-def _current_test() -> TestResult | None:
+def current_test() -> TestResult | None:
+    """Return Allure's result for the running test, or None without --alluredir."""
     for plugin in allure_commons.plugin_manager.get_plugins():
         reporter = getattr(plugin, "allure_logger", None)
         if isinstance(reporter, AllureReporter):
@@ -314,7 +315,7 @@ class AllureBridge:
         try:
             return (yield)
         except KeyboardInterrupt:
-            if self.concerns(item) and (result := _current_test()):
+            if self.concerns(item) and (result := current_test()):
                 result.status = Status.BROKEN
                 _prepend_reason(result, "the session was interrupted")
             raise

@@ -13,6 +13,7 @@ from fenceline.core.clock import Clock
 from fenceline.core.errors import ClusterError, ClusterSilent, FaultError, FencelineError, Timeout, Undecided
 from fenceline.judge.invariants.cluster_answers import status_timeout_s
 from fenceline.judge.pending import pending_interruptions
+from fenceline.machines.protocol import ForksMachines
 from fenceline.model.event import Event
 from fenceline.model.load import load_with_overrides, stable_name
 from fenceline.model.topology import Topology
@@ -86,11 +87,12 @@ class ScenarioContext:
                 f"the topology {name!r} has no service {service!r}; it has {', '.join(topology.services) or 'none'}"
             )
 
-        def begin() -> None:
-            self.run.begin(topology, {})
-
-        reused_before = self.pool.reused
-        self._cluster = self.pool.acquire(topology, begin, self.run.folder / "consoles", self.run.info.seed)
+        run, reused_before = self.run, self.pool.reused
+        self._cluster = self.pool.resume(run, topology) or self.pool.acquire(
+            topology, partial(run.begin, topology, {}), run.folder / "consoles", run.info.first_seed
+        )
+        if run.info.first_seed != run.info.seed and isinstance(self._cluster.driver, ForksMachines):
+            self._cluster.driver.reseed(run.info.seed)
         self.run.note(reused=self.pool.reused > reused_before, given={"topology": self.given[0], "changes": changes})
         self._cluster.waits.first_probes(_CLIENT_TIMEOUT_S)
         self._cluster.waits.workload()  # the cluster may be a reused one, or its services may just have been moved

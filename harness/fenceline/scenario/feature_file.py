@@ -53,16 +53,20 @@ def group_by_cluster(items: Iterable[pytest.Item]) -> Iterator[pytest.Item]:
     for parent, siblings in groupby(items, lambda item: item.parent):
         if isinstance(parent, FeatureFile):
             seen: dict[Any, int] = {}
-            yield from sorted(
-                siblings, key=lambda item: seen.setdefault(_cluster_key(cast(pytest.Function, item)), len(seen))
-            )
+            yield from sorted(siblings, key=lambda item: seen.setdefault(cluster_key(item), len(seen)))
         else:
             yield from siblings
 
 
-def _cluster_key(item: pytest.Function) -> tuple[str, str | None]:
-    """Return the topology and its overrides, as the scenario's first step gives them."""
-    given = cast(FeatureFile, item.parent).templates[item.originalname].render(example_row(item)).steps[0]
+def steps_of(item: pytest.Item) -> list[Any]:
+    """Return the steps of the scenario ``item``, with its Examples values filled in."""
+    function = cast(pytest.Function, item)
+    return cast(FeatureFile, item.parent).templates[function.originalname].render(example_row(function)).steps
+
+
+def cluster_key(item: pytest.Item) -> tuple[str, str | None]:
+    """Return the topology and its overrides, as the first step of the scenario ``item`` gives them."""
+    given = steps_of(item)[0]
     return given.name.partition(" is up and ")[0], given.docstring
 
 

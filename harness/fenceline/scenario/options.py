@@ -48,6 +48,11 @@ _OPTIONS: dict[str, dict[str, Any]] = {
     "time-scale": drivers.TIME_SCALE_OPTION,
     "runs-dir": {"metavar": "DIR", "help": "where run folders go (default: reports/runs)"},
     "seed": {"type": int, "metavar": "N", "help": "the random seed (default: generated and printed)"},
+    "boot-seed": {
+        "type": int,
+        "metavar": "N",
+        "help": "in virtual time, the seed until the cluster has formed (boot_seed in a run folder's run.json)",
+    },
     "repeat": {
         "type": int,
         "metavar": "N",
@@ -100,16 +105,11 @@ _OPTIONS: dict[str, dict[str, Any]] = {
     "rebuild": {"action": "store_true", "help": "build a new cluster for every scenario"},
     "no-snapshots": {
         "action": "store_true",
-        "help": "always boot emulated machines, instead of restoring a cluster that an earlier run has saved",
-    },
-    "reuse": {
-        "action": "store_true",
-        "help": (
-            "also reuse clusters in virtual time: twice as fast, but the runs cannot be reproduced from their seeds"
-        ),
+        "help": "always boot the machines, instead of restoring a saved cluster or copying a formed simulation",
     },
 }
-_HAVE_NO_SHORT_NAME = ("seed", "exclude", "point", "gate", "certificates")  # other plugins are likely to use these
+#: Other plugins are likely to use these.
+_HAVE_NO_SHORT_NAME = ("seed", "boot-seed", "exclude", "point", "gate", "certificates")
 
 
 def add_options(parser: pytest.Parser) -> None:
@@ -155,7 +155,8 @@ def option(config: pytest.Config, name: str) -> Any:
 def option_arguments(config: pytest.Config, *names: str) -> list[str]:
     """Return command-line arguments that reproduce the options ``names``. Options without a value are omitted."""
     values = {name: option(config, name) for name in names}
-    return [_PREFIX + name if value is True else f"{_PREFIX}{name}={value}" for name, value in values.items() if value]
+    given = {name: value for name, value in values.items() if value is not None and value is not False}
+    return [_PREFIX + name if value is True else f"{_PREFIX}{name}={value}" for name, value in given.items()]
 
 
 def project_of(config: pytest.Config) -> Project:

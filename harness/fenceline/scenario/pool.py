@@ -1,18 +1,28 @@
-"""Keep a cluster between scenarios. It is reused if it is certainly healthy, and rebuilt if in doubt."""
+"""Keep a cluster between scenarios.
+
+A cluster in real time is reused if it is certainly healthy, and rebuilt if in doubt. A simulation is never reused.
+It can be paused as a *template*, and forked processes then go on with copies of it.
+"""
 
 from __future__ import annotations
 
 import contextlib
-from collections.abc import Callable
+import secrets
+import shutil
+from collections.abc import Callable, Iterator
 from functools import partial
 from pathlib import Path
-from typing import cast
+from typing import Any, cast
 
 from fenceline.cluster.cluster import Cluster
-from fenceline.core.errors import FencelineError, HostError, MachineError, StartFailed
+from fenceline.core.errors import ClusterError, FencelineError, HostError, MachineError, StartFailed
 from fenceline.core.interrupts import uninterrupted
 from fenceline.core.progress import Progress
-from fenceline.machines.drivers import make_clock, snapshot_settings
+from fenceline.host.fork import ForkedProcess, abort_fork
+from fenceline.journal.journal import Journal, open_journal, run_folder
+from fenceline.machines.drivers import is_repeatable, make_clock, snapshot_settings
+from fenceline.machines.protocol import ForksMachines
+from fenceline.machines.reaper import reap
 from fenceline.model.load import dump_topology
 from fenceline.model.topology import Service, Topology
 from fenceline.model.verdict import Judgement
@@ -20,14 +30,14 @@ from fenceline.observe.log import EventLog
 from fenceline.provision.cluster import ClusterOptions, ProvisionedCluster
 from fenceline.provision.guests import Guests
 from fenceline.provision.snapshots import Snapshot, publish
+from fenceline.scenario.run import Run, RunInfo
 
 
 class ClusterPool:
     """Holds at most one running cluster. Two would compete for CPUs and distort each other's measurements.
 
-    ``reuse`` keeps a real-time cluster between scenarios. ``reuse_simulations`` keeps one in virtual time, whose runs
-    are then no longer reproducible from their seeds. ``snapshots`` lets a driver restore a cluster instead of
-    booting it.
+    ``reuse`` keeps a real-time cluster between scenarios. ``is_soak`` keeps a simulation too, whose runs are then no
+    longer reproducible from their seeds. ``snapshots`` allows snapshots and templates in place of booting.
     """
 
     def __init__(
@@ -35,12 +45,12 @@ class ClusterPool:
         options: ClusterOptions,
         progress: Progress,
         reuse: bool = True,
-        reuse_simulations: bool = False,
+        is_soak: bool = False,
         snapshots: bool = True,
     ) -> None:
         self.options = options
         self.progress = progress
-        self._reuse, self._reuse_simulations = reuse, reuse_simulations
+        self._reuse, self._is_soak = reuse, is_soak
         self._uses_snapshots = snapshots
         self._cluster: ProvisionedCluster | None = None
         # the saved new cluster, and its place in the cache if the cluster's first scenario finds nothing wrong
@@ -49,6 +59,11 @@ class ClusterPool:
         self._is_healthy = False
         # By the topology's YAML. None means that it has come up once, and is therefore always tried again.
         self._failed_starts: dict[str, StartFailed | None] = {}
+        self._paused: Run | None = None  # the run of ``_cluster``, while that is a template
+        self._inherited: tuple[Run, ProvisionedCluster] | None = None  # in a forked process: the parent's template
+        self._unformed: tuple[str, int] | None = None  # the topology and seed of the last template that failed
+        self._scratch = contextlib.ExitStack()  # removes the folder of a template's run
+        self._scratch_journal: Journal | None = None
         self.built = 0
         self.reused = 0
 
@@ -79,6 +94,8 @@ class ClusterPool:
         Raises:
             FencelineError: If no cluster could be built.
         """
+        if self._paused is not None:
+            self.close()
         kept = self._cluster
         if kept is not None and dump_topology(kept.topology) == dump_topology(topology):
             try:
@@ -97,7 +114,7 @@ class ClusterPool:
                 return kept
             except FencelineError as error:
                 self.progress(f"{topology.name}: rebuilding the cluster, because it cannot be reused: {error.message}")
-        self.close()
+        self._take_down()
         self._is_healthy = False
         self.log.clock = make_clock(self.options.driver, self.options.uri, seed, self.options.time_scale)
         if failed := self._failed_starts.get(dump_topology(topology)):
@@ -130,6 +147,98 @@ class ClusterPool:
         self._failed_starts[dump_topology(topology)] = None
         self.built += 1
         return cluster
+
+    # -- templates -----------------------------------------------------------------------------------------
+
+    def has_template(self, topology: Topology, seed: int) -> bool:
+        """Return whether the pool holds a template of ``topology`` that has formed with ``seed``."""
+        return self._paused is not None and _is_run_of(self._paused, topology, seed)
+
+    def make_template(self, topology: Topology, seed: int) -> bool:
+        """Form a cluster of ``topology`` with ``seed`` and pause it, unless that is done. Return whether it worked.
+
+        A failure is not reported. A run from cold meets it again, and has the evidence.
+        """
+        if self.has_template(topology, seed):
+            return True
+        key = dump_topology(topology), seed
+        is_wanted = self._uses_snapshots and not self._is_soak and is_repeatable(self.options.driver, self.options.uri)
+        if not is_wanted or key == self._unformed:
+            return False
+        self.close()
+        failed_starts = dict(self._failed_starts)
+        try:
+            run = self.scratch_run(RunInfo("template", "", (), seed, self.options.driver))
+            cluster = self.acquire(topology, partial(run.begin, topology, {}), run.folder / "consoles", seed)
+            if isinstance(cluster.driver, ForksMachines):
+                self.pause(run)
+                return True
+        except (FencelineError, OSError):
+            self._failed_starts = failed_starts
+        self._unformed = key
+        self.close()
+        return False
+
+    def scratch_run(self, info: RunInfo) -> Run:
+        """Return a run that will be a template. ``close`` removes its folder."""
+        identity = secrets.token_hex(4)
+        self._scratch_journal = open_journal(identity, self._scratch)
+        run = Run(run_folder(identity, self._scratch_journal, self._scratch), info, self.log)
+        self._scratch.callback(run.close_node_logs)
+        self._scratch.callback(self.log.close)
+        return run
+
+    def pause(self, run: Run) -> None:
+        """Make the cluster a template, with its ``run`` from ``scratch_run``. Its clock may still be advanced."""
+        run.pause()
+        self._paused = run
+
+    def fork(self, serve: Callable[[Any], Any]) -> ForkedProcess:
+        """Return a process in which ``serve`` can ``resume`` the template.
+
+        Raises:
+            HostError: If the host cannot fork.
+        """
+        return ForkedProcess(serve, self._in_fork, reap)
+
+    @contextlib.contextmanager
+    def _in_fork(self) -> Iterator[None]:
+        assert self._paused is not None and self._cluster is not None and self._scratch_journal is not None
+        self._inherited, self._paused, self._cluster = (self._paused, self._cluster), None, None
+        self._scratch = contextlib.ExitStack()
+        for journal in (self._inherited[1].journal, self._scratch_journal):
+            journal.close(remove=False)  # our lock would hide the parent's death from the reaper
+        try:
+            yield
+        finally:
+            self.close()
+
+    def resume(self, run: Run, topology: Topology) -> Cluster | None:
+        """In a process from ``fork``, let ``run`` continue the template, and return the copy of its cluster.
+
+        If the template does not fit or cannot be copied, the process ends, and its parent must run from cold.
+
+        Returns:
+            None if this is no such process. Use ``acquire`` then.
+        """
+        if self._inherited is None:
+            return None
+        (paused, cluster), self._inherited = self._inherited, None
+        try:
+            if not _is_run_of(paused, topology, run.info.first_seed):
+                raise ClusterError("the topology has changed")
+            with self.progress.step(f"{topology.name}: copying the template"), uninterrupted():
+                run.continue_from(paused)
+                cluster.leave_template(run.folder / "consoles", run.folder / "captures")
+                self._cluster = cluster
+        except (FencelineError, OSError) as error:
+            self.progress.notice(f"{topology.name}: the template cannot be used: {error}")
+            shutil.rmtree(run.folder, ignore_errors=True)
+            abort_fork()
+        run.note(forked=True)
+        return cluster
+
+    # -- snapshots -----------------------------------------------------------------------------------------
 
     def _snapshot_of(self, topology: Topology) -> Snapshot | None:
         """Return the place for a snapshot of ``topology``, or None if its machines must boot."""
@@ -174,6 +283,8 @@ class ClusterPool:
             except OSError as error:
                 self.progress(f"the snapshot was not kept: {error}")
 
+    # -- after a run ---------------------------------------------------------------------------------------
+
     def mark_healthy(self, cluster: Cluster) -> None:
         """Note that ``cluster`` was healthy at the end of its scenario, which shortens the wait before reuse."""
         self._is_healthy = cluster is self._cluster
@@ -195,20 +306,29 @@ class ClusterPool:
             self.close()
             return []
         problems = cluster.faults.heal_all()
-        is_kept = self._reuse_simulations if self.log.clock.is_repeatable else self._reuse
+        is_kept = self._is_soak if self.log.clock.is_repeatable else self._reuse
         if problems or not is_kept or not cast(ProvisionedCluster, cluster).guests.have_initial_images:
             self.close()
         return problems
 
     def close(self) -> None:
-        """Take the cluster down."""
-        self._unpublished = None
+        """Take the cluster down, and remove the run of a template."""
+        with uninterrupted(), self._scratch:
+            self._take_down()
+
+    def _take_down(self) -> None:
+        self._unpublished = self._paused = None
         if self._cluster is not None:
             with uninterrupted():
                 cluster, self._cluster = self._cluster, None
                 with contextlib.suppress(OSError):  # the terminal may be gone, or the output may be on a full disk
                     self.progress(f"{cluster.topology.name}: taken down")
                 cluster.down()
+
+
+def _is_run_of(run: Run, topology: Topology, first_seed: int) -> bool:
+    is_same_topology = run.topology is not None and dump_topology(run.topology) == dump_topology(topology)
+    return is_same_topology and run.info.first_seed == first_seed
 
 
 def _permits_reuse(judgement: Judgement, cluster: Cluster) -> bool:

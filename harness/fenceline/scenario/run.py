@@ -11,6 +11,7 @@ import hashlib
 import json
 import platform
 import re
+import shutil
 from dataclasses import dataclass, replace
 from datetime import UTC, datetime
 from pathlib import Path
@@ -26,7 +27,7 @@ from fenceline.judge.verdict import judge, judgement_to_json
 from fenceline.machines.drivers import DRIVERS
 from fenceline.machines.image.guest_image import find_any_image, find_image, required_key
 from fenceline.machines.kinds import CompilesKernel
-from fenceline.model.event import trace_hash
+from fenceline.model.event import Event, trace_hash
 from fenceline.model.host_access import project_files
 from fenceline.model.load import dump_topology
 from fenceline.model.provision_cache import read_result
@@ -84,6 +85,8 @@ class RunInfo:
         scenario: The scenario's title.
         origin: The test id or the command that started the run.
         seed: The seed of all randomness.
+        boot_seed: In a simulation, the seed until the cluster has formed, if that is another one. Runs with the same
+            boot seed can start from one template.
         repetition: The number of the repetition, from 1.
         point_ns: For a scenario that is repeated with one step performed at a different time in each run
             (``fenceline.scenario.sweep_step``), that time in this run.
@@ -98,6 +101,17 @@ class RunInfo:
     repetition: int = 1
     point_ns: int | None = None
     is_repeated: bool = False
+    boot_seed: int | None = None
+
+    @property
+    def first_seed(self) -> int:
+        """The seed with which a simulation begins."""
+        return self.seed if self.boot_seed is None else self.boot_seed
+
+    @property
+    def seeds(self) -> dict[str, int]:
+        """The keys ``seed``, and ``boot_seed`` if it differs."""
+        return {"seed": self.seed} | ({} if self.first_seed == self.seed else {"boot_seed": self.first_seed})
 
 
 class Run:
@@ -139,48 +153,60 @@ class Run:
         self.log.switch(self.folder / "events.jsonl")
         self.close_node_logs()
         self.log.node_logs = NodeLogs(self.folder, topology.stack.log_format, self.log)
-        replace_file(self.folder / "topology.yaml", dump_topology(topology))
-        self._topology_hash = run_hashes(self.folder)["topology.yaml"]
         # write this now, so that a cluster that never comes up can be reproduced too
         fingerprint = software_fingerprint(self.info.driver, topology) if self.log.clock.is_repeatable else {}
-        replace_file(
-            self.folder / "run.json",
-            json.dumps(
-                fingerprint
-                | {
-                    "scenario": self.info.scenario,
-                    "origin": self.info.origin,
-                    "tags": list(self.info.tags),
-                    "seed": self.info.seed,
-                    "driver": self.info.driver,
-                    "topology": topology.name,
-                    "begun": datetime.now(UTC).isoformat(timespec="seconds"),
-                    **build_facts(),
-                    "host_kernel": platform.release(),
-                    "host": platform.node(),
-                    "versions": versions | fingerprint.get("versions", {}),
-                    "repetition": self.info.repetition,
-                    **({} if self.log.clock.time_scale == 1 else {"time_scale": self.log.clock.time_scale}),
-                    **({"repeated": True} if self.info.is_repeated else {}),
-                    **({} if self.info.point_ns is None else {"point_ns": self.info.point_ns}),
-                },
-                indent=1,
-            )
-            + "\n",
-        )
-        self.log.record(
-            "scenario",
-            None,
-            "scenario.begin",
-            {
-                "name": self.info.scenario,
-                "feature": self.info.origin,
-                "tags": list(self.info.tags),
-                "seed": self.info.seed,
-                # A replay compares events, and a changed file need not change any other event.
-                **({"files": hashes} if (hashes := [files.sha256 for _, files in project_files(topology)]) else {}),
-            },
-        )
+        self._describe(topology, fingerprint | {"versions": versions | fingerprint.get("versions", {})})
+        self.log.emit(self._first_event(topology, self.log.clock.now_ns()))
+
+    def pause(self) -> None:
+        """Keep the logs in memory only, so that forked processes can ``continue_from`` this run."""
+        assert self.log.node_logs is not None
+        self.log.move_to(None)
+        self.log.node_logs.lines.move_to(None)
+
+    def continue_from(self, paused: Run) -> None:
+        """Take over the logs and files of the run ``paused``, as if this run had made them. Instead of ``begin``."""
+        topology = self.topology = paused.topology
+        assert topology is not None and self.log.node_logs is not None
+        for folder in filter(Path.is_dir, paused.folder.iterdir()):
+            shutil.copytree(folder, self.folder / folder.name, dirs_exist_ok=True)
+        facts = json.loads((paused.folder / "run.json").read_text())
+        self._describe(topology, {key: value for key, value in facts.items() if key not in paused.info.seeds})
+        self.log.move_to(self.folder / "events.jsonl", self._first_event(topology, self.log.events()[0].t_ns))
+        self.log.node_logs.move_to(self.folder)
+
+    def _describe(self, topology: Topology, facts: dict[str, Any]) -> None:
+        """Write topology.yaml, and run.json with ``facts`` and the run's identity."""
+        replace_file(self.folder / "topology.yaml", dump_topology(topology))
+        self._topology_hash = run_hashes(self.folder)["topology.yaml"]
+        identity = {
+            "scenario": self.info.scenario,
+            "origin": self.info.origin,
+            "tags": list(self.info.tags),
+            **self.info.seeds,
+            "driver": self.info.driver,
+            "topology": topology.name,
+            "begun": datetime.now(UTC).isoformat(timespec="seconds"),
+            **build_facts(),
+            "host_kernel": platform.release(),
+            "host": platform.node(),
+            "repetition": self.info.repetition,
+            **({} if self.log.clock.time_scale == 1 else {"time_scale": self.log.clock.time_scale}),
+            **({"repeated": True} if self.info.is_repeated else {}),
+            **({} if self.info.point_ns is None else {"point_ns": self.info.point_ns}),
+        }
+        replace_file(self.folder / "run.json", json.dumps(facts | identity, indent=1) + "\n")
+
+    def _first_event(self, topology: Topology, t_ns: int) -> Event:
+        data = {
+            "name": self.info.scenario,
+            "feature": self.info.origin,
+            "tags": list(self.info.tags),
+            **self.info.seeds,
+            # A replay compares events, and a changed file need not change any other event.
+            **({"files": hashes} if (hashes := [files.sha256 for _, files in project_files(topology)]) else {}),
+        }
+        return Event(t_ns, "scenario", None, "scenario.begin", data)
 
     def note(self, **facts: Any) -> None:
         """Add ``facts``, which become known during the run, to run.json."""

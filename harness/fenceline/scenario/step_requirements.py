@@ -153,10 +153,12 @@ def _fault_capabilities(definition: Any) -> Iterator[str]:
         yield from topology_needs(FAULTS[name])
 
 
-def topology_of(steps: Iterable[Any], project_folders: Sequence[Path] = ()) -> Topology | None:
+def topology_of(
+    steps: Iterable[Any], project_folders: Sequence[Path] = (), release: str | None = None
+) -> Topology | None:
     """Return the topology that a scenario's ``steps`` bring up, with its overrides, or None if they bring up none.
 
-    ``project_folders`` are the project's topology folders.
+    See ``load_with_overrides`` for ``project_folders`` and ``release``.
 
     Raises:
         TopologyError: If the topology does not exist, is invalid with the overrides, or lacks the service.
@@ -172,7 +174,7 @@ def topology_of(steps: Iterable[Any], project_folders: Sequence[Path] = ()) -> T
             except yaml.YAMLError as error:
                 raise TopologyError(f"the changes to the topology {match[1]!r} are not YAML: {error}") from error
         topology = load_with_overrides(
-            match[1], project_folders, changes if isinstance(changes, dict) else None, "the scenario"
+            match[1], project_folders, changes if isinstance(changes, dict) else None, "the scenario", release
         )
         if topology.is_blank:  # its services are known only when the scenario has provisioned it
             return None

@@ -8,7 +8,6 @@ it survives a crash of the campaign.
 from __future__ import annotations
 
 import contextlib
-import ctypes
 import json
 import os
 import signal
@@ -24,14 +23,13 @@ from fenceline.core.errors import FencelineError, HostError
 from fenceline.core.interrupts import uninterrupted
 from fenceline.core.paths import replace_file
 from fenceline.core.progress import Progress
+from fenceline.host.process import signal_on_parent_death
 from fenceline.machines.drivers import ensure_driver_kernel, needs_network
 from fenceline.model.documents import parse_yaml
 from fenceline.model.load import TopologyError
 from fenceline.model.verdict import Verdict
 
 OUTCOME_FILE = "outcome.json"
-_REUSE = "reuse"
-_PR_SET_PDEATHSIG = 1  # of linux/prctl.h
 #: Runs one episode. Its arguments are the schedule, the parent of the run folder, and a text that says where the
 #: schedule came from (its origin).
 RunEpisode = Callable[[Schedule, Path, str], Outcome]
@@ -81,16 +79,15 @@ def die_with_parent() -> None:
         raise KeyboardInterrupt
 
     signal.signal(signal.SIGTERM, stop)
-    ctypes.CDLL(None, use_errno=True).prctl(_PR_SET_PDEATHSIG, signal.SIGTERM)
+    signal_on_parent_death(signal.SIGTERM)
     if os.getppid() == 1:
         stop()
 
 
-def worker_command(driver: str, history: Path, reuse: bool = False) -> tuple[str, ...]:
+def worker_command(driver: str, history: Path) -> tuple[str, ...]:
     """Return the command that starts a worker for ``driver``.
 
-    ``history`` is the database in which the results of runs are recorded. A worker normally keeps a cluster for the
-    next episode only in real time. With ``reuse`` it does so in virtual time too, but such runs cannot be replayed.
+    ``history`` is the database in which the results of runs are recorded.
 
     The driver's kernel is built first if necessary, because a worker that compiles it would seem to hang.
 
@@ -98,7 +95,7 @@ def worker_command(driver: str, history: Path, reuse: bool = False) -> tuple[str
         HostError: If the kernel cannot be built.
     """
     ensure_driver_kernel(driver, None, Progress())
-    return sys.executable, "-m", "fenceline.chaos.workers.process", driver, str(history), *([_REUSE] if reuse else [])
+    return sys.executable, "-m", "fenceline.chaos.workers.process", driver, str(history)
 
 
 def main(argv: list[str] | None = None) -> int:
@@ -107,7 +104,7 @@ def main(argv: list[str] | None = None) -> int:
     from fenceline.core.project import current_project
     from fenceline.host import rootless
 
-    driver, history, *reuse = argv or sys.argv[1:]
+    driver, history = argv or sys.argv[1:]
     try:
         if argv is None and needs_network(driver):
             rootless.reexec_if_unprivileged(sys.orig_argv)  # An ordinary user needs a user namespace.
@@ -127,9 +124,9 @@ def main(argv: list[str] | None = None) -> int:
             None,
             Path(history),
             lambda line: send(answers, say=line),
-            reuse_simulations=reuse == [_REUSE],
         ) as runner:
             runner.writes_viewer_on_pass = False  # a campaign deletes the viewer of a pass
+            runner.uses_templates = True
 
             def run_episode(schedule: Schedule, folder: Path, origin: str) -> Outcome:
                 runner.base = folder

@@ -130,8 +130,7 @@ def _rehearse(project: Path, args: argparse.Namespace, selection: list[str]) -> 
     from fenceline.machines.drivers import needs_network
 
     folder = create_report_folder(project)
-    # All scenarios use one topology, so recovering the cluster is faster than rebuilding it, even in virtual time.
-    options = ["--fenceline-reuse", *([f"--fenceline-driver={args.driver}"] if args.driver else [])]
+    options = [f"--fenceline-driver={args.driver}"] if args.driver else []
     bring_up(project, folder, options)
     # The simulation, the only driver that needs no host network, gets one job per CPU: each run uses one CPU, and
     # its results do not depend on the host's load.

@@ -29,6 +29,7 @@ from fenceline.core.errors import FencelineError, HostError
 from fenceline.core.lock import mark_in_use
 from fenceline.core.paths import replace_file, write_output
 from fenceline.core.project import Project, current_project
+from fenceline.core.repetition import RUNS_PER_BOOT
 
 if TYPE_CHECKING:
     from fenceline.chaos.episode import EpisodeRunner
@@ -78,7 +79,7 @@ def console_runner(
     driver: str,
     uri: str | None = None,
     history: Path | None = None,
-    reuse_simulations: bool = False,
+    is_soak: bool = False,
     time_scale: float | None = None,
 ) -> Iterator[EpisodeRunner]:
     """Yield an episode runner that prints its progress, and cleans up on SIGTERM and SIGHUP too."""
@@ -87,9 +88,7 @@ def console_runner(
     interrupt_on_termination()
     with (
         reporting_full_disk(folder),
-        local_runner.episode_runner(
-            folder, project, driver, uri, history, log_progress, reuse_simulations, time_scale
-        ) as runner,
+        local_runner.episode_runner(folder, project, driver, uri, history, log_progress, is_soak, time_scale) as runner,
     ):
         yield runner
 
@@ -153,6 +152,7 @@ def run(args: argparse.Namespace) -> int:
         with console_runner(
             folder, project, args.driver, args.libvirt_uri, history, args.keep, args.time_scale
         ) as runner:
+            runner.uses_templates = args.time > 0
             # A soak's duration is measured on the cluster's clock, which may be virtual.
             while not outcomes or (soak.elapsed_s if soak else HOST_CLOCK.now() - start_s) < args.time:
                 episode_seed = seed if not outcomes else seeds.below(2**32)
@@ -161,6 +161,9 @@ def run(args: argparse.Namespace) -> int:
                     if guide
                     else generator.generate(episode_seed, args.length, args.driver)
                 )
+                if len(outcomes) % RUNS_PER_BOOT == 0 or soak:
+                    boot_seed = episode_seed
+                schedule = schedule.booted_with(boot_seed)
                 log_progress(
                     f"episode {len(outcomes) + 1}, seed {episode_seed}: {len(schedule.actions)} actions, "
                     f"{len(outcomes) * 3600 / max(1.0, HOST_CLOCK.now() - start_s):.0f} an hour so far"
@@ -357,6 +360,7 @@ def shrink(args: argparse.Namespace) -> int:
     with console_runner(
         folder, project, driver, args.libvirt_uri, project.runs.parent / NAME, time_scale=args.time_scale
     ) as runner:
+        runner.uses_templates = True
         result = Shrinker(
             lambda candidate: runner.run(candidate, f"fenceline chaos shrink {args.schedule}"),
             lambda: deadline_s - HOST_CLOCK.now(),

@@ -66,7 +66,7 @@ def nightly(args: argparse.Namespace) -> int:
 
         workers = Fleet(args.scheduler, identity(), log_progress, certificates=args.certificates)
     else:
-        workers = WorkerPool(worker_command(plan.driver, history, plan.reuse), plan.clusters)
+        workers = WorkerPool(worker_command(plan.driver, history), plan.clusters)
     interrupt_on_termination()
     given = {"baseline": args.baseline, "seed": args.seed, "alluredir": args.alluredir}
     options = "".join(f" --{name} {value}" for name, value in given.items() if value is not None)

@@ -525,9 +525,7 @@ class InitialState(Event):
 
 @event_type("chaos")
 class EpisodeBegin(Event):
-    """A chaos episode with this many ``actions`` begins."""
-
-    actions: int = 0
+    """A chaos episode begins."""
 
 
 @event_type("start.failed")

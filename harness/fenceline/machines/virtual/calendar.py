@@ -122,6 +122,18 @@ class Calendar:
         self._listener.listen()
         self.watch(self._listener, self._accept)
 
+    def leave_template(self, path: Path) -> None:
+        """In a forked process, stop sharing the listener and the epoll sets, and accept kernels at ``path``."""
+        while self._epolls:
+            self._epolls.popitem()[1].close()
+        for fd, (_, number) in self._readable.items():
+            self._epolls[number].register(fd, select.EPOLLIN)
+        assert self._listener is not None
+        self.unwatch(self._listener)
+        self._listener.close()
+        self.listen(path)
+        self.cpus = CpuPool(self.cpus.extra_cpus)  # its threads were not forked
+
     def side_by_side(self, tick: int, cpus: Sequence[int] = ()) -> None:
         """Let machines run in parallel. Call it before any machine starts.
 

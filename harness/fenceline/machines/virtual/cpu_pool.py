@@ -21,6 +21,7 @@ class CpuPool:
     """
 
     def __init__(self, extra_cpus: Sequence[int] = ()) -> None:
+        self.extra_cpus = extra_cpus
         self._workers = [_Worker(cpu) for cpu in extra_cpus]
 
     @contextlib.contextmanager

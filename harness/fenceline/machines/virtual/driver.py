@@ -33,6 +33,7 @@ if TYPE_CHECKING:
 _SYSTEM_DISKS = 2  # the root disk and the seed disk, which holds the node's configuration
 _PANIC_TIMEOUT_S = 10.0
 _WATCHDOG_POLL_NS = 500_000_000  # between checks of the console for the watchdog's message
+_MAX_PHASE_S = 1.0  # the longest wait after a new seed
 _MAX_SKEW_S = 0.2  # the largest extra start delay of a machine; the random seed decides the actual value
 
 
@@ -45,13 +46,12 @@ class VirtualMachine(MachineBase):
         context: DriverContext,
         kernel: VirtualKernel,
         number: int,
-        random_seed: int,
         command_channel: CommandChannel,
     ) -> None:
-        self._skew_s = kernel_seed(random_seed, spec.name, 0) / 2**64 * _MAX_SKEW_S
-        super().__init__(replace(spec, boot_time=spec.boot_time + self._skew_s) if spec.boot_time else spec, context)
         self._clock = cast(VirtualClock, context.clock)
-        self._random_seed, self._boot_count = random_seed, 0
+        self._skew_s = kernel_seed(self._clock.seed, spec.name, 0) / 2**64 * _MAX_SKEW_S
+        super().__init__(replace(spec, boot_time=spec.boot_time + self._skew_s) if spec.boot_time else spec, context)
+        self._boot_count = 0
         self._is_panicking = False
         self._survival_probability = 0.0  # of cached sectors at the next power cut
         self._entry: int | None = None  # its entry in the undo journal
@@ -119,15 +119,27 @@ class VirtualMachine(MachineBase):
         self._kernel.power_on(
             {
                 "LD_PRELOAD": str(seeded_library()),
-                "FENCELINE_SEED": str(kernel_seed(self._random_seed, self.name, self._boot_count)),
+                "FENCELINE_SEED": str(kernel_seed(self._clock.seed, self.name, self._boot_count)),
             },
             lambda: self._on_kernel_exit(self._boot_count),
         )
-        pid = self._kernel.pid
-        assert pid is not None
-        self._entry = self.context.journal.begin("process", pid=pid, start_time=process.start_time(pid), group=True)
+        self._note_in_journal()
         self.emit("power.on", stamp_ns)
         self._poll_watchdog(self._boot_count)
+
+    def _note_in_journal(self) -> None:
+        if (pid := self._kernel.pid) is not None:
+            self._entry = self.context.journal.begin(
+                "process", pid=pid, start_time=process.start_time(pid), group=self._kernel.leads_group
+            )
+
+    def leave_template(self, folder: Path, consoles: Path) -> None:
+        """See ``protocol.ForksMachines``."""
+        self.spec = replace(self.spec, folder=folder / self.spec.folder.name, console=consoles / self.spec.console.name)
+        if self._console_tail is not None:
+            self._console_tail.path = self.spec.console
+        self._kernel.leave_template(self.spec.folder, self.spec.console)
+        self._note_in_journal()
 
     def _poll_watchdog(self, boot: int, had_fired: bool = False) -> None:
         """Check the console for softdog's message, and schedule the next check. This runs as a calendar job.
@@ -182,7 +194,7 @@ class VirtualMachine(MachineBase):
         """Discard unflushed writes, except for the sectors that happen to reach the disk."""
         survival_probability, self._survival_probability = self._survival_probability, 0.0
         sector_counts = [
-            disk.lose_cache(survival_probability, f"{self._random_seed} {self._boot_count}")
+            disk.lose_cache(survival_probability, f"{self._clock.seed} {self._boot_count}")
             for disk in self._kernel.disks()
         ]
         if survival_probability:
@@ -262,8 +274,8 @@ class VirtualDriver:
     #: Its guests boot in 0.5 s and would be back before Corosync missed them, so Pacemaker would fence them again.
     boot_time = 4.0
 
-    def __init__(self, context: DriverContext, kernel: VirtualKernel, random_seed: int = 0) -> None:
-        self._context, self._kernel, self._random_seed = context, kernel, random_seed
+    def __init__(self, context: DriverContext, kernel: VirtualKernel) -> None:
+        self._context, self._kernel = context, kernel
         self._machines: list[VirtualMachine] = []
         self._channels: dict[str, CommandChannel] = {}
         self._clock = cast(VirtualClock, context.clock)
@@ -291,11 +303,23 @@ class VirtualDriver:
 
     def create(self, spec: MachineSpec) -> VirtualMachine:
         command_channel = self._channels.setdefault(spec.name, CommandChannel(self._clock, spec.name))
-        machine = VirtualMachine(
-            spec, self._context, self._kernel, len(self._machines) + 1, self._random_seed, command_channel
-        )
+        machine = VirtualMachine(spec, self._context, self._kernel, len(self._machines) + 1, command_channel)
         self._machines.append(machine)
         return machine
+
+    def reseed(self, seed: int) -> None:
+        """See ``protocol.ForksMachines``."""
+        self._clock.seed = seed
+        for switch in cast("VirtualFabric", self._context.fabric).switches.values():
+            switch.reseed(seed)
+        # Otherwise a fault would meet the cluster's timers in the same phase, whatever the seed.
+        self._clock.sleep(kernel_seed(seed, "phase", 0) / 2**64 * _MAX_PHASE_S)
+
+    def leave_template(self, folder: Path, consoles: Path) -> None:
+        """See ``protocol.ForksMachines``."""
+        self._clock.calendar.leave_template(folder / "clock")
+        for machine in self._machines:
+            machine.leave_template(folder, consoles)
 
     def close(self) -> None:
         """Power off all machines."""

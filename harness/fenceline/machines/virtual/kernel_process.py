@@ -4,7 +4,9 @@ from __future__ import annotations
 
 import contextlib
 import os
+import socket
 import subprocess
+import sys
 from collections.abc import Callable, Sequence
 from pathlib import Path
 
@@ -15,8 +17,51 @@ from fenceline.machines.kernel_process import start_kernel, write_reset_script
 from fenceline.machines.virtual.calendar import Calendar
 from fenceline.machines.virtual.devices.disk import Disk
 from fenceline.machines.virtual.devices.vhost import Device
-from fenceline.machines.virtual.time_travel import TimeTravelClient
+from fenceline.machines.virtual.time_travel import TimeTravelClient, shared_file
 from fenceline.machines.virtual.work_costs import PROFILES, WorkCosts
+
+
+class _BootedKernel:
+    """A kernel in its own sandbox. ``pid`` leads its process group."""
+
+    leads_group = True
+
+    def __init__(self, child: subprocess.Popen) -> None:
+        self._child, self.pid = child, child.pid
+
+    @property
+    def kernel_pid(self) -> int:
+        return program_pid(self.pid)
+
+    def kill(self) -> None:
+        process.kill_group(self.pid)
+        self._child.wait()
+
+    def wait(self) -> int:
+        status = self._child.wait(process.SIGNAL_TIMEOUT_S)
+        with contextlib.suppress(MachineError):
+            process.kill_group(self.pid)  # children of a kernel that died
+        return status
+
+
+class _ForkedKernel:
+    """A copy of a kernel, in its template's sandbox and process group. Its wait status will arrive on ``status``."""
+
+    leads_group = False
+
+    def __init__(self, pid: int, status: socket.socket) -> None:
+        self.pid = self.kernel_pid = pid
+        self._started, self._status = process.start_time(pid), status
+        status.settimeout(process.SIGNAL_TIMEOUT_S)
+
+    def kill(self) -> None:
+        self._status.close()
+        process.kill(self.pid, self._started)  # its children die with it
+
+    def wait(self) -> int:
+        wait_status = int.from_bytes(self._status.recv(4), sys.byteorder) & 0xFFFF
+        self.kill()
+        return os.WEXITSTATUS(wait_status) if os.WIFEXITED(wait_status) else -os.WTERMSIG(wait_status)
 
 
 class KernelProcess:
@@ -48,7 +93,7 @@ class KernelProcess:
         self.arguments = work.arguments()
         self.slowness = 1.0
         self.client: TimeTravelClient | None = None
-        self._process: subprocess.Popen | None = None
+        self._process: _BootedKernel | _ForkedKernel | None = None
         for device in self.devices:
             device.plug_into(number)
         folder.mkdir(parents=True, exist_ok=True)
@@ -87,13 +132,18 @@ class KernelProcess:
 
     @property
     def pid(self) -> int | None:
-        """The leader of the process group that the kernel is in; None while the power is off."""
+        """The process to kill to cut the power, with its group if it ``leads_group``; None while the power is off."""
         return None if self._process is None else self._process.pid
+
+    @property
+    def leads_group(self) -> bool:
+        """Whether the machine has a process group of its own. A copy shares its template's."""
+        return self._process is not None and self._process.leads_group
 
     @property
     def kernel_pid(self) -> int | None:
         """The kernel's own process, for a debugger; None while the power is off."""
-        return None if self._process is None else program_pid(self._process.pid)
+        return None if self._process is None else self._process.kernel_pid
 
     def power_on(self, environment: dict[str, str], on_exit: Callable[[], None]) -> None:
         """Start the kernel, and run it until it first waits for the scheduler.
@@ -121,7 +171,7 @@ class KernelProcess:
             ):
                 # A new group but not a new session: the host's scheduler divides a CPU among sessions, so the running
                 # machine would wait for those that are waiting for it.
-                self._process = start_kernel(
+                child = start_kernel(
                     self.command(),
                     self._reset_script,
                     self.memory,
@@ -132,7 +182,7 @@ class KernelProcess:
                 )
         except OSError as error:
             raise HostError(f"can't start {self.binary}: {error.strerror}") from error
-        child = self._process
+        self._process = _BootedKernel(child)
 
         def on_disconnect() -> None:
             self.client = None
@@ -141,11 +191,43 @@ class KernelProcess:
         self.client = self.calendar.start(
             self.number, self.name, on_disconnect, lambda: child.poll() is None, self.slowness
         )
-        # Under seccomp, each address space of the guest is a child of the kernel's process.
-        kernel = program_pid(child.pid)
-        self.client.processes = lambda: [kernel, *process.children(kernel)]
+        _watch_cpu_time(self.client, self._process.kernel_pid)
         if not self.client.is_alive:
             self.client = None
+
+    def leave_template(self, folder: Path, console: Path) -> None:
+        """In a forked process, continue with a copy of the kernel if it runs, and with this ``folder`` and ``console``.
+
+        Raises:
+            MachineError: If the kernel cannot be copied.
+        """
+        self.folder, self.console = folder, console
+        folder.mkdir()
+        self._reset_script = write_reset_script(folder)
+        for device in self.devices:
+            device.move_to(folder)
+        template, self._process = self._process, None
+        if template is None:
+            return
+        if self.client is None or not self.client.is_alive:
+            raise MachineError(f"{self.name} can't be copied, because its kernel is just exiting")
+        try:
+            self._process = self._fork(self.client)
+        except OSError as error:
+            raise MachineError(f"{self.name} can't be copied: {error}") from error
+
+    def _fork(self, client: TimeTravelClient) -> _ForkedKernel:
+        with contextlib.ExitStack() as theirs:
+            memory = shared_file("fenceline-memory", self.memory)
+            theirs.callback(os.close, memory)
+            status, their_status = socket.socketpair()
+            files = [theirs.enter_context(self.console.open("ab")), theirs.enter_context(their_status)]
+            files += [theirs.enter_context(end) for device in self.devices for end in device.reconnect(memory)]
+            self.calendar.unwatch(client.connection)
+            pid = client.fork(memory, [file.fileno() for file in files])
+        self.calendar.watch(client.connection, client.receive, self.number)
+        _watch_cpu_time(client, pid)
+        return _ForkedKernel(pid, status)
 
     def slow(self, slowness: float) -> None:
         """Make all work take ``slowness`` times as long. The setting survives power cycles."""
@@ -157,8 +239,7 @@ class KernelProcess:
         """Cut the power: kill the processes, remove the machine from the calendar, unplug its devices. Idempotent."""
         child, self._process = self._process, None
         if child is not None:
-            process.kill_group(child.pid)
-            child.wait()
+            child.kill()
         client, self.client = self.client, None
         if client is not None:
             self.calendar.drop(client)
@@ -175,11 +256,9 @@ class KernelProcess:
         if child is None:
             return 0
         try:
-            status = child.wait(process.SIGNAL_TIMEOUT_S)
-        except subprocess.TimeoutExpired as error:
+            status = child.wait()
+        except (subprocess.TimeoutExpired, TimeoutError) as error:
             raise MachineError(f"the kernel of {self.name} closed its connection but did not exit") from error
-        with contextlib.suppress(MachineError):
-            process.kill_group(child.pid)  # children of a kernel that died
         self._process = None
         for device in self.devices:
             device.unplug()
@@ -188,3 +267,8 @@ class KernelProcess:
     def disks(self) -> list[Disk]:
         """Return its disks in order."""
         return [device for device in self.devices if isinstance(device, Disk)]
+
+
+def _watch_cpu_time(client: TimeTravelClient, kernel_pid: int) -> None:
+    # Under seccomp, each address space of the guest is a child of the kernel's process.
+    client.processes = lambda: [kernel_pid, *process.children(kernel_pid)]

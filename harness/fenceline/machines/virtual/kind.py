@@ -93,7 +93,7 @@ class Virtual:
                 f"{context.fabric.topology.name} can't run in virtual time: its kernel has no {missing}: "
                 "try another --driver"
             )
-        return VirtualDriver(context, kernel, cast("VirtualClock", context.clock).seed)
+        return VirtualDriver(context, kernel)
 
 
 def missing_kernel_feature(topology: Topology, options: frozenset[str]) -> str:

@@ -14,12 +14,14 @@ import mmap
 import os
 import socket
 import struct
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Iterable, Sequence
 
 from fenceline.core.errors import MachineError
+from fenceline.host.process import SIGNAL_TIMEOUT_S
 
 # enum um_timetravel_ops
 ACK, START, REQUEST, WAIT, GET, UPDATE, RUN, FREE_UNTIL, GET_TOD, BROADCAST = range(10)
+FORK = 100  # kernel/patches/0019
 MESSAGE = struct.Struct("<IIQ")  # struct um_timetravel_msg: op, seq, time
 # struct um_timetravel_schedshm: a header, then one block per client. A name that ends in _WORD is an index into the
 # memory as 8-byte words. _RUNNING_HALF, the running client's id, is an index into it as 2-byte words.
@@ -35,7 +37,18 @@ _WANTS_RUN = 1 << 32  # UM_TIMETRAVEL_SCHEDSHM_FLAGS_REQ_RUN in the word of capa
 _CAN_SHARE = 1  # UM_TIMETRAVEL_SCHEDSHM_CAP_TIME_SHARE
 NEVER = 1 << 62  # later than any event; a machine that sleeps without a timer requests 2**63 - 1
 
+_CREDENTIALS = struct.Struct("iII")  # struct ucred: pid, uid, gid
+
 Job = Callable[[], None]
+
+
+def shared_file(name: str, size: int) -> int:
+    """Return the descriptor of a new file in memory, with ``size`` zero bytes, to share with a kernel."""
+    fd = os.memfd_create(name, os.MFD_CLOEXEC | os.MFD_ALLOW_SEALING)
+    os.ftruncate(fd, size)
+    # If the kernel could truncate it, the next access would kill this process with SIGBUS.
+    fcntl.fcntl(fd, fcntl.F_ADD_SEALS, fcntl.F_SEAL_SHRINK | fcntl.F_SEAL_GROW | fcntl.F_SEAL_SEAL)
+    return fd
 
 
 class TimeTravelClient:
@@ -65,17 +78,43 @@ class TimeTravelClient:
         self.processes: Callable[[], Iterable[int]] = tuple
         self._rest = b""
         size = _HEADER_BYTES + _CLIENT_BYTES * _CLIENTS
-        self._memfd = os.memfd_create("fenceline-calendar", os.MFD_CLOEXEC | os.MFD_ALLOW_SEALING)
-        os.ftruncate(self._memfd, size)
-        # The kernel gets this file. If it could truncate it, the next access would kill this process with SIGBUS.
-        fcntl.fcntl(self._memfd, fcntl.F_ADD_SEALS, fcntl.F_SEAL_SHRINK | fcntl.F_SEAL_SEAL)
-        self._memory = mmap.mmap(self._memfd, size)
+        self._share_memory(bytes(size))
         struct.pack_into("<II", self._memory, 0, _VERSION, size)
         struct.pack_into("<HH", self._memory, 2 * _RUNNING_HALF, _CALENDAR, _CLIENTS)
         # With this capability, an interrupted machine writes its requested time to memory instead of sending a message.
         struct.pack_into("<I", self._memory, _HEADER_BYTES + _CLIENT_BYTES * _CALENDAR, _CAN_SHARE)
+
+    def _share_memory(self, content: bytes) -> None:
+        self._memfd = shared_file("fenceline-calendar", len(content))
+        self._memory = mmap.mmap(self._memfd, len(content))
+        self._memory[:] = content
         self.words = memoryview(self._memory).cast("Q")
         self._halves = memoryview(self._memory).cast("H")
+
+    def fork(self, memory: int, further: Sequence[int]) -> int:
+        """Have the waiting kernel start a copy of itself, and talk to the copy from now on. Return its host pid.
+
+        Args:
+            memory: The empty file for the copy's memory.
+            further: The descriptors from NEW_CONSOLE on, in the order of kernel/patches/0019.
+
+        Raises:
+            OSError: If the copy did not start.
+        """
+        template, content = self.connection, self._memory[:]
+        self._release_memory()
+        self._share_memory(content)
+        self.connection, theirs = socket.socketpair()
+        self.connection.setsockopt(socket.SOL_SOCKET, socket.SO_PASSCRED, True)
+        with template, theirs:  # one message, so that the template is not left waiting if this process is killed
+            socket.send_fds(template, [MESSAGE.pack(FORK, 0, 0)], [theirs.fileno(), memory, self._memfd, *further])
+        self.connection.settimeout(SIGNAL_TIMEOUT_S)
+        reply, control, _, _ = self.connection.recvmsg(MESSAGE.size, socket.CMSG_SPACE(_CREDENTIALS.size))
+        if reply != MESSAGE.pack(ACK, 0, 0):
+            raise OSError("its kernel did not answer")
+        self.connection.settimeout(None)
+        self.connection.setsockopt(socket.SOL_SOCKET, socket.SO_PASSCRED, False)
+        return _CREDENTIALS.unpack(control[0][2])[0]
 
     def requested_time(self) -> int:
         """Return when the machine wants to run next, or ``NEVER`` if it does not or is paused."""
@@ -138,6 +177,9 @@ class TimeTravelClient:
         """Release the connection and the shared memory after a power-off."""
         self.is_alive = False
         self.connection.close()
+        self._release_memory()
+
+    def _release_memory(self) -> None:
         self.words.release()
         self._halves.release()
         self._memory.close()

@@ -25,6 +25,8 @@ def pytest_options(facts: dict[str, Any]) -> list[str]:
     if re.search(rf"[\[-]{repetition}\]$", facts.get("origin", "")):
         count = max(repetition, 2) if facts.get("repeated") else repetition  # a single run's id has no number
         options.append(f"--fenceline-repeat={count}")
+    if "boot_seed" in facts or (repetition > 1 and "code" in facts):  # only a run in virtual time has that hash
+        options.append(f"--fenceline-boot-seed={facts.get('boot_seed', facts.get('seed'))}")
     if "time_scale" in facts:
         options.append(f"--fenceline-time-scale={facts['time_scale']:g}")
     if "point_ns" in facts:  # the moment that this run chose for a step "at every moment between ..."

@@ -32,7 +32,7 @@ class Medium:
     def __init__(self, path: Path | None = None, size: int = 0) -> None:
         if path is None:
             self.size = size
-            self._bytes = mmap.mmap(-1, size)
+            self._bytes = mmap.mmap(-1, size, flags=mmap.MAP_PRIVATE)
         else:
             self.size = path.stat().st_size
             with path.open("rb") as file:

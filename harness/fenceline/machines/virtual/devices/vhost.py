@@ -85,10 +85,13 @@ class Device:
         self._backend: socket.socket | None = None
         self._is_set_up = False
         self._rest, self._descriptors = b"", list[int]()  # an incomplete message, and received file descriptors
+        self._listen()
+
+    def _listen(self) -> None:
         self._listener = socket.socket(socket.AF_UNIX, socket.SOCK_STREAM)
-        self._listener.bind(str(path))
+        self._listener.bind(str(self.path))
         self._listener.listen(1)
-        calendar.watch(self._listener, self._accept)
+        self.calendar.watch(self._listener, self._accept, self.machine)
 
     # Hooks for subclasses
 
@@ -219,6 +222,40 @@ class Device:
         self.calendar.unwatch(self._listener)
         self.calendar.watch(self._listener, self._accept, number)
 
+    def move_to(self, folder: Path) -> None:
+        """In a forked process, listen in ``folder``. The template keeps its own socket."""
+        self.calendar.unwatch(self._listener)
+        self._listener.close()
+        self.path = folder / self.path.name
+        self._listen()
+
+    def reconnect(self, memory: int) -> list[socket.socket]:
+        """In a forked process, change over to a copy of the machine with the file ``memory``.
+
+        Returns:
+            The copy's ends of the connection and of the backend channel.
+
+        Raises:
+            MachineError: If the guest has not set the device up.
+        """
+        if self._connection is None or self._backend is None or self.memory is None:
+            raise self._guest_error("has not set its device up")
+        size = len(self.memory)
+        self.calendar.unwatch(self._connection)
+        for shared in (self._connection, self._backend, self.memory):
+            shared.close()
+        self.memory = mmap.mmap(memory, size)
+        (self._connection, their_connection), (backend, their_backend) = socket.socketpair(), socket.socketpair()
+        self.calendar.watch(self._connection, self._readable, self.machine)
+        self._set_backend(backend)
+        return [their_connection, their_backend]
+
+    def _set_backend(self, backend: socket.socket) -> None:
+        self._backend = backend
+        # Python's own timeout would cost one more system call per interrupt.
+        backend.setblocking(True)
+        backend.setsockopt(socket.SOL_SOCKET, socket.SO_RCVTIMEO, _REPLY_TIMEOUT)
+
     def unplug(self) -> None:
         """Disconnect from a machine that has lost power. Idempotent."""
         if self._connection is None:
@@ -336,10 +373,7 @@ class Device:
             ring.descriptors, ring.used, ring.available = descriptors + offset, used + offset, available + offset
             self._check_ring(ring)
         elif request == _SET_BACKEND_REQ_FD:
-            self._backend = socket.socket(fileno=self._descriptors.pop(0))
-            # Python's own timeout would cost one more system call per interrupt.
-            self._backend.setblocking(True)
-            self._backend.setsockopt(socket.SOL_SOCKET, socket.SO_RCVTIMEO, _REPLY_TIMEOUT)
+            self._set_backend(socket.socket(fileno=self._descriptors.pop(0)))
         elif request in _IGNORED_REQUESTS:  # their eventfds are unused: kicks and calls are messages
             while self._descriptors:
                 os.close(self._descriptors.pop())

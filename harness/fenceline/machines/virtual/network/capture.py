@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import os
 import struct
 from pathlib import Path
 
@@ -29,8 +30,17 @@ class PcapFile:
         self._open()
         switch.passing.append(self._write_frame)
 
+    def _current_path(self) -> Path:
+        return self._path.with_name(f"{self._path.name}{self._number % 2}")
+
+    def move_to(self, folder: Path) -> None:
+        """In a forked process, go on in ``folder``, which has copies of the files. Raise OSError if that fails."""
+        self._path = folder / self._path.name
+        with self._current_path().open("ab") as copy:
+            os.dup2(copy.fileno(), self._file.fileno(), inheritable=False)  # buffered frames belong to both files
+
     def _open(self) -> None:
-        self._file = self._path.with_name(f"{self._path.name}{self._number % 2}").open("wb")
+        self._file = self._current_path().open("wb")
         # magic number, version 2.4, two reserved fields, snap length, link type
         self._file.write(struct.pack("<IHHiIII", _MAGIC_NS, 2, 4, 0, 0, self._snap_length, _ETHERNET))
 

@@ -144,15 +144,19 @@ class Switch:
         ns_per_byte: float = NS_PER_BYTE,
     ) -> None:
         self.name, self.jitter, self.latency, self.ns_per_byte = name, jitter, latency, ns_per_byte
-        self._random_fraction = random.Random(f"{seed} {name}").random
+        self.reseed(seed)
         self.frames = 0
         self.ports: list[Port] = []
         self.rules: list[Rule] = []
         self.taps: list[Tap] = []  # called with the incoming port, before any rule
         self.passing: list[Tap] = []  # called for frames that passed the entry rules
         self.arrivals: list[Tap] = []  # called with the outgoing port, after all rules
-        self._calendar, self._seed = calendar, seed
+        self._calendar = calendar
         self._port_by_mac: dict[bytes, Port] = {}
+
+    def reseed(self, seed: int) -> None:
+        """Take the jitter, and the random choices of later rules, from ``seed``."""
+        self._seed, self._random_fraction = seed, random.Random(f"{seed} {self.name}").random
 
     def plug_in(self, port: Port) -> None:
         """Connect ``port``."""
