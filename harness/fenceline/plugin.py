@@ -398,7 +398,7 @@ def _make_pool(config: pytest.Config) -> ClusterPool:
 def _pool_of(config: pytest.Config) -> ClusterPool:
     if _POOL not in config.stash:
         config.stash[_POOL] = _make_pool(config)
-        # A template needs no fixture, and pytest skips their teardown if another plugin fails at the session's end.
+        # pytest skips the fixtures' teardown if another plugin fails at the session's end
         config.add_cleanup(config.stash[_POOL].close)
     return config.stash[_POOL]
 
@@ -516,7 +516,9 @@ def pytest_runtestloop_on_full_disk(session: pytest.Session) -> Generator[None, 
 
 @pytest.hookimpl(wrapper=True, trylast=True)  # inside the terminal's, so that the summary is still printed
 def pytest_sessionfinish(session: pytest.Session) -> Generator[None]:
-    """Report in one line that the disk was full when pytest wrote its cache or the JUnit file."""
+    """Remove a template. Report in one line that the disk was full when pytest wrote its cache or the JUnit file."""
+    if _POOL in session.config.stash:
+        session.config.stash[_POOL].close()
     try:
         return (yield)
     except OSError as error:

@@ -30,7 +30,6 @@ def course_of(seed, folder):
 
 @pytest.mark.slow
 @pytest.mark.timeout(1200)
-@pytest.mark.xfail(strict=True, raises=AssertionError, reason="two runs of most seeds differ, at first by 10 µs")
 def test_a_seed_reproduces_a_run_under_memory_pressure(tmp_path):
     if find_kernel() is None:
         pytest.skip("needs the virtual driver's kernel: run `fenceline kernel build`")

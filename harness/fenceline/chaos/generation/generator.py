@@ -50,6 +50,8 @@ _GUIDED_CANDIDATES = 12
 _IN_FAILOVER_SHARE, _ANCHORED_SHARE = 0.35, 0.4
 #: The extra weight of the first action that takes a node down. Every state except "steady" needs such a loss.
 _FIRST_LOSS_WEIGHT = 4.0
+#: The first action comes before this time.
+_MAX_FIRST_S = 2.0
 #: Assumed durations, used only to predict the cluster's state at an action.
 _FENCING_S, _TAKEOVER_S = 1.5, 6.0
 #: A numeric parameter is its value in one of the fault's samples (example parameters) times one of these.
@@ -137,7 +139,8 @@ class ScheduleGenerator:
     ) -> Schedule:
         """Return a schedule of ``length_s`` seconds. The weights of ``prefer``, if given, guide the choices."""
         stream = RandomStream(seed, self._key, self.profile.key, "schedule")
-        return self._schedule(seed, length_s, driver, self._fill(stream, [], 0.0, length_s, prefer))
+        schedule = self._schedule(seed, length_s, driver, self._fill(stream, [], 0.0, length_s, prefer))
+        return schedule.with_actions(_without_idle_start(schedule.actions))
 
     def mutate(self, base: Schedule, seed: int, prefer: SituationWeight | None = None) -> Schedule:
         """Return a schedule that starts with some actions of ``base`` and continues differently."""
@@ -523,6 +526,16 @@ def _sorted_by_time(actions: Sequence[Action]) -> tuple[Action, ...]:
         at = action.at if action.at is not None else at
         keyed.append((at, action))
     return tuple(action for _, action in sorted(keyed, key=lambda pair: pair[0]))
+
+
+def _without_idle_start(actions: Sequence[Action]) -> list[Action]:
+    """Move all ``actions`` earlier by the same time. The first keeps a random phase against the cluster's timers."""
+    first_s = min((action.at for action in actions if action.at is not None), default=0.0)
+    idle_s = first_s - first_s % _MAX_FIRST_S
+    return [
+        action if action.at is None else action.model_copy(update={"at": round(action.at - idle_s, 1)})
+        for action in actions
+    ]
 
 
 def _rounded(value: float) -> float:
