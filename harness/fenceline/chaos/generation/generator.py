@@ -50,7 +50,7 @@ _GUIDED_CANDIDATES = 12
 _IN_FAILOVER_SHARE, _ANCHORED_SHARE = 0.35, 0.4
 #: The extra weight of the first action that takes a node down. Every state except "steady" needs such a loss.
 _FIRST_LOSS_WEIGHT = 4.0
-#: The first action comes before this time.
+#: The first action comes by this time.
 _MAX_FIRST_S = 2.0
 #: Assumed durations, used only to predict the cluster's state at an action.
 _FENCING_S, _TAKEOVER_S = 1.5, 6.0
@@ -531,7 +531,7 @@ def _sorted_by_time(actions: Sequence[Action]) -> tuple[Action, ...]:
 def _without_idle_start(actions: Sequence[Action]) -> list[Action]:
     """Move all ``actions`` earlier by the same time. The first keeps a random phase against the cluster's timers."""
     first_s = min((action.at for action in actions if action.at is not None), default=0.0)
-    idle_s = first_s - first_s % _MAX_FIRST_S
+    idle_s = max(0, math.ceil(first_s / _MAX_FIRST_S) - 1) * _MAX_FIRST_S
     return [
         action if action.at is None else action.model_copy(update={"at": round(action.at - idle_s, 1)})
         for action in actions
