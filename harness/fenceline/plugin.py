@@ -425,7 +425,8 @@ def fenceline_context(request: pytest.FixtureRequest, fenceline_pool: ClusterPoo
     from fenceline.scenario.run import Run, RunInfo
 
     config, repetition = request.config, repetition_of(request.node)
-    tags = tuple(sorted(mark.name for mark in request.node.iter_markers()))
+    # Allure's labels are marks too. They would make the log depend on --alluredir, and a replay diverge.
+    tags = tuple(sorted(mark.name for mark in request.node.iter_markers() if mark.name != "allure_label"))
     title = (request.node.function.__doc__ or "").partition(": ")[2] or request.node.name
     info = RunInfo(
         title,

@@ -269,12 +269,12 @@ def test_an_episode_is_invalid_if_no_action_took_effect(context, tickle, silent,
     _judge_chaos(history, tally)
     result = tally.result("well")
     assert (result.verdict is Verdict.INVALID) is invalid
-    assert not invalid or "of the 2 actions of the chaos" in result.reason
+    assert not invalid or "none of the actions of the chaos" in result.reason
 
 
 def test_a_cluster_that_collapses_before_any_fault_fails():
     """Regression: the verdict was INVALID because every action was skipped after both nodes had reset themselves."""
-    log = Log().baseline().ready().add(1, "scenario", None, "chaos", actions=5).off(2, A).end(60)
+    log = Log().baseline().ready().add(1, "scenario", None, "chaos").off(2, A).end(60)
     tally = Tally("evidence")
     _judge_chaos(History(log.events, log.topology), tally)
     assert tally.result("well").verdict is Verdict.PASS
@@ -393,3 +393,8 @@ def test_a_schedule_with_permanent_faults_runs_for_its_full_length(web, tmp_path
             elapsed_s.append(clock.now())
         clock.end()
     assert elapsed_s[0] < 10 and elapsed_s[1] == 60
+
+
+def test_an_action_after_the_end_of_the_schedule_is_reported(context, tickle):
+    ScheduleExecutor(context, schedule({"fault": "tickle", "with": {"node": A}, "at": 3}, length=1)).run()
+    assert event_data(context, "chaos.skipped")

@@ -127,3 +127,26 @@ def test_a_new_field_with_its_default_does_not_change_the_topology_key():
     web = parse_topology(sample.raw(), "a test")
     assert topology_key(web) == "2b296e8038c4"
     assert topology_key(web.model_copy(update={"parallel_machines": True})) != topology_key(web)
+
+
+def _schedule(*actions: tuple[str, float | str], **fields):
+    listed = [{"fault": fault, "after" if isinstance(when, str) else "at": when} for fault, when in actions]
+    return parse_schedule({"topology": "web-iscsi", "length": 30, "actions": listed} | fields, "the test")
+
+
+@pytest.mark.parametrize(
+    ("other", "seconds"),
+    [
+        (_schedule(("panic", 2.5), ("hang", 20.5)), 20),
+        (_schedule(("panic", 2.5), ("reset", 12.0)), 12),
+        (_schedule(("panic", 2.5), ("hang", 20.5), ("reset", 7.9)), 7),
+        (_schedule(("panic", 2.5)), 2),  # it may be over before the other's next action
+        (_schedule(("hang", 20.5)), 2),
+        (_schedule(("panic", 2.5), ("hang", 20.5), ("reset", "fencing starts")), 0),
+        (_schedule(("panic", 2.5), ("hang", 20.5), seed=1), 0),
+        (_schedule(("panic", 2.5), ("hang", 20.5), boot_seed=1), 0),
+    ],
+)
+def test_two_schedules_share_the_seconds_before_their_first_difference(other, seconds):
+    schedule = _schedule(("panic", 2.5), ("hang", 20.5))
+    assert schedule.shared_seconds(other) == other.shared_seconds(schedule) == seconds

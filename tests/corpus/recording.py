@@ -69,9 +69,7 @@ def record_episodes(topology: str) -> None:
     wanted = islice((schedule for schedule in schedules if schedule.actions), _EPISODES.get(topology, _USUAL_EPISODES))
     with tempfile.TemporaryDirectory() as scratch:
         folder = Path(scratch)
-        with episode_runner(
-            folder, current_project(), "virtual", None, None, lambda _: None, is_soak=True
-        ) as runner:
+        with episode_runner(folder, current_project(), "virtual", None, None, lambda _: None, is_soak=True) as runner:
             for schedule in wanted:
                 print(f"{topology}, seed {schedule.seed}: {runner.run(schedule, 'corpus').verdict}", flush=True)
         runs.replace("chaos", folder, f"{topology}-seed-*")

@@ -142,8 +142,15 @@ class ScheduleExecutor:
                 self._threads.append(Task(self.context.clock, run, str(action)))
 
     def _execute_at(self, at_s: float, number: int, action: Action) -> None:
-        if not self._finished.wait(max(0.0, at_s - self._elapsed_s())):
+        if self._finished.wait(max(0.0, at_s - self._elapsed_s())):
+            self._skip(number, action, f"the schedule has ended; its `length` is {self.schedule.length:g} s")
+        else:
             self._execute_guarded(number, action)
+
+    def _skip(self, number: int, action: Action, reason: str) -> None:
+        data = {"number": number, "fault": action.fault, "reason": reason}
+        self.context.run.log.record("scenario", None, "chaos.skipped", data)
+        self.context.progress(f"  {action.fault}: skipped: {reason}")
 
     def _arm(self, number: int, action: Action) -> AnchoredAction:
         assert action.after is not None
@@ -200,10 +207,7 @@ class ScheduleExecutor:
     def _execute(self, number: int, action: Action) -> None:
         fault, reason = self._prepare(action)
         if fault is None:
-            self.context.run.log.record(
-                "scenario", None, "chaos.skipped", {"number": number, "fault": action.fault, "reason": reason}
-            )
-            self.context.progress(f"  {action.fault}: skipped: {reason}")
+            self._skip(number, action, reason)
             return
         active = self._inject(number, action, fault)
         if active is None:
