@@ -375,7 +375,7 @@ def test_a_run_in_real_time_is_not_replayable(folder):
 
 
 def test_a_run_on_a_reused_cluster_is_not_replayable(folder):
-    with pytest.raises(NotReplayableError, match="reused the cluster of other scenarios"):
+    with pytest.raises(NotReplayableError, match="reused the cluster of earlier episodes"):
         load_saved(folder(reused=True))
 
 

@@ -122,8 +122,7 @@ def test_ending_the_simulation_releases_waiters_and_stops_time(clock):
     thread = clock.thread(lambda: clock.sleep(100), "sleeper")
     clock.sleep(1)
     clock.end()
-    threading.Thread.join(thread, WAIT_TIMEOUT_S)
-    assert not threading.Thread.is_alive(thread)
+    assert not thread.is_alive()
     clock.sleep(5)
     assert clock.now() == 1
     clock.end()

@@ -61,6 +61,7 @@ class _Thread(_Waiter):
 
     def _run(self) -> None:
         try:
+            self._clock.mark_running(self)
             self._work()
         except Exception:  # others, such as Ctrl-C, go on to the main thread
             threading.excepthook(threading.ExceptHookArgs((*sys.exc_info(), None)))
@@ -178,6 +179,13 @@ class VirtualClock:
         if waiter.is_waiting and waiter not in self._ready:
             self._ready.append(waiter)
 
+    def mark_running(self, waiter: _Waiter) -> None:
+        """End the wait of ``waiter``. It stays queued until now, so that Ctrl-C cannot make it miss its turn."""
+        waiter.is_waiting = False
+        waiter.wait_number += 1
+        if waiter in self._ready:
+            self._ready.remove(waiter)
+
     def end(self) -> None:
         """End the simulation. Waiting threads get ``GreenletExit``. Call it from the main thread. Idempotent."""
         if self._end_ns is not None:
@@ -211,10 +219,7 @@ class VirtualClock:
             else:
                 self._main.greenlet.switch()
         finally:
-            waiter.is_waiting = False
-            waiter.wait_number += 1
-            if waiter in self._ready:  # after an exception
-                self._ready.remove(waiter)
+            self.mark_running(waiter)
 
     def _run_others(self) -> None:
         """Run the ready threads, and step the calendar while there is none, until it is the main thread's turn."""
@@ -223,13 +228,13 @@ class VirtualClock:
                 while not self._ready:
                     if not self.calendar.step():
                         raise MachineError("deadlock in the simulation: all threads wait, and nothing is due any more")
-                waiter = self._running = self._ready.popleft()
-                waiter.is_waiting = False
+                waiter = self._running = self._ready[0]
                 if not isinstance(waiter, _Thread):
                     return
                 waiter.greenlet.switch()
                 self._running = self._main
                 if waiter.greenlet.dead:
+                    self.mark_running(waiter)  # Ctrl-C may have ended it before it did that
                     self._threads.remove(waiter)
         except BaseException:
             self._running = self._main

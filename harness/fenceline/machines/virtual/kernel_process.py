@@ -221,10 +221,11 @@ class KernelProcess:
             memory = shared_file("fenceline-memory", self.memory)
             theirs.callback(os.close, memory)
             status, their_status = socket.socketpair()
-            files = [theirs.enter_context(self.console.open("ab")), theirs.enter_context(their_status)]
-            files += [theirs.enter_context(end) for device in self.devices for end in device.reconnect(memory)]
+            console = theirs.enter_context(self.console.open("ab"))
+            ends = [their_status, *(end for device in self.devices for end in device.reconnect(memory))]
+            descriptors = [console.fileno(), *(theirs.enter_context(end).fileno() for end in ends)]
             self.calendar.unwatch(client.connection)
-            pid = client.fork(memory, [file.fileno() for file in files])
+            pid = client.fork(memory, descriptors)
         self.calendar.watch(client.connection, client.receive, self.number)
         _watch_cpu_time(client, pid)
         return _ForkedKernel(pid, status)
