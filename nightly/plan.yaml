@@ -38,6 +38,5 @@ driver: virtual
 time: 8h
 length: 60s
 clusters: 2
-block: 1          # each episode builds its own cluster, so that it can be replayed
 guided: false     # the episodes depend on the seed alone, and not on this host's history
 min_decided: 100

@@ -8,7 +8,6 @@ start-up the program sends {"id": 0}. It needs only the standard library.
 import base64
 import json
 import os
-import signal
 import subprocess
 import sys
 import threading
@@ -62,7 +61,6 @@ class Shell:
                 cwd="/root",
                 check=False,
                 start_new_session=True,
-                preexec_fn=_restore_sigpipe,
             )
             status, out, err = result.returncode, result.stdout, result.stderr
         except OSError as error:
@@ -73,10 +71,6 @@ class Shell:
         self.send(
             id=request["id"], status=status, out=base64.b64encode(out).decode(), err=base64.b64encode(err).decode()
         )
-
-
-def _restore_sigpipe():
-    signal.signal(signal.SIGPIPE, signal.SIG_DFL)
 
 
 if __name__ == "__main__":
