@@ -433,3 +433,11 @@ def test_a_plan_with_unusable_weights_is_refused(tmp_path, weights):
     (tmp_path / "plan.yaml").write_text(f"topologies: [web-iscsi]\nprofiles: {{{weights}}}\n")
     with pytest.raises(PlanError, match="a weight"):
         load_plan(tmp_path / "plan.yaml")
+
+
+def test_the_first_episode_of_a_block_forms_the_cluster_for_the_others(tmp_path):
+    campaign = ScriptedCampaign(tmp_path / "night", plan=PLAN.model_copy(update={"block": 3}))
+    campaign.run()
+    schedules = [parse_yaml(episode.schedule) for episode in campaign.store.episodes()]
+    first, fourth = schedules[0]["seed"], schedules[3]["seed"]
+    assert [schedule.get("boot_seed") for schedule in schedules] == [None, first, first, None, fourth, fourth]

@@ -10,7 +10,7 @@ import pytest
 from fenceline.chaos.generation.generator import ScheduleGenerator
 from fenceline.chaos.outcome import Outcome
 from fenceline.chaos.profile import load_profile
-from fenceline.chaos.schedule import Schedule, parse_schedule
+from fenceline.chaos.schedule import Schedule, ScheduleError, parse_schedule
 from fenceline.chaos.shrink import NotReproducedError, Rate, Shrinker
 from fenceline.model.verdict import Verdict
 
@@ -166,3 +166,13 @@ def test_the_attempts_are_logged(web):
     assert lines[0] == "single mount is violated in 5 of 5 (57 to 100 %) runs"
     assert any(attempt.kept for attempt in result.attempts) and any(not attempt.kept for attempt in result.attempts)
     assert sum("kept" in line for line in lines) == sum(attempt.kept for attempt in result.attempts)
+
+
+def test_a_simpler_action_that_does_not_fit_the_topology_is_passed_over(web):
+    def rule(schedule: Schedule) -> bool:
+        if any(action.fault == "power-off" and action.lasts == 2 for action in schedule.actions):
+            raise ScheduleError("actions.0: it does not fit")
+        return "power-off" in faults(schedule)
+
+    (action,) = Shrinker(FakeRunner(rule)).shrink(long_schedule(web, POWER)).schedule.actions
+    assert (action.fault, action.lasts) == ("power-off", 18)

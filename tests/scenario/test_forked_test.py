@@ -32,16 +32,23 @@ Feature: templates
     When the active node loses power
     Then "web" answers within 0.1 seconds
 """
-OWN_FIXTURE = """\
+SWEEP = f"""\
+Feature: templates
+  Scenario: swept
+    {GIVEN}
+    When at 2 moments between the standby has the VIP and the active node boots: the power of the standby is cut
+    And the power of the active node is cut
+    Then "web" relocates to the standby within 2 seconds
+    When the active node is switched on
+    And 5 seconds passes
+"""
+#: Ends the session at its first scenario, and says whether that would be forked.
+ASK_WHETHER_FORKED = """\
 import pytest
+from fenceline.scenario.forked_test import _can_fork
 
-seen = []
-
-@pytest.fixture(autouse=True)
-def count():
-    seen.append(1)
-    yield
-    assert len(seen) < 2, "the second scenario saw the first"
+def pytest_collection_finish(session):
+    pytest.exit(f"forked: {_can_fork(session.items[0])}")
 """
 
 
@@ -95,9 +102,38 @@ def test_repetitions_from_a_template_fail_like_those_from_cold(project):
     assert not list(project.glob("state/journal/*"))
 
 
-def test_a_scenario_with_a_fixture_of_the_project_runs_in_pytest_itself(project):
-    (project / "conftest.py").write_text(OWN_FIXTURE)
-    assert "the second scenario saw the first" in start_pytest(project, "runs").communicate()[0]
+@pytest.mark.parametrize(
+    ("code", "is_forked"),
+    [
+        ("", True),
+        ("@pytest.fixture\ndef unused(): pass", True),
+        ("@pytest.fixture(autouse=True)\ndef audit(): pass", False),
+        ("def pytest_bdd_after_step(step): pass", False),
+        ("def pytest_runtest_makereport(item): pass", False),
+    ],
+)
+def test_a_scenario_is_not_forked_if_code_of_the_project_would_run_in_it(project, code, is_forked):
+    (project / "conftest.py").write_text(ASK_WHETHER_FORKED + code)
+    assert f"forked: {is_forked}" in start_pytest(project, "runs").communicate()[0]
+
+
+def test_a_failed_point_of_a_sweep_reaches_xdist_and_allure(project):
+    (project / "a.feature").write_text(SWEEP)
+    session = start_pytest(project, "runs", "--repeat=1", "-n1", "--alluredir=allure")
+    output = session.communicate()[0]
+    assert session.returncode == pytest.ExitCode.TESTS_FAILED and "INTERNALERROR" not in output
+    assert [each.get("forked") for each in facts_in(project / "runs")] == [True] * 3
+    assert "failed" in {json.loads(path.read_text())["status"] for path in project.glob("allure/*-result.json")}
+
+
+def test_an_internal_error_of_a_worker_fails_the_session(project):
+    (project / "test_one.py").write_text("def test_one(): pass")
+    (project / "conftest.py").write_text(
+        "import os\ndef pytest_runtest_logfinish():\n    assert 'PYTEST_XDIST_WORKER' not in os.environ"
+    )
+    environment = {name: value for name, value in os.environ.items() if not name.startswith("PYTEST_")}
+    command = [sys.executable, "-m", "pytest", "-n1", "test_one.py"]
+    assert subprocess.run(command, cwd=project, env=environment, capture_output=True, check=False).returncode != 0
 
 
 def test_a_killed_copy_is_run_again(project):

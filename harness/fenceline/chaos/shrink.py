@@ -12,7 +12,7 @@ from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass, field
 
 from fenceline.chaos.outcome import Outcome
-from fenceline.chaos.schedule import Action, Schedule
+from fenceline.chaos.schedule import Action, Schedule, ScheduleError
 from fenceline.core.errors import FencelineError
 from fenceline.faults import FAULTS
 from fenceline.faults.parameters import default_of, types_of
@@ -186,7 +186,12 @@ class Shrinker:
         """Run ``schedule`` once. Return whether the invariant was violated, or None if the run decides nothing."""
         if self._remaining_s() <= 0:
             raise OutOfTime
-        outcome = self._run_schedule(schedule)
+        try:
+            outcome = self._run_schedule(schedule)
+        except ScheduleError:  # a simpler form of an action need not fit the topology
+            if self._result is None:
+                raise
+            return None
         self._runs += 1
         if outcome.verdict is Verdict.FAIL and not self.invariant:
             self.invariant = outcome.broken[0] if outcome.broken else ""

@@ -85,6 +85,14 @@ def report_gate(name: str, verdict: Verdict, message: str) -> None:
     allure_commons.plugin_manager.hook.report_result(result=result)
 
 
+def adopt_result(result: TestResult) -> None:
+    """Take the ``result`` of the running test from a forked process."""
+    if (begun := current_test()) is not None:
+        vars(begun).update(vars(result))
+    else:  # Allure begins the result of a sweep's rerun only in its set-up
+        allure_commons.plugin_manager.hook.report_result(result=result)
+
+
 def current_test() -> TestResult | None:
     """Return Allure's result for the running test, or None without --alluredir."""
     for plugin in allure_commons.plugin_manager.get_plugins():

@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import contextlib
 import importlib
+import re
 import signal
 import warnings
 from collections.abc import Iterator
@@ -21,7 +22,7 @@ from fenceline.core.errors import FencelineError
 from fenceline.core.repetition import REPETITION_PARAMETER, boot_repetition, repetition_seed
 from fenceline.host.fork import ForkDied, InterruptedWithResult
 from fenceline.model.load import TopologyError
-from fenceline.report.allure_bridge import current_test
+from fenceline.report.allure_bridge import adopt_result, current_test
 from fenceline.scenario.feature_checks import step_definitions
 from fenceline.scenario.feature_file import FeatureFile, cluster_key, steps_of
 from fenceline.scenario.gates import gates_of
@@ -30,8 +31,20 @@ from fenceline.scenario.options import option, project_of
 from fenceline.scenario.pool import ClusterPool
 from fenceline.scenario.step_requirements import matched_steps, topology_of
 
-#: The steps and fixtures of other packages may keep state, or check something when they end.
-_STATELESS_PACKAGES = ("fenceline", "_pytest", "pytest_bdd")
+#: The steps, fixtures and hooks of other packages may keep state, or check something when they end.
+_STATELESS_PACKAGES = (
+    "fenceline",
+    "_pytest",
+    "pytest_bdd",
+    "pytest_timeout",
+    "xdist",
+    "allure_pytest",
+    "_hypothesis_pytestplugin",
+)
+#: The hooks that would be called in the forked process.
+_FORKED_HOOKS = re.compile(
+    r"pytest_(runtest_(setup|call|teardown|makereport)|pyfunc_call|fixture_\w+|bdd_(before|after|step)_\w+)"
+)
 
 
 @dataclass
@@ -39,7 +52,7 @@ class _Result:
     """All that a scenario changes in pytest."""
 
     reports: list[dict[str, Any]] = field(default_factory=list)
-    warnings: list[tuple[str, str, int]] = field(default_factory=list)  # (message, file, line)
+    warnings: list[tuple[str, type[Warning], str, int]] = field(default_factory=list)  # (text, category, file, line)
     should_fail: bool | str = False
     allure: Any = None
     was_interrupted: bool = False
@@ -82,13 +95,15 @@ def run_forked(item: pytest.Item, nextitem: pytest.Item | None, pool: ClusterPoo
             pool.close()
             return None
     if result.allure is not None:
-        vars(current_test()).update(vars(result.allure))
+        adopt_result(result.allure)
     if result.was_interrupted:
         raise KeyboardInterrupt
-    for message, file, line in result.warnings:
-        warnings.warn_explicit(message, UserWarning, file, line)
-    item.session.shouldfail = item.session.shouldfail or result.should_fail
     hook = item.config.hook
+    for text, category, file, line in result.warnings:
+        message = warnings.WarningMessage(text, category, file, line)
+        arguments = {"warning_message": message, "nodeid": item.nodeid, "when": "runtest", "location": None}
+        hook.pytest_warning_recorded.call_historic(kwargs=arguments)
+    item.session.shouldfail = item.session.shouldfail or result.should_fail
     return [hook.pytest_report_from_serializable(config=item.config, data=data) for data in result.reports]
 
 
@@ -143,19 +158,25 @@ def _can_fork(item: pytest.Item) -> bool:
         for definition in item.session._fixturemanager.getfixturedefs(name, item) or ()
     )
     steps = (definition.step_func for *_, definition in matched_steps(steps_of(item), step_definitions()))
-    return all(function.__module__.partition(".")[0] in _STATELESS_PACKAGES for function in (*fixtures, *steps))
+    hooks = (
+        implementation.function
+        for name, hook in vars(config.hook).items()
+        if _FORKED_HOOKS.fullmatch(name)
+        for implementation in hook.get_hookimpls()
+    )
+    return all(each.__module__.partition(".")[0] in _STATELESS_PACKAGES for each in (*fixtures, *steps, *hooks))
 
 
 def _run(item: pytest.Item, timeout_s: float) -> _Result:
     """Run ``item`` in the forked process."""
     config, result = item.config, _Result()
+    item.session._setupstate.stack.clear()  # the fixtures of earlier tests are for the parent to end
     signal.setitimer(signal.ITIMER_REAL, timeout_s)
     try:
         with warnings.catch_warnings(record=True) as caught:
-            # With its own file as the next test, only the scenario's fixtures end. The others are the parent's.
-            reports = runtestprotocol(item, log=False, nextitem=cast(pytest.Item, item.parent))
+            reports = runtestprotocol(item, log=False, nextitem=None)
         result.reports = [config.hook.pytest_report_to_serializable(config=config, report=each) for each in reports]
-        result.warnings = [(f"{each.category.__name__}: {each.message}", each.filename, each.lineno) for each in caught]
+        result.warnings = [(str(each.message), each.category, each.filename, each.lineno) for each in caught]
     except KeyboardInterrupt:
         result.was_interrupted = True
     signal.setitimer(signal.ITIMER_REAL, 0)

@@ -21,6 +21,7 @@ class SessionSummary:
     def __init__(self) -> None:
         self.folders: list[Path] = []
         self._failures = 0
+        self._had_internal_error = False
 
     def pytest_runtest_logreport(self, report: pytest.TestReport) -> None:
         """Note the run of a scenario."""
@@ -28,6 +29,16 @@ class SessionSummary:
             self.folders.append(Path(folder))
         has_failed = report.failed or (report.skipped and hasattr(report, "wasxfail"))
         self._failures += has_failed and ".feature::" in report.nodeid
+
+    @pytest.hookimpl(tryfirst=True)
+    def pytest_internalerror(self) -> None:
+        """Note an error of pytest or of a plugin."""
+        self._had_internal_error = True
+
+    def pytest_sessionfinish(self, session: pytest.Session) -> None:
+        """Fail after such an error in a worker. pytest-xdist would exit with 0, whatever results were lost."""
+        if self._had_internal_error and session.exitstatus == pytest.ExitCode.OK:
+            session.exitstatus = pytest.ExitCode.INTERNAL_ERROR
 
     @pytest.hookimpl(wrapper=True, tryfirst=True)  # around pytest's own summary
     def pytest_terminal_summary(self, terminalreporter: pytest.TerminalReporter) -> Generator[None]:

@@ -125,7 +125,6 @@ def run(args: argparse.Namespace) -> int:
         topology_name=name_for_schedules(args.topology, project.topologies),
     )
     seed = random.SystemRandom().randrange(2**32) if args.seed is None else args.seed
-    # Each further episode gets its own seed, so that it can be generated again by itself.
     seeds = RandomStream(seed, "episodes")
     first = generator.generate(seed, args.length, args.driver)
     if not first.actions:
@@ -168,7 +167,8 @@ def run(args: argparse.Namespace) -> int:
                     f"episode {len(outcomes) + 1}, seed {episode_seed}: {len(schedule.actions)} actions, "
                     f"{len(outcomes) * 3600 / max(1.0, HOST_CLOCK.now() - start_s):.0f} an hour so far"
                 )
-                outcomes.append(runner.run(schedule, f"fenceline chaos run {topology.name} --seed {episode_seed}"))
+                origin = f"fenceline chaos run {topology.name} --seed {seed}"
+                outcomes.append(runner.run(schedule, f"{origin}, episode {len(outcomes) + 1}" if outcomes else origin))
                 if soak and not sample_soak(soak, runner.pool, outcomes[-1]):
                     break
                 if guide and guide.learn(schedule, outcomes[-1].hits, outcomes[-1].course):
