@@ -200,7 +200,6 @@ def run_next_episodes(defects: list[SeededDefect], folder: Path, jobs: int) -> N
             store,
             WorkerPool(worker_command(_DRIVER, folder / "history.sqlite"), jobs),
             lambda *_: None,
-            None,
             reap_dead,
             log_progress,
             origin="benchmarks.chaos_known_bad",

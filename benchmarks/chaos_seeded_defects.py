@@ -1,14 +1,13 @@
-"""Compare the blind, pairs and guided strategies on real clusters, with defects that no single fault exposes.
+"""Measure how many episodes chaos needs to find defects that no single fault exposes.
 
-    .venv/bin/python -m benchmarks.chaos_seeded_defects [blind pairs guided] [--campaigns 3] [--episodes 40] [-o DIR]
+    .venv/bin/python -m benchmarks.chaos_seeded_defects [--campaigns 3] [--episodes 40] [-o DIR]
     .venv/bin/python -m benchmarks.chaos_seeded_defects single     # each fault alone: none may expose a defect
     .venv/bin/python -m benchmarks.chaos_seeded_defects targeted   # a schedule for each defect: all must expose theirs
 
-``chaos_guidance`` describes the strategies. The cluster is ``web-iscsi`` in virtual time, with the defects of
-``seeded_defects.sh`` in the nginx resource agent. A defect is found when it triggers in an episode whose verdict is
-FAIL. It is then disabled for the rest of the campaign, so that it hides no other defect. Pass the same DIR to resume;
-strategies can run in parallel, one process each. The table covers everything in DIR. The exit status is 1 if a defect
-triggered without a violation, a single fault exposed a defect, or a targeted schedule did not.
+The cluster is ``web-iscsi`` in virtual time, with the defects of ``seeded_defects.sh`` in the nginx resource agent. A
+defect is found when it triggers in an episode whose verdict is FAIL. It is then disabled for the rest of the campaign,
+so that it hides no other defect. Pass the same DIR to resume. The table covers everything in DIR. The exit status is 1
+if a defect triggered without a violation, a single fault exposed a defect, or a targeted schedule did not.
 """
 
 from __future__ import annotations
@@ -27,15 +26,12 @@ from itertools import product
 from pathlib import Path
 from typing import Any
 
-from benchmarks.chaos_guidance import STRATEGIES, pair_schedule
 from fenceline.chaos.campaign import Campaign
 from fenceline.chaos.campaign_store import CampaignStore
 from fenceline.chaos.generation.generator import ScheduleGenerator
-from fenceline.chaos.generation.guide import Guide
 from fenceline.chaos.outcome import Outcome
 from fenceline.chaos.plan import Plan
 from fenceline.chaos.profile import Profile
-from fenceline.chaos.random_stream import RandomStream
 from fenceline.chaos.schedule import ACTIVE_NODE_NOW, Action, Schedule
 from fenceline.chaos.workers.pool import WorkerPool
 from fenceline.chaos.workers.process import worker_command
@@ -46,6 +42,7 @@ from fenceline.report.stats import bootstrap
 
 _DEFECT_SCRIPT = Path(__file__).with_name("seeded_defects.sh").read_text()
 DEFECTS = tuple(re.findall(r"strike ([a-z-]+)$", _DEFECT_SCRIPT, re.MULTILINE))
+STRATEGIES = ("blind",)
 _SINGLE, _TARGETED = "single", "targeted"
 _TOPOLOGY, _DRIVER, _LENGTH_S = "web-iscsi", "virtual", 25.0
 _ALL_STRATEGIES = (*STRATEGIES, _SINGLE, _TARGETED)
@@ -110,10 +107,9 @@ def triggered_defects(outcome: Outcome) -> set[str]:
 
 
 @cache
-def _generator(*faults: str) -> ScheduleGenerator:
-    profile = _PROFILE.model_copy(update={"faults": dict.fromkeys(faults, 1)}) if faults else _PROFILE
+def _generator() -> ScheduleGenerator:
     return ScheduleGenerator(
-        load_with_overrides(_TOPOLOGY, (), _OVERRIDES, "the benchmark"), profile, title="seeded defects"
+        load_with_overrides(_TOPOLOGY, (), _OVERRIDES, "the benchmark"), _PROFILE, title="seeded defects"
     )
 
 
@@ -160,14 +156,6 @@ class BenchmarkCampaign(Campaign):
         elif self.strategy == _TARGETED:
             armed = [DEFECTS[number]]
             schedule = _single_fault_schedules()[0].with_actions(_EXPOSED_BY[DEFECTS[number]])
-        elif self.strategy == "pairs":
-            pairs = RandomStream(self.plan.seed, "pairs").shuffled(list(product(_generator().names, repeat=2)))
-            schedule = pair_schedule(
-                [_generator(name) for name in pairs[number % len(pairs)]],
-                _generator(),
-                self.plan.episode_settings(self.plan.topologies[0], number)[1],
-                _LENGTH_S,
-            )
         else:
             schedule = super()._schedule(number)
         return schedule.model_copy(
@@ -189,7 +177,6 @@ def run_campaign(strategy: str, campaign_number: int, episodes: int, output: Pat
             store,
             WorkerPool(worker_command(_DRIVER, folder / "history.sqlite"), 1),
             lambda *_: _generator(),
-            Guide() if strategy == "guided" else None,
             reap_dead,
             log_progress,
             origin="benchmarks.chaos_seeded_defects",

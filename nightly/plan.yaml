@@ -38,5 +38,4 @@ driver: virtual
 time: 8h
 length: 60s
 clusters: 2
-guided: false     # the episodes depend on the seed alone, and not on this host's history
 min_decided: 100

@@ -205,7 +205,7 @@ def test_a_workers_text_is_quoted_in_the_command_and_escaped_on_the_page(tmp_pat
 )
 def test_a_finding_fails_every_night_until_the_printed_command_accepts_it(options, monkeypatch, capsys):
     Path("script.json").write_text('{"1": "fail"}')
-    Path("plan.yaml").write_text("{topologies: [web-iscsi], profiles: {power: 1}, episodes: 2, guided: false}")
+    Path("plan.yaml").write_text("{topologies: [web-iscsi], profiles: {power: 1}, episodes: 2}")
     Path("my file.yaml").touch()
     worker = sys.executable, "-m", "tests.chaos.fakeworker", "script.json"
     monkeypatch.setattr("fenceline.chaos.workers.process.worker_command", lambda *_: worker)

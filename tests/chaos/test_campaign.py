@@ -24,7 +24,6 @@ from fenceline.chaos.disk_limit import enforce_limit, size_bytes, trim
 from fenceline.chaos.findings.baseline import Baseline
 from fenceline.chaos.findings.finding import Violation
 from fenceline.chaos.generation.generator import ScheduleGenerator
-from fenceline.chaos.generation.guide import Guide
 from fenceline.chaos.history import open_chaos_history
 from fenceline.chaos.outcome import Outcome, outcome_from_json, outcome_to_json
 from fenceline.chaos.plan import Plan, PlanError, load_plan
@@ -38,15 +37,14 @@ from fenceline.chaos.workers.process import save_outcome
 from fenceline.cli.commands.nightly import write_reports
 from fenceline.core.clock import HOST_CLOCK
 from fenceline.core.errors import HostError
+from fenceline.model.documents import parse_yaml
 from fenceline.model.load import load_topology
 from fenceline.model.verdict import Verdict
 from fenceline.report.stats import Duration
 from tests.fakecluster import ROOT
 from tests.reports.allure_nights import night_results
 
-PLAN = Plan(
-    topologies=("web-iscsi",), profiles={"power": 1}, time=3600, length=20, seed=4, episodes=6, clusters=2, guided=False
-)
+PLAN = Plan(topologies=("web-iscsi",), profiles={"power": 1}, time=3600, length=20, seed=4, episodes=6, clusters=2)
 NO_BASELINE = Baseline(Path("baseline.yaml"), date(2030, 1, 1))
 
 
@@ -253,15 +251,6 @@ def test_the_disk_limit_removes_large_files_first(tmp_path):
     trim(tmp_path / "b")
     assert not (tmp_path / "b" / "events.jsonl").exists()
     assert console.exists()  # a running machine reopens its console file when it is powered on
-
-
-def test_the_guide_learns_and_is_restored_on_resume(tmp_path):
-    guide = Guide()
-    ScriptedCampaign(tmp_path / "night", {"1": "fail"}, guide=guide).run()
-    assert sum(guide.situation_counts.values()) == 6
-    restored = Guide()
-    ScriptedCampaign(tmp_path / "night", guide=restored).run()
-    assert restored.situation_counts == guide.situation_counts
 
 
 # --- reports ----------------------------------------------------------------------------------------------------------

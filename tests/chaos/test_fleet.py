@@ -105,9 +105,7 @@ def test_no_episode_is_lost_or_counted_twice_when_workers_die(scheduler, workers
     script = tmp_path / "script.json"
     script.write_text(json.dumps({"takes": 0.5}))
     first, second, _ = (workers(name, script) for name in ("one", "two", "three"))
-    plan = Plan(
-        topologies=("web-iscsi",), profiles={"power": 1}, time=600, length=20, seed=4, episodes=24, guided=False
-    )
+    plan = Plan(topologies=("web-iscsi",), profiles={"power": 1}, time=600, length=20, seed=4, episodes=24)
     store = CampaignStore(tmp_path / "night", plan)
     lines: list[str] = []
 
@@ -180,7 +178,7 @@ def test_a_worker_with_different_code_is_refused(scheduler, workers, tmp_path):
     script.write_text("{}")
     workers("other", script, code="xyz")
     workers("same", script)
-    plan = Plan(topologies=("web-iscsi",), profiles={"power": 1}, time=600, length=20, episodes=6, guided=False)
+    plan = Plan(topologies=("web-iscsi",), profiles={"power": 1}, time=600, length=20, episodes=6)
     lines: list[str] = []
     fleet = Fleet(scheduler, IDENTITY, lines.append)
     fleet._client.wait_for_workers(2, timeout=WAIT_TIMEOUT_S)

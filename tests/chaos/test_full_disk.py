@@ -22,7 +22,7 @@ fenceline.chaos.workers.process.worker_command = lambda *_: (
     sys.executable, "-m", "tests.chaos.fakeworker", sys.argv[1])
 sys.exit(fenceline.cli.main(sys.argv[2:]))
 """
-PLAN = "{topologies: [web-iscsi], profiles: {power: 1}, length: 20s, episodes: 4, guided: false}"
+PLAN = "{topologies: [web-iscsi], profiles: {power: 1}, length: 20s, episodes: 4}"
 
 
 @pytest.fixture

@@ -11,7 +11,7 @@ import sys
 import pytest
 import yaml
 
-from fenceline.chaos.generation.generator import ScheduleGenerator, Situation
+from fenceline.chaos.generation.generator import ScheduleGenerator
 from fenceline.chaos.generation.moments import failover_moments
 from fenceline.chaos.generation.survivability import Footprint, Survivability
 from fenceline.chaos.profile import Profile, known_profiles, load_profile
@@ -263,40 +263,12 @@ def test_a_profile_without_applicable_faults_is_refused(web):
         ScheduleGenerator(web, Profile(families={"drbd": 1}), title="mine")
 
 
-def test_preferred_hits_are_generated_more_often(web):
-    generator = ScheduleGenerator(web, load_profile("everything"))
-
-    def prefer(hit: Situation) -> float:
-        return 100.0 if hit.fault == "reset" else 1.0
-
-    plain, guided = (
-        sum(
-            action.fault == "reset"
-            for seed in range(30)
-            for action in generator.generate(seed, 90, prefer=chosen).actions
-        )
-        for chosen in (None, prefer)
-    )
-    assert guided > 2 * max(plain, 1)
-
-
-def test_a_mutated_schedule_starts_like_its_base(web):
-    generator = ScheduleGenerator(web, load_profile("everything"), title="everything")
-    base = generator.generate(3, 120)
-    mutated = [generator.mutate(base, seed) for seed in range(8)]
-    assert len({schedule.key for schedule in mutated}) > 4
-    for schedule in mutated:
-        assert schedule.actions[0] == base.actions[0]
-        check_schedule(schedule, web, "grown")
-    assert dump_schedule(generator.mutate(base, 5)) == dump_schedule(generator.mutate(base, 5))
-
-
 @pytest.mark.parametrize("topology", TOPOLOGIES)
 def test_every_failover_moment_is_a_valid_anchor(topology):
     loaded = load_topology(topology)
     for service in loaded.services:
         for moment in failover_moments(loaded, service):
-            assert callable(anchor_predicate(moment.text, lambda phrase: phrase.removeprefix("node ")))
+            assert callable(anchor_predicate(moment, lambda phrase: phrase.removeprefix("node ")))
 
 
 def test_the_shipped_profiles_generate_actions_on_different_topologies():

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from fenceline.chaos.states import State, StateTracker, sequence_key, track_states
+from fenceline.chaos.states import State, StateTracker, track_states
 from fenceline.core.clock import SECOND
 from fenceline.model.event import Event
 from fenceline.model.load import load_topology
@@ -150,13 +150,6 @@ def test_live_and_saved_events_give_the_same_states(log):
     log.at(0.1, A, "bmc.request", action="off").at(0.4, A, "power.off", why="fence").holds(B).after(2).serves(B)
     assert track_states(log.events, log.tracker.topology).states == log.tracker.states
     assert log.tracker.states[:2] == ["forming", "steady"] and log.tracker.states[-1] == "degraded"
-
-
-def test_the_sequence_key_ignores_membership_changes():
-    assert sequence_key(["steady", "detecting", "forming", "fencing", "degraded"]) == sequence_key(
-        ["steady", "detecting", "fencing", "forming", "degraded"]
-    )
-    assert sequence_key(["steady", "fencing"]) != sequence_key(["steady", "taking over: vip", "fencing"])
 
 
 def test_with_load_balancers_the_vip_owner_is_the_active_node():

@@ -256,7 +256,7 @@ def write_campaign(folder, schedule="topology: web-iscsi\n"):
     """Write a plan and a campaign with one open episode. Return the ledger and the command that resumes it."""
     folder.mkdir()
     plan = folder / "plan.yaml"
-    plan.write_text("topologies: [web-iscsi]\nguided: false\n")
+    plan.write_text("topologies: [web-iscsi]\n")
     ledger = CampaignStore(folder, load_plan(plan))
     ledger.begin(0, schedule, "2026-01-01T00:00:00+00:00")
     return ledger, ("chaos", "nightly", plan, "--output", folder)

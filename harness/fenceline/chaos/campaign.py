@@ -18,7 +18,6 @@ from typing import cast
 from fenceline.chaos.campaign_store import EPISODES, CampaignStore, episodes_by_finding
 from fenceline.chaos.disk_limit import enforce_limit, trim
 from fenceline.chaos.generation.generator import ScheduleGenerator
-from fenceline.chaos.generation.guide import Guide
 from fenceline.chaos.outcome import Outcome, checked_outcome
 from fenceline.chaos.plan import CampaignPlan, Plan
 from fenceline.chaos.schedule import Schedule, dump_schedule, parse_schedule
@@ -72,7 +71,6 @@ class Campaign:
         folder: Where the episodes' run folders go.
         generator_for: Returns the schedule generator for a topology name and a profile name. None in a subclass
             that supplies its own schedules.
-        guide: Steers generation towards rare states, if given.
         reap: Removes the machines that a killed worker left.
         log_progress: Receives each line of progress.
         origin: The command that started the campaign, for each run's records.
@@ -83,7 +81,6 @@ class Campaign:
     store: CampaignStore
     workers: WorkerPool | Fleet
     generator_for: Callable[[str, str], ScheduleGenerator] | None
-    guide: Guide | None = None
     reap: Callable[[], None] = lambda: None
     log_progress: Callable[[str], None] = lambda line: None
     clock: Callable[[], float] = HOST_CLOCK.now
@@ -125,9 +122,6 @@ class Campaign:
         if unfinished:
             self.log_progress(f"resuming: {len(unfinished)} unfinished episodes are run again")
             self.reap()
-        for episode in list(self.store.episodes()):
-            if episode.outcome is not None:
-                self._learn(episode.schedule, episode.outcome)
         next_number = self.store.next_number
         while True:
             while self.workers.free and (unfinished or self._has_more(next_number)):
@@ -219,12 +213,7 @@ class Campaign:
         profile, seed = plan.episode_settings(topology, index)
         _, boot_seed = plan.episode_settings(topology, index - index % plan.block)
         self._topologies[number] = topology
-        generator = self.generator_for(topology, profile)
-        return (
-            self.guide.schedule(generator, seed, plan.length, plan.driver)
-            if self.guide
-            else generator.generate(seed, plan.length, plan.driver)
-        ).booted_with(boot_seed)
+        return self.generator_for(topology, profile).generate(seed, plan.length, plan.driver).booted_with(boot_seed)
 
     def _needs_full_folder(self, number: int) -> bool:
         """Return whether the episode's run folder must stay complete even if it passed."""
@@ -286,11 +275,7 @@ class Campaign:
             return
         if number in self._submitted_s:
             self.store.set_worker_time(number, self.clock() - self._submitted_s.pop(number))
-        episode = next(episode for episode in self.store.episodes() if episode.number == number)
-        is_new = self._learn(episode.schedule, outcome)
-        self.log_progress(
-            f"episode {number}: {outcome.verdict}: {outcome.reason}" + (" (new state sequence)" if is_new else "")
-        )
+        self.log_progress(f"episode {number}: {outcome.verdict}: {outcome.reason}")
         if outcome.verdict is Verdict.PASS and not self._needs_full_folder(number):
             trim(self._episode_folder(number))
         elif outcome.folder:
@@ -307,12 +292,6 @@ class Campaign:
             (episode.number for episode in finished), key=lambda number: (number in failed, number in first)
         )
         return [f"{number:05d}" for number in numbers]
-
-    def _learn(self, text: str, outcome: Outcome) -> bool:
-        """Pass an episode, with its schedule as YAML ``text``, to the guide. Return whether its states are new."""
-        if self.guide is None:
-            return False
-        return self.guide.learn(parse_schedule(parse_yaml(text), "campaign"), outcome.hits, outcome.course)
 
     # Progress.
 

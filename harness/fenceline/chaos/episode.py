@@ -230,7 +230,7 @@ class EpisodeRunner:
                 with history.opened(self.history) as db:
                     history.record_run(db, context.run.folder)
                     begun = json.loads((context.run.folder / "run.json").read_text())["begun"]
-                    ChaosHistory(db).learn(schedule, outcome, begun)
+                    ChaosHistory(db).record(schedule, outcome, begun)
         except Exception as problem:
             context.progress(f"the run's report could not be written: {problem!r}")
 

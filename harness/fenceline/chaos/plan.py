@@ -60,8 +60,7 @@ class Plan(Strict):
 
     The topologies get equal time, in turns of ``block`` episodes, which start from the same formed cluster. A profile
     says which faults are generated, and ``profiles`` gives each a weight. The profiles and seeds of each topology's
-    episodes follow from ``seed``. With ``guided``, combinations of fault and cluster state that earlier episodes rarely
-    had are preferred.
+    episodes follow from ``seed``.
     """
 
     topologies: tuple[str, ...] = Field(min_length=1)
@@ -72,7 +71,6 @@ class Plan(Strict):
     clusters: int = Field(1, ge=1, le=64, description="how many clusters run in parallel")
     episodes: int = Field(0, ge=0, description="the maximum number of episodes; 0 means no limit")
     block: int = Field(RUNS_PER_BOOT, ge=1)
-    guided: bool = True
     driver: str = drivers.AUTO
     confirm: dict[str, int] = Field(
         default_factory=dict, description="how often each kind of failure is run again at the end, by driver"

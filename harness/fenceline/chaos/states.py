@@ -6,8 +6,7 @@ that takes 20 ms, is missed.
 
 from __future__ import annotations
 
-import hashlib
-from collections.abc import Iterable, Sequence
+from collections.abc import Iterable
 from enum import StrEnum
 from typing import Any
 
@@ -261,13 +260,3 @@ def track_states(events: Iterable[Event], topology: Topology) -> StateTracker:
     for event in sorted(events, key=lambda event: event.t_ns):
         tracker.add_event(event)
     return tracker
-
-
-def sequence_key(states: Sequence[str]) -> str:
-    """Return a hash of a sequence of states.
-
-    "forming" and "electing" are left out, because it is a matter of chance whether they are observed.
-    """
-    relevant = [state for state in states if state not in (State.FORMING, State.ELECTING)]
-    without_repeats = [state for number, state in enumerate(relevant) if not number or relevant[number - 1] != state]
-    return hashlib.sha256(" > ".join(without_repeats).encode()).hexdigest()[:12]

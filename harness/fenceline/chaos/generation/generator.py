@@ -1,8 +1,7 @@
 """Generates schedules (lists of timed faults) from a profile (weights of faults).
 
 The same seed, topology, profile and version give the same schedule on every host. An action is injected either at a
-fixed time, or is anchored: it waits for a moment of a failover, such as "fencing starts". *Guided* generation
-makes several candidates for each action, and chooses among them by the caller's weights (``prefer``).
+fixed time, or is anchored: it waits for a moment of a failover, such as "fencing starts".
 """
 
 from __future__ import annotations
@@ -10,11 +9,11 @@ from __future__ import annotations
 import dataclasses
 import math
 from collections.abc import Callable, Sequence
-from dataclasses import dataclass, replace
+from dataclasses import replace
 from importlib.metadata import version
 from typing import Any
 
-from fenceline.chaos.generation.moments import DELAYS_S, Moment, failover_moments
+from fenceline.chaos.generation.moments import DELAYS_S, failover_moments
 from fenceline.chaos.generation.survivability import Footprint, Survivability
 from fenceline.chaos.profile import Profile, family
 from fenceline.chaos.random_stream import RandomStream
@@ -28,66 +27,23 @@ from fenceline.chaos.schedule import (
     service_of,
     topology_key,
 )
-from fenceline.chaos.states import State
 from fenceline.chaos.step_writer import StepWriter
 from fenceline.core.distribution import DISTRIBUTION
 from fenceline.core.errors import FaultError, FencelineError
 from fenceline.faults import FAULTS, duration_of, make_fault
-from fenceline.faults.base import affected_part_of
 from fenceline.faults.claims import claims_of
 from fenceline.faults.compatibility import incompatibility
 from fenceline.faults.parameters import NODE, Count, NameList, Number, types_of
 from fenceline.faults.samples import RoleMap, chaos_samples, fault_from_sample
-from fenceline.model import common_impacts
 from fenceline.model.topology import Topology
 from fenceline.scenario.roles import assign_roles
 
 #: How many candidates are tried for an action that is compatible with the earlier ones.
 _MAX_ATTEMPTS = 8
-#: From how many compatible candidates guided generation chooses.
-_GUIDED_CANDIDATES = 12
-#: The shares of guided actions that are timed into a failover, and that wait for one of its moments.
-_IN_FAILOVER_SHARE, _ANCHORED_SHARE = 0.35, 0.4
-#: The extra weight of the first action that takes a node down. Every state except "steady" needs such a loss.
-_FIRST_LOSS_WEIGHT = 4.0
 #: The first action comes by this time.
 _MAX_FIRST_S = 2.0
-#: Assumed durations, used only to predict the cluster's state at an action.
-_FENCING_S, _TAKEOVER_S = 1.5, 6.0
 #: A numeric parameter is its value in one of the fault's samples (example parameters) times one of these.
 _SCALE_FACTORS = (0.5, 1.0, 1.0, 2.0)
-
-
-@dataclass(frozen=True)
-class Situation:
-    """The situation in which a fault is injected.
-
-    Attributes:
-        state: The cluster's state, a value of ``State``.
-        fault: The fault's name.
-        role: The role of its target, such as "serves" (the active node) or "stands by".
-        concurrent_faults: The names of the other active faults.
-        earlier_faults: (name, role of the target) of each earlier fault of the schedule.
-    """
-
-    state: str
-    fault: str
-    role: str
-    concurrent_faults: tuple[str, ...] = ()
-    earlier_faults: tuple[tuple[str, str], ...] = ()
-
-
-#: Returns the relative weight of a situation. 1 is neutral.
-SituationWeight = Callable[[Situation], float]
-
-
-@dataclass(frozen=True)
-class _PlannedAction:
-    action: Action
-    footprint: Footprint
-    situation: Situation
-    #: The nodes that the cluster may lose through this action, which would start a failover.
-    lost_nodes: frozenset[str] = frozenset()
 
 
 class ScheduleGenerator:
@@ -119,11 +75,9 @@ class ScheduleGenerator:
         self._key, self._version = topology_key(topology), version(DISTRIBUTION)
         self._survivability = Survivability(topology)
         self._step_writer = StepWriter(topology, self.service)
-        self._detection_s = common_impacts.member_timeout_s(topology)
-        self._moments: tuple[Moment, ...] = failover_moments(topology, self.service)
+        self._moments = failover_moments(topology, self.service)
         self._sample_faults: dict[tuple[str, str, tuple[str, ...]], Any] = {}
         self._impact_cache: dict[str, tuple[tuple, frozenset]] = {}
-        self._role_of: dict[str, str] = {}
         node_order = topology.preferred_nodes(self.service)
         weights = {
             name: weight
@@ -134,35 +88,9 @@ class ScheduleGenerator:
             raise FaultError(f"no fault of the profile {title or 'given'} applies to the topology {topology.name}")
         self.names, self._weights = list(weights), list(weights.values())
 
-    def generate(
-        self, seed: int, length_s: float, driver: str = "auto", prefer: SituationWeight | None = None
-    ) -> Schedule:
-        """Return a schedule of ``length_s`` seconds. The weights of ``prefer``, if given, guide the choices."""
-        stream = RandomStream(seed, self._key, self.profile.key, "schedule")
-        schedule = self._schedule(seed, length_s, driver, self._fill(stream, [], 0.0, length_s, prefer))
-        return schedule.with_actions(_without_idle_start(schedule.actions))
-
-    def mutate(self, base: Schedule, seed: int, prefer: SituationWeight | None = None) -> Schedule:
-        """Return a schedule that starts with some actions of ``base`` and continues differently."""
-        stream = RandomStream(seed, base.key, "grow")
-        # Keeping all of them would only repeat ``base``.
-        kept = base.actions[: stream.below(max(1, len(base.actions) - 1)) + 1]
-        start_s = max((action.at for action in kept if action.at is not None), default=0.0)
-        start_s = round(start_s + stream.between(*self.profile.interval), 1)
-        chosen = self._fill(stream, self._plan_actions(kept, base.length), start_s, base.length, prefer)
-        return self._schedule(seed, base.length, base.driver, chosen)
-
-    def predicted_situations(self, schedule: Schedule) -> list[Situation]:
-        """Predict the situation in which each action of ``schedule`` will be injected."""
-        return [planned.situation for planned in self._plan_actions(schedule.actions, schedule.length)]
-
-    def _plan_actions(self, actions: Sequence[Action], length_s: float) -> list[_PlannedAction]:
-        chosen: list[_PlannedAction] = []
-        for action in actions:
-            chosen.append(self._plan_action(action, length_s, chosen))
-        return chosen
-
-    def _schedule(self, seed: int, length_s: float, driver: str, chosen: Sequence[_PlannedAction]) -> Schedule:
+    def generate(self, seed: int, length_s: float, driver: str = "auto") -> Schedule:
+        """Return a schedule of ``length_s`` seconds."""
+        actions = self._actions(RandomStream(seed, self._key, self.profile.key, "schedule"), length_s)
         return Schedule(
             fenceline=self._version,
             topology=self.topology_name,
@@ -175,111 +103,47 @@ class ScheduleGenerator:
             mode=self.profile.mode,
             length=length_s,
             probe_interval=probe_interval_for(self.topology),
-            actions=_sorted_by_time([planned.action for planned in chosen]),
+            actions=tuple(_without_idle_start(actions)),
         )
 
     # Choosing actions.
 
-    def _fill(
-        self,
-        stream: RandomStream,
-        chosen: list[_PlannedAction],
-        start_s: float,
-        length_s: float,
-        prefer: SituationWeight | None,
-    ) -> list[_PlannedAction]:
-        """Return ``chosen`` with further actions from ``start_s`` until ``length_s``."""
-        extended = list(chosen)
-        now_s = start_s or stream.between(*self.profile.interval)
-        if not extended and now_s >= length_s > self.profile.interval[0]:  # The schedule would be empty.
+    def _actions(self, stream: RandomStream, length_s: float) -> list[Action]:
+        """Return the actions in the order of their times. An anchored one follows the action generated before it."""
+        actions: list[Action] = []
+        footprints: list[Footprint] = []
+        now_s = stream.between(*self.profile.interval)
+        if now_s >= length_s > self.profile.interval[0]:  # The schedule would be empty.
             now_s = (self.profile.interval[0] + length_s) / 2
         while now_s < length_s:
-            planned = self._next_action(stream, extended, now_s, length_s, prefer)
-            if planned is not None:
-                extended.append(planned)
-            now_s = round(now_s + stream.between(*self.profile.interval), 1)
-        return extended
-
-    def _next_action(
-        self,
-        stream: RandomStream,
-        chosen: Sequence[_PlannedAction],
-        now_s: float,
-        length_s: float,
-        prefer: SituationWeight | None,
-    ) -> _PlannedAction | None:
-        candidates: list[_PlannedAction] = []
-        for _ in range(_MAX_ATTEMPTS if prefer is None else 2 * _GUIDED_CANDIDATES):
-            planned = self._candidate(stream, chosen, now_s, length_s, prefer is not None)
-            if planned is not None and self._is_compatible(planned.footprint, [other.footprint for other in chosen]):
-                candidates.append(planned)
-                if prefer is None or len(candidates) == _GUIDED_CANDIDATES:
+            for _ in range(_MAX_ATTEMPTS):
+                candidate = self._candidate(stream, not actions, now_s, length_s)
+                if candidate is not None and self._is_compatible(candidate[1], footprints):
+                    actions.append(candidate[0])
+                    footprints.append(candidate[1])
                     break
-        if not candidates:
-            return None
-        if prefer is None:
-            return candidates[0]
-        no_node_lost_yet = not any(planned.lost_nodes for planned in chosen)
-        return stream.weighted_choice(
-            candidates,
-            [
-                max(1e-9, prefer(planned.situation))
-                * (_FIRST_LOSS_WEIGHT if no_node_lost_yet and planned.lost_nodes else 1.0)
-                for planned in candidates
-            ],
-        )
+            now_s = round(now_s + stream.between(*self.profile.interval), 1)
+        return actions
 
-    def _choose_timing(
-        self, stream: RandomStream, chosen: Sequence[_PlannedAction], now_s: float, length_s: float, guided: bool
-    ) -> dict[str, Any]:
-        """Return the timing fields of the next action: ``at``, or ``after`` and ``delay``.
-
-        Guided generation may also place the action inside a failover that one of the ``chosen`` actions starts.
-        """
-        loss_times_s = (
-            [planned.action.at for planned in chosen if planned.lost_nodes and planned.action.at is not None]
-            if guided
-            else []
-        )
-        if loss_times_s and stream.happens(_IN_FAILOVER_SHARE):
-            # Each phase of the failover is equally likely, however short it is.
-            edges = (
-                0.1,
-                self._detection_s,
-                self._detection_s + _FENCING_S,
-                self._detection_s + _FENCING_S + _TAKEOVER_S,
-            )
-            phase = stream.below(len(edges) - 1)
-            at_s = round(
-                stream.choice(loss_times_s) + edges[phase] + stream.uniform() * (edges[phase + 1] - edges[phase]), 1
-            )
-            if at_s < length_s:
-                return {"at": at_s}
-        anchored_share = self.profile.share_during_failover and (
-            _ANCHORED_SHARE if guided else self.profile.share_during_failover
-        )
-        # An action whose moment never comes would be wasted.
-        lost = frozenset().union(*(planned.lost_nodes for planned in chosen))
-        possible_moments = [
-            moment for moment in self._moments if not (guided and moment.loss_of and lost.isdisjoint(moment.loss_of))
-        ]
-        if chosen and possible_moments and stream.happens(anchored_share):
-            return {"after": stream.choice(possible_moments).text, "delay": stream.choice(DELAYS_S)}
+    def _choose_timing(self, stream: RandomStream, is_first: bool, now_s: float) -> dict[str, Any]:
+        """Return the timing fields of the next action: ``at``, or ``after`` and ``delay``."""
+        if not is_first and self._moments and stream.happens(self.profile.share_during_failover):
+            return {"after": stream.choice(self._moments), "delay": stream.choice(DELAYS_S)}
         return {"at": now_s}
 
     def _candidate(
-        self, stream: RandomStream, chosen: Sequence[_PlannedAction], now_s: float, length_s: float, guided: bool
-    ) -> _PlannedAction | None:
+        self, stream: RandomStream, is_first: bool, now_s: float, length_s: float
+    ) -> tuple[Action, Footprint] | None:
         """Return a random next action, or None if the chosen fault does not apply."""
         name = stream.weighted_choice(self.names, self._weights)
         node_order = tuple(stream.shuffled(self.topology.preferred_nodes(self.service)))
         sample = stream.choice(chaos_samples(FAULTS[name]))
         fault = self._sample_fault(name, sample, node_order)
-        if fault is None or (not chosen and self._is_ineffective_at_start(fault)):
+        if fault is None or (is_first and self._is_ineffective_at_start(fault)):
             return None
         fault = self._varied(stream, fault)
         ends_by_itself = duration_of(fault) is not None
-        timing = self._choose_timing(stream, chosen, now_s, length_s, guided)
+        timing = self._choose_timing(stream, is_first, now_s)
         seconds = min(stream.between(*self.profile.duration), round(max(1.0, length_s - timing.get("at", now_s)), 1))
         if ends_by_itself:
             fault = _with_parameter(fault, "seconds", seconds) or fault
@@ -297,10 +161,6 @@ class ScheduleGenerator:
             or (not self._has_step(name, parameters) and self._has_step(name, on_active_node))
         ):
             parameters = on_active_node
-        if guided and (survivor := self._surviving_target(parameters.get("node"), timing, chosen)):
-            parameters = parameters | {"node": survivor}
-            if getattr(fault, "on_serving_node", None) or not self._has_step(name, parameters):
-                return None
         try:
             action = Action.model_validate(
                 {
@@ -310,10 +170,10 @@ class ScheduleGenerator:
                     **({} if ends_by_itself or stays_active else {"for": seconds}),
                 }
             )
-            is_retargeted = guided or ACTIVE_NODE_NOW in parameters.values()
+            is_retargeted = ACTIVE_NODE_NOW in parameters.values()
             if is_retargeted and any(incompatibility(variant, self.topology) for variant in self._faults(action)):
                 return None
-            return self._plan_action(action, length_s, chosen)
+            return action, self.footprint(action, length_s)
         except FencelineError:
             return None  # The fault does not apply to one of the nodes that may be active then.
 
@@ -321,24 +181,6 @@ class ScheduleGenerator:
         """Return whether ``fault`` needs an inactive node, but targets the node that is active at the start."""
         initial_node = self.topology.preferred_nodes(self.service)[0]
         return getattr(fault, "on_serving_node", None) is False and initial_node in fault.targets
-
-    def _surviving_target(
-        self, node: str | None, timing: dict[str, Any], chosen: Sequence[_PlannedAction]
-    ) -> str | None:
-        """Return the node that takes over, if ``node`` will probably be down at that time and the action be skipped."""
-        lost = next((planned.lost_nodes for planned in reversed(chosen) if planned.lost_nodes), frozenset())
-        state = self._predict_state(timing.get("at"), timing.get("after"), chosen)
-        if state not in (State.FENCING, State.TAKING_OVER) or node not in (ACTIVE_NODE_NOW, *lost):
-            return None
-        return next(
-            (candidate for candidate in self.topology.preferred_nodes(self.service) if candidate not in lost), None
-        )
-
-    def _plan_action(self, action: Action, length_s: float, chosen: Sequence[_PlannedAction]) -> _PlannedAction:
-        footprint = self.footprint(action, length_s)
-        impact = footprint.impacts[0]  # The impact if the service has not moved.
-        lost_nodes = (impact.lost | self._survivability.victims(impact)) & set(self.topology.service_nodes)
-        return _PlannedAction(action, footprint, self._predict_situation(action, footprint, chosen), lost_nodes)
 
     def _has_step(self, name: str, parameters: dict[str, Any]) -> bool:
         return self._step_writer.injection_step(Action.model_construct(fault=name, parameters=parameters)) is not None
@@ -459,73 +301,6 @@ class ScheduleGenerator:
                 )
             return all(other.is_admin for other in overlapping)
         return True
-
-    def _predict_situation(self, action: Action, footprint: Footprint, chosen: Sequence[_PlannedAction]) -> Situation:
-        """Predict the situation in which ``action`` will be injected."""
-        key = f"{action.fault} {action.parameters}"
-        if key not in self._role_of:
-            self._role_of[key] = self._predict_role(action)
-        concurrent_faults = tuple(
-            sorted(
-                {
-                    other.action.fault
-                    for other in chosen
-                    if other.action.at is not None
-                    and action.at is not None
-                    and other.footprint.begin_s <= action.at < other.footprint.end_s
-                }
-            )
-        )
-        return Situation(
-            self._predict_state(action.at, action.after, chosen),
-            action.fault,
-            self._role_of[key],
-            concurrent_faults,
-            tuple((other.situation.fault, other.situation.role) for other in chosen),
-        )
-
-    def _predict_state(self, at_s: float | None, after: str | None, chosen: Sequence[_PlannedAction]) -> State:
-        if at_s is None:
-            return next((moment.state for moment in self._moments if moment.text == after), State.STEADY)
-        losses = [
-            planned
-            for planned in chosen
-            if planned.lost_nodes
-            and planned.footprint.begin_s <= at_s < planned.footprint.recovered_s
-            and planned.action.at is not None
-        ]
-        if not losses:
-            return State.STEADY
-        since_s = at_s - max(planned.footprint.begin_s for planned in losses)
-        if since_s < self._detection_s:
-            return State.DETECTING
-        since_s -= self._detection_s
-        if since_s < _FENCING_S and self.topology.fencing.method != "none":
-            return State.FENCING
-        return State.TAKING_OVER if since_s < _FENCING_S + _TAKEOVER_S else State.DEGRADED
-
-    def _predict_role(self, action: Action) -> str:
-        """Predict the role of the action's first target."""
-        if part := affected_part_of(action.fault):
-            return part
-        if ACTIVE_NODE_NOW in action.parameters.values():
-            return "serves"
-        targets = [node for fault in self._faults(action) for node in fault.targets]
-        if not targets:
-            return "cluster"
-        role = self.topology.nodes[targets[0]].role if targets[0] in self.topology.nodes else "client"
-        if role not in ("cluster", "remote"):
-            return role.replace("-", " ")
-        return "serves" if targets[0] == self.topology.preferred_nodes(self.service)[0] else "stands by"
-
-
-def _sorted_by_time(actions: Sequence[Action]) -> tuple[Action, ...]:
-    """Sort ``actions`` by time. An anchored action stays behind the action that was generated before it."""
-    keyed, at = [], 0.0
-    for action in actions:
-        at = action.at if action.at is not None else at
-        keyed.append((at, action))
-    return tuple(action for _, action in sorted(keyed, key=lambda pair: pair[0]))
 
 
 def _without_idle_start(actions: Sequence[Action]) -> list[Action]:

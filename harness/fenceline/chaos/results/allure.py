@@ -74,7 +74,7 @@ def _result(summary: CampaignSummary, episode: Episode, logger: AllureFileLogger
     schedule, outcome = parse_yaml(episode.schedule), episode.outcome
     topology, profile, seed = schedule["topology"], schedule.get("profile", "by hand"), schedule.get("seed", 0)
     name = f"chaos.{topology}: {profile}, seed {seed}"
-    # In a guided campaign, the seed alone does not determine the schedule.
+    # The seed alone does not determine the schedule: the profile may have been edited.
     identity = hashlib.md5(episode.schedule.encode(), usedforsecurity=False).hexdigest()
     start_ms = round(datetime.fromisoformat(episode.begun).timestamp() * 1000)
     downtime = run_failover_time(outcome.failovers, outcome.verdict is Verdict.PASS) if outcome else None

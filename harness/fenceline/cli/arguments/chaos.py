@@ -142,11 +142,6 @@ def _add_run(chaos: Commands) -> None:
         help="soak test: use one cluster throughout, and report whether memory use, open files or logs grow",
     )
     run.add_argument("--dry-run", action="store_true", help="print the first schedule, and run nothing")
-    run.add_argument(
-        "--guided",
-        action="store_true",
-        help="prefer combinations of fault and cluster state that were rare in earlier episodes",
-    )
     _add_machines(run)
 
 

@@ -4,8 +4,7 @@ A schedule is a list of faults with their times, generated from a seed and a pro
 one run of a schedule on a cluster. A soak test runs many episodes on the same cluster, and samples figures such as
 memory use after each. Shrinking reduces a failing schedule to a smaller one that still violates the same invariant.
 
-The history is an SQLite database of earlier episodes. With ``--guided``, it steers new schedules towards combinations
-of fault and cluster state that were rarely tested. ``--keep`` selects a soak test.
+The history is an SQLite database of earlier episodes. ``--keep`` selects a soak test.
 """
 
 from __future__ import annotations
@@ -105,8 +104,6 @@ def run(args: argparse.Namespace) -> int:
     import random
 
     from fenceline.chaos.generation.generator import ScheduleGenerator
-    from fenceline.chaos.generation.guide import Guide
-    from fenceline.chaos.history import open_chaos_history
     from fenceline.chaos.profile import load_profile
     from fenceline.chaos.random_stream import RandomStream
     from fenceline.chaos.schedule import dump_schedule
@@ -138,12 +135,6 @@ def run(args: argparse.Namespace) -> int:
     folder, history = output_folder(project, args.output, topology.name), project.runs.parent / NAME
     delete_expired(project, log_progress)
     soak = Soak(folder / "soak.csv") if args.keep else None
-    guide = None
-    if args.guided:
-        with reporting_full_disk(history.parent), open_chaos_history(history) as chaos_history:
-            guide = Guide(
-                chaos_history.situation_counts(generator.topology_name), chaos_history.corpus(generator.topology_name)
-            )
     log_progress(f"chaos of the profile {args.profile} on {topology.name}, seed {seed}; {folder}")
     outcomes: list[Outcome] = []
     start_s, status = HOST_CLOCK.now(), 0
@@ -155,14 +146,9 @@ def run(args: argparse.Namespace) -> int:
             # A soak's duration is measured on the cluster's clock, which may be virtual.
             while not outcomes or (soak.elapsed_s if soak else HOST_CLOCK.now() - start_s) < args.time:
                 episode_seed = seed if not outcomes else seeds.below(2**32)
-                schedule = (
-                    guide.schedule(generator, episode_seed, args.length, args.driver)
-                    if guide
-                    else generator.generate(episode_seed, args.length, args.driver)
-                )
                 if len(outcomes) % RUNS_PER_BOOT == 0 or soak:
                     boot_seed = episode_seed
-                schedule = schedule.booted_with(boot_seed)
+                schedule = generator.generate(episode_seed, args.length, args.driver).booted_with(boot_seed)
                 log_progress(
                     f"episode {len(outcomes) + 1}, seed {episode_seed}: {len(schedule.actions)} actions, "
                     f"{len(outcomes) * 3600 / max(1.0, HOST_CLOCK.now() - start_s):.0f} an hour so far"
@@ -171,8 +157,6 @@ def run(args: argparse.Namespace) -> int:
                 outcomes.append(runner.run(schedule, f"{origin}, episode {len(outcomes) + 1}" if outcomes else origin))
                 if soak and not sample_soak(soak, runner.pool, outcomes[-1]):
                     break
-                if guide and guide.learn(schedule, outcomes[-1].hits, outcomes[-1].course):
-                    log_progress("new state sequence: further schedules will be derived from this one")
     except (KeyboardInterrupt, DiskFullError) as cause:
         status = _stopped(cause, outcomes)
     except FencelineError as error:  # A failed teardown must not lose the earlier results.

@@ -28,7 +28,6 @@ if TYPE_CHECKING:
     from fenceline.chaos.findings.baseline import Baseline
     from fenceline.chaos.findings.finding import Finding
     from fenceline.chaos.generation.generator import ScheduleGenerator
-    from fenceline.chaos.generation.guide import Guide
     from fenceline.chaos.plan import Plan
     from fenceline.chaos.results.summary import CampaignSummary
     from fenceline.chaos.workers.pool import WorkerPool
@@ -56,7 +55,6 @@ def nightly(args: argparse.Namespace) -> int:
     require_space(folder)
     history = project.runs.parent / NAME
     generator_for = _generators(plan, project)
-    guide = _guide(plan, history, project) if plan.guided else None
     store = CampaignStore(folder, plan)
     store.check(project.topologies)
     workers: Fleet | WorkerPool
@@ -77,7 +75,6 @@ def nightly(args: argparse.Namespace) -> int:
         store,
         workers,
         generator_for,
-        guide,
         reap_dead,
         log_progress,
         on_stop=lambda: log_progress("stopping: the running episodes are ended and their machines are removed"),
@@ -135,23 +132,6 @@ def _generators(plan: Plan, project: Project) -> Callable[[str, str], ScheduleGe
     return generator_for
 
 
-def _guide(plan: Plan, history: Path, project: Project) -> Guide:
-    """Return the guide, which chooses schedules by what earlier campaigns in ``history`` have covered."""
-    from fenceline.chaos.generation.guide import Guide
-    from fenceline.chaos.history import open_chaos_history
-    from fenceline.model.load import name_for_schedules
-
-    with reporting_full_disk(history.parent), open_chaos_history(history) as chaos_history:
-        return Guide(
-            chaos_history.situation_counts(),
-            [
-                known_schedule
-                for topology in plan.topologies
-                for known_schedule in chaos_history.corpus(name_for_schedules(topology, project.topologies))
-            ],
-        )
-
-
 def confirm(
     folder: Path,
     plan: Plan,
@@ -192,7 +172,6 @@ def confirm(
             replace(confirm_plan, episodes=len(schedules)),
             confirm_store,
             workers,
-            None,
             None,
             reap_dead,
             log_progress,
