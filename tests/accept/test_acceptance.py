@@ -221,7 +221,7 @@ def test_simulations_run_in_parallel_one_per_cpu(project, monkeypatch, arguments
     monkeypatch.setattr(acceptance, "run_scenarios", lambda project, folder, options: passed.extend(options))
     monkeypatch.setattr(acceptance, "bring_up", lambda project, folder, options: None)
     assert main(["accept", *arguments]) == 2
-    assert passed[2:] == xdist_options
+    assert passed[1:] == xdist_options
 
 
 def test_adopt_prints_diagnostics_and_the_path_of_adoption_md(tmp_path, monkeypatch, capsys):

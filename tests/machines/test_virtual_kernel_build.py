@@ -52,7 +52,7 @@ def test_every_patch_states_its_licence_and_its_reason():
     for path in patches:
         head = path.read_text().split("diff --git")[0]
         assert head.startswith("SPDX-License-Identifier: GPL-2.0\n"), path
-        assert head.splitlines()[1].startswith(("um: ", "tcp: ")) and len(head.splitlines()) > 5, path
+        assert head.splitlines()[1].startswith(("um: ", "tcp: ", "printk: ")) and len(head.splitlines()) > 5, path
 
 
 def test_the_key_depends_on_patches_and_configuration(recipe):

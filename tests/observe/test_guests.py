@@ -4,9 +4,9 @@ from __future__ import annotations
 
 import json
 import selectors
-import threading
 
 import pytest
+from greenlet import getcurrent
 
 from fenceline.cluster.agents import Agents
 from fenceline.observe.guests import GuestObserver, late_ns, parse_line
@@ -145,12 +145,12 @@ def test_a_reader_sees_a_consistent_snapshot(log, stream):
     agents = Agents((), log, None)
     agents._observers["rs-01"] = observer
 
-    reader = threading.current_thread()
+    reader = getcurrent()
 
     class Slow(dict):
         def items(self):
             for index, pair in enumerate(super().items()):
-                if not index and threading.current_thread() is reader:  # in the middle of the iteration
+                if not index and getcurrent() is reader:  # in the middle of the iteration
                     write(line("address", ip="192.168.98.244", device="eth1", present=True) + line("tick"))
                     wait(log, "tick")
                 yield pair

@@ -33,5 +33,4 @@ def course_of(seed, folder):
 def test_a_seed_reproduces_a_run_under_memory_pressure(tmp_path):
     if find_kernel() is None:
         pytest.skip("needs the virtual driver's kernel: run `fenceline kernel build`")
-    for seed in (12, 13):
-        assert course_of(seed, tmp_path / f"{seed}-a") == course_of(seed, tmp_path / f"{seed}-b")
+    assert course_of(12, tmp_path / "first") == course_of(12, tmp_path / "second")

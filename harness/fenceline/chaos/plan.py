@@ -23,7 +23,7 @@ from pydantic_core import to_json
 
 from fenceline.chaos.profile import check_weight
 from fenceline.chaos.random_stream import RandomStream
-from fenceline.core.aliases import CHAOS_KEYS, with_current_keys, with_former_keys
+from fenceline.core.aliases import CHAOS_KEYS, with_current_keys
 from fenceline.core.errors import FencelineError
 from fenceline.core.repetition import RUNS_PER_BOOT
 from fenceline.machines import drivers
@@ -111,8 +111,7 @@ class Plan(Strict):
     def key(self) -> str:
         """A hash that detects a resumption with a different plan."""
         content = self.model_dump(mode="json", exclude={"time", "clusters", "disk", "hang_timeout", "confirm"})
-        # Renamed keys are hashed under their old names, so that older campaigns can still be resumed.
-        return hashlib.sha256(to_json(with_former_keys(content, CHAOS_KEYS, "plan"))).hexdigest()[:12]
+        return hashlib.sha256(to_json(content)).hexdigest()[:12]
 
     def episode_settings(self, topology: str, index: int) -> tuple[str, int]:
         """Return (profile, seed) of the episode number ``index`` on ``topology``, counted from 0."""

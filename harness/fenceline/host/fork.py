@@ -130,7 +130,7 @@ class ForkedProcess:
             self._connection.close()
             if not process.wait_exit(self.pid, _STOP_TIMEOUT_S):
                 process.send(self.pid, signal.SIGKILL, lambda: True)
-            self._status = os.waitstatus_to_exitcode(os.waitpid(self.pid, 0)[1])
+            self._status = process.exit_status(self.pid)
             if self._status:
                 self._on_death()
 

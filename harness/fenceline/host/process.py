@@ -367,6 +367,11 @@ def wait_exit(pid: int, timeout_s: float, reap: bool = False) -> bool:
         return ended
 
 
+def exit_status(child: int) -> int:
+    """Wait for the forked ``child``, reap it, and return its exit status, or minus the signal that killed it."""
+    return os.waitstatus_to_exitcode(os.waitpid(child, 0)[1])
+
+
 def reap_group(group: int) -> None:
     """Reap the children of this process in the process group ``group``. Block until all of them have exited."""
     with contextlib.suppress(ChildProcessError):  # none is left

@@ -33,7 +33,7 @@ class _BootedKernel:
     def kernel_pid(self) -> int:
         return program_pid(self.pid)
 
-    def kill(self) -> None:
+    def cut_power(self) -> None:
         process.kill_group(self.pid)
         self._child.wait()
 
@@ -54,13 +54,13 @@ class _ForkedKernel:
         self._started, self._status = process.start_time(pid), status
         status.settimeout(process.SIGNAL_TIMEOUT_S)
 
-    def kill(self) -> None:
+    def cut_power(self) -> None:
         self._status.close()
         process.kill(self.pid, self._started)  # its children die with it
 
     def wait(self) -> int:
         wait_status = int.from_bytes(self._status.recv(4), sys.byteorder) & 0xFFFF
-        self.kill()
+        self.cut_power()
         return os.WEXITSTATUS(wait_status) if os.WIFEXITED(wait_status) else -os.WTERMSIG(wait_status)
 
 
@@ -240,7 +240,7 @@ class KernelProcess:
         """Cut the power: kill the processes, remove the machine from the calendar, unplug its devices. Idempotent."""
         child, self._process = self._process, None
         if child is not None:
-            child.kill()
+            child.cut_power()
         client, self.client = self.client, None
         if client is not None:
             self.calendar.drop(client)
