@@ -35,9 +35,9 @@ def moments_before(outcome: Outcome, number: int, service: str | None = None) ->
         return []
     recent = []
     for candidate in failover_moments(topology, service or next(iter(topology.services))):
-        predicate = anchor_predicate(candidate.text, lambda text: text.removeprefix("node "))
+        predicate = anchor_predicate(candidate, lambda text: text.removeprefix("node "))
         # An anchored action waits for the first occurrence of its moment.
         first = next((event for event in events if event.t_ns >= schedule_start.t_ns and predicate(event)), None)
         if first is not None and 0 <= injection.t_ns - first.t_ns <= _MAX_DISTANCE_S * 1e9:
-            recent.append((candidate.text, (injection.t_ns - first.t_ns) / 1e9))
+            recent.append((candidate, (injection.t_ns - first.t_ns) / 1e9))
     return sorted(recent, key=lambda pair: pair[1])

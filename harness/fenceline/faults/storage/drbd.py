@@ -202,10 +202,18 @@ class _ReplicaFault(OnNode):
             states = (cluster.agents.drbd_of(node, self.resource) for node in cluster.topology.cluster_nodes)
             return all(state.get("connection") != "StandAlone" for state in states)
 
+        def has_synced() -> bool:
+            # That fault may be healed only after this one, so waiting would be in vain. The healing is tried again.
+            for active in cluster.faults.active if cluster.faults else ():
+                for node in sorted(active.fault.impact(cluster.topology).lost & set(cluster.topology.cluster_nodes)):
+                    if not cluster.is_running(node):
+                        raise FaultError(f"{self.resource} can't resync while {active.fault.name} keeps {node} down")
+            return is_in_sync(cluster, self.resource)
+
         # After a split brain, there is no resync to wait for.
         waited = cluster.poll(may_connect, _SYNC_MARGIN_S, f"{self.resource} to leave StandAlone", CommandIgnored)
         waited += cluster.poll(
-            lambda: is_in_sync(cluster, self.resource),
+            has_synced,
             self.heal_timeout_s(cluster),
             f"both replicas of {self.resource} to be the same",
             CommandIgnored,
