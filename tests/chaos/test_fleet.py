@@ -15,16 +15,21 @@ import pytest
 
 from fenceline.chaos.campaign import Campaign
 from fenceline.chaos.campaign_store import CampaignStore
+from fenceline.chaos.episode import EpisodeRunner
 from fenceline.chaos.generation.generator import ScheduleGenerator
 from fenceline.chaos.plan import Plan
 from fenceline.chaos.profile import load_profile
+from fenceline.chaos.schedule import parse_schedule
 from fenceline.chaos.workers.archive import packed, unpack
 from fenceline.chaos.workers.pool import Job
 from fenceline.core.errors import HostError
+from fenceline.core.progress import Progress
 from fenceline.journal.journal import open_entries
 from fenceline.machines.reaper import reap
 from fenceline.model.load import load_topology
 from fenceline.model.verdict import Verdict
+from fenceline.provision.cluster import ClusterOptions
+from fenceline.scenario.pool import ClusterPool
 from tests.clocks import WAIT_TIMEOUT_S
 from tests.fakecluster import ROOT
 
@@ -214,3 +219,10 @@ def test_worker_identities_are_compared(identity, reason):
     mismatch = identity_mismatch(IDENTITY, identity)
     assert (mismatch is None) if reason is None else reason in mismatch
     assert CLUSTER_RESOURCE
+
+
+@pytest.mark.xfail(strict=True, raises=AssertionError, reason="a worker resolves `auto` itself, and ignores the plan")
+def test_a_worker_without_a_driver_of_its_own_uses_that_of_the_plan(tmp_path):
+    runner = EpisodeRunner(ClusterPool(ClusterOptions("auto"), Progress()), tmp_path)
+    schedule = parse_schedule({"topology": "web-iscsi", "driver": "virtual"}, "the test")
+    assert runner._info(schedule, "the test").driver == "virtual"

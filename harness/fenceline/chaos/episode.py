@@ -11,7 +11,6 @@ beginning, the *prefix*.
 from __future__ import annotations
 
 import contextlib
-import importlib
 import json
 from collections.abc import Callable, Sequence
 from dataclasses import replace
@@ -72,7 +71,7 @@ class EpisodeRunner:
         self.history = history
         #: Whether an episode that passed gets the run viewer. Otherwise it gets only its timeline picture.
         self.writes_viewer_on_pass = True
-        #: Whether simulations start from templates. That gives the same runs, and pays from the second episode on.
+        #: Whether simulations start from templates. The runs are the same, and faster from the second on.
         self.uses_templates = False
         self._previous: Schedule | None = None
         self._prefix: ForkedProcess | None = None
@@ -116,12 +115,11 @@ class EpisodeRunner:
         """Run ``schedule`` from the latest state that it shares with the previous one. None if there is no template."""
         previous, self._previous = self._previous, schedule
         shared_s = schedule.shared_seconds(previous) if previous else 0
-        topology, seed = self._topology_of(schedule), self._info(schedule, origin).first_seed
+        topology, seed = self._topology_with_probes(schedule), self._info(schedule, origin).first_seed
         if shared_s < self._prefix_s or not self.pool.has_template(topology, seed):
             self._close_prefix()
         if not self.pool.make_template(topology, seed):
             return None
-        importlib.import_module("fenceline.report.run_page")  # once, and not in each copy
         if shared_s < _MIN_PREFIX_S:
             return self._run_in_copy(schedule, origin)
         self._prefix, self._prefix_s = self._prefix or self.pool.fork(self._serve_from_prefix), shared_s
@@ -141,7 +139,7 @@ class EpisodeRunner:
             executor = self._prefix_executor
             executor.schedule = schedule
             executor.run_until(second)
-        except FencelineError:  # a run from cold meets it again, and keeps the evidence
+        except FencelineError:  # a run from cold fails in the same way, and saves the evidence
             abort_fork()
         if any(map(is_event("power.off", why="crash"), self.pool.log.events())):
             abort_fork()  # the host may have killed a kernel, which must not show in all later runs
@@ -153,7 +151,7 @@ class EpisodeRunner:
         if prefix is not None:
             prefix.close()
 
-    def _topology_of(self, schedule: Schedule) -> Topology:
+    def _topology_with_probes(self, schedule: Schedule) -> Topology:
         return load_with_overrides(schedule.topology, self.topologies, schedule.overrides, "the schedule")
 
     def _info(self, schedule: Schedule, origin: str) -> RunInfo:
@@ -164,12 +162,12 @@ class EpisodeRunner:
         return ScenarioContext(run, self.pool, self.topologies)
 
     def _bring_up(self, context: ScenarioContext, schedule: Schedule) -> ScheduleExecutor:
-        service = service_of(self._topology_of(schedule), schedule.service)
+        service = service_of(self._topology_with_probes(schedule), schedule.service)
         context.bring_up(schedule.topology, service, schedule.overrides)
         return ScheduleExecutor(context, schedule, self.unsupported_reason)
 
     def _run_here(self, schedule: Schedule, origin: str) -> Outcome:
-        topology, info = self._topology_of(schedule), self._info(schedule, origin)
+        topology, info = self._topology_with_probes(schedule), self._info(schedule, origin)
         folder = Run.new_folder(self.base, f"{info.scenario} on {topology.name} seed {schedule.seed}")
         (folder / SCHEDULE_FILE).write_text(dump_schedule(schedule.model_copy(update={"driver": info.driver})))
         run, executor = Run(folder, info, self.pool.log), self._prefix_executor

@@ -224,7 +224,7 @@ class ForksMachines(Protocol):
     """A driver whose machines can be a template: a forked process then goes on with copies of them."""
 
     def reseed(self, seed: int) -> None:
-        """Take all further random choices from ``seed``, and let a random moment pass."""
+        """Take all further random choices from ``seed``, and wait for a short random time."""
 
     def leave_template(self, folder: Path, consoles: Path) -> None:
         """In a forked process, replace the machines with copies.

@@ -7,7 +7,6 @@ process. The reports go back to pytest as they would from a pytest-xdist worker.
 from __future__ import annotations
 
 import contextlib
-import importlib
 import re
 import signal
 import warnings
@@ -141,7 +140,6 @@ def _prepare_template(item: pytest.Item, nextitem: pytest.Item | None, pool: Clu
         return False
     if (cluster_key(nextitem), boot_seed_of(nextitem)) != (cluster_key(item), seed):
         return False
-    importlib.import_module("fenceline.report.run_page")  # once, and not in each copy
     return pool.make_template(topology, seed)
 
 

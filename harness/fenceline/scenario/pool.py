@@ -7,6 +7,7 @@ It can be paused as a *template*, and forked processes then go on with copies of
 from __future__ import annotations
 
 import contextlib
+import importlib
 import secrets
 import shutil
 from collections.abc import Callable, Iterator
@@ -61,7 +62,7 @@ class ClusterPool:
         self._failed_starts: dict[str, StartFailed | None] = {}
         self._paused: Run | None = None  # the run of ``_cluster``, while that is a template
         self._inherited: tuple[Run, ProvisionedCluster] | None = None  # in a forked process: the parent's template
-        self._unformed: tuple[str, int] | None = None  # the topology and seed of the last template that failed
+        self._failed_template: tuple[str, int] | None = None  # its topology and seed
         self._scratch = contextlib.ExitStack()  # removes the folder of a template's run
         self._scratch_journal: Journal | None = None
         self.built = 0
@@ -157,13 +158,13 @@ class ClusterPool:
     def make_template(self, topology: Topology, seed: int) -> bool:
         """Form a cluster of ``topology`` with ``seed`` and pause it, unless that is done. Return whether it worked.
 
-        A failure is not reported. A run from cold meets it again, and has the evidence.
+        A failure is not reported. A run from cold fails in the same way, and saves the evidence.
         """
         if self.has_template(topology, seed):
             return True
         key = dump_topology(topology), seed
         is_wanted = self._uses_snapshots and not self._is_soak and is_repeatable(self.options.driver, self.options.uri)
-        if not is_wanted or key == self._unformed:
+        if not is_wanted or key == self._failed_template:
             return False
         self.close()
         failed_starts = dict(self._failed_starts)
@@ -175,7 +176,7 @@ class ClusterPool:
                 return True
         except (FencelineError, OSError):
             self._failed_starts = failed_starts
-        self._unformed = key
+        self._failed_template = key
         self.close()
         return False
 
@@ -199,6 +200,7 @@ class ClusterPool:
         Raises:
             HostError: If the host cannot fork.
         """
+        importlib.import_module("fenceline.report.run_page")  # once, and not in each copy
         return ForkedProcess(serve, self._in_fork, reap)
 
     @contextlib.contextmanager

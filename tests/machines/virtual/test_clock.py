@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import socket
 import sys
 import threading
 import time
@@ -11,6 +12,7 @@ import pytest
 from fenceline.core.clock import Flag
 from fenceline.core.errors import MachineError
 from fenceline.machines.virtual.clock import VirtualClock
+from fenceline.machines.virtual.time_travel import TimeTravelClient
 from tests.clocks import WAIT_TIMEOUT_S
 
 
@@ -187,3 +189,14 @@ def test_ctrl_c_at_any_point_of_a_wait_lets_the_teardown_run():
         main.start()
         main.join(WAIT_TIMEOUT_S)
         assert outcomes == ["interrupted", "taken down"], point
+
+
+@pytest.mark.xfail(strict=True, raises=AssertionError, reason="its device then waits ten minutes for a hung kernel")
+def test_a_machine_that_was_removed_gets_no_interrupt(clock):
+    calendar, sent = clock.calendar, []
+    ours, theirs = socket.socketpair()
+    with theirs:
+        machine = calendar.machines[1] = TimeTravelClient(1, "hung", ours, 0, 0, lambda: None)
+        calendar.drop(machine)
+        calendar.send_interrupt(1, lambda: sent.append(True))
+    assert not sent

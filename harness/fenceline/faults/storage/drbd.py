@@ -203,7 +203,7 @@ class _ReplicaFault(OnNode):
             return all(state.get("connection") != "StandAlone" for state in states)
 
         def has_synced() -> bool:
-            # That fault may be healed only after this one, so waiting would be in vain. The healing is tried again.
+            # A fault that keeps a member down may be healed only after this one. Healing is tried again then.
             for active in cluster.faults.active if cluster.faults else ():
                 for node in sorted(active.fault.impact(cluster.topology).lost & set(cluster.topology.cluster_nodes)):
                     if not cluster.is_running(node):

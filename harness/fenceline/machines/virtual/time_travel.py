@@ -91,12 +91,12 @@ class TimeTravelClient:
         self.words = memoryview(self._memory).cast("Q")
         self._halves = memoryview(self._memory).cast("H")
 
-    def fork(self, memory: int, further: Sequence[int]) -> int:
+    def fork(self, memory: int, other_fds: Sequence[int]) -> int:
         """Have the waiting kernel start a copy of itself, and talk to the copy from now on. Return its host pid.
 
         Args:
             memory: The empty file for the copy's memory.
-            further: The descriptors from NEW_CONSOLE on, in the order of kernel/patches/0019.
+            other_fds: The descriptors from NEW_CONSOLE on, in the order of kernel/patches/0019.
 
         Raises:
             OSError: If the copy did not start.
@@ -107,7 +107,7 @@ class TimeTravelClient:
         self.connection, theirs = socket.socketpair()
         self.connection.setsockopt(socket.SOL_SOCKET, socket.SO_PASSCRED, True)
         with template, theirs:  # one message, so that the template is not left waiting if this process is killed
-            socket.send_fds(template, [MESSAGE.pack(FORK, 0, 0)], [theirs.fileno(), memory, self._memfd, *further])
+            socket.send_fds(template, [MESSAGE.pack(FORK, 0, 0)], [theirs.fileno(), memory, self._memfd, *other_fds])
         self.connection.settimeout(SIGNAL_TIMEOUT_S)
         reply, control, _, _ = self.connection.recvmsg(MESSAGE.size, socket.CMSG_SPACE(_CREDENTIALS.size))
         if reply != MESSAGE.pack(ACK, 0, 0):
