@@ -11,7 +11,7 @@ WORK is one of these, and the default is all:
     TOPOLOGY      one episode of the nightly plan on this topology; "nightly" stands for all of them
 
 Each CPU runs one command at a time, and the checkouts take turns. The time is that of the whole CPU, because the guests
-are not children of the command. So the host must be idle otherwise.
+are not children of the command. So the host must be idle otherwise, and the guest images must be in the cache.
 """
 
 from __future__ import annotations

@@ -66,6 +66,17 @@ def test_reset_is_confirmed_by_power_and_agent_events(resettable):
     assert "agent_started_after_s" in fault.confirm(resettable, since)
 
 
+@pytest.mark.parametrize(("action", "is_confirmed"), [("off", True), ("status", False)])
+def test_reset_is_confirmed_if_a_fence_device_prevents_the_boot(cluster, action, is_confirmed):
+    def reset():
+        cluster.machines[NODE].power_off("reset")
+        cluster.log.record("bmc", NODE, "bmc.done", {"action": action, "ok": True, "error": None})
+
+    cluster.machines[NODE].reset = reset
+    with contextlib.nullcontext() if is_confirmed else pytest.raises(FaultError, match="to boot again"):
+        cluster.faults.inject(make_fault("reset", node=NODE))
+
+
 def test_power_cut_does_not_confirm_a_reset(resettable):
     since = resettable.clock.now_ns()
     resettable.machines[NODE].power_off()

@@ -69,3 +69,12 @@ def test_a_stall_of_commits_is_downtime_without_guarantees():
     (incident,) = judged("commits-stall-while").failovers
     assert incident.seconds == pytest.approx(3.88, abs=0.01)
     assert incident.read_s < 1 < incident.write_s
+
+
+def test_a_move_to_a_less_preferred_node_is_not_blamed_on_a_missing_failback():
+    assert "its failover domain does not prefer it to host-02" in judged("kvm-machines-chaos-everything-516ef3").reason
+
+
+@pytest.mark.xfail(strict=True, reason="the harness's own power-on ends the fencing, which refutes the exemption")
+def test_a_takeover_may_wait_while_the_fence_device_cannot_complete_a_reboot():
+    assert judged("podman-iscsi-chaos-everything-32846f").verdict is not Verdict.FAIL

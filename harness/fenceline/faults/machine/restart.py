@@ -43,7 +43,10 @@ def _wait_for_boot_unless_fenced(
     try:
         return {"agent_started_after_s": round(wait_for_boot(cluster, node, since_ns, extra_s), 3)}
     except FaultError:
-        if any(event.node == node and event.t_ns >= since_ns and is_fencing(event) for event in cluster.log.events()):
+        # A machine that has not begun to execute again has no second power.off event.
+        is_switched_off = is_event("bmc.done", action="off", ok=True)
+        events = (event for event in cluster.log.events() if event.node == node and event.t_ns >= since_ns)
+        if any(is_fencing(event) or is_switched_off(event) for event in events):
             return {"node": "was fenced while it booted"}
         raise
 

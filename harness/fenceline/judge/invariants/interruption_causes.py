@@ -132,7 +132,9 @@ def _why_not(history: History, interruption: Interruption, used_causes: list[Cau
     node = None if interruption.is_in_place else interruption.new_owner
     if node and (ns := return_ns(history, interruption, node)):
         returned = f"{node} had returned at {history.at(ns)}"
-        return "unwanted-failback", f"without a cause: {returned}, and its failover domain has no failback"
+        has_failback = history.topology.services[interruption.service].domain.failback
+        rule = f"does not prefer it to {interruption.old_owner}" if has_failback else "has no failback"
+        return "unwanted-failback", f"without a cause: {returned}, and its failover domain {rule}"
     if interruption.start_ns < history.first_fault_ns:
         return "before-any-fault", "before any fault"
     titles = describe_causes(causes_of(history).active_at(interruption.start_ns))
