@@ -36,7 +36,6 @@ from fenceline.chaos.workers.pool import WorkerPool
 from fenceline.chaos.workers.process import worker_command
 from fenceline.cli.commands.chaos import reap_dead
 from fenceline.cli.commands.cluster import log_progress
-from fenceline.core.aliases import current_invariant
 from fenceline.core.project import current_project
 from fenceline.faults import FAULTS
 from fenceline.faults.samples import chaos_samples
@@ -173,9 +172,7 @@ def seeded_defects(runs: Path) -> Iterator[SeededDefect]:
     for path in sorted(runs.rglob("run.json")):
         facts, (events, _) = json.loads(path.read_text()), load_run(path.parent)
         invariants = frozenset(
-            current_invariant(event.data["break"])
-            for event in events
-            if event.kind == "expect" and "break" in event.data
+            event.data["break"] for event in events if event.kind == "expect" and "break" in event.data
         )
         if not invariants:
             continue

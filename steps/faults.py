@@ -18,7 +18,7 @@ from fenceline.faults.compatibility import incompatibility, need_templates
 from fenceline.faults.parameters import NETWORK, types_of
 from fenceline.faults.step_text import StepText
 from fenceline.scenario.context import ScenarioContext
-from fenceline.steps.aliases import AliasingParser
+from fenceline.steps.parsers import SynonymParser
 from fenceline.steps.patterns import NUMBER, given, networks, placeholder_pattern, when
 
 _DECORATORS = {"given": given, "when": when}
@@ -247,4 +247,4 @@ def fault_steps() -> Iterator[tuple[str, str, Callable[..., None]]]:
 
 
 for _kind, _pattern, _function in fault_steps():  # pytest-bdd finds steps in the module's namespace
-    _DECORATORS[_kind](AliasingParser(_pattern))(_function)
+    _DECORATORS[_kind](SynonymParser(_pattern))(_function)

@@ -18,7 +18,7 @@ from fenceline.model.topology import Topology
 from fenceline.model.topology_fields import NetworkRole
 from fenceline.scenario.anchors import anchor_predicate
 from fenceline.scenario.feature_checks import readable_pattern
-from fenceline.steps.aliases import AliasingParser, AliasingString
+from fenceline.steps.parsers import SynonymParser, SynonymString
 
 #: A node, by role or name: "the active node", "the DC", "the node that serves \"web\" now", "node rs-01".
 NODE = (
@@ -54,7 +54,7 @@ def phrase(text: str) -> parsers.re:
     """
     for placeholder, pattern in _PLACEHOLDERS.items():
         text = text.replace(f"<{placeholder}>", pattern)
-    return AliasingParser(text + "$")
+    return SynonymParser(text + "$")
 
 
 def display_pattern(pattern: str) -> str:
@@ -135,7 +135,7 @@ def _step(
             vars(pattern)["display"] = display_pattern(pattern.regex.pattern)  # the readable form, for lists of steps
         if not hasattr(function, "check_arguments"):
             vars(function)["check_arguments"] = _argument_checker(pattern)
-        parser = AliasingString(pattern) if isinstance(pattern, str) else pattern
+        parser = SynonymString(pattern) if isinstance(pattern, str) else pattern
         pytest_bdd.step(parser, keyword, stacklevel=stacklevel)(_with_context_fixture(function))
         return function
 

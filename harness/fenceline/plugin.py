@@ -18,7 +18,6 @@ import pytest
 from _pytest.runner import runtestprotocol
 
 from fenceline.core import trust
-from fenceline.core.aliases import TAGS
 from fenceline.core.build import begin_session
 from fenceline.core.disk_space import (
     DiskFullError,
@@ -72,7 +71,6 @@ _MARKERS = (
     "acceptance: a generated scenario: what the cluster must survive",
     "known_bad: the cluster has a seeded defect, and the named invariant must be violated",
     "control: a known_bad scenario without its defect; every invariant must hold",
-    *(f"{former}: the former name of {current}" for former, current in TAGS.items()),
 )
 
 _ID_SUFFIX = "fenceline_id_suffix"
@@ -409,12 +407,6 @@ def fenceline_pool(request: pytest.FixtureRequest) -> Iterator[ClusterPool]:
     pool = _pool_of(request.config)
     yield pool
     pool.close()
-
-
-@pytest.fixture
-def fenceline_scene(fenceline_context: ScenarioContext) -> ScenarioContext:
-    """The former name of ``fenceline_context``."""
-    return fenceline_context
 
 
 @pytest.fixture

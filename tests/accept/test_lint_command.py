@@ -10,7 +10,6 @@ from fenceline.cli import main
 from fenceline.config.formats.limits import MAX_FILE_BYTES
 from fenceline.config.lint.diagnostic import RULES, Rule, diagnostic_at
 from fenceline.config.lint.reference import PRODUCT_TITLES, reference_page
-from fenceline.core.aliases import LINT_RULES
 from tests.accept.clusters import COROSYNC, CRM, DRBD, KEEPALIVED, KEEPALIVED_2
 
 NO_FENCING = CRM.replace("stonith-enabled=true", "stonith-enabled=false")
@@ -104,16 +103,10 @@ def test_ignoring_a_rule_keeps_other_rules_at_the_same_line(lint):
     assert [result["ruleId"] for result in results] == ["fence-device-bad-parameter", "fence-method-cycle"]
 
 
-def test_a_rule_can_be_ignored_by_its_former_id(lint):
+def test_a_rule_can_be_ignored_by_its_id(lint):
     files = cluster(CRM.replace("pcmk_host_list=two", "pcmk_host_list=two method=cycle"))
     assert reported_rules(lint(files, "--format", "json")[1]) == [["fence-method-cycle"]]
-    assert lint(files, "--ignore", "off-is-not-sure")[:2] == (0, "0 errors, 0 warnings, 0 notes\n")
-
-
-def test_each_former_id_maps_to_its_own_rule_and_is_not_reused():
-    assert set(LINT_RULES.values()) <= RULES.keys()
-    assert len(set(LINT_RULES.values())) == len(LINT_RULES)
-    assert not LINT_RULES.keys() & RULES.keys()
+    assert lint(files, "--ignore", "fence-method-cycle")[:2] == (0, "0 errors, 0 warnings, 0 notes\n")
 
 
 def test_an_unknown_rule_is_a_usage_error_that_suggests_ids(lint):

@@ -86,7 +86,6 @@ def summary_of(text: str, *outcomes: Outcome | None, topology: str = "web-iscsi"
         ("[twice]", "twice or more", "violations.single mount: "),
         ("single mount", "one mount", "no invariant 'one mount'"),
         ("[web-iscsi]", "[web-iscsi", r"baseline.yaml:\d+: not YAML"),
-        ("violations", "symptoms", "baseline.yaml:6: 'symptoms' is from an earlier version.*Rename it"),
         ("[twice]", "[{kind: twice, node: active}]", "violations.single mount.0.node: "),
         (ENTRY, "- text", "baseline.yaml:6: "),
     ],

@@ -9,7 +9,6 @@ from pathlib import Path
 from pydantic import TypeAdapter, ValidationError
 
 from fenceline.chaos.findings.finding import Violation
-from fenceline.core.aliases import current_invariant
 from fenceline.core.terminal import printable
 from fenceline.model.verdict import Verdict
 from fenceline.report.stats import Duration
@@ -95,10 +94,9 @@ def outcome_from_json(text: str) -> Outcome:
         ValueError: If ``text`` is not an outcome.
     """
     try:
-        outcome = _OUTCOME.validate_json(text, strict=True)  # Keys of earlier versions are ignored.
+        return _OUTCOME.validate_json(text, strict=True)
     except ValidationError as error:
         raise ValueError(f"not an outcome: {error.errors()[0]['msg']}") from error
-    return replace(outcome, broken=tuple(map(current_invariant, outcome.broken)))
 
 
 def checked_outcome(text: str, episode_folder: Path) -> Outcome:

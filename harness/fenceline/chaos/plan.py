@@ -18,12 +18,11 @@ import hashlib
 from pathlib import Path
 from typing import Protocol
 
-from pydantic import Field, ValidationError, field_validator, model_validator
+from pydantic import Field, ValidationError, field_validator
 from pydantic_core import to_json
 
 from fenceline.chaos.profile import check_weight
 from fenceline.chaos.random_stream import RandomStream
-from fenceline.core.aliases import CHAOS_KEYS, with_current_keys
 from fenceline.core.errors import FencelineError
 from fenceline.core.repetition import RUNS_PER_BOOT
 from fenceline.machines import drivers
@@ -84,11 +83,6 @@ class Plan(Strict):
         ),
     )
     min_decided: int = Field(1, ge=0, description="the campaign is inconclusive if fewer episodes pass or fail")
-
-    @model_validator(mode="before")
-    @classmethod
-    def _accept_former_keys(cls, raw: object) -> object:
-        return with_current_keys(raw, CHAOS_KEYS, "plan")
 
     @field_validator("driver", "confirm")
     @classmethod

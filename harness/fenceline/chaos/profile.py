@@ -22,7 +22,6 @@ from typing import Literal
 from pydantic import Field, ValidationError, field_validator, model_validator
 from pydantic_core import to_json
 
-from fenceline.core.aliases import CHAOS_KEYS, FAULT_FAMILIES, with_current_keys, with_former_keys
 from fenceline.core.errors import FencelineError
 from fenceline.faults import FAULTS
 from fenceline.faults.base import family_of
@@ -86,15 +85,9 @@ class Profile(Strict):
         0.3, ge=0, le=1, description="the share of faults that hit whichever node is active then"
     )
 
-    @model_validator(mode="before")
-    @classmethod
-    def _accept_former_keys(cls, raw: object) -> object:
-        return with_current_keys(raw, CHAOS_KEYS, "profile")
-
     @field_validator("families")
     @classmethod
     def _check_families(cls, weights: dict[str, Weight]) -> dict[str, Weight]:
-        weights = with_current_keys(weights, FAULT_FAMILIES)
         _check_weights(weights, families(), "family")
         return weights
 
@@ -137,10 +130,8 @@ class Profile(Strict):
 
     @property
     def key(self) -> str:
-        """A hash of the profile. It uses the former names of renamed keys, so that a rename does not change it."""
-        content = with_former_keys(self.model_dump(mode="json"), CHAOS_KEYS, "profile")
-        content["families"] = with_former_keys(content["families"], FAULT_FAMILIES)
-        return hashlib.sha256(to_json(content)).hexdigest()[:12]
+        """A hash of the values that differ from their defaults."""
+        return hashlib.sha256(to_json(self.model_dump(mode="json", exclude_defaults=True))).hexdigest()[:12]
 
 
 def _check_weights(weights: dict[str, Weight], known_names: list[str], noun: str) -> None:

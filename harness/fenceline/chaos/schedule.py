@@ -18,15 +18,14 @@ from __future__ import annotations
 
 import hashlib
 import json
-from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
-from itertools import product, zip_longest
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from itertools import zip_longest
 from pathlib import Path
 from typing import Any, Literal
 
 import yaml
 from pydantic import Field, ValidationError, model_validator
 
-from fenceline.core.aliases import CHAOS_KEYS, TOPOLOGY_KEYS, with_current_keys, with_former_keys
 from fenceline.core.errors import FaultError, FencelineError
 from fenceline.faults import FAULTS, Fault, duration_of, make_fault
 from fenceline.faults.claims import OneShot
@@ -127,16 +126,11 @@ class Schedule(Strict):
     )
     actions: tuple[Action, ...] = ()
 
-    @model_validator(mode="before")
-    @classmethod
-    def _accept_former_keys(cls, raw: object) -> object:
-        return with_current_keys(raw, CHAOS_KEYS, "schedule")
-
     @property
     def key(self) -> str:
         """A hash of the topology, the service and the actions. It does not depend on the seed."""
-        content = self.model_dump(mode="json", by_alias=True, include={"topology", "changes", "service", "actions"})
-        content["changes"] = with_former_keys(content["changes"], TOPOLOGY_KEYS)
+        hashed = {"topology", "changes", "service", "actions"}
+        content = self.model_dump(mode="json", by_alias=True, include=hashed, exclude_defaults=True)
         return hashlib.sha256(json.dumps(content, sort_keys=True).encode()).hexdigest()[:12]
 
     @property
@@ -170,32 +164,13 @@ class Schedule(Strict):
 
 
 def topology_key(topology: Topology) -> str:
-    """Return a hash of ``topology``.
-
-    Newer fields are left out while they are unset. Saved schedules then still match, and a seed generates the same
-    schedule as before. For the same reason, renamed keys are hashed under their former names.
-    """
-    raw = with_former_keys(json.loads(topology.model_dump_json()), TOPOLOGY_KEYS)
-    resources = [resource for service in raw["services"].values() for resource in service["group"]]
-    for resource in resources:
+    """Return a hash of the values of ``topology`` that differ from their defaults, so a new field changes none."""
+    raw = topology.model_dump(mode="json", exclude_defaults=True)
+    for resource in (resource for service in raw.get("services", {}).values() for resource in service["group"]):
         resource.pop("writable", None)  # it changes the clients, and not the cluster
         for content in resource.get("files", {}).values():
             if isinstance(content, dict):
                 del content["source"]  # the hash stands for the files, wherever the project is checked out
-    newer_fields: list[tuple[Iterable[dict[str, Any]], dict[str, Any]]] = [
-        ([raw], {"side_by_side": None, "attached": False}),
-        ([raw["stack"]], {"corosync": {}, "promoted_clones": {}, "avoids": {}, "cloned_ports": []}),
-        ([raw["storage"].get("iscsi") or {}], {"multipath": None}),
-        (raw["networks"].values(), {"subnet6": None, "bond": None}),
-        (raw["services"].values(), {"guarantees": None}),
-        ((entry for entry in resources if entry["kind"] == "daemon"), {"every": None, "deep_monitor": "0ms"}),
-        (resources, {"promotable": False, "local_disk": None, "probe_port": None}),
-        ((service["client"] or {} for service in raw["services"].values()), {"path": None}),
-    ]
-    for mappings, unset_values in newer_fields:
-        for mapping, (name, unset) in product(mappings, unset_values.items()):
-            if name in mapping and mapping[name] == unset:
-                del mapping[name]
     return hashlib.sha256(yaml.safe_dump(raw, sort_keys=False).encode()).hexdigest()[:12]
 
 
@@ -284,14 +259,9 @@ def load_schedule(path: Path | str) -> Schedule:
     return parse_schedule(read_mapping(path, ScheduleError, "topology and actions"), str(path))
 
 
-def dump_schedule(schedule: Schedule, *, former_keys: bool = False) -> str:
-    """Return ``schedule`` as YAML for ``load_schedule``. Equal schedules give the same text.
-
-    With ``former_keys``, renamed keys have their former names. Hashes use that form.
-    """
+def dump_schedule(schedule: Schedule) -> str:
+    """Return ``schedule`` as YAML for ``load_schedule``. Equal schedules give the same text."""
     fields = schedule.model_dump(mode="json", by_alias=True, exclude_defaults=True)
-    if former_keys:
-        fields = with_former_keys(fields, CHAOS_KEYS, "schedule")
     actions = fields.pop("actions", [])
     lines = [yaml.safe_dump(fields, sort_keys=False, allow_unicode=True, width=10_000)]
     lines += ["actions:\n"] if actions else ["actions: []\n"]

@@ -81,7 +81,7 @@ class SweepPlan:
     def key(self) -> str:
         """A hash that detects a resumption with a different plan."""
         content = [
-            dump_schedule(self.base, former_keys=True),
+            dump_schedule(self.base),
             self.second_fault,
             self.parameters,
             self.first_moment,

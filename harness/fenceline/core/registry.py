@@ -27,7 +27,6 @@ from importlib.metadata import EntryPoint, entry_points
 from pathlib import Path
 from typing import Generic, TypeVar
 
-from fenceline.core.aliases import ENTRY_POINT_GROUPS
 from fenceline.core.distribution import DISTRIBUTION
 from fenceline.core.errors import HostError
 
@@ -203,7 +202,7 @@ def _import_entry(kind: str, entry: EntryPoint, import_module: Callable[[str], T
 
 def _entries(group: str) -> list[EntryPoint]:
     """Return the group's entry points. Shipped ones come first, so that a plug-in cannot take their names."""
-    names = [group, *(former for former, current in ENTRY_POINT_GROUPS.items() if current == group)]
-    entries = [entry for name in names for entry in entry_points(group=name)]
-    entries.sort(key=lambda entry: (not entry.value.startswith("fenceline."), entry.name))
+    entries = sorted(
+        entry_points(group=group), key=lambda entry: (not entry.value.startswith("fenceline."), entry.name)
+    )
     return list({entry.value: entry for entry in entries}.values())

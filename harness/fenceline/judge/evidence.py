@@ -9,7 +9,6 @@ from __future__ import annotations
 from collections.abc import Callable
 from itertools import pairwise
 
-from fenceline.core.aliases import current_invariant
 from fenceline.core.clock import SECOND
 from fenceline.judge.check_results import Tally
 from fenceline.judge.invariants.clean_stop import ignored_commands
@@ -150,7 +149,7 @@ def _judge_chaos(history: History, tally: Tally) -> None:
 def _judge_expectations(history: History, tally: Tally) -> None:
     for expectation in history.of(Expectation):
         invariant, service, services = expectation.invariant, expectation.outage, history.topology.services
-        if invariant is not None and current_invariant(invariant) not in INVARIANTS:
+        if invariant is not None and invariant not in INVARIANTS:
             names = ", ".join(known.name for known in all_invariants())
             reason = f"the scenario expects a violation of {invariant!r}; the invariants are {names}"
             tally.add(Verdict.INVALID, expectation.t_ns, reason, expectation)

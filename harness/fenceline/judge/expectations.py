@@ -7,7 +7,6 @@ from __future__ import annotations
 
 from dataclasses import replace
 
-from fenceline.core.aliases import current_invariant
 from fenceline.judge.check_results import Tally
 from fenceline.judge.evidence import check_evidence
 from fenceline.judge.registry import INVARIANTS
@@ -23,7 +22,7 @@ def check(name: str, history: History) -> CheckResult:
     Raises:
         KeyError: If there is no such invariant.
     """
-    run_check = check_evidence if name == "evidence" else INVARIANTS[current_invariant(name)].check
+    run_check = check_evidence if name == "evidence" else INVARIANTS[name].check
     return apply_expectations(run_check(history), history)
 
 
@@ -36,7 +35,7 @@ def apply_expectations(result: CheckResult, history: History) -> CheckResult:
     """
     result = _with_observability(result, history)
     named = (expectation for expectation in history.of(Expectation) if expectation.invariant)
-    expectations = [expectation for expectation in named if current_invariant(expectation.invariant) == result.check]
+    expectations = [expectation for expectation in named if expectation.invariant == result.check]
     if expectations and result.verdict is Verdict.FAIL:
         reason = f"violated as expected: {result.reason}"
         return replace(result, verdict=Verdict.PASS, reason=reason, is_expected_violation=True)

@@ -14,7 +14,6 @@ from typing import Annotated, Any, ClassVar, Literal
 
 from pydantic import BeforeValidator, Discriminator, Field, Tag, model_validator
 
-from fenceline.core.aliases import TOPOLOGY_KEYS, with_current_keys
 from fenceline.core.errors import FencelineError
 from fenceline.core.registry import Registry
 from fenceline.core.spelling import similar_words
@@ -205,7 +204,7 @@ class AgentResource(Strict):
         if not isinstance(raw, dict) or not isinstance(raw.get("daemon"), str):
             return raw
         try:
-            declared = with_current_keys(DAEMONS.find(raw["daemon"]), TOPOLOGY_KEYS, "services.*.group.*")
+            declared = DAEMONS.find(raw["daemon"])
         except KeyError as error:
             if "agent" in raw:  # a saved run has all fields and needs no declaration
                 return raw

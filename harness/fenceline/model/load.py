@@ -11,7 +11,6 @@ from typing import Any
 import yaml
 from pydantic import ValidationError
 
-from fenceline.core.aliases import TOPOLOGY_KEYS, with_current_keys
 from fenceline.core.errors import FencelineError
 from fenceline.core.paths import UnusablePathError, real_path
 from fenceline.core.places import shipped
@@ -275,14 +274,10 @@ def parse_topology(
 
 def merged(base: dict[str, Any], patch: dict[str, Any]) -> dict[str, Any]:
     """Return the topology ``base`` with ``patch`` merged over it. An empty mapping clears the value in ``base``."""
-    return _merge(with_current_keys(base, TOPOLOGY_KEYS), with_current_keys(patch, TOPOLOGY_KEYS))
-
-
-def _merge(base: dict[str, Any], patch: dict[str, Any]) -> dict[str, Any]:
     result = dict(base)
     for key, value in patch.items():
         are_mappings = value and isinstance(value, dict) and isinstance(result.get(key), dict)
-        result[key] = _merge(result[key], value) if are_mappings else value
+        result[key] = merged(result[key], value) if are_mappings else value
     return result
 
 

@@ -18,7 +18,6 @@ from typing import Any
 import yaml
 from pydantic import ValidationError
 
-from fenceline.core.aliases import TOPOLOGY_KEYS, with_current_keys
 from fenceline.core.spelling import similar_words
 from fenceline.model.documents import plain_message
 from fenceline.model.pacemaker_options import field_for_option
@@ -87,7 +86,7 @@ def topology_errors_text(raw: dict[str, Any], origin: str, file: Path | None, ov
     with contextlib.suppress(OSError, ValueError, yaml.YAMLError):
         root = yaml.compose(file.read_text(), yaml.SafeLoader) if file else None
     rows = []
-    problems = _all_problems(with_current_keys(raw, TOPOLOGY_KEYS))
+    problems = _all_problems(raw)
     written_as = {(*old.keys[:-1], old.correction[0]): old.keys[-1] for old in problems if old.correction}
     for problem in _with_final_corrections(problems):
         keys = tuple(written_as.get(problem.keys[: index + 1], key) for index, key in enumerate(problem.keys))

@@ -10,9 +10,8 @@ from collections.abc import Iterable
 from ipaddress import IPv4Address, IPv4Network, IPv6Address, IPv6Network
 from typing import TYPE_CHECKING, Annotated, Any, Literal, Union
 
-from pydantic import Field, model_validator
+from pydantic import Field
 
-from fenceline.core.aliases import TOPOLOGY_KEYS, with_current_keys
 from fenceline.model.blank_guest import blank_guest
 from fenceline.model.declared_daemons import AgentResource
 from fenceline.model.fencing import Fencing
@@ -199,11 +198,6 @@ class TopologyFields(Strict):
         120.0, description="time within which a machine must answer once its guest executes"
     )
     form_deadline: Duration = Field(120.0, description="time within which the cluster must be healthy and answer")
-
-    @model_validator(mode="before")
-    @classmethod
-    def _accept_former_keys(cls, raw: object) -> object:
-        return with_current_keys(raw, TOPOLOGY_KEYS)
 
     def nodes_with(self, role: NodeRole) -> tuple[str, ...]:
         """Return the names of the machines with ``role``, in the order of the file."""

@@ -23,7 +23,6 @@ from typing import Any, NamedTuple
 
 import yaml
 
-from fenceline.core.aliases import TOPOLOGY_KEYS, with_former_keys
 from fenceline.core.lock import is_in_use
 from fenceline.core.paths import database_file
 from fenceline.model.documents import parse_json, parse_yaml
@@ -248,13 +247,8 @@ def _prepare(db: sqlite3.Connection) -> None:
         db.execute("DELETE FROM run WHERE id NOT IN (SELECT max(id) FROM run GROUP BY name, begun, host)")
 
 
-@lru_cache(maxsize=64)
 def topology_series_key(content: bytes) -> str:
-    """Return the hash of the ``content`` of a run's topology.yaml. Renamed fields count by their old names."""
-    with suppress(yaml.YAMLError, ValueError):
-        document = parse_yaml(content.decode())
-        if (former := with_former_keys(document, TOPOLOGY_KEYS)) != document:
-            content = yaml.safe_dump(former, sort_keys=False).encode()
+    """Return the hash of the ``content`` of a run's topology.yaml."""
     return hashlib.sha256(content).hexdigest()[:16]
 
 

@@ -17,7 +17,6 @@ from pytest_bdd.gherkin_parser import get_gherkin_document
 from pytest_bdd.parser import Feature
 from pytest_bdd.steps import step_function_context_registry
 
-from fenceline.core.aliases import FIXTURES
 from fenceline.core.places import documentation
 from fenceline.core.registry import modules
 from fenceline.core.spelling import similar_words
@@ -40,7 +39,7 @@ def step_definitions() -> list:
 
 def is_fenceline_step(definition: Any) -> bool:
     """Return whether the step ``definition`` is a Fenceline step, which means that it takes the scenario context."""
-    return CONTEXT_FIXTURE in (FIXTURES.get(name, name) for name in inspect.signature(definition.step_func).parameters)
+    return CONTEXT_FIXTURE in inspect.signature(definition.step_func).parameters
 
 
 def has_fenceline_step(path: Path) -> bool:

@@ -5,7 +5,6 @@ from __future__ import annotations
 import contextlib
 from typing import Any
 
-from fenceline.core.aliases import current_invariant
 from fenceline.core.errors import FencelineError, Timeout, Undecided
 from fenceline.core.wait import Deadline
 from fenceline.judge.exemptions.slowdowns import may_be_degraded_by_fault
@@ -40,7 +39,6 @@ class InterimJudge:
 
     def check_with_state(self, invariant: str) -> CheckResult:
         """Like ``check``, but first query the cluster's status if ``invariant`` cannot be checked without it."""
-        invariant = current_invariant(invariant)
         if invariant in INVARIANTS and INVARIANTS[invariant].needs_status:
             with contextlib.suppress(FencelineError):
                 self._context.cluster.state()

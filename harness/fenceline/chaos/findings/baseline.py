@@ -13,7 +13,6 @@ import yaml
 from pydantic import AfterValidator, BeforeValidator, Field, ValidationError
 
 from fenceline.chaos.findings.finding import LATER, NO_FAULT, Finding, Violation, fault_name
-from fenceline.core.aliases import current_invariant
 from fenceline.core.errors import FencelineError
 from fenceline.core.paths import plain_file, replace_file
 from fenceline.faults import FAULTS
@@ -40,9 +39,9 @@ def _checked_reason(text: str) -> str:
 
 
 def _checked_invariant(name: str) -> str:
-    if current_invariant(name) not in INVARIANTS:
+    if name not in INVARIANTS:
         raise ValueError(f"no invariant {name!r}: copy the name from the campaign's report")
-    return current_invariant(name)
+    return name
 
 
 def _suspects_of(cause: str) -> frozenset[str]:
@@ -229,12 +228,6 @@ def _parse(text: str, path: Path) -> tuple[tuple[int, Entry], ...]:
     entries, problems = [], []
     for raw_entry, node in zip(raw, root.value, strict=True):
         line = node.start_mark.line + 1
-        if isinstance(raw_entry, dict) and "symptoms" in raw_entry:
-            raise BaselineError(
-                f"{path}:{line}: 'symptoms' is from an earlier version, which matched the judge's messages. Rename it "
-                "to 'violations' and replace each message by the kind that a campaign prints, or remove the entry and "
-                "run `fenceline chaos accept` again"
-            )
         problems += [
             f"{path}:{key.start_mark.line + 1}: the key {key.value!r} is repeated: remove one"
             for key in _repeated_keys(node)

@@ -12,7 +12,6 @@ from typing import Annotated
 
 from pydantic import AfterValidator, Field, TypeAdapter, ValidationError
 
-from fenceline.core.aliases import current_invariant
 from fenceline.core.errors import FencelineError
 from fenceline.core.paths import replace_file
 from fenceline.model.documents import regular_file
@@ -68,7 +67,7 @@ class Violation:
         incident: The violations of an episode that have the same number form one finding.
     """
 
-    invariant: Annotated[SingleLine, AfterValidator(current_invariant)]
+    invariant: SingleLine
     kind: SingleLine = ""
     suspects: tuple[Annotated[str, AfterValidator(_checked_suspect)], ...] = ()
     service: SingleLine = ""

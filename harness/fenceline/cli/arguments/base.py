@@ -10,7 +10,6 @@ from collections.abc import Callable, Iterable
 from typing import ClassVar
 
 from fenceline.core import trust
-from fenceline.core.aliases import OPTIONS
 
 #: The name of the newest run.
 LATEST = "latest"
@@ -40,13 +39,6 @@ class Parser(argparse.ArgumentParser):
     def __init__(self, *args, **kwargs):
         super().__init__(*args, **kwargs)
         self.color = False  # Python 3.14 colours the help, and ``main`` would escape that
-
-    def add_argument(self, *args, **kwargs):
-        action = super().add_argument(*args, **kwargs)
-        for former, current in OPTIONS.items():
-            if current in action.option_strings:
-                self._option_string_actions[former] = action  # an old name: accepted, but not shown in the help
-        return action
 
     def parse_known_args(self, args=None, namespace=None):
         if self._is_parsing:

@@ -11,7 +11,6 @@ from datetime import date
 from pathlib import Path
 
 from fenceline.cli.arguments.base import Commands, add_json, add_topology, lazy, natural, positive, seconds
-from fenceline.core.aliases import current_invariant
 from fenceline.machines.drivers import TIME_SCALE_OPTION
 
 _CHAOS_EPILOG = """\
@@ -165,7 +164,6 @@ def _add_shrink(chaos: Commands) -> None:
     _add_schedule(shrink)
     shrink.add_argument(
         "--invariant",
-        type=current_invariant,
         metavar="NAME",
         help="the invariant that must stay violated (default: the first that is)",
     )

@@ -19,7 +19,6 @@ from fenceline.config.source.extraction.secret_search import without_secrets
 from fenceline.config.source.failover_budget import DEFAULT_BUDGET_S, failover_budget
 from fenceline.config.source.input_files import InputFile, classify_unpacked, unread_messages
 from fenceline.config.source.source_config import IncompleteConfigError, SourceConfig, read_source_config
-from fenceline.core.aliases import LINT_RULES
 from fenceline.core.errors import FencelineError
 from fenceline.core.masking import mask, masked_errors
 from fenceline.core.terminal import one_line
@@ -57,13 +56,12 @@ def lint(args: argparse.Namespace) -> int:
 
 
 def _rule_ids(values: Iterable[str]) -> set[str]:
-    """Return the rule ids in the comma-separated ``values``, with former ids replaced by the current ones.
+    """Return the rule ids in the comma-separated ``values``.
 
     Raises:
         FencelineError: If a rule does not exist.
     """
     rule_ids = {rule_id.strip() for value in values for rule_id in value.split(",")} - {""}
-    rule_ids = {LINT_RULES.get(rule_id, rule_id) for rule_id in rule_ids}
     for rule_id in sorted(rule_ids - RULES.keys()):
         nearest = difflib.get_close_matches(rule_id, list(RULES), n=3, cutoff=0)
         raise FencelineError(f"--ignore: there is no rule {rule_id!r}; the nearest ids are {', '.join(nearest)}")

@@ -22,7 +22,6 @@ from typing import Literal, cast
 from fenceline.config.formats.source import Location
 from fenceline.config.lint.changes import Change
 from fenceline.config.source.source_config import CibConfig, SourceConfig
-from fenceline.core.aliases import LINT_RULES
 from fenceline.core.registry import Registry
 
 # Values for ``shown_by``, the scenario that demonstrates a problem on a running cluster. ``fenceline adopt``
@@ -215,7 +214,7 @@ def run_rules(config: SourceConfig, budget: float, ignore: Collection[str] = ())
     """
     diagnostics = [
         diagnostic
-        for lint_rule in _rules_in_run_order()
+        for lint_rule in sorted(RULES.values(), key=lambda lint_rule: lint_rule.id)
         if lint_rule.id not in ignore
         for diagnostic in lint_rule(config, budget)
     ]
@@ -228,12 +227,6 @@ def run_rules(config: SourceConfig, budget: float, ignore: Collection[str] = ())
         return names.index(location.file) if location.file in names else len(names), location.line
 
     return sorted(diagnostics, key=position)
-
-
-def _rules_in_run_order() -> list[Rule]:
-    """Return the rules sorted by their original ids, so that renaming a rule does not reorder the diagnostics."""
-    former_ids = {current: former for former, current in LINT_RULES.items()}
-    return sorted(RULES.values(), key=lambda lint_rule: former_ids.get(lint_rule.id, lint_rule.id))
 
 
 def _file_names(diagnostic: Diagnostic) -> set[str]:
