@@ -76,7 +76,7 @@ class SeededDefect:
             (
                 number
                 for number, outcome in sorted(self.outcomes.items())
-                if self.invariants & set(outcome.broken)
+                if self.invariants & set(outcome.violated)
                 and (self.scenario_schedule.changes or all(self._matches(self._episode(number))))
             ),
             None,
@@ -224,7 +224,7 @@ def _result(defect: SeededDefect) -> tuple[str, str]:
     if defect.detecting_episode is not None:
         violated = defect.invariants & set(defect.outcomes[defect.detecting_episode].broken)
         return "found", f"episode {defect.detecting_episode}: {', '.join(sorted(violated))}"
-    others = sorted({name for outcome in defect.outcomes.values() for name in outcome.broken})
+    others = sorted({name for outcome in defect.outcomes.values() for name in outcome.violated})
     return "not found", f"{len(defect.outcomes)} run" + (f"; they violated: {', '.join(others)}" if others else "")
 
 

@@ -114,7 +114,7 @@ def main() -> int:
                 differs = next(filter(None, differences), "")
                 verdict = "differs" if differs else "identical"
                 bursts = max(run_facts["bursts"] for run_facts in (facts, *others))
-                trace_digest = facts["course"][:16]
+                trace_digest = facts["trace_hash"][:16]
                 print(
                     f"{verdict}: {facts['scenario']} ({facts['topology']}), seed {seed}: {trace_digest}, "
                     f"{bursts} bursts {differs}",

@@ -53,7 +53,7 @@ def schedules(name: str, index: int) -> list[Schedule]:
     first, second = (generator.generate(seed, LENGTH_S, "virtual").booted_with(BOOT_SEED) for seed in (1, 2))
     base, node = second.model_copy(update={"full_length": True, "length": 10.0}), topology.cluster_nodes[index]
     daemon = WATCHED_DAEMONS.get(name)
-    hang = {"fault": "daemon-stop", "with": {"node": node, "daemon": daemon}} if daemon else {}
+    hang = {"fault": "daemon-hang", "with": {"node": node, "daemon": daemon}} if daemon else {}
     additions = (
         {"fault": "panic", "with": {"node": node}, "at": 4.5},
         {"fault": "hang", "with": {"node": node}, "at": 6.5} | hang,

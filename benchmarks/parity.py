@@ -104,7 +104,7 @@ def record(rows: list[Row], runs: Path) -> None:
         }
         violated = sorted(
             result["check"]
-            for result in verdict["findings"]
+            for result in verdict["results"]
             if result["verdict"] == "FAIL" or (result["is_expected_violation"] and result["check"] not in optional)
         )
         result = verdict["verdict"] + (f" ({', '.join(violated)})" if violated else "")

@@ -35,7 +35,7 @@
     single writer: [any]
     clients behind a router: [{kind: any, after_safety_violation: true}]
     group together: [{kind: any, after_safety_violation: true}]
-    liveness at the end: [{kind: any, after_safety_violation: true}]
+    failover budget: [{kind: any, after_safety_violation: true}]
     moved only for cause: [{kind: any, after_safety_violation: true}]
 
 - reason: The same, where the advertisements use the service network.
@@ -56,7 +56,7 @@
   - cpu-slow node=any
   - daemon-kill daemon=heartbeat node=any processes=any
   - daemon-kill daemon=keepalived node=any processes=all
-  - daemon-stop daemon=keepalived node=any
+  - daemon-hang daemon=keepalived node=any
   violations: *two-owners
 
 # Evidence: the corpus's episode with seed 12001
@@ -95,7 +95,7 @@
   topologies: [lvs-keepalived]
   causes: [rate-limit network=service node=active]
   violations:
-    liveness at the end: [any]
+    failover budget: [any]
 
 # Evidence: the corpus's run selected/lvs-keepalived-chaos-admin. With dont_track_primary, both would hold the address.
 - reason: A director drops the address whenever its heartbeat link is down, even while the other director is stopped.
@@ -104,14 +104,14 @@
   - start-interrupted node=any + later link-flap networks=heartbeat node=active
   - start-interrupted node=any + link-flap networks=heartbeat node=active
   violations:
-    liveness at the end: [over-budget]
+    failover budget: [over-budget]
 
 # Evidence: the corpus's run cases/lvs-keepalived-chaos-network-5cb92e
 - reason: The same, while the heartbeat link of the other director is down too.
   topologies: [lvs-keepalived]
   causes: ["cut-one-by-one networks=heartbeat nodes=active,standby"]
   violations:
-    liveness at the end: [over-budget]
+    failover budget: [over-budget]
 
 # Evidence: the corpus's episode with seed 23000, and its run cases/mysql-drbd-heartbeat-chaos-everything-a52a7f
 - reason: Heartbeat with haresources does not monitor its resources.
@@ -120,27 +120,27 @@
   - nfs-stale
   - vip-removed node=active service=any
   - service-kill node=active service=any
-  - service-stop node=active service=any
+  - service-hang node=active service=any
   violations:
-    liveness at the end: [any]
+    failover budget: [any]
 
 # -- Applications without a deep monitor --
 
 # Evidence: the corpus's run selected/ledger-iscsi-chaos-everything
 - reason: The monitor of the append workload's agent checks only that the process exists, so it does not notice a hang.
   topologies: [ledger-drbd, ledger-iscsi, ledger-multipath]
-  causes: [service-stop node=active service=ledger]
+  causes: [service-hang node=active service=ledger]
   violations:
-    liveness at the end: [never-returned]
+    failover budget: [never-returned]
 
 # Evidence: the corpus's runs selected/haproxy-keepalived-chaos-everything and cases/haproxy-keepalived-hang-then-stop
 - reason: keepalived does not restart HAProxy, so the service stays down while the other director is stopped.
   topologies: [haproxy-keepalived]
   causes:
   - service-kill node=active service=web + software-stop nodes=standby
-  - service-stop node=active service=web + later software-stop nodes=any
+  - service-hang node=active service=web + later software-stop nodes=any
   violations:
-    liveness at the end: [over-budget]
+    failover budget: [over-budget]
 
 # -- A software watchdog in a virtual machine --
 
@@ -170,7 +170,7 @@
   topologies: [kvm-machines, kvm-ocfs2]
   causes: [rate-limit network=service node=active]
   violations:
-    liveness at the end: [over-budget]
+    failover budget: [over-budget]
     moved only for cause: [interrupted-again]
 
 # Evidence: the corpus's episode with seed 16000
@@ -178,7 +178,7 @@
   topologies: [services-3]
   causes: [partition groups=any networks=heartbeat + later file-exhaustion node=active]
   violations:
-    liveness at the end: [over-budget]
+    failover budget: [over-budget]
 
 # -- Defects of the cluster software; see docs/reference/defects.md --
 
@@ -220,23 +220,23 @@
   - web-iscsi-sbd
   - web-remote
   - web-upgrade
-  causes: [service-stop node=active service=any, service-stop node=active-remote service=any]
+  causes: [service-hang node=active service=any, service-hang node=active-remote service=any]
   violations:
     fence before takeover: [any]
-    liveness at the end: [any]
+    failover budget: [any]
     one instance: [any]
 
 # Evidence: the corpus's run selected/mysql-iscsi-chaos-everything
 - reason: The MySQL agent reports a failed stop after killing a hung server, and the peer that would fence the node is down.
   topologies: [mysql-drbd, mysql-iscsi]
-  causes: [service-stop node=active service=mysql + later slow-boot node=standby]
+  causes: [service-hang node=active service=mysql + later slow-boot node=standby]
   violations:
-    liveness at the end: [over-budget]
+    failover budget: [over-budget]
 
 # Evidence: the corpus's runs selected/web-remote-chaos-everything and cases/web-iscsi-3-three-nodes-on-one-link
 - reason: If only large packets are lost, the members keep their quorum, but Pacemaker neither fences nor recovers anything.
   topologies: [web-iscsi-3, web-remote]
   causes: [packet-size-drop network=heartbeat]
   violations:
-    liveness at the end: [any]
+    failover budget: [any]
     lost member is fenced: [any]

@@ -55,9 +55,9 @@ def _changed_host_key(site: Site) -> Iterator[None]:
 
 
 def is_refused(site: Site, failure: str, words: str) -> bool:
-    """Print what `fenceline accept --live` says, and return whether it stops with ``words``, before any change."""
+    """Print what `fenceline acceptance --live` says, and return whether it stops with ``words``, before any change."""
     (site.project / audit.FILE).write_text("")
-    command = site.on_controller(FENCELINE, "accept", "--live", "--yes")
+    command = site.on_controller(FENCELINE, "acceptance", "--live", "--yes")
     result = subprocess.run(command, cwd=site.project, capture_output=True, text=True, timeout=120, check=False)
     output, log = result.stdout + result.stderr, (site.project / audit.FILE).read_text()
     is_clear = output.count(words) == 1 and "Traceback" not in output and "not-the-password" not in output + log

@@ -152,9 +152,9 @@ Feature: PostgreSQL streaming replication under Pacemaker
       """
       services: {pgsql: {failover_budget: 30s}}
       """
-    And the invariant "liveness at the end" is expected to be violated
+    And the invariant "failover budget" is expected to be violated
     When the data disk of the primary is full
-    Then the invariant "liveness at the end" is violated within 60 seconds
+    Then the invariant "failover budget" is violated within 60 seconds
 
   @control
   Scenario: With a node health check, a replica is promoted when the data disk of the primary is full

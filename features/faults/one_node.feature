@@ -23,9 +23,9 @@ Feature: Faults of one resource on one node
             - {kind: vip, address: 192.168.98.244, monitor: 0s}
             - {kind: daemon, name: nginx}
       """
-    And the invariant "liveness at the end" is expected to be violated
+    And the invariant "failover budget" is expected to be violated
     When the VIP of "web" is removed from its interface
-    Then the invariant "liveness at the end" is violated within 60 seconds
+    Then the invariant "failover budget" is violated within 60 seconds
 
   @control @storage
   Scenario: The service moves when the disk vanishes under its mount
@@ -45,9 +45,9 @@ Feature: Faults of one resource on one node
             - {kind: vip, address: 192.168.97.244}
             - {kind: daemon, name: ledger, agent: "ocf:fenceline:ledger"}
       """
-    And the invariant "liveness at the end" is expected to be violated
+    And the invariant "failover budget" is expected to be violated
     When the data disk of "ledger" vanishes on the active node
-    Then the invariant "liveness at the end" is violated within 60 seconds
+    Then the invariant "failover budget" is violated within 60 seconds
     When the power of the active node is cut
     Then "ledger" relocates to the standby within 30 seconds
     And no acknowledged record of "ledger" is lost

@@ -79,9 +79,9 @@ Feature: Cluster file system without effective fencing
           group: [{kind: filesystem, lun: images, mountpoint: /srv/images, monitor_depth: 0, options: barrier=1}]
         guest-1: {failover_budget: 25s}
       """
-    And the invariant "liveness at the end" is expected to be violated
+    And the invariant "failover budget" is expected to be violated
     When the iSCSI session of the active node is ended
-    Then the invariant "liveness at the end" is violated within 40 seconds
+    Then the invariant "failover budget" is violated within 40 seconds
     # The records can be read back only on the other node.
     When the power of the active node is cut
     Then "guest-1" relocates to the standby within 25 seconds

@@ -14,7 +14,7 @@ Feature: Common configuration mistakes
             - {kind: vip, address: 192.168.98.244}
             - {kind: daemon, name: nginx, monitor: 0s}
       """
-    And the invariant "liveness at the end" is expected to be violated
+    And the invariant "failover budget" is expected to be violated
     When the process of "web" is killed
     Then "web" stops answering within 5 seconds
     And "web" does not answer for 15 seconds
@@ -38,7 +38,7 @@ Feature: Common configuration mistakes
       services: {web: {mistakes: [not-together], failover_budget: 10s}}
       """
     And the invariant "group together" is expected to be violated
-    And the invariant "liveness at the end" is expected to be violated
+    And the invariant "failover budget" is expected to be violated
     When the process of "web" is killed
     Then "web" stops answering within 5 seconds
     And the invariant "group together" is violated within 30 seconds

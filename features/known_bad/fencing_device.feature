@@ -23,23 +23,23 @@ Feature: Unsuitable fence devices
   @known_bad @fencing
   Scenario: A sole fence device that loses power with its node blocks the failover
     Given the topology "web-iscsi" is up and "web" is answering
-    And the invariant "liveness at the end" is expected to be violated
+    And the invariant "failover budget" is expected to be violated
     And the invariant "lost member is fenced" may also be violated
     And the fencing device of the active node loses its power with its node
     When the power of the active node is cut
     Then "web" stops answering within 5 seconds
     # When power returns, the device works again. The node is then fenced, unless it rejoins first.
-    And the invariant "liveness at the end" is violated within 60 seconds
+    And the invariant "failover budget" is violated within 60 seconds
 
   @known_bad @fencing
   Scenario: A soft-shutdown device lets both nodes fence each other
     Given the topology "web-iscsi" is up and "web" is answering
-    And the invariant "liveness at the end" is expected to be violated
+    And the invariant "failover budget" is expected to be violated
     And the fencing device of the active node shuts it down gently, and cuts its power after 15 seconds
     When the heartbeat network of the active node is cut
     Then the active node is fenced within 60 seconds
     And the standby is fenced within 60 seconds
-    And the invariant "liveness at the end" is violated within 150 seconds
+    And the invariant "failover budget" is violated within 150 seconds
 
   @known_bad @fencing
   Scenario: Rebooting two power supplies in turn never powers the node off

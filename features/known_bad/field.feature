@@ -8,10 +8,10 @@ Feature: Incidents reported from the field
       """
       fencing: {extra: {ipmi: {method: cycle}}}
       """
-    And the invariant "liveness at the end" is expected to be violated
+    And the invariant "failover budget" is expected to be violated
     And the invariant "lost member is fenced" may also be violated
     When the power of the active node is cut
-    Then the invariant "liveness at the end" is violated within 60 seconds
+    Then the invariant "failover budget" is violated within 60 seconds
 
   @control @fencing
   Scenario: Fencing by power cycle works for a hung node
@@ -48,9 +48,9 @@ Feature: Incidents reported from the field
       """
       stack: {ping: null}
       """
-    And the invariant "liveness at the end" is expected to be violated
+    And the invariant "failover budget" is expected to be violated
     When the service network of the active node is cut
-    Then the invariant "liveness at the end" is violated within 60 seconds
+    Then the invariant "failover budget" is violated within 60 seconds
 
   @control
   Scenario: A ping resource moves the service after a service network cut

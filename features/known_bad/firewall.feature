@@ -5,9 +5,9 @@ Feature: Service port blocked by a firewall
   @known_bad
   Scenario: A blocked service port on the active node goes unnoticed
     Given the topology "web-iscsi" is up and "web" is answering
-    And the invariant "liveness at the end" is expected to be violated
+    And the invariant "failover budget" is expected to be violated
     When the firewall of the active node drops what is sent to the port of "web"
-    Then the invariant "liveness at the end" is violated within 60 seconds
+    Then the invariant "failover budget" is violated within 60 seconds
 
   @control
   Scenario: A blocked service port on the standby has no effect

@@ -9,11 +9,11 @@ Feature: Seeded invalid settings
       fencing: {bmc_supply: node}
       mistakes: [bmc-on-node-supply]
       """
-    And the invariant "liveness at the end" is expected to be violated
+    And the invariant "failover budget" is expected to be violated
     And the invariant "lost member is fenced" may also be violated
     When the power of the active node is cut
     Then "web" stops answering within 5 seconds
-    And the invariant "liveness at the end" is violated within 60 seconds
+    And the invariant "failover budget" is violated within 60 seconds
 
   # keepalived ignores nopreempt on a director whose initial state is MASTER.
   @known_bad

@@ -8,11 +8,11 @@ Feature: Forgotten changes and values that are too small
       """
       stack: {migration_threshold: 1, resource_defaults: {}}
       """
-    And the invariant "liveness at the end" is expected to be violated
+    And the invariant "failover budget" is expected to be violated
     When the process of "web" is killed
     Then "web" relocates to the standby within 30 seconds
     When the process of "web" is killed
-    Then the invariant "liveness at the end" is violated within 60 seconds
+    Then the invariant "failover budget" is violated within 60 seconds
 
   @control
   Scenario: With failure-timeout a service that failed on each node recovers
@@ -32,11 +32,11 @@ Feature: Forgotten changes and values that are too small
       """
       stack: {resource_defaults: {}}
       """
-    And the invariant "liveness at the end" is expected to be violated
+    And the invariant "failover budget" is expected to be violated
     When the iscsi packets on the storage network are dropped
     And 8 seconds pass
     And all faults are healed
-    Then the invariant "liveness at the end" is violated within 120 seconds
+    Then the invariant "failover budget" is violated within 120 seconds
 
   @control @storage
   Scenario: With failure-timeout the service recovers from a short disk outage
@@ -57,12 +57,12 @@ Feature: Forgotten changes and values that are too small
               (until crm_attribute -Gqn cluster-recheck-interval | grep -qx 73s; do sleep 1; done;
               crm_resource -r web --meta -p is-managed -v false) >/dev/null 2>&1 &
       """
-    And the invariant "liveness at the end" is expected to be violated
+    And the invariant "failover budget" is expected to be violated
     And the invariant "lost member is fenced" may also be violated
     When the property "cluster-recheck-interval" of the cluster is changed to "73s"
     And 10 seconds pass
     And the power of the active node is cut
-    Then the invariant "liveness at the end" is violated within 60 seconds
+    Then the invariant "failover budget" is violated within 60 seconds
 
   @control @fencing
   Scenario: A service that is managed again fails over
@@ -92,12 +92,12 @@ Feature: Forgotten changes and values that are too small
               (until crm_attribute -Gqn cluster-recheck-interval | grep -qx 73s; do sleep 1; done;
               crm_attribute -n maintenance-mode -v true) >/dev/null 2>&1 &
       """
-    And the invariant "liveness at the end" is expected to be violated
+    And the invariant "failover budget" is expected to be violated
     And the invariant "lost member is fenced" may also be violated
     When the property "cluster-recheck-interval" of the cluster is changed to "73s"
     And 10 seconds pass
     And the power of the active node is cut
-    Then the invariant "liveness at the end" is violated within 60 seconds
+    Then the invariant "failover budget" is violated within 60 seconds
 
   @control @fencing
   Scenario: The service fails over after maintenance mode is switched off
@@ -153,9 +153,9 @@ Feature: Forgotten changes and values that are too small
       """
       stack: {track_scripts: {clients: {script: "/usr/bin/ping -c 1 -W 1 192.168.70.9", interval: 1s, fall: 2, weight: -5}}}
       """
-    And the invariant "liveness at the end" is expected to be violated
+    And the invariant "failover budget" is expected to be violated
     When the active node receives at most 16 kbit/s on the service network
-    Then the invariant "liveness at the end" is violated within 40 seconds
+    Then the invariant "failover budget" is violated within 40 seconds
 
   # A monitor's first result and its failure have the same call id, so the scheduler orders them by the node's clock
   # (last-rc-change, in pe__is_newer_op of lib/pengine). After the clock is set back, "running" still looks more recent.
@@ -165,13 +165,13 @@ Feature: Forgotten changes and values that are too small
       """
       stack: {resource_defaults: {}}
       """
-    And the invariant "liveness at the end" is expected to be violated
+    And the invariant "failover budget" is expected to be violated
     When the clock of the standby jumps forward by 300 seconds
     And "web" is moved to the standby
     And 5 seconds pass
     And the fault "clock-step" is healed
     And the process of "web" is killed
-    Then the invariant "liveness at the end" is violated within 60 seconds
+    Then the invariant "failover budget" is violated within 60 seconds
 
   @control
   Scenario: A failed service is recovered if the clock was set back before its start

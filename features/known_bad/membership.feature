@@ -6,7 +6,7 @@ Feature: Unstable membership
   Scenario: Crosswise link failures keep Corosync's membership from settling
     Given the topology "web-iscsi-3" is up and "webservice" is answering
     And the invariant "membership settles" is expected to be violated
-    And the invariant "liveness at the end" may also be violated
+    And the invariant "failover budget" may also be violated
     And the invariant "no service without quorum" may also be violated
     When the network "heartbeat-a" of the active node is cut
     Then nobody is fenced for 8 seconds

@@ -23,7 +23,7 @@ Feature: MySQL pair without STONITH
   @known_bad
   Scenario: Heartbeat does not notice a hung database
     Given the topology "mysql-drbd-heartbeat" is up and "mysql" is answering
-    And the invariant "liveness at the end" is expected to be violated
+    And the invariant "failover budget" is expected to be violated
     When the process of "mysql" hangs
     Then "mysql" stops answering within 5 seconds
     And "mysql" does not answer for 35 seconds

@@ -26,12 +26,12 @@ Feature: Fencing disabled
       """
       fencing: {method: none}
       """
-    And the invariant "liveness at the end" is expected to be violated
+    And the invariant "failover budget" is expected to be violated
     And the stop of "web" fails on the active node
     When "web" is moved to the standby
     And the process of "web" is killed
     Then "web" stops answering within 10 seconds
-    And the invariant "liveness at the end" is violated within 60 seconds
+    And the invariant "failover budget" is violated within 60 seconds
     When all faults are healed
     Then "web" answers within 90 seconds
 

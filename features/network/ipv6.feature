@@ -18,7 +18,7 @@ Feature: IPv6 service addresses
       fencing: {method: none, delay: {rs-02: 0s}}
       stack: {resource_defaults: {failure-timeout: 0s}}
       """
-    And the invariant "liveness at the end" is expected to be violated
+    And the invariant "failover budget" is expected to be violated
     When the heartbeat network of the active node is cut
     Then duplicate address detection fails on the standby within 20 seconds
     When the power of the active node is cut

@@ -30,7 +30,7 @@ Feature: Multipath iSCSI
       """
       storage: {iscsi: {multipath: {no_path_retry: queue}}}
       """
-    And the invariant "liveness at the end" is expected to be violated
+    And the invariant "failover budget" is expected to be violated
     When the storage network of the active node is cut
     Then the active node is not fenced for 45 seconds
     And "ledger" relocates to the standby within 120 seconds

@@ -1,4 +1,4 @@
-"""The acceptance report and the commands ``adopt`` and ``accept``."""
+"""The acceptance report and the commands ``adopt`` and ``acceptance``."""
 
 import html
 import json
@@ -73,7 +73,7 @@ def test_expected_outage_is_marked_as_expected(project):
 
 
 def test_killing_accept_stops_the_scenarios(project, tmp_path):
-    """The scenarios must not keep running after `fenceline accept` is killed."""
+    """The scenarios must not keep running after `fenceline acceptance` is killed."""
     scenarios = tmp_path / "python"
     scenarios.write_text(f"#!/bin/sh\necho $$ >{tmp_path}/new && mv {tmp_path}/new {tmp_path}/pid\nexec sleep 600\n")
     scenarios.chmod(0o755)
@@ -189,13 +189,13 @@ def test_accept_stops_if_the_cluster_does_not_come_up(project, monkeypatch, caps
 
     monkeypatch.chdir(project)
     monkeypatch.setattr(acceptance, "run_pytest", failed_start)
-    assert main(["accept", "--driver=virtual"]) == 2
+    assert main(["acceptance", "--driver=virtual"]) == 2
     assert "web does not start: one apache: web: no such file: /etc/web.conf" in capsys.readouterr().err
 
 
 def test_accept_needs_an_adopted_project(tmp_path, monkeypatch, capsys):
     monkeypatch.chdir(tmp_path)
-    assert main(["accept"]) == 2
+    assert main(["acceptance"]) == 2
     assert "there is no adoption.json" in capsys.readouterr().err
     (tmp_path / "adoption.json").write_text("{")
     with pytest.raises(FencelineError, match="adopt the cluster again"):
@@ -220,7 +220,7 @@ def test_simulations_run_in_parallel_one_per_cpu(project, monkeypatch, arguments
     monkeypatch.setattr("os.sched_getaffinity", lambda pid: {0, 1, 5})
     monkeypatch.setattr(acceptance, "run_scenarios", lambda project, folder, options: passed.extend(options))
     monkeypatch.setattr(acceptance, "bring_up", lambda project, folder, options: None)
-    assert main(["accept", *arguments]) == 2
+    assert main(["acceptance", *arguments]) == 2
     assert passed[1:] == xdist_options
 
 

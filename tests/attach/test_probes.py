@@ -110,7 +110,7 @@ def test_a_clone_gets_a_probe_only_if_it_works_on_every_member(on_standby, probe
 def test_a_hang_of_the_application_needs_more_than_a_tcp_probe():
     topology, written = attached(probe=f"tcp://{VIP}:80", port=80, process="nginx")
     cluster = SimpleNamespace(topology=topology, settings=written, nodes=written.nodes, stack=None)
-    assert "still accepts connections" in live_refusal(make_fault("service-stop", node="rs-01", service="web"), cluster)
+    assert "still accepts connections" in live_refusal(make_fault("service-hang", node="rs-01", service="web"), cluster)
 
 
 @pytest.mark.parametrize(

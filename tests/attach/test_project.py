@@ -1,4 +1,4 @@
-"""Discovery of a cluster, and `fenceline accept --live` with its report."""
+"""Discovery of a cluster, and `fenceline acceptance --live` with its report."""
 
 from __future__ import annotations
 
@@ -48,7 +48,7 @@ def test_a_name_that_is_no_host_name_is_refused():
 def test_nothing_is_run_without_live_and_an_attached_project(project, monkeypatch, options):  # noqa: F811
     monkeypatch.chdir(project)
     monkeypatch.setattr(acceptance.subprocess, "Popen", pytest.fail)
-    assert main(["accept", *options]) != 0
+    assert main(["acceptance", *options]) != 0
 
 
 @pytest.mark.parametrize("include_failed", [False, True])

@@ -27,7 +27,7 @@ from tests.corpus import ROOT, findings, recording, runs
 
 TODAY = date(2030, 6, 15)
 MOUNT = Violation("single mount", "twice", ("hang node=active",))
-OUTAGE = Violation("liveness at the end", "down", ("hang node=active", "later stun node=standby"))
+OUTAGE = Violation("failover budget", "down", ("hang node=active", "later stun node=standby"))
 ENTRY = """\
 - reason: ticket 7
   topologies: [web-iscsi]
@@ -120,7 +120,7 @@ def test_a_file_that_is_no_list_is_refused():
     ],
 )
 def test_a_cause_must_be_among_the_suspects(cause, is_accepted):
-    entry = ENTRY.replace("hang node=active", cause).replace("single mount: [twice]", "liveness at the end: [down]")
+    entry = ENTRY.replace("hang node=active", cause).replace("single mount: [twice]", "failover budget: [down]")
     assert baseline_of(entry).accepts(Finding("web-iscsi", (OUTAGE,))) is is_accepted
 
 
@@ -166,7 +166,7 @@ CAMPAIGNS = {
         1,
         "1 outside the baseline, 1 accepted",
     ),
-    "undescribed violation": (ENTRY, [failed(MOUNT, broken=("single mount", "durability"))], {}, 1, "not recorded"),
+    "undescribed violation": (ENTRY, [failed(MOUNT, violated=("single mount", "durability"))], {}, 1, "not recorded"),
     "no invariant": (ENTRY, [failed()], {}, 1, "not recorded"),
     "earlier version": (ENTRY, [outcome_from_json(OLD_FORMAT)], {}, 1, "not recorded"),
     "undecided": ("", [PASSED, Outcome(Verdict.INVALID, ""), Outcome(Verdict.UNKNOWN, "")], {}, 0, "1 UNKNOWN"),

@@ -129,7 +129,7 @@ Feature: Found by chaos on web-iscsi
 def test_every_line_of_a_feature_is_a_step(web):
     generator = ScheduleGenerator(web, load_profile("everything"))
     for seed in range(5):
-        text = feature_text(FailingSchedule(generator.generate(seed, 60), "liveness at the end", "1 of 1"), web)
+        text = feature_text(FailingSchedule(generator.generate(seed, 60), "failover budget", "1 of 1"), web)
         for line in text.splitlines():
             keyword, _, step_text = line.strip().partition(" ")
             if keyword in ("When", "And"):
@@ -150,7 +150,7 @@ def test_nodes_are_named_if_the_service_has_no_preferred_node():
     assert StepWriter(unordered, "web").node("rs-01") == "node rs-01"
 
 
-@pytest.mark.parametrize("fault", ["service-kill", "service-stop", "vip-removed"])
+@pytest.mark.parametrize("fault", ["service-kill", "service-hang", "vip-removed"])
 def test_a_fault_on_the_node_that_runs_the_service_has_a_step(web, fault):
     action = Action.model_construct(fault=fault, parameters={"node": ACTIVE_NODE_NOW, "service": "web"})
     assert StepWriter(web, "web").injection_step(action)

@@ -282,7 +282,7 @@ def test_the_shipped_profiles_generate_actions_on_different_topologies():
 def test_a_kernel_service_is_never_stopped_by_a_signal():
     generator = ScheduleGenerator(load_topology("ha-nfs"), load_profile("everything"))
     generated = {action.fault for seed in range(200) for action in generator.generate(seed, 120).actions}
-    assert "service-kill" in generated and "service-stop" not in generated
+    assert "service-kill" in generated and "service-hang" not in generated
 
 
 def test_a_fault_that_is_never_generated_has_a_comment_with_the_reason():
@@ -295,7 +295,7 @@ def test_a_fault_that_is_never_generated_has_a_comment_with_the_reason():
     assert unexplained == []
 
 
-@pytest.mark.parametrize("fault", ["service-stop", "service-kill"])
+@pytest.mark.parametrize("fault", ["service-hang", "service-kill"])
 @pytest.mark.parametrize(("name", "is_survivable"), [("haproxy-keepalived", False), ("web-iscsi-3", True)])
 def test_an_application_that_nothing_restarts_needs_the_standby(fault, name, is_survivable):
     topology = load_topology(name)

@@ -26,7 +26,7 @@ def test_the_history_keeps_the_injections(tmp_path, generator):
         "kept",
         folder="/a",
         hits=(("fencing", "stun", "serves", "disk-full+hang"),),
-        course=("steady", "fencing"),
+        trace=("steady", "fencing"),
     )
     with open_chaos_history(path) as history:
         history.record(base, outcome, "2026-01-01")

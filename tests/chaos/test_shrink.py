@@ -108,7 +108,7 @@ def test_a_violation_of_another_invariant_does_not_count(web):
     def run_schedule(schedule: Schedule) -> Outcome:
         if "power-off" in faults(schedule):
             return Outcome(Verdict.FAIL, "x", (INVARIANT,))
-        return Outcome(Verdict.FAIL, "x", ("liveness at the end",))
+        return Outcome(Verdict.FAIL, "x", ("failover budget",))
 
     result = Shrinker(run_schedule).shrink(long_schedule(web, POWER), INVARIANT)
     assert faults(result.schedule) == ["power-off"]

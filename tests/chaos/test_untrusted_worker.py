@@ -66,7 +66,7 @@ def outcome(**changes: object) -> str:
 
 def failure(count: int = 1, verdict: str = "FAIL", **changes: object) -> str:
     violation = {"invariant": "single mount", "kind": "twice", "suspects": ["hang node=active"]} | changes
-    return outcome(verdict=verdict, broken=["single mount"], violations=[violation] * count)
+    return outcome(verdict=verdict, violated=["single mount"], violations=[violation] * count)
 
 
 BAD_ARCHIVES = {
@@ -131,7 +131,7 @@ def test_only_data_comes_back(tmp_path):
         outcome(seconds=1e308),
         outcome(failovers=[["x", True]]),
         outcome(verdict="FAIL"),
-        outcome(course=["\x1b[2J"]),
+        outcome(trace=["\x1b[2J"]),
         outcome(reason="\ud800"),
         failure(verdict="PASS"),
         outcome(violations=[{"invariant": "single mount"}]),

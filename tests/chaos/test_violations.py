@@ -19,7 +19,7 @@ from fenceline.model.load import load_topology
 from fenceline.model.verdict import CheckResult, Judgement, Problem, Verdict
 
 A, B = "rs-01", "rs-02"
-LIVENESS, FENCED, MOUNT = "liveness at the end", "fenced only for cause", "single mount"
+LIVENESS, FENCED, MOUNT = "failover budget", "fenced only for cause", "single mount"
 TOPOLOGY = load_topology("web-iscsi")
 
 

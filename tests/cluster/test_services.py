@@ -115,5 +115,5 @@ def test_steps_and_roles_use_the_answering_node(cluster, tmp_path, monkeypatch):
         )
         step_for(context, 'the process of "web" is killed')()
         step_for(context, 'the process of "web" hangs')()
-    assert injected == [("service-kill", "rs-02"), ("service-stop", "rs-02")]
+    assert injected == [("service-kill", "rs-02"), ("service-hang", "rs-02")]
     assert context.node("the active node") == "rs-02" and context.node("the standby") == "rs-01"

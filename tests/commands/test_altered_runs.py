@@ -79,7 +79,7 @@ def test_removing_the_file_with_the_hashes_does_not_help(folder):
 
 
 @pytest.mark.parametrize(
-    "command", ["logs", "open --no-browser", "export", "replay --until 5s", "chaos replay", "chaos shrink"]
+    "command", ["logs", "open --no-browser", "jepsen", "replay --until 5s", "chaos replay", "chaos shrink"]
 )
 def test_other_commands_refuse_an_altered_run(folder, capsys, command):
     remove_line(folder)

@@ -38,8 +38,8 @@ def fake_clusters(monkeypatch):
 
 def test_a_cluster_in_virtual_time_advances_only_during_commands(fake_clusters, tmp_path, capsys, monkeypatch):
     assert main(["up", "web-iscsi", "--driver=virtual", "--runs-dir", str(tmp_path / "runs")]) == 0
-    assert "`fenceline step 10s`" in capsys.readouterr().out
-    assert main(["step", "2s"]) == 0 and main(["step", "500ms"]) == 0
+    assert "`fenceline advance 10s`" in capsys.readouterr().out
+    assert main(["advance", "2s"]) == 0 and main(["advance", "500ms"]) == 0
     assert capsys.readouterr().out == "it is 2.000 s\nit is 2.500 s\n"
     assert main(["fault", "inject", "itch", "node=rs-02"]) == 0 and "confirmed" in capsys.readouterr().out
 
@@ -61,7 +61,7 @@ def test_a_cluster_from_up_to_down(fake_clusters, tmp_path, capsys, monkeypatch)
     assert main(["up", "web-iscsi"]) == 1
     assert "is up already" in capsys.readouterr().err
 
-    assert main(["step", "1s"]) == 1 and "runs in real time" in capsys.readouterr().err
+    assert main(["advance", "1s"]) == 1 and "runs in real time" in capsys.readouterr().err
     assert main(["status"]) == 0
     output = capsys.readouterr().out
     for expected in (

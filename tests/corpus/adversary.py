@@ -43,7 +43,7 @@ from tests.judge.seeded_defects.log_span import shifted
 #: The seeded defects (``tests.judge.seeded_defects``) that are planted in every passing log that they fit.
 _DEFECTS = ("second mount", "records are lost", "fenced without a cause")
 _STRETCHED = "outage past the budget"
-_LIVENESS = "liveness at the end"
+_LIVENESS = "failover budget"
 #: The seconds of steady state that are inserted after the cluster is ready, and at the end.
 _ROOM_S = 70.0
 _ROUNDING_S = 0.001

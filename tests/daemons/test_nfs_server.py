@@ -100,4 +100,4 @@ def test_service_stop_fault_rejects_kernel_threads():
         topology = TOPOLOGY
 
     with pytest.raises(FaultError, match="kernel threads"):
-        make_fault("service-stop", node="nfs-01", service="nfs").inject(Cluster)
+        make_fault("service-hang", node="nfs-01", service="nfs").inject(Cluster)

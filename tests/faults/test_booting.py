@@ -18,7 +18,7 @@ CASES = [
     ("web-iscsi", "session-logout", {"node": "rs-01"}, "rs-01"),
     ("web-iscsi", "disk-errors", {"lun": "www"}, "san-01"),
     ("web-iscsi", "dns-gone", {"node": "rs-01"}, "rs-01"),
-    ("web-iscsi", "daemon-stop", {"node": "rs-01", "daemon": "corosync"}, "rs-01"),
+    ("web-iscsi", "daemon-hang", {"node": "rs-01", "daemon": "corosync"}, "rs-01"),
     ("web-iscsi-qdevice", "quorum-device-stop", {}, "qnet-01"),
     ("ledger-drbd", "drbd-disk-failure", {"node": "node1", "resource": "r0"}, "node1"),
     ("web-nfs-heartbeat", "nfs-restart", {}, "nfs-01"),

@@ -44,7 +44,7 @@ EXAMPLES: dict[str, tuple[str, dict, dict | None]] = {
     ),
     "daemon-kill": ("web-iscsi", {"node": "rs-01", "daemon": "corosync"}, None),
     "daemon-respawn-loop": ("web-iscsi", {"node": "rs-01", "daemon": "corosync"}, None),
-    "daemon-stop": ("web-iscsi", {"node": "rs-01", "daemon": "corosync"}, None),
+    "daemon-hang": ("web-iscsi", {"node": "rs-01", "daemon": "corosync"}, None),
     "disk-delay": ("web-iscsi", {"lun": "www"}, {"lun": "www", "delay": 2}),
     "disk-errors": ("web-iscsi", {"lun": "www"}, {"lun": "www", "what": "reads"}),
     "disk-full": ("web-iscsi", {"node": "rs-01", "disk": "service"}, {"node": "rs-02", "disk": "service"}),
@@ -132,7 +132,7 @@ EXAMPLES: dict[str, tuple[str, dict, dict | None]] = {
     "reservation-lost": ("web-iscsi", {"lun": "www"}, None),
     "reset": ("web-iscsi", {"node": "rs-01"}, None),
     "service-kill": ("web-iscsi", {"node": "rs-01", "service": "web"}, None),
-    "service-stop": ("web-iscsi", {"node": "rs-01", "service": "web"}, None),
+    "service-hang": ("web-iscsi", {"node": "rs-01", "service": "web"}, None),
     "session-logout": ("web-iscsi", {"node": "rs-01"}, None),
     "session-reset": ("web-iscsi", {"node": "rs-01"}, None),
     "shutdown": ("web-iscsi", {"node": "rs-01"}, None),
@@ -302,7 +302,7 @@ def heal_only_restarts(fault, make, topology) -> bool:
         (("io-load", {"node": "rs-01"}), ("cpu-overload", {"node": "rs-01"}), "the load of rs-01"),
         (("power-off", {"node": "rs-01"}), ("power-off-several", {"nodes": "rs-02,rs-01"}), "the power of rs-01"),
         (
-            ("daemon-stop", {"node": "rs-01", "daemon": "corosync"}),
+            ("daemon-hang", {"node": "rs-01", "daemon": "corosync"}),
             ("daemon-respawn-loop", {"node": "rs-01", "daemon": "corosync"}),
             "the daemon corosync of rs-01",
         ),
@@ -344,8 +344,8 @@ def test_conflicting_claims_refuse_the_second_fault(make, first, second, claimed
             ("packet-delay", {"node": "rs-01", "network": "heartbeat"}),
         ),
         (
-            ("daemon-stop", {"node": "rs-01", "daemon": "corosync"}),
-            ("daemon-stop", {"node": "rs-01", "daemon": "pacemakerd"}),
+            ("daemon-hang", {"node": "rs-01", "daemon": "corosync"}),
+            ("daemon-hang", {"node": "rs-01", "daemon": "pacemakerd"}),
         ),
         (("power-off", {"node": "rs-01"}), ("power-off", {"node": "rs-02"})),
         (("fencing-off", {}), ("maintenance", {})),
@@ -426,9 +426,9 @@ def test_time_limited_fault_releases_its_claims(make):
 
 def test_baseline_power_event_is_not_a_restart(make):
     cluster = make("web-iscsi")
-    cluster.faults.inject(make_fault("daemon-stop", node="rs-01", daemon="corosync"))
+    cluster.faults.inject(make_fault("daemon-hang", node="rs-01", daemon="corosync"))
     cluster.log.record("machine", "rs-01", "power.on", {"baseline": True})
-    assert cluster.faults.refusal_reason(make_fault("daemon-stop", node="rs-01", daemon="corosync")) is not None
+    assert cluster.faults.refusal_reason(make_fault("daemon-hang", node="rs-01", daemon="corosync")) is not None
 
 
 def test_default_claim_refuses_an_identical_fault():

@@ -201,7 +201,7 @@ PINGED = {"stack": {"ping": {"hosts": ["client"], "dampen": "10s", "monitor": "2
         ("cpu-overload", {"node": "rs-01", "seconds": 10}, None, {"lasts_s": 10, "gone_with": ["rs-01"]}),
         ("power-off-several", {"nodes": "rs-01,rs-02"}, None, {"gone_with": ["rs-01", "rs-02"]}),
         ("daemon-kill", {"node": "rs-01", "daemon": "corosync"}, None, {"once": True}),
-        ("daemon-stop", {"node": "rs-01", "daemon": "corosync"}, None, {"gone_with": ["rs-01"]}),
+        ("daemon-hang", {"node": "rs-01", "daemon": "corosync"}, None, {"gone_with": ["rs-01"]}),
         ("stun-again", {"node": "rs-01"}, None, {}),  # a fenced node is paused again
         ("disk-full", {"node": "rs-01"}, None, {}),  # the filler file survives a reboot
         ("ping-lost", {"pinged": "client"}, {"stack": {"ping": None}}, {}),

@@ -128,9 +128,9 @@ CASES = [
         {"out": lambda: f"{time.time():.6f}"},
         {"out": lambda: f"{time.time() + 0.08 * (time.monotonic() - STARTED_AT):.6f}"},
     ),
-    ("daemon-stop", {"daemon": "corosync"}, "/stat", {"out": "S\nT\n"}, {"out": "T\nT\n"}),
-    ("service-stop", {"service": "web"}, "python3 -S -", {"status": 1}, {"out": "T T\n"}),
-    ("service-stop", {"service": "web"}, "python3 -S -", {"out": "S T\n"}, {"out": "T T\n"}),
+    ("daemon-hang", {"daemon": "corosync"}, "/stat", {"out": "S\nT\n"}, {"out": "T\nT\n"}),
+    ("service-hang", {"service": "web"}, "python3 -S -", {"status": 1}, {"out": "T T\n"}),
+    ("service-hang", {"service": "web"}, "python3 -S -", {"out": "S T\n"}, {"out": "T T\n"}),
     ("session-logout", {}, "iscsi_session", {"out": "LOGGED_IN\n"}, {"out": ""}),
     ("fence-watchdog-dead", {}, "python3 -S -", {"out": "3\n"}, {"out": "65535\n"}),
     (
@@ -178,7 +178,7 @@ def test_fault_is_confirmed_only_by_its_effect(cluster, name, parameters, part, 
             {"out": lambda: f"{time.time():.6f}"},
             {"out": lambda: f"{time.time() + 5:.6f}"},
         ),
-        ("daemon-stop", {"daemon": "corosync"}, "/stat", {"out": "S\n"}, {"out": "T\n"}),
+        ("daemon-hang", {"daemon": "corosync"}, "/stat", {"out": "S\n"}, {"out": "T\n"}),
         ("session-logout", {}, "iscsi_session", {"out": "LOGGED_IN\n"}, {"out": "FAILED\n"}),
         ("fence-watchdog-dead", {}, "python3 -S -", {"out": "5\n"}, {"out": "65535\n"}),
         ("daemon-respawn-loop", {"daemon": "corosync"}, "ps -o etimes=", {"out": "      7\n"}, {"out": "      0\n"}),
@@ -281,14 +281,14 @@ def test_out_of_range_parameters_are_refused(name, parameters, message):
 
 def test_missing_objects_are_errors(cluster):
     with pytest.raises(FaultError, match="no daemon 'cman'"):
-        make_fault("daemon-stop", node="rs-01", daemon="cman").inject(cluster)
+        make_fault("daemon-hang", node="rs-01", daemon="cman").inject(cluster)
     with pytest.raises(FaultError, match="no service 'mail'"):
-        make_fault("service-stop", node="rs-01", service="mail").inject(cluster)
+        make_fault("service-hang", node="rs-01", service="mail").inject(cluster)
     with pytest.raises(FaultError, match="no service 'mail'"):
         make_fault("vip-stranger", service="mail").inject(cluster)
     cluster.guests["rs-01"].answers("pkill -SIGSTOP", status=1)
     with pytest.raises(FaultError, match="does not run"):
-        make_fault("daemon-stop", node="rs-01", daemon="corosync").inject(cluster)
+        make_fault("daemon-hang", node="rs-01", daemon="corosync").inject(cluster)
 
 
 def test_tick_is_at_its_offset_in_struct_timex():

@@ -101,7 +101,7 @@ def outage(roles: RoleMap, fault, seconds: int, fenced: str | None = None) -> li
 
 
 def liveness(roles: RoleMap, events: list[Event]):
-    return check("liveness at the end", History(events, roles.topology))
+    return check("failover budget", History(events, roles.topology))
 
 
 def test_table_matches_the_reviewed_copy():

@@ -188,5 +188,5 @@ def test_not_healed_if_one_of_several_nodes_does_not_return(cluster):
 @pytest.mark.xfail(strict=True, raises=AssertionError, reason="only chaos waits for power; a scenario's step does not")
 def test_healing_a_hang_leaves_a_node_off_while_another_fault_cuts_its_power(cluster):
     cluster.faults.inject(make_fault("power-off-several", nodes="rs-01"))
-    make_fault("daemon-stop", node="rs-01", daemon="corosync").heal(cluster)
+    make_fault("daemon-hang", node="rs-01", daemon="corosync").heal(cluster)
     assert cluster.machine("rs-01").power() is Power.OFF

@@ -109,7 +109,7 @@ def test_kill_hits_the_listening_daemon_and_its_processes(inject_fault, listener
 def test_hang_stops_only_that_service_and_is_healed(inject_fault, cluster):
     port = free_port()
     with daemon(port) as target, daemon(free_port()) as other:
-        fault = inject_fault("service-stop", port)
+        fault = inject_fault("service-hang", port)
         assert fault.confirm(cluster, 0) == {"stopped_processes": 3}
         assert [alive(pid) for pid in other] == [True] * 3
         signal_service(cluster, "rs-01", "web", "SIGCONT")
@@ -118,7 +118,7 @@ def test_hang_stops_only_that_service_and_is_healed(inject_fault, cluster):
             fault.confirm(cluster, 0)
 
 
-@pytest.mark.parametrize("name", ["service-kill", "service-stop"])
+@pytest.mark.parametrize("name", ["service-kill", "service-hang"])
 def test_process_with_only_the_name_or_the_port_is_spared(inject_fault, name):
     port = free_port()
     with daemon(port, name="fl-stranger") as unrelated, daemon(free_port()) as other:

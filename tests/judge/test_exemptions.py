@@ -17,7 +17,7 @@ from fenceline.report.pages import results_html
 from fenceline.report.tables import exemptions_text, lead_text
 from tests.judge.logs import A, B, C, Log, green, ns, topology
 
-LIVENESS, FENCING = "liveness at the end", "fence before takeover"
+LIVENESS, FENCING = "failover budget", "fence before takeover"
 
 
 def down_until(log: Log, seconds: float, node: str = A) -> Log:
@@ -122,7 +122,7 @@ def test_a_slowdown_exempts_only_what_it_was_seen_to_cost(case, impact, start_s,
 
 def test_a_slow_link_does_not_exempt_a_hung_application():
     log = Log().baseline().ready().fault(4, "rate-limit", A, impact=services_slowed(["web"], 60, A))
-    log.fault(5, "service-stop", A, id=2, impact=Impact(disturbed=frozenset({"web"})))
+    log.fault(5, "service-hang", A, id=2, impact=Impact(disturbed=frozenset({"web"})))
     assert down_until(log, 40).check(LIVENESS).verdict is Verdict.FAIL
 
 

@@ -64,7 +64,7 @@ def killed() -> Log:
 
 def hanging() -> Log:
     """A cluster daemon on A hangs until it is resumed or the machine reboots."""
-    return base().fault(10, "daemon-stop", A, impact=VICTIM, ending={"gone_with": [A]})
+    return base().fault(10, "daemon-hang", A, impact=VICTIM, ending={"gone_with": [A]})
 
 
 def fenced_repeatedly(impact: Impact) -> Log:

@@ -61,7 +61,7 @@ def test_an_overrun_that_host_delay_explains_is_unknown(name, share, verdict, wo
     log = outage(cut(base()), LATE)
     if share is not None:
         waited(log, 0, 40, 0.0, share)
-    result = log.check("liveness at the end")
+    result = log.check("failover budget")
     assert result.verdict is verdict and words in result.reason
 
 
@@ -70,19 +70,19 @@ def test_host_delay_counts_across_several_outages(share, verdict):
     log = cut(base()).good(5.5, 6, A, interval_s=0.1)
     for begin in (6, 18):
         log.bad(begin, begin + 8, interval_s=0.1).good(begin + 8, begin + 12, A, interval_s=0.1)
-    result = (log if share is None else waited(log, 0, 40, 0.0, share)).end(40).check("liveness at the end")
+    result = (log if share is None else waited(log, 0, 40, 0.0, share)).end(40).check("failover budget")
     assert result.verdict is verdict, result.reason
     assert "16.200 s in total" in result.reason and ("host" in result.reason) == (share is not None)
 
 
 def test_host_delay_at_other_times_grants_no_exemption():
     log = waited(waited(outage(cut(base()), LATE), 0, 5, 1.0, 1.0), 22, 40, 1.0, 1.0)
-    assert log.check("liveness at the end").verdict is FAIL
+    assert log.check("failover budget").verdict is FAIL
 
 
 def test_a_service_that_never_returns_fails_despite_host_delay():
     log = waited(outage(cut(base()), 300), 0, 320, 0.8, 0.9, 0.7)
-    result = log.check("liveness at the end")
+    result = log.check("failover budget")
     assert result.verdict is FAIL and "the host caused" in result.reason
 
 
@@ -189,9 +189,9 @@ def test_starvation_is_the_longest_continuous_wait():
 
 def test_a_log_without_host_samples_is_judged_normally():
     log = outage(cut(base()), LATE)
-    assert log.check("liveness at the end").verdict is FAIL
+    assert log.check("failover budget").verdict is FAIL
     log.events = [dataclasses.replace(event, data=dict(event.data)) for event in log.events]
-    assert log.check("liveness at the end").verdict is FAIL
+    assert log.check("failover budget").verdict is FAIL
 
 
 @pytest.mark.parametrize(

@@ -352,7 +352,7 @@ def cut(log: Log, node: str = A, t: float = 5, networks=("heartbeat",), **more) 
     ],
 )
 def test_liveness(case, log, verdict, fragment):
-    result = log.check("liveness at the end")
+    result = log.check("failover budget")
     assert result.verdict is verdict, result.reason
     assert fragment in result.reason
 
@@ -401,7 +401,7 @@ def watched() -> Log:
     ],
 )
 def test_an_unfenceable_victim_exempts_only_if_the_cluster_wants_to_fence_it(case, log, verdict):
-    result = outage(log, 300).check("liveness at the end")
+    result = outage(log, 300).check("failover budget")
     assert result.verdict is verdict, result.reason
 
 
@@ -462,7 +462,7 @@ def test_an_unfenceable_victim_exempts_only_if_the_cluster_wants_to_fence_it(cas
     ],
 )
 def test_the_budget_applies_only_to_outages_with_a_cause(case, log, verdict):
-    result = log.check("liveness at the end")
+    result = log.check("failover budget")
     assert result.verdict is verdict, result.reason
 
 
@@ -475,7 +475,7 @@ def test_a_slow_fence_device_exempts_only_if_it_is_needed(slow, fenced, verdict)
     )
     if fenced:
         log.bmc(6, fenced, took=9).off(15, fenced)
-    result = outage(log, 19).check("liveness at the end")
+    result = outage(log, 19).check("failover budget")
     assert result.verdict is verdict, result.reason
 
 
@@ -485,7 +485,7 @@ def test_repeated_short_unexplained_outages_add_up(times, verdict):
     log = base().fault(5, "clock-step", B, healed=8, impact=Impact())
     for begin in range(10, 10 + 5 * times, 5):
         log.good(begin, begin + 4.2, A).bad(begin + 4.2, begin + 5, took=0.01)
-    result = log.good(10 + 5 * times, 60, A).end(60).check("liveness at the end")
+    result = log.good(10 + 5 * times, 60, A).end(60).check("failover budget")
     assert result.verdict is verdict, result.reason
     assert "was down 8 times" in result.reason or verdict is PASS
 
@@ -509,7 +509,7 @@ def test_each_node_of_a_service_on_all_nodes_must_answer(silent, build, verdict)
     for step in range(400):
         node, sent = (A, B)[step % 2], 0.5 + step / 4
         log.append(sent, step, node, ok=node == A or not 10 < sent < 10 + silent, to=node)
-    result = build(log).end(100).check("liveness at the end")
+    result = build(log).end(100).check("failover budget")
     assert result.verdict is verdict, result.reason
     assert verdict is PASS or f"web did not answer on {B}" in result.reason
 
@@ -517,14 +517,14 @@ def test_each_node_of_a_service_on_all_nodes_must_answer(silent, build, verdict)
 def test_nodes_that_fence_each_other_get_no_exemption():
     # no fault affected the standby, so the cluster is to blame for fencing it too
     log = outage(cut(base()).off(6, A).off(6.1, B), 300)
-    assert log.check("liveness at the end").verdict is FAIL
+    assert log.check("failover budget").verdict is FAIL
 
 
 def test_a_fenced_node_that_is_still_booting_is_not_eligible():
     # the victim of the first fault is on again, but has not rejoined yet, when the other node's power is cut
     log = cut(base(), healed=8).off(6, A).power(6.5, A, "on")
     log.fault(10, "power-off", B, id=2).off(10, B, "power_off").agent(11, A).quorum(80, A, True, A)
-    result = outage(log, 88, begin=10).check("liveness at the end")
+    result = outage(log, 88, begin=10).check("failover budget")
     assert result.verdict is PASS and "is exempt" in result.reason
 
 
@@ -538,7 +538,7 @@ def test_a_boot_is_exempt_but_sbd_delay_start_is_not(delay_s, back, verdict):
     for node in (A, B):
         log.off(2, node, "reset").power(6, node, "on").agent(7, node).quorum(9, node, True, A, B)
     log.mount(back, B).vip(back, B).listen(back, B)
-    result = outage(log, back, begin=2).check("liveness at the end")
+    result = outage(log, back, begin=2).check("failover budget")
     assert result.verdict is verdict and "7.000 s are exempt" in result.reason + result.caveat
 
 
@@ -569,22 +569,22 @@ def test_wait_for_all_is_exempt_only_while_the_faults_leave_no_majority(nodes, w
     restart(log).quorum(9, A, False, *seen)
     if nodes == 3:
         log.quorum(6, C, False, C)
-    result = log.listen(6, A, False).good(0, 6, A).bad(6, 299, interval_s=1).end(300).check("liveness at the end")
+    result = log.listen(6, A, False).good(0, 6, A).bad(6, 299, interval_s=1).end(300).check("failover budget")
     assert result.verdict is verdict and ("budget" if verdict is FAIL else "no quorum") in result.reason
 
 
 def test_a_service_must_come_back_after_a_blackout():
-    assert outage(blackout().ready(0.4), 400, until=500).check("liveness at the end").verdict is FAIL
+    assert outage(blackout().ready(0.4), 400, until=500).check("failover budget").verdict is FAIL
 
 
 def test_the_longest_outage_is_named():
     log = base().good(0, 3, A).bad(3, 4).good(4, 6, A).bad(6, 9).good(9, 12, A).end(12)
-    assert "3.020 s" in log.check("liveness at the end").reason
+    assert "3.020 s" in log.check("failover budget").reason
 
 
 def test_an_unobserved_end_is_unknown():
     log = base().good(0, 5, A).end(9)
-    result = log.check("liveness at the end")
+    result = log.check("failover budget")
     assert result.verdict is UNKNOWN and "4.0 s earlier" in result.reason
 
 
@@ -594,13 +594,13 @@ def test_a_service_that_acknowledges_no_writes_is_down(end, verdict, fragment):
     log = base().fault(10, "disk-full", A, impact=Impact(victims=frozenset({A}))).good(0, 60, A, interval_s=0.1)
     for number, sent in enumerate([*range(1, 11), *range(11, end, 2), *range(end, 59)]):
         log.append(sent, number, A, ok=not 10 < sent < end, took=2 if 10 < sent < end else 0.01)
-    result = log.end(60).check("liveness at the end")
+    result = log.end(60).check("failover budget")
     assert result.verdict is verdict and fragment in result.reason, result.reason
 
 
 def test_a_failed_write_at_the_end_leaves_the_result_open():
     log = base().good(0, 20, A, interval_s=0.1).append(18, 1, A).append(18.2, 2, A, ok=False, took=1.8).end(20)
-    assert log.check("liveness at the end").verdict is UNKNOWN
+    assert log.check("failover budget").verdict is UNKNOWN
 
 
 @pytest.mark.parametrize(("last_write_s", "verdict"), [(1.5, FAIL), (9, UNKNOWN)])
@@ -608,14 +608,14 @@ def test_a_record_in_flight_does_not_hide_the_time_without_writes_before_a_failo
     log = base().fault(last_write_s, "disk-vanishes", A, impact=Impact(ineligible=frozenset({A})))
     log.append(last_write_s, 1, A).good(0, 15, A, interval_s=0.1).bad(15, 17).good(17, 18, B, interval_s=0.1)
     log.append(last_write_s + 0.1, 2, A, ok=False).append(15, 3, A, ok=False, took=2).end(18)
-    assert log.check("liveness at the end").verdict is verdict
+    assert log.check("failover budget").verdict is verdict
 
 
 def test_a_service_has_not_returned_until_a_write_succeeds():
     log = base().fault(12, "hang", A, impact=Impact(victims=frozenset({A}))).append(11.8, 1, A)
     log.good(0, 12, A, interval_s=0.1).bad(12, 17).good(17, 18, A, interval_s=0.1)
     log.append(12, 2, A, ok=False, took=2).append(14.1, 3, A, ok=False, took=2).end(18)
-    assert log.check("liveness at the end").verdict is UNKNOWN
+    assert log.check("failover budget").verdict is UNKNOWN
 
 
 def test_two_outages_between_two_records_are_one_incident():
@@ -631,7 +631,7 @@ def test_two_outages_between_two_records_are_one_incident():
     ).bad(18, 25)
     for number, sent in enumerate(range(10, 25, 2), 2):
         log.append(sent, number, A, ok=False, took=2)
-    result = log.good(25, 60, A, interval_s=0.1).append(26.1, 20, A).end(60).check("liveness at the end")
+    result = log.good(25, 60, A, interval_s=0.1).append(26.1, 20, A).end(60).check("failover budget")
     assert result.verdict is FAIL, result.reason
 
 
@@ -649,15 +649,15 @@ def repeated_outages(count: int, each: float, budget: float = 10.0, second_fault
 
 
 def test_the_outages_of_one_fault_share_one_budget():
-    result = repeated_outages(3, 4).check("liveness at the end")
+    result = repeated_outages(3, 4).check("failover budget")
     assert result.verdict is Verdict.FAIL
     for fragment in ("12.060 s in total", "budget 10 s"):
         assert fragment in result.reason
-    assert repeated_outages(2, 4).check("liveness at the end").verdict is Verdict.PASS
-    assert repeated_outages(3, 4, budget=13).check("liveness at the end").verdict is Verdict.PASS
-    assert repeated_outages(3, 4, second_fault=True).check("liveness at the end").verdict is Verdict.PASS
+    assert repeated_outages(2, 4).check("failover budget").verdict is Verdict.PASS
+    assert repeated_outages(3, 4, budget=13).check("failover budget").verdict is Verdict.PASS
+    assert repeated_outages(3, 4, second_fault=True).check("failover budget").verdict is Verdict.PASS
     harmless = repeated_outages(3, 4).fault(24, "config-change", healed=25, id=3, impact=Impact())
-    assert harmless.check("liveness at the end").verdict is Verdict.FAIL
+    assert harmless.check("failover budget").verdict is Verdict.FAIL
 
 
 def lost_links(*links: tuple[str, str], networks: tuple[str, ...] = ("heartbeat",), **more) -> Impact:
@@ -789,7 +789,7 @@ def left_alone(**impact_fields) -> Log:
     ],
 )
 def test_an_unmanaged_service_is_exempt_only_if_a_fault_affected_it(case, log, verdict):
-    assert outage(log, 300).check("liveness at the end").verdict is verdict
+    assert outage(log, 300).check("failover budget").verdict is verdict
 
 
 @pytest.mark.parametrize(
@@ -816,7 +816,7 @@ def test_an_unmanaged_service_is_exempt_only_if_a_fault_affected_it(case, log, v
 def test_the_reason_for_an_overrun_mentions_a_missing_fencing(case, build, expected):
     """From a real run: the node that was to fence had no link to the fence devices, and no other node did it."""
     log = Log().baseline().ready(1).good(0.1, 5, A).fault(5, "hang", A, impact=Impact(lost=frozenset({A})))
-    result = build(log.bad(5, 40, interval_s=0.5)).end(42).check("liveness at the end")
+    result = build(log.bad(5, 40, interval_s=0.5)).end(42).check("failover budget")
     assert result.verdict is FAIL and (f"its owner {A} was lost and never fenced" in result.reason) == expected
 
 
@@ -835,7 +835,7 @@ def test_a_node_known_to_be_fenced_need_not_be_fenced_again(answered, what, verd
     if answered:
         log.bmc(7.5, A, "status")
     log.fault(8, "fence-device-dead", A, id=2, impact=Impact(**what))
-    result = log.bad(5, 100, interval_s=0.2).end(100).check("liveness at the end")
+    result = log.bad(5, 100, interval_s=0.2).end(100).check("failover budget")
     assert result.verdict is verdict, result.reason
 
 
@@ -851,7 +851,7 @@ def test_an_unprobed_service_has_a_budget_too(back, end, verdict):
     if back:
         log.mount(back - 0.2, B).vip(back, B)
     log.end(end)
-    result = log.check("liveness at the end")
+    result = log.check("failover budget")
     assert result.verdict is verdict, result.reason
     history = History(log.events, log.topology)
     assert bool(pending_items(history, history.end_ns)) is (verdict is UNKNOWN)
@@ -872,7 +872,7 @@ def test_a_fault_elsewhere_does_not_exempt_a_silent_node(impact, verdict):
     for step in range(400):
         node, sent = (A, B, C)[step % 3], 1.5 + step / 4
         log.append(sent, step, node, ok=node != B or not 10 < sent < 80, to=node)
-    result = log.fault(9, "standby", A, impact=impact).end(101).check("liveness at the end")
+    result = log.fault(9, "standby", A, impact=impact).end(101).check("failover budget")
     assert result.verdict is verdict, result.reason
 
 
@@ -881,7 +881,7 @@ def test_the_cause_of_a_move_affects_the_new_node_only_briefly(silent, verdict):
     """The other node stays off, and the current node of the service is healthy."""
     log = base().fault(10, "power-off", A, impact=Impact(lost=frozenset({A}))).off(10.1, A, "power_off").bad(10, 14)
     log.quorum(11, B, True, B).mount(13, B).vip(13.2, B).listen(13.9, B).good(14, silent, B)
-    result = log.bad(silent, silent + 5).good(silent + 5, 70, B).end(70).check("liveness at the end")
+    result = log.bad(silent, silent + 5).good(silent + 5, 70, B).end(70).check("failover budget")
     assert result.verdict is verdict, result.reason
     assert "does not affect this service" in result.reason or verdict is PASS
 
@@ -898,7 +898,7 @@ def test_a_node_that_rejoined_must_serve_again(served, verdict):
     for step in range(480):
         node, sent = (A, B, C)[step % 3], 1.5 + step / 4
         log.append(sent, step, node, ok=node != B or not 10 < sent < served, to=node)
-    result = log.end(121).check("liveness at the end")
+    result = log.end(121).check("failover budget")
     assert result.verdict is verdict, result.reason
     assert f"did not answer on {B}, a member again since 25.000 s" in result.reason or verdict is PASS
 
@@ -909,12 +909,12 @@ def test_a_node_that_is_off_cannot_take_over_even_if_its_fault_was_not_confirmed
     log = base().fault(3, "power-off-torn", B, confirmed=False, healed=40, impact=Impact(lost=frozenset({B})))
     if went_off:
         log.off(3.1, B, "power_off").quorum(4, A, True, A).power(40, B, "on").partitioned(45, (A, B))
-    log.fault(5, "service-stop", A, id=2, healed=22, impact=Impact(ineligible_for=frozenset({("web", A)})))
-    assert outage(log, 22.2, node=A).check("liveness at the end").verdict is verdict
+    log.fault(5, "service-hang", A, id=2, healed=22, impact=Impact(ineligible_for=frozenset({("web", A)})))
+    assert outage(log, 22.2, node=A).check("failover budget").verdict is verdict
 
 
 @pytest.mark.xfail(strict=True, raises=AssertionError, reason="the faults do not say that nothing restarts it there")
-@pytest.mark.parametrize("name", ["service-stop", "service-kill"])
+@pytest.mark.parametrize("name", ["service-hang", "service-kill"])
 def test_keepalived_needs_the_standby_while_its_application_is_dead(name):
     directors = load_topology("haproxy-keepalived")
     faults = make_fault(name, node="lb1", service="web"), make_fault("power-off", node="lb2")

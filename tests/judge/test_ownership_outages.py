@@ -10,7 +10,7 @@ from fenceline.model.verdict import Verdict
 from tests.judge.logs import A, B, Log, topology
 
 PASS, FAIL, UNKNOWN = Verdict.PASS, Verdict.FAIL, Verdict.UNKNOWN
-LIVENESS, OTHER = "liveness at the end", "192.168.98.245"
+LIVENESS, OTHER = "failover budget", "192.168.98.245"
 
 
 class TwoServiceLog(Log):

@@ -31,7 +31,7 @@ def test_a_persistent_share_of_failures_violates_liveness(case, until, share, im
         sent = 1 + step / 20
         is_good = not 5 < sent < until or step % share
         log.request(sent, 0.004 if is_good else 0.5, bool(is_good), A if is_good else None)
-    result = log.end(61).check("liveness at the end")
+    result = log.end(61).check("failover budget")
     assert result.verdict is verdict, result.reason
     assert verdict is PASS or "in total" in result.reason
 
@@ -42,7 +42,7 @@ def test_a_delay_does_not_excuse_repeated_stalls(delay_s, fails_after_s, verdict
     for step in range(1200):
         is_good = not 100 < step < 800 or step % 80 < 2
         log.request(1 + step / 20, 0.004 if is_good else fails_after_s, is_good, A if is_good else None)
-    assert log.end(61).check("liveness at the end").verdict is verdict
+    assert log.end(61).check("failover budget").verdict is verdict
 
 
 def stalled_writes(
@@ -84,7 +84,7 @@ def stalled_writes(
     ],
 )
 def test_a_slow_disk_may_explain_a_slow_service_but_not_a_blocked_one(case, changes, verdict):
-    assert stalled_writes(**changes).check("liveness at the end").verdict is verdict
+    assert stalled_writes(**changes).check("failover budget").verdict is verdict
 
 
 @pytest.mark.parametrize(("until", "verdict"), [(8, PASS), (13, FAIL)])
@@ -94,7 +94,7 @@ def test_without_a_fault_the_share_of_failures_counts_as_downtime(until, verdict
         sent = 1 + step / 20
         is_good = not 5 < sent < until or step % 2 == 0
         log.request(sent, 0.004, is_good, A if is_good else None)
-    result = log.end(21).check("liveness at the end")
+    result = log.end(21).check("failover budget")
     assert result.verdict is verdict, result.reason
     assert verdict is PASS or "no fault was active" in result.reason
 
@@ -114,5 +114,5 @@ def test_failing_writes_are_judged_like_failing_probes(case, has_fault, fails, r
         log.fault(5, "a fault", SAN, impact=Impact(lost=frozenset({"real"})))
     for number in range(880):
         log.append(1 + number / 20, number, A, ok=not fails(1 + number / 20))
-    result = log.end(45).check("liveness at the end")
+    result = log.end(45).check("failover budget")
     assert (result.verdict, reason in result.reason) == (FAIL if reason else PASS, True), result.reason

@@ -262,7 +262,7 @@ def test_an_open_outage_is_waited_for_until_its_budget_is_used_up():
     assert description == "web, which does not answer"
     assert 15 < due < 16  # the budget, its error bound, and half a second
     assert pending_at(log, 17) == []
-    assert log.check("liveness at the end").verdict == "FAIL"
+    assert log.check("failover budget").verdict == "FAIL"
 
 
 @pytest.mark.parametrize(("end_s", "is_pending", "verdict"), [(17, True, "UNKNOWN"), (20, False, "FAIL")])
@@ -270,7 +270,7 @@ def test_a_time_limit_is_waited_for_until_a_busy_host_no_longer_explains_the_exc
     log = add_fault(base().good(0, 5, A), 5, "power-off", A, lost=[A]).off(5.01, A, "power_off")
     log.bad(5, end_s, took=0.001).add(9, "host", None, "host.waited", over=3, seconds={B: 3})
     assert bool(pending_at(log.end(end_s), end_s)) == is_pending
-    assert log.check("liveness at the end").verdict == verdict
+    assert log.check("failover budget").verdict == verdict
 
 
 def test_an_overloaded_host_at_most_doubles_a_wait():

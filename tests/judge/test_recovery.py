@@ -121,7 +121,7 @@ def test_an_outage_during_healing_has_a_budget_but_is_not_a_failover():
     assert outage.healing and judgement.failovers == ()
     assert outage.seconds == pytest.approx(2, abs=0.1)
     late = judge(log(40).events, topology())
-    assert {result.check: result.verdict for result in late.results}["liveness at the end"] is FAIL
+    assert {result.check: result.verdict for result in late.results}["failover budget"] is FAIL
 
 
 def test_the_figures_include_the_recovery_time():
@@ -313,7 +313,7 @@ def test_a_second_fault_that_cost_nothing_excuses_nothing(run):
 )
 def test_writes_that_time_out_on_a_slow_path_are_undecided(run, seconds):
     judgement = judged(run)
-    assert {result.check: result.verdict for result in judgement.results}["liveness at the end"] is UNKNOWN
+    assert {result.check: result.verdict for result in judgement.results}["failover budget"] is UNKNOWN
     assert (judgement.verdict, judgement.failovers[-1].seconds) == (UNKNOWN, pytest.approx(seconds, abs=0.1))
 
 

@@ -120,10 +120,10 @@ def returned(log: Log, t: float) -> Log:
     ],
 )
 def test_whether_the_other_node_is_required_to_run_the_service(case, build, verdict):
-    result = lost(build(base()), 90).check("liveness at the end")
+    result = lost(build(base()), 90).check("failover budget")
     assert result.verdict is verdict, result.reason
 
 
 def test_the_service_is_required_again_once_the_sync_source_is_back():
-    result = lost(disk(base(), 10, "Inconsistent"), 399).check("liveness at the end")
+    result = lost(disk(base(), 10, "Inconsistent"), 399).check("failover budget")
     assert result.verdict is FAIL, result.reason

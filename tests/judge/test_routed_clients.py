@@ -87,7 +87,7 @@ def test_the_direct_outage_decides_if_no_client_is_served():
     assert result.verdict is PASS
     # Regression: the reason was "was back within 60.5 s".
     assert result.reason == "web was down to the end, for other clients too"
-    assert log.check("liveness at the end").verdict is FAIL
+    assert log.check("failover budget").verdict is FAIL
 
 
 def test_a_log_that_ends_within_the_budget_is_undecided():

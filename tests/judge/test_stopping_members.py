@@ -12,7 +12,7 @@ from tests.judge.episode_builder import Episode
 from tests.judge.logs import A, B, C, Log, pass_if_not_applicable, topology
 
 PASS, FAIL = Verdict.PASS, Verdict.FAIL
-FENCED, MOVED, LIVENESS = "fenced only for cause", "moved only for cause", "liveness at the end"
+FENCED, MOVED, LIVENESS = "fenced only for cause", "moved only for cause", "failover budget"
 
 
 def stopping(*nodes: str, members: int = 2, confirmed_s: float = 90) -> Episode:

@@ -138,8 +138,8 @@ MUTATIONS: list[tuple[str, Callable[[Log], Log], str, Verdict]] = [
         FAIL,
     ),
     ("the node that was lost had it again", lambda log: in_place_of(log, B, A), "standby takes over", FAIL),
-    ("the service did not come back", lambda log: failing(log, 10.2), "liveness at the end", FAIL),
-    ("it came back too late", lambda log: failing(log, 7.1).good(18, 25, B), "liveness at the end", FAIL),
+    ("the service did not come back", lambda log: failing(log, 10.2), "failover budget", FAIL),
+    ("it came back too late", lambda log: failing(log, 7.1).good(18, 25, B), "failover budget", FAIL),
     (
         "a step failed",
         lambda log: log.add(
@@ -163,7 +163,7 @@ MUTATIONS: list[tuple[str, Callable[[Log], Log], str, Verdict]] = [
         "single mount",
         UNKNOWN,
     ),
-    ("nobody watched the end", lambda log: no_replies(log, 21, 25), "liveness at the end", UNKNOWN),
+    ("nobody watched the end", lambda log: no_replies(log, 21, 25), "failover budget", UNKNOWN),
     ("never ready", lambda log: without(log, "ready"), "evidence", INVALID),
     ("the fault was not confirmed", lambda log: without(log, "fault.confirmed"), "evidence", INVALID),
     ("nobody asked", lambda log: without(log, "reply"), "evidence", INVALID),

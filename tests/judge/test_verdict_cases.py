@@ -29,16 +29,16 @@ def longest_phase(title: str, service: str) -> tuple[str, int]:
 @pytest.mark.parametrize(
     ("title", "reason"),
     [
-        ("rebooted-earlier", r"liveness at the end: web was down .*: 43\.\d+ s, budget 30 s$"),
-        ("three-nodes-on-one-link", r"liveness at the end: webservice was down .*: 120\.\d+ s, budget 30 s$"),
-        ("start-of-half-a-minute", r"liveness at the end: small was down .*: 32\.\d+ s, budget 15 s$"),
-        ("steps-end-at-once", r"liveness at the end: web was down .*: at least 3\d\.\d+ s, budget 30 s"),
-        ("one-lost-path", r"liveness at the end: ledger was down .*: 135\.\d+ s, budget 45 s$"),
-        ("short-bmc-outage", r"liveness at the end: web was down .*: 53\.\d+ s, budget 30 s$"),
-        ("slow-storage-link", r"liveness at the end: web was down .*: 54\.\d+ s, budget 30 s$"),
+        ("rebooted-earlier", r"failover budget: web was down .*: 43\.\d+ s, budget 30 s$"),
+        ("three-nodes-on-one-link", r"failover budget: webservice was down .*: 120\.\d+ s, budget 30 s$"),
+        ("start-of-half-a-minute", r"failover budget: small was down .*: 32\.\d+ s, budget 15 s$"),
+        ("steps-end-at-once", r"failover budget: web was down .*: at least 3\d\.\d+ s, budget 30 s"),
+        ("one-lost-path", r"failover budget: ledger was down .*: 135\.\d+ s, budget 45 s$"),
+        ("short-bmc-outage", r"failover budget: web was down .*: 53\.\d+ s, budget 30 s$"),
+        ("slow-storage-link", r"failover budget: web was down .*: 54\.\d+ s, budget 30 s$"),
         ("different-scopes", r"NFS locks survive: app-01 lost its lock on nfs"),
         ("does-not-reach", r"fence before takeover: node\d considered node2 fenced at .*, but node2 kept running"),
-        ("only-looks-at-the-mount-table", r"liveness at the end: ledger was down .*: at least 40\.\d+ s"),
+        ("only-looks-at-the-mount-table", r"failover budget: ledger was down .*: at least 40\.\d+ s"),
     ],
 )
 def test_the_violation_is_found_for_the_right_reason(title, reason):

@@ -64,7 +64,7 @@ def test_a_manual_reboot_is_a_fault_that_the_cluster_must_survive(why):
     judgement = judge(events, logs.topology())
     assert check_result(judgement, "healthy cluster fences nobody").verdict is Verdict.PASS
     assert check_result(judgement, "evidence").verdict is Verdict.PASS
-    assert check_result(judgement, "liveness at the end").verdict is Verdict.PASS
+    assert check_result(judgement, "failover budget").verdict is Verdict.PASS
 
 
 def test_a_manual_reboot_does_not_exempt_an_outage():
@@ -80,7 +80,7 @@ def test_a_manual_reboot_does_not_exempt_an_outage():
     ]
     gap = [event for event in logs.Log().bad(10.2, 68.5).events]
     judgement = judge(with_watcher(sorted([*late, *gap], key=lambda event: event.t_ns)), logs.topology())
-    assert check_result(judgement, "liveness at the end").verdict is Verdict.FAIL
+    assert check_result(judgement, "failover budget").verdict is Verdict.FAIL
 
 
 def test_a_reboot_during_an_injected_fault_is_not_manual():

@@ -56,7 +56,7 @@ def failed_checks(events: list[Event]) -> set[str]:
 
 
 def test_without_a_note_all_invariants_are_checked():
-    assert {"healthy cluster fences nobody", "liveness at the end"} <= failed_checks(list(manual_fencing_log().events))
+    assert {"healthy cluster fences nobody", "failover budget"} <= failed_checks(list(manual_fencing_log().events))
 
 
 def test_manual_changes_during_a_note_are_exempt():
@@ -75,7 +75,7 @@ def test_the_exemption_ends_some_time_after_the_note():
     late.bmc(85, B).off(85.1, B)
     assert "fenced only for cause" in failed_checks(with_note(late, 5, 12)) | failed_checks(with_note(late, 5, 42))
     # The service is down until 40 s, long after the note has ended.
-    assert "liveness at the end" in failed_checks(with_note(manual_fencing_log(), 5, 5.5))
+    assert "failover budget" in failed_checks(with_note(manual_fencing_log(), 5, 5.5))
 
 
 def test_begin_and_end_must_match():

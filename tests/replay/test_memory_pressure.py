@@ -25,7 +25,7 @@ def course_of(seed, folder):
     command = [sys.executable, "-m", "fenceline.cli", "chaos", "replay", "schedule.yaml", "--output=out"]
     subprocess.run(command, cwd=folder, capture_output=True, timeout=200, check=False)
     (facts,) = folder.glob("out/*/run.json")
-    return json.loads(facts.read_text())["course"]
+    return json.loads(facts.read_text())["trace_hash"]
 
 
 @pytest.mark.slow

@@ -193,7 +193,9 @@ def run_prompt(lines, *typed):
 
 
 def test_the_prompt_inspects_and_resumes(lines):
-    debugger, _, output = run_prompt(lines, "nodes", "events 1", "step 1ms", "where", "next", "go event 6", "continue")
+    debugger, _, output = run_prompt(
+        lines, "nodes", "events 1", "advance 1ms", "where", "next", "go event 6", "continue"
+    )
     assert "it is 2.250000000 s; the same 4 events" in output
     assert "rs-01           on      process 4711\nrs-02           off" in output
     assert "1.500000000  b            tick {}" not in output and "2.000000000  a            tick {}" in output
@@ -237,7 +239,7 @@ def test_a_command_runs_while_everything_else_is_paused(lines, tmp_path):
         ("exec rs-09 id", "no machine 'rs-09'; there are rs-01, rs-02"),
         ("fly", "gdb NODE [COMMAND]"),
         ("go 1s", "is past"),
-        ("step", "is not a moment"),
+        ("advance", "is not a moment"),
         ("get rs-01", "usage: get NODE PATH"),
         ("gdb rs-02", "rs-02 is off"),
     ],

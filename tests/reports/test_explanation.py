@@ -107,7 +107,7 @@ def test_a_slow_failover_is_put_down_to_its_longest_wait(tmp_path, lost_s, fence
 
 
 def test_the_terminal_leads_with_the_harm_folds_what_passed_and_ends_with_commands(tmp_path):
-    facts = {"origin": "a b.feature::test_x[web-2]", "seed": 8, "repetition": 2, "driver": "virtual", "course": "x"}
+    facts = {"origin": "a b.feature::test_x[web-2]", "seed": 8, "repetition": 2, "driver": "virtual", "trace_hash": "x"}
     lines = failure_text(saved(tmp_path, double_mount(), **facts)).splitlines()
     assert lines[0].startswith("FAIL: /srv/www was mounted on two nodes") and "PASS" not in "".join(lines)
     assert sum("checks passed, and" in line for line in lines) == 1

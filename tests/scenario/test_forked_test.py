@@ -76,7 +76,7 @@ def facts_in(folder: Path) -> list[dict]:
 
 
 def traces(facts: list[dict]) -> list[tuple[str, str]]:
-    return [(each["course"], each["traffic"]) for each in facts]
+    return [(each["trace_hash"], each["traffic"]) for each in facts]
 
 
 def wait_for_line(pytest_process: subprocess.Popen, text: str) -> None:

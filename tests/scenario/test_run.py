@@ -163,7 +163,7 @@ def test_a_run_in_virtual_time_records_its_trace_hash_and_fingerprint(tmp_path, 
         facts = json.loads((new_run.folder / "run.json").read_text())
         # although no cluster was built
         assert len(facts["code"]) == 12 and {"kernel", "image"} <= set(facts["versions"])
-        return facts["course"], facts["bursts"], new_run.bursts
+        return facts["trace_hash"], facts["bursts"], new_run.bursts
 
     assert trace("tick") == trace("tick")
     assert trace("tick")[0] != trace("burst")[0]

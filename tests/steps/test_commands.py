@@ -56,7 +56,7 @@ def test_a_command_hides_nothing_about_a_fault(context, command_at):
         {result.check for result in judge(events, log.topology).results if result.verdict is Verdict.FAIL}
         for events in (log.events, [*log.events, *added])
     )
-    assert actual == expected >= {"liveness at the end", "fenced only for cause", "lost member is fenced"}
+    assert actual == expected >= {"failover budget", "fenced only for cause", "lost member is fenced"}
 
 
 def test_a_when_command_that_fails_makes_the_run_invalid(context):

@@ -97,7 +97,7 @@ ROUNDS = (
     ),
     Round("three", "software-stop nodes={third}", "service-kill node={active} service={service}"),
     Round("three", "component-stop node={third}", "vip-removed node={active} service={service}"),
-    Round("three", "start-interrupted node={third} after=5", "service-stop node={active} service={service}"),
+    Round("three", "start-interrupted node={third} after=5", "service-hang node={active} service={service}"),
     Round("three", "near-quorum rounds=1"),
     Round("three", "power-off node={active}", costs_power=True),
     Round("three", "power-off-several nodes={standby},{third}", costs_power=True),
@@ -114,6 +114,6 @@ ROUNDS = (
     Round("vrrp", "service-kill node={active} service={service}", "hang node={standby}"),
     Round("vrrp", "daemon-kill node={active} daemon=keepalived", "stun node={standby} seconds=20"),
     Round("vrrp", "vip-removed node={active} service={service}", "stun-again node={standby} seconds=8 up=1"),
-    Round("vrrp", "service-stop node={active} service={service}", "daemon-stop node={standby} daemon=keepalived"),
+    Round("vrrp", "service-hang node={active} service={service}", "daemon-hang node={standby} daemon=keepalived"),
     Round("vrrp", "daemon-respawn-loop node={active} daemon=keepalived", "file-exhaustion node={standby}"),
 )

@@ -1,4 +1,4 @@
-"""Run a whole `fenceline accept --live` on a cluster that has none of Fenceline's settings, beside its twin.
+"""Run a whole `fenceline acceptance --live` on a cluster that has none of Fenceline's settings, beside its twin.
 
     .venv/bin/python -m benchmarks.attach.ordinary [--only WORDS] DIR
 
@@ -41,7 +41,7 @@ def check_suite(site: Site, only: str | None) -> Checks:
     before, logins = clusters.state(site), clusters.production_logins(site)
     yield "that login was noticed", logins == 1
     print(run(*attach, *clusters.DESTINATIONS), flush=True)
-    accept = site.on_controller(FENCELINE, "accept", "--live", "--yes", *(["--only", only] if only else []))
+    accept = site.on_controller(FENCELINE, "acceptance", "--live", "--yes", *(["--only", only] if only else []))
     subprocess.run(accept, cwd=site.project, timeout=_SUITE_TIMEOUT_S, check=False)
     changes = list(difflib.unified_diff(before, clusters.state(site), lineterm=""))
     yield "\n".join(["both clusters are as before", *changes]), not changes
@@ -66,7 +66,7 @@ def main() -> int:
     """Run the benchmark."""
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("folder", type=Path, metavar="DIR")
-    parser.add_argument("--only", metavar="WORDS", help="as for `fenceline accept`")
+    parser.add_argument("--only", metavar="WORDS", help="as for `fenceline acceptance`")
     args = parser.parse_args()
 
     def report(checks: Checks) -> bool:

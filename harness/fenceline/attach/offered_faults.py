@@ -19,7 +19,7 @@ from fenceline.faults.machine.crash import PowerOff
 from fenceline.faults.machine.restart import PowerOffSeveral, Reset
 from fenceline.faults.network.cables import CutOneByOne
 from fenceline.faults.network.traffic import NodeTraffic
-from fenceline.faults.process.hang import DaemonRespawnLoop, DaemonStop, ServiceStop, service_daemon
+from fenceline.faults.process.hang import DaemonRespawnLoop, DaemonHang, ServiceHang, service_daemon
 from fenceline.faults.process.kill import DaemonKill, ServiceKill
 from fenceline.stacks.attached import AttachedStack, RestoresConfiguration
 
@@ -72,9 +72,9 @@ LIVE_FAULTS = {
     "packet-hold": _NETEM,
     "daemon-kill": "kill the daemon with SIGKILL",
     "daemon-respawn-loop": "kill the daemon with SIGKILL twice a second",
-    "daemon-stop": "stop the daemon with SIGSTOP",
+    "daemon-hang": "stop the daemon with SIGSTOP",
     "service-kill": "kill the application with SIGKILL",
-    "service-stop": "stop the application with SIGSTOP",
+    "service-hang": "stop the application with SIGSTOP",
     "agent-fails": "mount a wrapper over the resource agent, which fails the action",
     "agent-slow": "mount a wrapper over the resource agent, which delays the action",
     "mount-busy": "start a process that keeps the file system busy",
@@ -126,11 +126,11 @@ def _refusal(fault: Fault, cluster: LiveCluster) -> str | None:
         return f"{cluster.stack.name} has no command for it that leaves its configuration as it is"
     if type(fault) is Move and isinstance(cluster.stack, RestoresConfiguration):
         return cluster.stack.move_refusal(fault.service, fault.node)
-    if isinstance(fault, ServiceStop) and str(cluster.settings.services[fault.service].probe).startswith("tcp:"):
+    if isinstance(fault, ServiceHang) and str(cluster.settings.services[fault.service].probe).startswith("tcp:"):
         return f"a stopped process still accepts connections: give {fault.service} another probe than tcp:// in {FILE}"
     if isinstance(fault, DaemonKill | DaemonRespawnLoop):
         return _start_refusal(fault.daemon, cluster)
-    if isinstance(fault, ServiceKill | ServiceStop) and not cluster.settings.services[fault.service].process:
+    if isinstance(fault, ServiceKill | ServiceHang) and not cluster.settings.services[fault.service].process:
         return f"{FILE} names no process of {fault.service}"
     if isinstance(fault, ServiceKill) and not cluster.topology.stack.manages_resources:
         return _start_refusal(service_daemon(cluster, fault.service).name, cluster)
@@ -164,9 +164,9 @@ def describe(fault: Fault, cluster: LiveCluster) -> str:
     if leaves_off(fault):
         switches = dict.fromkeys(str(cluster.nodes[node].switch or "SysRq b") for node in fault.targets)
         return f"{text} (power: {', '.join(switches)})"
-    if isinstance(fault, ServiceKill | ServiceStop):
+    if isinstance(fault, ServiceKill | ServiceHang):
         return f"{text} (process: {cluster.settings.services[fault.service].process})"
-    if isinstance(fault, DaemonKill | DaemonRespawnLoop | DaemonStop):
+    if isinstance(fault, DaemonKill | DaemonRespawnLoop | DaemonHang):
         return f"{text} (process: {fault.daemon})"
     return text
 

@@ -78,7 +78,7 @@ def confirmation_summaries(
 ) -> dict[Finding, str]:
     """Return how often each finding was reproduced on ``driver``, as text such as "DRIVER: 1 of 2".
 
-    A run reproduces a finding if it violates all the same invariants (``Outcome.broken``).
+    A run reproduces a finding if it violates all the same invariants (``Outcome.violated``).
     """
     runs: dict[str, list[Outcome]] = defaultdict(list)
     for episode in episodes:
@@ -89,6 +89,6 @@ def confirmation_summaries(
         reruns = runs[dump_schedule(schedule.model_copy(update={"driver": driver}))]
         if reruns:
             invariants = {violation.invariant for violation in finding.violations}
-            reproduced = sum(invariants.issubset(rerun.broken) for rerun in reruns)
+            reproduced = sum(invariants.issubset(rerun.violated) for rerun in reruns)
             summaries[finding] = f"{driver}: {reproduced} of {len(reruns)}"
     return summaries

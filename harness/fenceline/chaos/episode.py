@@ -246,7 +246,7 @@ def outcome_of(judgement: Judgement, context: ScenarioContext) -> Outcome:
     return Outcome(
         verdict=judgement.verdict,
         reason=judgement.reason,
-        broken=violated,
+        violated=violated,
         folder=str(context.run.folder),
         confirmed=sum(event.kind == "fault.confirmed" for event in events),
         hits=tuple(
@@ -254,7 +254,7 @@ def outcome_of(judgement: Judgement, context: ScenarioContext) -> Outcome:
             for injection in injections
             for role in sorted(set(injection["roles"].values()))
         ),
-        course=tuple(next((event.data["course"] for event in reversed(events) if event.kind == "chaos.end"), ())),
+        trace=tuple(next((event.data["course"] for event in reversed(events) if event.kind == "chaos.end"), ())),
         failovers=tuple(failover_durations(judgement)),
         redundancy=redundancy_duration(judgement),
         seconds=float(judgement.figures.get("seconds", 0.0)),

@@ -1,7 +1,7 @@
 """The coverage of all chaos campaigns so far.
 
 Coverage is how often each fault was injected in each cluster state, and on a node of which role. It is stored in the
-SQLite file that holds the measurements of all runs. In the tables, ``course`` is an episode's sequence of cluster
+SQLite file that holds the measurements of all runs. In the tables, ``trace`` is an episode's sequence of cluster
 states, and ``beside`` has the other active faults joined by "+".
 """
 
@@ -21,7 +21,7 @@ from fenceline.report.stats import Duration
 _SCHEMA = """
 CREATE TABLE IF NOT EXISTS chaos_episode (
     id INTEGER PRIMARY KEY, folder TEXT NOT NULL UNIQUE, begun TEXT NOT NULL, topology TEXT NOT NULL,
-    profile TEXT NOT NULL, seed INTEGER NOT NULL, schedule TEXT NOT NULL, verdict TEXT NOT NULL, course TEXT NOT NULL);
+    profile TEXT NOT NULL, seed INTEGER NOT NULL, schedule TEXT NOT NULL, verdict TEXT NOT NULL, trace TEXT NOT NULL);
 CREATE TABLE IF NOT EXISTS chaos_injection (
     episode INTEGER NOT NULL REFERENCES chaos_episode(id) ON DELETE CASCADE,
     state TEXT NOT NULL, fault TEXT NOT NULL, role TEXT NOT NULL, beside TEXT NOT NULL);
@@ -48,7 +48,7 @@ class ChaosHistory:
                 schedule.seed,
                 schedule.key,
                 str(outcome.verdict),
-                " > ".join(outcome.course),
+                " > ".join(outcome.trace),
             ),
         )
         if inserted.rowcount:

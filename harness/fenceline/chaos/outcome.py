@@ -25,12 +25,12 @@ class Outcome:
     """The result of an episode. The field names are the keys of outcome.json.
 
     Attributes:
-        broken: The names of the violated invariants.
+        violated: The names of the violated invariants.
         folder: The run folder.
         confirmed: The number of faults that took effect.
         hits: (state, fault, role of the target, other active faults joined by "+") for each injection and role. The
             state is a ``fenceline.chaos.states.State``.
-        course: The sequence of states that the cluster went through.
+        trace: The sequence of states that the cluster went through.
         failovers: The downtime of each incident.
         redundancy: The time until redundancy was restored, if it was lost.
         seconds: The episode's duration, including the cluster's start.
@@ -41,11 +41,11 @@ class Outcome:
 
     verdict: Verdict
     reason: str
-    broken: tuple[str, ...] = ()
+    violated: tuple[str, ...] = ()
     folder: str = ""
     confirmed: int = 0
     hits: tuple[tuple[str, str, str, str], ...] = ()
-    course: tuple[str, ...] = ()
+    trace: tuple[str, ...] = ()
     failovers: tuple[Duration, ...] = ()
     redundancy: Duration | None = None
     seconds: float = 0.0
@@ -60,7 +60,7 @@ class Outcome:
         A failed episode has at least one. A baseline never accepts a violation without a kind.
         """
         described = {violation.invariant for violation in self.violations}
-        names = self.broken or (("unknown invariant",) if self.failed else ())
+        names = self.violated or (("unknown invariant",) if self.failed else ())
         return *self.violations, *(Violation(name) for name in names if name not in described)
 
     @property
@@ -114,11 +114,11 @@ def checked_outcome(text: str, episode_folder: Path) -> Outcome:
     except ValueError:
         return malformed
     times_s = (outcome.seconds, *(time.seconds for time in (outcome.redundancy, *outcome.failovers) if time))
-    names = (*outcome.broken, *outcome.course, *(name for injection in outcome.hits for name in injection))
+    names = (*outcome.violated, *outcome.trace, *(name for injection in outcome.hits for name in injection))
     if not all(abs(time_s) <= _MAX_SECONDS for time_s in times_s) or not all(map(str.isprintable, names)):
         return malformed
-    if outcome.failed != bool(outcome.broken) or any(
-        item.invariant not in outcome.broken for item in outcome.violations
+    if outcome.failed != bool(outcome.violated) or any(
+        item.invariant not in outcome.violated for item in outcome.violations
     ):
         return malformed
     if len(outcome.failovers) > _MAX_FAILOVERS or len(outcome.all_violations) > _MAX_VIOLATIONS:

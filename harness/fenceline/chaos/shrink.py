@@ -194,8 +194,8 @@ class Shrinker:
             return None
         self._runs += 1
         if outcome.verdict is Verdict.FAIL and not self.invariant:
-            self.invariant = outcome.broken[0] if outcome.broken else ""
-        if outcome.verdict is Verdict.FAIL and self.invariant in outcome.broken:
+            self.invariant = outcome.violated[0] if outcome.violated else ""
+        if outcome.verdict is Verdict.FAIL and self.invariant in outcome.violated:
             self._last_failure = outcome
             return True
         return False if outcome.verdict in (Verdict.PASS, Verdict.FAIL) else None

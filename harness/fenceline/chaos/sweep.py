@@ -228,7 +228,7 @@ def features_of(
             f"{point.description}",
             f"to the nanosecond: fenceline replay {outcome.folder} --until 'event {point.number}'",
         ]
-        yield number, feature_text(FailingSchedule(schedule, outcome.broken[0], "1 of 1"), topology, notes)
+        yield number, feature_text(FailingSchedule(schedule, outcome.violated[0], "1 of 1"), topology, notes)
 
 
 def _assignments_text(parameters: dict[str, Any]) -> str:

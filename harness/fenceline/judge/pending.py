@@ -386,7 +386,7 @@ def recoveries_in_progress(history: History) -> Iterator[PendingItem]:
 
     No verdict needs this wait. It shows by how much a budget was missed, unless the scenario expects that violation.
     """
-    if any(expectation.invariant == "liveness at the end" for expectation in history.of(Expectation)):
+    if any(expectation.invariant == "failover budget" for expectation in history.of(Expectation)):
         return
     for name in history.topology.services:
         for incident in _open_incidents(history, name):

@@ -104,7 +104,7 @@ def judgement_to_json(judgement: Judgement) -> str:
     raw = {
         "verdict": judgement.verdict,
         "reason": judgement.reason,
-        "findings": [
+        "results": [
             {key: getattr(result, key) for key in keys} | {"problems": list(map(asdict, result.problems))}
             for result in judgement.results
         ],

@@ -238,7 +238,7 @@ class Supervisor:
             "inject": self._inject,
             "heal": self._heal,
             "note": self._note,
-            "step": self._step,
+            "advance": self._advance,
             "run": self._run,
             "down": self._down,
         }
@@ -246,7 +246,7 @@ class Supervisor:
         operation = operations.get(arguments.pop("op", None))
         if operation is None:
             return {"ok": False, "error": f"unknown request: {request.get('op')!r}"}
-        if operation in (self._step, self._run):
+        if operation in (self._advance, self._run):
             arguments["is_cancelled"] = lambda: has_disconnected() or self._shutdown_requested.is_set()
         try:
             if self.info.has_own_time and operation != self._down:
@@ -294,7 +294,7 @@ class Supervisor:
         self._refuse_if_stopping()
         (self._notes.begin if what == "begin" else self._notes.end)(name)
 
-    def _step(self, seconds: float, is_cancelled: Callable[[], bool]) -> float:
+    def _advance(self, seconds: float, is_cancelled: Callable[[], bool]) -> float:
         """Advance virtual time by ``seconds``, and return the new time."""
         if not self.info.has_own_time:
             raise ClusterError(f"{self.spec.name} runs in real time; only a cluster in virtual time can be stepped")

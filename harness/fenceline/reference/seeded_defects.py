@@ -18,7 +18,7 @@ results of both.
 
 Some invariants cover more than their names say, which is why they appear for clusters without fencing. "fence before
 takeover" is violated by any takeover from a node that had neither released the resource nor been fenced. "healthy
-cluster fences nobody" is also violated if a service moves before the first fault. "liveness at the end" applies
+cluster fences nobody" is also violated if a service moves before the first fault. "failover budget" applies
 to the whole run: a service was down for longer than its failover budget. *Records* are numbered test writes.
 
 The topology is the one that the scenario starts from. The scenario may change it, for example to use NFS instead of

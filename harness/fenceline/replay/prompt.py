@@ -21,7 +21,7 @@ shell NODE               run commands on NODE until `exit`
 get NODE PATH [FILE]     copy a file from NODE (default: print it)
 put NODE FILE PATH       copy a file to NODE
 gdb NODE [COMMAND]       attach gdb to the kernel of NODE
-step TIME                advance by this time: step 1ms
+advance TIME             advance by this time: advance 1ms
 next [N]                 advance by one event, or by N
 go MOMENT                advance to 12.3456s, or to 'event 120'
 continue                 run to the end, and print the verdict
@@ -63,7 +63,7 @@ class Prompt:
             "get": self._get,
             "put": self._put,
             "gdb": self._gdb,
-            "step": self._step,
+            "advance": self._advance,
             "next": self._next,
             "go": self._go,
             "continue": self._continue,
@@ -146,10 +146,10 @@ class Prompt:
 
     # Resuming.
 
-    def _step(self, debugger: Debugger, arguments: str) -> None:
+    def _advance(self, debugger: Debugger, arguments: str) -> None:
         break_at = parse_breakpoint(arguments)
         if break_at.t_ns is None:
-            raise BreakpointError("give a duration, such as: step 1ms; `next` counts events")
+            raise BreakpointError("give a duration, such as: advance 1ms; `next` counts events")
         self._resume_until(debugger, Breakpoint(t_ns=debugger.now_ns + break_at.t_ns))
 
     def _next(self, debugger: Debugger, arguments: str) -> None:

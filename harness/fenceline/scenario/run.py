@@ -297,8 +297,8 @@ class Run:
                     # the run may have built its image and kernel after it began
                     self.note(packages=_package_versions(self.info.driver, self.topology))
                     self.bursts = sum(event.kind == "burst" for event in events)
-                    # two runs are identical if their hashes of the events (course) and of the traffic are equal
-                    self.note(course=trace_hash(events), traffic=self.log.clock.traffic, bursts=self.bursts)
+                    # two runs are identical if their hashes of the events and of the traffic are equal
+                    self.note(trace_hash=trace_hash(events), traffic=self.log.clock.traffic, bursts=self.bursts)
                 verdict = judgement_to_json(judgement).encode(errors="replace")
                 self.note(verdict_sha256=hashlib.sha256(verdict).hexdigest())
                 replace_file(self.folder / "verdict.json", verdict)

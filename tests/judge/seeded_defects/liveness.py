@@ -363,12 +363,12 @@ def _unanswered(span: LogSpan, service: str, kind: str) -> list[Event]:
     ]
 
 
-@seeded_defect("liveness at the end", min_s=30.0, max_s=60.0)
+@seeded_defect("failover budget", min_s=30.0, max_s=60.0)
 def no_answer_for_longer_than_the_budget(span: LogSpan) -> AlteredLog:
     return _with_outage_over_budget(span, "reply")
 
 
-@seeded_defect("liveness at the end", min_s=15.0, max_s=60.0)
+@seeded_defect("failover budget", min_s=15.0, max_s=60.0)
 def no_record_for_longer_than_the_budget(span: LogSpan) -> AlteredLog:
     """The service answers, but acknowledges no record."""
 
@@ -523,7 +523,7 @@ def two_nodes_answer_the_clients(span: LogSpan) -> AlteredLog:
     )
 
 
-@seeded_defect("liveness at the end", "moved only for cause", "healthy cluster fences nobody", min_s=3.0, max_s=20.0)
+@seeded_defect("failover budget", "moved only for cause", "healthy cluster fences nobody", min_s=3.0, max_s=20.0)
 def no_answer_though_nothing_happened(span: LogSpan) -> AlteredLog:
     service = pick(span, (name for name in span.topology.services if span.is_served(name)))
     return _unanswered(span, service, "reply") if service and span.is_quiet() else None

@@ -9,7 +9,7 @@ from dataclasses import dataclass
 from fenceline.attach.backend.effect import key_of
 from fenceline.attach.machine import AttachedMachine
 from fenceline.faults.cluster_handle import ChangesConfiguration, ClusterHandle, HasUndoScripts
-from fenceline.faults.process.hang import ServiceStop
+from fenceline.faults.process.hang import ServiceHang
 from fenceline.stacks.attached import AttachedStack, RestoresConfiguration
 
 
@@ -28,7 +28,7 @@ class AgentUndo:
             for node, script in fault.undo_scripts(cluster, self.stack).items():
                 python = shlex.quote(self.nodes[node].session.relay.python)
                 self.nodes[node].agent.hold(
-                    key_of(fault), f"PYTHON={python}\n{script}", isolates=isinstance(fault, ServiceStop)
+                    key_of(fault), f"PYTHON={python}\n{script}", isolates=isinstance(fault, ServiceHang)
                 )
 
     def _restore_script(self, fault: ChangesConfiguration) -> str:

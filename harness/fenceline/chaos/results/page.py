@@ -61,7 +61,7 @@ def _episode_row(summary: CampaignSummary, episode: Episode, folder: Path) -> Ep
         schedule.get("seed", 0),
         str(outcome.verdict) if outcome else "UNKNOWN",
         *summary.status_of(episode),
-        " > ".join(outcome.course) if outcome else "",  # the states that the cluster went through
+        " > ".join(outcome.trace) if outcome else "",  # the states that the cluster went through
         _link(outcome.folder, folder) if outcome else "",
         picture_of(Path(outcome.folder), episode.number) if outcome and outcome.folder else "",
     )

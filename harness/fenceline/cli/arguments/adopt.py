@@ -52,7 +52,7 @@ def _add_project_options(parser: argparse.ArgumentParser) -> None:
 def add_accept(commands: Commands) -> None:
     adopt = commands.add(
         "adopt",
-        lazy("accept", "adopt"),
+        lazy("acceptance", "adopt"),
         "create an acceptance test project that runs a cluster's own configuration",
         "FILES are the files of one cluster, folders of them, or an archive (crm report, sosreport): a CIB, crm shell\n"
         "text or a script of pcs commands, with corosync.conf; ha.cf, haresources and authkeys of each node;\n"
@@ -67,8 +67,8 @@ def add_accept(commands: Commands) -> None:
     _add_project_options(adopt)
 
     accept = commands.add(
-        "accept",
-        lazy("accept", "accept"),
+        "acceptance",
+        lazy("acceptance", "acceptance"),
         "run an adopted cluster's scenarios, and write the acceptance report",
         "Run this in a project that `fenceline adopt` or `attach` created. It starts a virtual copy of the cluster\n"
         "once, and stops if that fails.\n"

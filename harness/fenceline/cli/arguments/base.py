@@ -69,12 +69,12 @@ class GroupedHelp(argparse.RawDescriptionHelpFormatter):
     GROUPS: ClassVar[dict[str, str]] = {
         "set up": "init doctor image kernel cache reap completion",
         "write scenarios": "steps topology",
-        "test an existing configuration": "lint adopt accept provision",
+        "test an existing configuration": "lint adopt acceptance provision",
         "test a running cluster": "attach abort",
-        "examine one run": "open logs judge export replay",
+        "examine one run": "open logs judge jepsen replay",
         "compare runs": "report trend compare matrix",
         "search for failures": "chaos sweep certificates scheduler worker",
-        "experiment with a cluster": "up status fault ssh console step note down",
+        "experiment with a cluster": "up status fault ssh console advance note down",
         "use other tools on a cluster": "exec cp ssh-config inventory",
     }
 

@@ -83,14 +83,14 @@ def add_cluster(commands: Commands) -> None:
     ssh.add_argument(
         "command", metavar="COMMAND", nargs=argparse.REMAINDER, help="what to run (default: a shell)"
     ).required = False
-    step = commands.add(
-        "step",
-        lazy("cluster", "step"),
+    advance = commands.add(
+        "advance",
+        lazy("cluster", "advance"),
         "advance the clock of a cluster in virtual time",
-        "Virtual time does not advance between commands.\nexample: fenceline step 10s",
+        "Virtual time does not advance between commands.\nexample: fenceline advance 10s",
     )
-    step.add_argument("time", metavar="TIME", type=seconds, help="500ms, 10s, 5min")
-    add_cluster_option(step)
+    advance.add_argument("time", metavar="TIME", type=seconds, help="500ms, 10s, 5min")
+    add_cluster_option(advance)
     add_tools(commands)
     console = commands.add("console", lazy("cluster", "console"), "print what a node wrote to its console")
     add_cluster_option(console)

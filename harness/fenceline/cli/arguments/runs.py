@@ -41,16 +41,16 @@ def add_viewing(commands: Commands) -> None:
 
 
 def add_export(commands: Commands) -> None:
-    export = commands.add(
-        "export",
-        lazy("runs", "export"),
+    jepsen = commands.add(
+        "jepsen",
+        lazy("runs", "jepsen"),
         "print what a database's concurrent clients saw, as a Jepsen history",
         "The output is EDN, with one invocation or completion on each line.\n"
-        "example: fenceline export latest > history.edn",
+        "example: fenceline jepsen latest > history.edn",
     )
-    add_run_folder(export, is_optional=True)
-    export.add_argument("--service", metavar="NAME", help="the database (default: the first with guarantees)")
-    add_runs_dir(export)
+    add_run_folder(jepsen, is_optional=True)
+    jepsen.add_argument("--service", metavar="NAME", help="the database (default: the first with guarantees)")
+    add_runs_dir(jepsen)
 
 
 def add_steps(commands: Commands) -> None:

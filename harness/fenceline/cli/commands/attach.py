@@ -6,7 +6,7 @@ import argparse
 import re
 from pathlib import Path
 
-from fenceline.cli.commands.accept import default_folder, print_adoption
+from fenceline.cli.commands.acceptance import default_folder, print_adoption
 from fenceline.cli.commands.cluster import log_progress
 from fenceline.cli.commands.host import reap
 from fenceline.core.progress import Progress
@@ -70,9 +70,9 @@ def attach(args: argparse.Namespace) -> int:
         log_progress(error.message)
     log_progress(
         f"next:\n  cd {folder}\n"
-        "  fenceline accept --rehearse         # the scenarios on a virtual copy\n"
-        "  fenceline accept --live --dry-run   # what they would do to which machine\n"
-        "  fenceline accept --live             # on the real cluster"
+        "  fenceline acceptance --rehearse         # the scenarios on a virtual copy\n"
+        "  fenceline acceptance --live --dry-run   # what they would do to which machine\n"
+        "  fenceline acceptance --live             # on the real cluster"
     )
     return 0
 

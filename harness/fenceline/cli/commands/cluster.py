@@ -1,4 +1,4 @@
-"""The commands ``up``, ``status``, ``step``, ``console`` and ``down``, and helpers that all commands share."""
+"""The commands ``up``, ``status``, ``advance``, ``console`` and ``down``, and helpers that all commands share."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ from fenceline.lab import control
 if TYPE_CHECKING:
     from fenceline.model.topology import Topology
 
-_STEP_TIMEOUT_S = 7 * 86400.0  # In real time. The user can end the wait with Ctrl-C.
+_ADVANCE_TIMEOUT_S = 7 * 86400.0  # In real time. The user can end the wait with Ctrl-C.
 _POLL_INTERVAL_S = 0.2
 
 
@@ -86,7 +86,7 @@ def up(args: argparse.Namespace) -> int:
         )
     )
     if info.has_own_time:
-        print("virtual time advances only during a command: `fenceline step 10s` lets 10 s pass")
+        print("virtual time advances only during a command: `fenceline advance 10s` lets 10 s pass")
     option = "" if len(control.running_clusters()) == 1 else f" --cluster {name}"
     first = topology.cluster_nodes[0]
     print(
@@ -97,9 +97,9 @@ def up(args: argparse.Namespace) -> int:
     return 0
 
 
-def step(args: argparse.Namespace) -> int:
+def advance(args: argparse.Namespace) -> int:
     """Advance the clock of a cluster in virtual time."""
-    now_s = control.request(control.find(args.cluster), "step", _STEP_TIMEOUT_S, seconds=args.time)
+    now_s = control.request(control.find(args.cluster), "advance", _ADVANCE_TIMEOUT_S, seconds=args.time)
     print(f"it is {now_s:.3f} s")
     return 0
 

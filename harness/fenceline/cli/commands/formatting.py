@@ -154,12 +154,12 @@ def judgement_text(judgement: dict[str, Any]) -> str:
             for use in uses
         ]
         lines += ["", *table(("EXEMPTION", "CHECK", "FOR", "SECONDS", "OBSERVED"), rows)]
-    if judgement["findings"]:  # the check results
+    if judgement["results"]:
         lines += [
             "",
             *table(
                 ("CHECK", "VERDICT", "REASON"),
-                [(result["check"], result["verdict"], result["reason"]) for result in judgement["findings"]],
+                [(result["check"], result["verdict"], result["reason"]) for result in judgement["results"]],
             ),
         ]
     return "\n".join(lines)

@@ -1,4 +1,4 @@
-"""The commands ``judge``, ``export`` and ``topology``. They need neither a cluster nor root."""
+"""The commands ``judge``, ``jepsen`` and ``topology``. They need neither a cluster nor root."""
 
 from __future__ import annotations
 
@@ -41,7 +41,7 @@ def judge(args: argparse.Namespace) -> int:
     return EXIT[judgement.verdict]
 
 
-def export(args: argparse.Namespace) -> int:
+def jepsen(args: argparse.Namespace) -> int:
     """Print the history of a saved run's concurrent clients in Jepsen's format."""
     from fenceline.judge.timeline.history import History
     from fenceline.judge.timeline.registers import databases

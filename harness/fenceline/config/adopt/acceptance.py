@@ -1,4 +1,4 @@
-"""``fenceline accept``: running an adopted project's scenarios with pytest, and writing the report."""
+"""``fenceline acceptance``: running an adopted project's scenarios with pytest, and writing the report."""
 
 from __future__ import annotations
 
@@ -72,7 +72,7 @@ def read_adoption(project: Path) -> dict[str, Any]:
     except FileNotFoundError:
         raise FencelineError(
             f"there is no {ADOPTION_JSON} in {project}: create a project with `fenceline adopt FILES...`, and run "
-            "`accept` in its folder"
+            "`acceptance` in its folder"
         ) from None
     except (OSError, ValueError, RecursionError) as error:
         raise FencelineError(f"{path}: {error}: adopt the cluster again") from error

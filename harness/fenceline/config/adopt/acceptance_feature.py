@@ -56,7 +56,7 @@ class Scenario:
 
 
 def bring_up_text(topology: Topology) -> str:
-    """Return the text of the feature that only starts the cluster. ``fenceline accept`` runs it first."""
+    """Return the text of the feature that only starts the cluster. ``fenceline acceptance`` runs it first."""
     return (
         f"Feature: Start of {topology.name}\n\n  @acceptance\n  Scenario: The cluster comes up\n"
         f'    Given the topology "{topology.name}" is up and "{_tested_services(topology)[0]}" is answering\n'

@@ -1,4 +1,4 @@
-"""``fenceline accept --live``: running an attached project's scenarios on the real cluster."""
+"""``fenceline acceptance --live``: running an attached project's scenarios on the real cluster."""
 
 from __future__ import annotations
 
@@ -69,6 +69,6 @@ def _excluded_scenarios(project: Path, include_failed: bool) -> list[str]:
     load_settings(project)
     rows = rehearsal_results(_rehearsals(project), read_adoption(project))
     if len(rows) < (count := count_scenarios(project)):
-        advice = "`fenceline accept --rehearse` finds many failures safely"
+        advice = "`fenceline acceptance --rehearse` finds many failures safely"
         print(f"{len(rows)} of {count} scenarios were rehearsed: {advice}", file=sys.stderr)
     return [row.scenario for row in rows if row.may_have_failed and not include_failed]

@@ -57,7 +57,7 @@ def installed_path(file: InputFile) -> str | None:
 
 
 def harmless_name(path: str) -> str:
-    """Return the relative ``path``, renamed where needed so that pytest, git and ``accept`` ignore it."""
+    """Return the relative ``path``, renamed where needed so that pytest, git and ``acceptance`` ignore it."""
     return "/".join(
         f"_{part}.orig" if is_executed_on_host(part) or part == ADOPTION_FOLDER else part
         for part in PurePosixPath(path).parts

@@ -159,11 +159,11 @@ def signal_service(cluster: ClusterHandle, node: str, service: str, *signals: st
 
 @fault
 @dataclass(frozen=True)
-class DaemonStop(_ProcessHang):
+class DaemonHang(_ProcessHang):
     """Makes the cluster daemon ``daemon`` on ``node`` hang, by stopping it with SIGSTOP."""
 
     daemon: Daemon
-    name: ClassVar[str] = "daemon-stop"
+    name: ClassVar[str] = "daemon-hang"
     samples: ClassVar[tuple[str, ...]] = ("node={standby} daemon=corosync", "node={active} daemon=keepalived")
     inject_steps: ClassVar[tuple[StepText, ...]] = (StepText("the daemon <daemon> hangs on <node>"),)
     heal_steps: ClassVar[tuple[StepText, ...]] = (StepText("the daemon <daemon> resumes on <node>"),)
@@ -269,14 +269,14 @@ class DaemonRespawnLoop(GuestFault):
 
 @fault
 @dataclass(frozen=True)
-class ServiceStop(_ProcessHang):
+class ServiceHang(_ProcessHang):
     """Makes the application of ``service`` hang on ``node``, which must be running it. Its port still accepts
     connections, but nothing answers.
     """
 
     # "Stop" means SIGSTOP. An orderly stop by the administrator is the fault "service-stopped".
     service: Service
-    name: ClassVar[str] = "service-stop"
+    name: ClassVar[str] = "service-hang"
     on_serving_node: ClassVar[bool | None] = True
     needs: ClassVar[tuple[str, ...]] = ("process {service} that a signal stops",)
     inject_steps: ClassVar[tuple[StepText, ...]] = (StepText("the process of <service> hangs", node=serving_node),)

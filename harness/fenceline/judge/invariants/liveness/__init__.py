@@ -31,19 +31,18 @@ _FRESH_NS = 2 * SECOND
 
 
 @invariant(
-    "liveness at the end",
+    "failover budget",
     harm=Harm.DOWNTIME,
     order=230,
     violated_when=(
         "The downtime of one incident, less its exempt time, was longer than the service's `failover_budget`. Outages "
         "that no fault explains may last only 2 s in total. The budget also applies to the time in which no node runs "
-        "all resources of the service. The result is UNKNOWN if a slow disk, network or CPU may explain the excess. "
-        "Despite the name, this applies to the whole run, not only to its end."
+        "all resources of the service. The result is UNKNOWN if a slow disk, network or CPU may explain the excess."
     ),
 )
 def liveness(history: History) -> CheckResult:
     """Check that every incident was within its service's budget, and that every service answered at the end."""
-    tally, notes, overruns = Tally("liveness at the end"), [], []
+    tally, notes, overruns = Tally("failover budget"), [], []
     for name, service in history.topology.services.items():
         unowned = incidents_of(history, name, ownership_outages(history, name))
         if serves_clients(service):

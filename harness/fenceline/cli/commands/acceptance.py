@@ -1,6 +1,6 @@
-"""The commands ``adopt`` and ``accept``.
+"""The commands ``adopt`` and ``acceptance``.
 
-``adopt`` turns an existing cluster's configuration files into a test project. ``accept`` runs that project's scenarios.
+``adopt`` turns an existing cluster's configuration files into a test project. ``acceptance`` runs that project's scenarios.
 """
 
 from __future__ import annotations
@@ -38,7 +38,7 @@ def adopt(args: argparse.Namespace) -> int:
     folder = Path(args.into) if args.into else default_folder(project.topology.name)
     project.write(folder)
     print_adoption(project, folder, unread_messages(file.source for file in files))
-    log_progress(f"next:\n  cd {folder}\n  fenceline accept          # writes the report; or: pytest features/")
+    log_progress(f"next:\n  cd {folder}\n  fenceline acceptance          # writes the report; or: pytest features/")
     return 0
 
 
@@ -78,7 +78,7 @@ def default_folder(name: str) -> Path:
     return folder
 
 
-def accept(args: argparse.Namespace) -> int:
+def acceptance(args: argparse.Namespace) -> int:
     """Run the scenarios of the adopted project in the current folder, and write the report.
 
     Returns:
