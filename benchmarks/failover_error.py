@@ -18,10 +18,10 @@ from collections.abc import Iterator
 from pathlib import Path
 from tempfile import TemporaryDirectory
 
+from benchmarks import calibration
 from fenceline.journal.journal import Journal, state_dir
 from fenceline.machines.network.fabric import Fabric
 from fenceline.model.load import load_topology
-from fenceline.observe import calibration
 from fenceline.observe.client import ClientObserver
 from fenceline.observe.log import EventLog
 from fenceline.observe.loop import ObserverLoop

@@ -63,7 +63,6 @@ def test_the_set_of_commands():
         ("report",),
         ("trend",),
         ("compare",),
-        ("matrix",),
         ("worker",),
         ("scheduler",),
         ("certificates",),
@@ -312,10 +311,9 @@ def test_a_generated_schedule_finds_its_topology_file(tmp_path, capsys):
     assert topology_of(parse_schedule(yaml.safe_load(capsys.readouterr().out), "it")) == load_topology("web-iscsi")
 
 
-@pytest.mark.parametrize(("command", "status"), [("report", 1), ("matrix", 2)])
-def test_without_runs_no_report_is_written(tmp_path, monkeypatch, capsys, command, status):
+def test_without_runs_no_report_is_written(tmp_path, monkeypatch, capsys):
     monkeypatch.chdir(tmp_path)
-    assert main([command]) == status
+    assert main(["report"]) == 1
     assert capsys.readouterr().err == (
         f"fenceline: no finished runs in {tmp_path}/reports/runs: run "
         "pytest first, or name their folder with --runs-dir\n"

@@ -20,11 +20,11 @@ import pytest
 
 from fenceline.cli import main, make_parser
 from fenceline.faults import make_fault
-from fenceline.reference import commands as command_reference
 from tests.commands.test_cluster import fake_clusters  # noqa: F401  (a fixture)
 from tests.fakecluster import ROOT
 from tests.installed import write_metadata
 from tests.scenario.test_plugin import CONFTEST
+from tools.reference import commands as command_reference
 
 DOCS = ROOT / "docs"
 TUTORIAL = (DOCS / "tutorial.md").read_text()

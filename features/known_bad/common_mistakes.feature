@@ -1,6 +1,6 @@
 Feature: Common configuration mistakes
   Each scenario has one deliberate mistake, which Fenceline must detect and name. Scenarios tagged @control lack the
-  mistake and must pass. `fenceline matrix` shows the results of both.
+  mistake and must pass.
 
   @known_bad
   Scenario: Without a monitor operation a dead service goes unnoticed

@@ -9,8 +9,8 @@ import pytest
 from fenceline.cli import main
 from fenceline.config.formats.limits import MAX_FILE_BYTES
 from fenceline.config.lint.diagnostic import RULES, Rule, diagnostic_at
-from fenceline.config.lint.reference import PRODUCT_TITLES, reference_page
 from tests.accept.clusters import COROSYNC, CRM, DRBD, KEEPALIVED, KEEPALIVED_2
+from tools.reference.lint_rules import PRODUCT_TITLES, reference_page
 
 NO_FENCING = CRM.replace("stonith-enabled=true", "stonith-enabled=false")
 NO_FENCING_LINE = NO_FENCING.splitlines().index("    stonith-enabled=false \\") + 1

@@ -32,13 +32,13 @@ from fenceline.faults import FAULTS, make_fault
 from fenceline.journal.journal import Journal
 from fenceline.machines.reaper import reap
 from fenceline.model.load import TopologyError, load_topology, load_with_overrides
-from fenceline.reference import attach as reference
 from fenceline.stacks.attached import Site
 from fenceline.stacks.pacemaker.attached import AttachedPacemaker
 from fenceline.stacks.state import ClusterState, MemberState
 from tests.attach.sample import VIP, raw_settings, settings
 from tests.clocks import eventually
 from tests.fakecluster import ROOT
+from tools.reference import attach as reference
 
 MEMBERS = {"rs-01": "one", "rs-02": "two"}
 

@@ -14,9 +14,9 @@ from fenceline.chaos.schedule import ACTIVE_NODE_NOW, Action, parse_schedule, re
 from fenceline.chaos.step_writer import StepWriter
 from fenceline.faults import make_fault
 from fenceline.model.load import load_topology
-from fenceline.reference.steps import load_steps
 from fenceline.scenario.roles import assign_roles
 from fenceline.steps.scheduling import step_for
+from tools.reference.steps import load_steps
 
 TOPOLOGIES = (
     "web-iscsi",

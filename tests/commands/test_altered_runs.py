@@ -18,6 +18,7 @@ from fenceline.report.acceptance import read_row
 from fenceline.scenario.run import Run, RunInfo
 from tests.corpus import runs as corpus
 from tests.judge.logs import green, ns
+from tools.reference.seeded_defects import matrix
 
 
 @pytest.fixture
@@ -119,10 +120,10 @@ def test_a_run_keeps_its_verdict_in_the_corpus(run, tmp_path, monkeypatch):
     assert judge(*corpus.load(corpus.pack(run.folder, "tour"))).verdict == "FAIL"
 
 
-def test_the_matrix_does_not_leave_out_an_altered_run_in_silence(folder, capsys):
+def test_the_matrix_does_not_leave_out_an_altered_run_in_silence(folder):
     remove_line(folder)
-    assert main(["matrix", "--runs-dir", str(folder.parent)]) == 2
-    assert "BROKEN: " in capsys.readouterr().err
+    with pytest.raises(ValueError, match="BROKEN: "):
+        matrix([folder])
 
 
 def test_an_edited_verdict_does_not_reach_the_history(folder):

@@ -9,9 +9,9 @@ import pytest
 
 from fenceline.cli import main, make_parser
 from fenceline.cli.arguments.base import GroupedHelp
-from fenceline.reference.commands import all_parsers
 from tests.reports.test_explanation import double_mount
 from tests.reports.test_viewer import with_lines
+from tools.reference.commands import all_parsers
 
 
 @pytest.fixture
@@ -82,7 +82,7 @@ def test_open_never_shows_a_page_that_came_with_the_folder(fenceline, tmp_path, 
 
 @pytest.mark.parametrize(
     "command",
-    ["steps", "fault list", "topology list", "topology check web-iscsi", "judge latest", "doctor", "matrix"],
+    ["steps", "fault list", "topology list", "topology check web-iscsi", "judge latest", "doctor"],
 )
 def test_json(fenceline, command, capsys):
     main([*command.split(), "--json"])

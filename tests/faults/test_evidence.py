@@ -7,8 +7,8 @@ import json
 import pytest
 
 from fenceline.faults import FAULTS
-from fenceline.reference import fault_evidence
-from fenceline.reference.fault_evidence import examples_in_run, format_evidence, gather, load
+from tools.reference import fault_evidence
+from tools.reference.fault_evidence import examples_in_run, format_evidence, gather, load
 
 HANG = [
     {"kind": "fault.begin", "data": {"id": 1, "fault": "hang", "params": {"node": "rs-01"}}},

@@ -17,7 +17,7 @@ from fenceline.model.event import Event
 from fenceline.model.impact import Impact
 from fenceline.model.survivability import exemption_reason
 from fenceline.model.verdict import Verdict
-from fenceline.reference.impacts import page, shipped_faults, shipped_topologies, table_lines
+from tools.reference.impacts import page, shipped_faults, shipped_topologies, table_lines
 
 TABLE = Path(__file__).with_name("impacts.txt")
 ROLE_MAPS = {name: RoleMap(topology) for name, topology in shipped_topologies().items()}
@@ -106,15 +106,13 @@ def liveness(roles: RoleMap, events: list[Event]):
 
 def test_table_matches_the_reviewed_copy():
     assert list(table()) == TABLE.read_text().splitlines(), (
-        "review the differences, then run: python -m fenceline.reference.impacts table > tests/faults/impacts.txt"
+        "review the differences, then run: python -m tools.reference.impacts table > tests/faults/impacts.txt"
     )
 
 
 def test_the_page_is_up_to_date():
     saved_page = Path(__file__).parents[2] / "docs" / "reference" / "impacts.md"
-    assert saved_page.read_text() == page(table()), (
-        "run: python -m fenceline.reference.impacts > docs/reference/impacts.md"
-    )
+    assert saved_page.read_text() == page(table()), "run: python -m tools.reference.impacts > docs/reference/impacts.md"
 
 
 def test_every_fault_is_in_the_table():

@@ -9,16 +9,14 @@ import pytest
 
 from fenceline.faults import FAULTS
 from fenceline.faults.parameters import help_of, types_of
-from fenceline.reference.faults import families, injecting_steps, page
+from tools.reference.faults import families, injecting_steps, page
 
 BUILT_IN = {name: cls for name, cls in FAULTS.items() if cls.__module__.startswith("fenceline.faults.")}
 
 
 def test_the_page_is_up_to_date():
     written = Path(__file__).parents[2] / "docs" / "reference" / "faults.md"
-    assert written.read_text() == page(BUILT_IN.values()), (
-        "python -m fenceline.reference.faults > docs/reference/faults.md"
-    )
+    assert written.read_text() == page(BUILT_IN.values()), "python -m tools.reference.faults > docs/reference/faults.md"
 
 
 @pytest.mark.parametrize("name", sorted(BUILT_IN))

@@ -17,8 +17,8 @@ from fenceline.faults.parameters import Choice, Daemon, Network, Seconds
 from fenceline.faults.step_text import StepText, serving_node
 from fenceline.model.impact import Impact
 from fenceline.model.load import load_topology
-from fenceline.reference.faults import families
 from fenceline.steps.faults import fault_steps, step_texts_of
+from tools.reference.faults import families
 
 
 def _what_it_does(context, words) -> str:

@@ -10,8 +10,8 @@ from fenceline.judge.check_results import Tally
 from fenceline.judge.registry import INVARIANTS, all_invariants, invariant
 from fenceline.judge.verdict import judge
 from fenceline.model.verdict import Verdict
-from fenceline.reference.invariants import page
 from tests.judge.logs import A, green
+from tools.reference.invariants import page
 
 BUILT_IN = [registered for registered in all_invariants() if registered.check.__module__.startswith("fenceline.")]
 
@@ -80,9 +80,7 @@ def test_an_invariant_appears_in_the_reference(coffee):
 
 def test_the_page_is_up_to_date():
     written = Path(__file__).parents[2] / "docs" / "reference" / "invariants.md"
-    assert written.read_text() == page(BUILT_IN), (
-        "python -m fenceline.reference.invariants > docs/reference/invariants.md"
-    )
+    assert written.read_text() == page(BUILT_IN), "python -m tools.reference.invariants > docs/reference/invariants.md"
 
 
 def test_each_invariant_has_a_description_and_a_unique_order():

@@ -9,9 +9,9 @@ from types import SimpleNamespace
 
 import pytest
 
+from benchmarks import calibration
+from benchmarks.calibration import Comparison, KnownOutage, compare, inject, lengths_and_pauses, summary
 from benchmarks.failover_error import TARGET_P95_S, measure
-from fenceline.observe import calibration
-from fenceline.observe.calibration import Comparison, KnownOutage, compare, inject, lengths_and_pauses, summary
 from fenceline.observe.client import ClientObserver, _Probe
 from fenceline.observe.dialogue import Answer
 from tests.judge.logs import VIP, A, Log, ns, topology

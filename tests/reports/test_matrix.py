@@ -6,10 +6,9 @@ import json
 
 import pytest
 
-from fenceline.cli import main
 from fenceline.model.load import dump_topology
-from fenceline.report.matrix import matrix, matrix_text
 from tests.judge.logs import B, Log, green
+from tools.reference.seeded_defects import matrix, page
 
 
 def save(base, name, log: Log, *tags: str):
@@ -28,18 +27,18 @@ def twice() -> Log:
 @pytest.mark.parametrize(
     ("log", "tags", "answer", "is_right"),
     [
-        (twice, ("known_bad",), "caught", True),
-        (lambda: twice().expect_break("single mount"), ("known_bad",), "caught", True),
-        (green, ("known_bad",), "MISSED in 1", False),
-        (green, (), "clean", True),
-        (twice, (), "FALSE ALARM in 1", False),
+        (twice, ("known_bad",), "| single mount |", True),
+        (lambda: twice().expect_break("single mount"), ("known_bad",), "| single mount |", True),
+        (green, ("known_bad",), "**missed in 1 of 1 runs**", False),
+        (green, (), "1 runs, 0 false alarms", True),
+        (twice, (), "False alarm: run", False),
     ],
 )
 def test_a_row_classifies_its_run(tmp_path, log, tags, answer, is_right):
     (row,) = matrix([save(tmp_path, "run", log(), *tags)])
     assert row.is_correct is is_right
-    assert answer in matrix_text([row])
-    assert row.failures.get("single mount", 0) == (answer in ("caught", "FALSE ALARM in 1"))
+    assert answer in page([row])
+    assert row.failures.get("single mount", 0) == (log is not green)
 
 
 def test_runs_of_one_scenario_share_a_row_and_broken_runs_are_ignored(tmp_path):
@@ -50,17 +49,4 @@ def test_runs_of_one_scenario_share_a_row_and_broken_runs_are_ignored(tmp_path):
     (tmp_path / "empty").mkdir()
     rows = matrix(sorted(tmp_path.iterdir()))
     assert [(row.scenario, row.runs, row.caught) for row in rows] == [("bad", 2, 1)]
-    assert "1 defects in 2 runs, 1 missed; 0 clean scenarios" in matrix_text(rows)
-
-
-def test_the_command(tmp_path, capsys):
-    save(tmp_path, "good", green())
-    assert main(["matrix", "--runs-dir", str(tmp_path)]) == 0
-    save(tmp_path, "bad", green(), "known_bad")
-    assert main(["matrix", "--runs-dir", str(tmp_path)]) == 1
-    assert "MISSED" in capsys.readouterr().out
-    assert main(["matrix", "--markdown", "--runs-dir", str(tmp_path)]) == 1
-    table = capsys.readouterr().out
-    assert "| bad (web-iscsi) | 1 | - | MISSED in 1 |" in table and "| good (web-iscsi) | 1 | - | clean |" in table
-    assert table.endswith("1 defects in 1 runs, 1 missed; 1 clean scenarios in 1 runs, 0 false alarms.\n")
-    assert main(["matrix", "--runs-dir", str(tmp_path / "nothing")]) == 2
+    assert "1 defects in 2 runs, 1 missed; 0 clean scenarios" in page(rows)

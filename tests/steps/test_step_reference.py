@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from pathlib import Path
 
-from fenceline.reference.step_examples import example
-from fenceline.reference.steps import load_steps, page, topic
 from fenceline.scenario.feature_checks import display_text
+from tools.reference.step_examples import example
+from tools.reference.steps import load_steps, page, topic
 
 
 def test_every_example_matches_its_step_and_no_other():
@@ -35,4 +35,4 @@ def test_every_step_has_a_topic():
 
 def test_the_page_is_up_to_date():
     saved = Path(__file__).parents[2] / "docs" / "reference" / "steps.md"
-    assert saved.read_text() == page(), "python -m fenceline.reference.steps > docs/reference/steps.md"
+    assert saved.read_text() == page(), "python -m tools.reference.steps > docs/reference/steps.md"

@@ -203,7 +203,7 @@ def test_a_malformed_run_gets_a_message(name, text, tmp_path, capsys):
     run = write_run(tmp_path / "runs/run")
     (run / name).write_text(text)
     runs = ("--runs-dir", str(run.parent))
-    for command in (replay(run), ("judge", str(run)), ("matrix", *runs), ("report", *runs)):
+    for command in (replay(run), ("judge", str(run)), ("report", *runs)):
         main(command)
         assert "internal error" not in capsys.readouterr().err
 
@@ -223,7 +223,6 @@ def test_an_event_with_nonsense_data_gets_a_message(kind, data, tmp_path, capsys
     assert main(["judge", str(run)]) != 0
     assert f"BROKEN: evidence: the log is damaged: the data of {kind} at 6.000 s" in capsys.readouterr().out
     assert "events.jsonl: an event's data" in refusal(capsys, "chaos", "replay", run)
-    refusal(capsys, "matrix", "--runs-dir", run.parent)
     assert read_row(run, {}).verdict == "BROKEN"
 
 

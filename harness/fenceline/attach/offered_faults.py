@@ -19,7 +19,7 @@ from fenceline.faults.machine.crash import PowerOff
 from fenceline.faults.machine.restart import PowerOffSeveral, Reset
 from fenceline.faults.network.cables import CutOneByOne
 from fenceline.faults.network.traffic import NodeTraffic
-from fenceline.faults.process.hang import DaemonRespawnLoop, DaemonHang, ServiceHang, service_daemon
+from fenceline.faults.process.hang import DaemonHang, DaemonRespawnLoop, ServiceHang, service_daemon
 from fenceline.faults.process.kill import DaemonKill, ServiceKill
 from fenceline.stacks.attached import AttachedStack, RestoresConfiguration
 

@@ -15,7 +15,7 @@ def add_lint(commands: Commands) -> None:
         "Give the files of one cluster, folders of them, or an archive, as for `fenceline adopt`. If the files are "
         "not\n"
         "a complete cluster, the rules check what is there and a warning goes to stderr. Secrets are masked.\n"
-        "`python -m fenceline.config.lint.reference` lists all rules.\n"
+        "reference/lint-rules.md in the documentation lists all rules.\n"
         "exit status: 0 no errors (there may be notes); 1 errors; 2 wrong usage, or the files cannot be read.",
         is_check=True,
     )

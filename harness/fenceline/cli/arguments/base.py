@@ -72,7 +72,7 @@ class GroupedHelp(argparse.RawDescriptionHelpFormatter):
         "test an existing configuration": "lint adopt acceptance provision",
         "test a running cluster": "attach abort",
         "examine one run": "open logs judge jepsen replay",
-        "compare runs": "report trend compare matrix",
+        "compare runs": "report trend compare",
         "search for failures": "chaos sweep certificates scheduler worker",
         "experiment with a cluster": "up status fault ssh console advance note down",
         "use other tools on a cluster": "exec cp ssh-config inventory",

@@ -155,19 +155,6 @@ def add_history(commands: Commands) -> None:
     compare.add_argument("after", metavar="AFTER")
     compare.add_argument("--any-host", action="store_true", help="compare runs of different hosts, too")
     add_json(compare)
-    matrix = commands.add(
-        "matrix",
-        lazy("history", "matrix"),
-        "show which invariant caught which seeded defect, and any false alarms",
-        "Judges the saved runs again, ignoring their scenarios' expectations. Runs tagged @known_bad must fail a\n"
-        "check, and all others must not (@control: the same scenario without its defect). Create the runs with:\n"
-        "  pytest features -m 'known_bad or control' --runs-dir DIR\n"
-        "exit status: 0 every defect was caught, with no false alarm; 1 otherwise; 2 there are no runs.",
-        is_check=True,
-    )
-    matrix.add_argument("--markdown", action="store_true", help="print a Markdown table")
-    add_json(matrix)
-    add_runs_dir(matrix)
 
 
 def add_topology(commands: Commands) -> None:

@@ -1,11 +1,10 @@
-"""The commands ``report``, ``trend``, ``compare`` and ``matrix``, which analyse many runs."""
+"""The commands ``report``, ``trend`` and ``compare``, which analyse many runs."""
 
 from __future__ import annotations
 
 import argparse
 from collections.abc import Iterator
 from contextlib import contextmanager
-from dataclasses import asdict
 from pathlib import Path
 from typing import TYPE_CHECKING
 
@@ -138,19 +137,3 @@ def compare(args: argparse.Namespace) -> int:
         log_progress("too few runs to compare: each side needs at least 4 with a failover time (pytest --repeat)")
         return 3
     return int(bool(slower))
-
-
-def matrix(args: argparse.Namespace) -> int:
-    """Print which invariant caught which seeded defect. Return 1 for a missed defect or a false alarm."""
-    from fenceline.report.matrix import matrix as rows_of
-    from fenceline.report.matrix import matrix_markdown, matrix_text
-
-    base = runs_dir(args.runs_dir)
-    rows = rows_of(sorted(folder for folder in base.glob("*") if folder.is_dir()))
-    if not rows:
-        raise _no_runs(base)
-    if args.json:
-        print_json([asdict(row) | {"is_correct": row.is_correct} for row in rows])
-    else:
-        print(matrix_markdown(rows, "fenceline matrix --markdown") if args.markdown else matrix_text(rows))
-    return int(not all(row.is_correct for row in rows))

@@ -1,6 +1,6 @@
 """The project's record of how each fault was confirmed in actual runs, which the fault reference quotes.
 
-``python -m fenceline.reference.fault_evidence reports/runs [MORE...]`` updates ``tests/faults/evidence.json`` in a
+``python -m tools.reference.fault_evidence reports/runs [MORE...]`` updates ``tests/faults/evidence.json`` in a
 source checkout. The record has one example for each fault and driver, from the latest run that confirmed the fault.
 It has no evidence of healing, because many faults are healed only after the scenario has ended.
 """
@@ -13,7 +13,7 @@ from collections.abc import Iterable
 from pathlib import Path
 from typing import Any
 
-FILE = Path(__file__).resolve().parents[3] / "tests" / "faults" / "evidence.json"
+FILE = Path(__file__).resolve().parents[2] / "tests" / "faults" / "evidence.json"
 
 #: Examples by "FAULT DRIVER". Each has the keys params, evidence, kernel, begun (the run's start) and scenario.
 Examples = dict[str, dict[str, Any]]

@@ -1,20 +1,42 @@
-"""Which check catches which seeded defect, from saved runs that are judged again with no violation expected.
-
-A scenario tagged @known_bad runs a cluster with a deliberate (seeded) defect, and must fail at least one check. A
-failed check in any other scenario is a false alarm.
-"""
+"""The reference page of the seeded defects, from saved runs that are judged again with no violation expected."""
 
 from __future__ import annotations
 
+import sys
 from collections.abc import Iterable
-from dataclasses import dataclass, field
 from pathlib import Path
+
+from dataclasses import dataclass, field
 
 from fenceline.judge import judge, load_run
 from fenceline.judge.registry import all_invariants
 from fenceline.model.load import TopologyError
 from fenceline.model.run_folder import AlteredRunError, read_run_facts, reporting_bad_events
 from fenceline.model.verdict import Verdict
+
+from fenceline.model.event import Expectation
+
+_INTRODUCTION = """\
+# Seeded defects
+
+Each scenario with the tag `@known_bad` runs a cluster with a known defect. The table shows which
+[invariants](invariants.md) its runs violated, whether or not the scenario declares the violation as expected. A
+scenario with the tag `@control` is a similar one without the defect, and must pass. A violation in any
+other scenario is a false alarm.
+
+Some invariants cover more than their names say, which is why they appear for clusters without fencing. "fence before
+takeover" is violated by any takeover from a node that had neither released the resource nor been fenced. "healthy
+cluster fences nobody" is also violated if a service moves before the first fault. *Records* are numbered test writes.
+
+The topology is the one that the scenario starts from. The scenario may change it, for example to use NFS instead of
+iSCSI, or to have no fencing. `kvm-ocfs2` runs containers, despite its name. In "Synced records are lost when the
+storage host loses power", the defect is a volatile write cache that confirms writes before they are on disk.
+
+`script/release-check` generates this page.
+
+| Defect | Topology | Invariants that catch it |
+|---|---|---|
+"""
 
 TAG = "known_bad"
 #: The checks that can reveal a defect: the invariants. The judge's other checks are about the run itself.
@@ -57,15 +79,14 @@ def matrix(folders: Iterable[Path]) -> list[Row]:
             continue
         if not any(event.kind == "scenario.end" for event in events):
             continue
-        # The key "break" of an ``expect`` event names an invariant that is expected to be violated.
-        expects_violation = any("break" in event.data for event in events if event.kind == "expect")
-        without_expectations = [event for event in events if not (event.kind == "expect" and "break" in event.data)]
+        expected = [event for event in events if isinstance(event, Expectation) and event.invariant]
+        without_expectations = [event for event in events if not (isinstance(event, Expectation) and event.invariant)]
         with reporting_bad_events(folder):
             judgement = judge(without_expectations, topology)
         if judgement.verdict in (Verdict.BROKEN, Verdict.INVALID):
             continue
         key = (info.get("scenario", folder.name), topology.name)
-        row = rows.setdefault(key, Row(*key, TAG in info.get("tags", ()) or expects_violation))
+        row = rows.setdefault(key, Row(*key, TAG in info.get("tags", ()) or bool(expected)))
         failed = [
             result.check for result in judgement.results if result.verdict is Verdict.FAIL and result.check in CHECKS
         ]
@@ -74,34 +95,6 @@ def matrix(folders: Iterable[Path]) -> list[Row]:
         for check in failed:
             row.failures[check] = row.failures.get(check, 0) + 1
     return sorted(rows.values(), key=lambda row: (not row.has_defect, row.scenario))
-
-
-def matrix_markdown(rows: list[Row], command: str) -> str:
-    """Return the matrix as a Markdown page that names the ``command`` that generated it."""
-    lines = [
-        "# Seeded defects",
-        "",
-        f"Printed by `{command}`: runs of real clusters, judged again without what their scenarios expected.",
-        "A number says in how many of the runs a check failed.",
-        "",
-        "| defect | runs | caught by | answer |",
-        "|---|---|---|---|",
-    ]
-    lines += [_markdown_row(row) for row in rows if row.has_defect]
-    lines += ["", "| clean | runs | alarms | answer |", "|---|---|---|---|"]
-    lines += [_markdown_row(row) for row in rows if not row.has_defect]
-    return "\n".join([*lines, "", _totals(rows) + "."])
-
-
-def _markdown_row(row: Row) -> str:
-    failed = ", ".join(f"{check} {row.failures[check]}" for check in CHECKS if check in row.failures)
-    return f"| {row.scenario} ({row.topology}) | {row.runs} | {failed or '-'} | {_outcome_text(row)} |"
-
-
-def _outcome_text(row: Row) -> str:
-    if row.has_defect:
-        return "caught" if row.is_correct else f"MISSED in {row.runs - row.caught}"
-    return "clean" if row.is_correct else f"FALSE ALARM in {row.caught}"
 
 
 def _totals(rows: list[Row]) -> str:
@@ -113,15 +106,18 @@ def _totals(rows: list[Row]) -> str:
     )
 
 
-def matrix_text(rows: list[Row]) -> str:
-    """Return the matrix for the terminal, with the number of runs in which each check failed."""
-    if not rows:
-        return "no runs"
-    width = max(len(f"{row.scenario} ({row.topology})") for row in rows)
-    heads = [f"[{number}]" for number in range(1, len(CHECKS) + 1)]
-    lines = [f"{'':{width}}  runs  " + " ".join(f"{head:>4}" for head in heads) + "  answer"]
-    for row in rows:
-        cells = " ".join(f"{row.failures.get(check, 0) or '.':>4}" for check in CHECKS)
-        lines.append(f"{f'{row.scenario} ({row.topology})':{width}}  {row.runs:4}  {cells}  {_outcome_text(row)}")
-    lines += [f"{head} {check}" for head, check in zip(heads, CHECKS, strict=True)]
-    return "\n".join([*lines, _totals(rows)])
+def _row(row: Row) -> str:
+    invariants = ", ".join(check for check in CHECKS if check in row.failures)
+    missed = "" if row.is_correct else f" **missed in {row.runs - row.caught} of {row.runs} runs**"
+    return f"| {row.scenario} | `{row.topology}` | {invariants}{missed} |\n"
+
+
+def page(rows: list[Row]) -> str:
+    """Return the page as Markdown: a line for each defect and for each false alarm."""
+    alarms = [f"- False alarm: {row.scenario} (`{row.topology}`)
+" for row in rows if row.caught and not row.has_defect]
+    table = "".join(_row(row) for row in rows if row.has_defect)
+    return f"{_INTRODUCTION}{table}
+{_totals(rows)}.
+" + "".join(["
+", *alarms] if alarms else [])

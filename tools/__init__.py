@@ -1,0 +1,1 @@
+"""Programs for Fenceline's developers. They are not part of the wheel."""
