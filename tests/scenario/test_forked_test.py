@@ -108,6 +108,8 @@ def test_repetitions_from_a_template_fail_like_those_from_cold(project):
         ("", True),
         ("@pytest.fixture\ndef unused(): pass", True),
         ("@pytest.fixture(autouse=True)\ndef audit(): pass", False),
+        ("from fenceline.extend import invariant\ninvariant('x', order=1, violated_when='')(lambda history: 0)", False),
+        ("from fenceline.faults import FAULTS\nFAULTS.register('x', type('X', (FAULTS['hang'],), {}))", False),
         ("def pytest_bdd_after_step(step): pass", False),
         ("def pytest_runtest_makereport(item): pass", False),
     ],

@@ -19,7 +19,9 @@ from _pytest.runner import runtestprotocol
 
 from fenceline.core.errors import FencelineError
 from fenceline.core.repetition import REPETITION_PARAMETER, boot_repetition, repetition_seed
+from fenceline.faults import FAULTS
 from fenceline.host.fork import ForkDied, InterruptedWithResult
+from fenceline.judge.registry import all_invariants
 from fenceline.model.load import TopologyError
 from fenceline.report.allure_bridge import adopt_result, current_test
 from fenceline.scenario.feature_checks import step_definitions
@@ -162,7 +164,9 @@ def _can_fork(item: pytest.Item) -> bool:
         if _FORKED_HOOKS.fullmatch(name)
         for implementation in hook.get_hookimpls()
     )
-    return all(each.__module__.partition(".")[0] in _STATELESS_PACKAGES for each in (*fixtures, *steps, *hooks))
+    # Fenceline generates the steps of a project's faults, and any invariant is checked.
+    code = (*fixtures, *steps, *hooks, *FAULTS.values(), *(invariant.check for invariant in all_invariants()))
+    return all(each.__module__.partition(".")[0] in _STATELESS_PACKAGES for each in code)
 
 
 def _run(item: pytest.Item, timeout_s: float) -> _Result:
